@@ -21,7 +21,7 @@ mod shape;
 mod world;
 
 use properties::*;
-use shape::{Plant, Restarts, Shape};
+use shape::{Plant, Reach, Restarts, Shape};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::time::Instant;
 use world::World;
@@ -80,6 +80,22 @@ const DURABLE: Shape = Shape { durable: true, restarts: Restarts::Often, ..Shape
 const ZOMBIE: Shape = Shape { zombie: true, ..Shape::SMALL };
 const TRIMMED: Shape = Shape { instances: 2, decisions: true, trims: true, ..Shape::SMALL };
 const UNMOUNTED: Shape = Shape { returns: 1, ..Shape::SMALL };
+const REJOINED: Shape = Shape { losses: &[1], restarts: Restarts::AfterRejoin, ..DURABLE };
+
+/// Acceptors 1 and 2 lose their disks. Each quorum of the second ballot meets the first ballot in
+/// only one of these two. Each needs the other's help to rejoin.
+const FIVE: Shape = Shape {
+    acceptors: 5,
+    losses: &[1, 1],
+    together: true,
+    rounds: 3,
+    reach: Reach {
+        phase1: &[&[1, 2, 3], &[2, 4, 5]],
+        phase2: &[&[1, 2, 3], &[1, 4, 5]],
+        joins: &[&[2, 4, 5], &[1, 4, 5]],
+    },
+    ..REJOINED
+};
 
 /// Things that must happen in every shape in which an acceptor loses its memory.
 fn lives_matter() -> Vec<Property<World>> {
@@ -91,6 +107,18 @@ fn lives_matter() -> Vec<Property<World>> {
         a_vote_of_a_dead_life_did_not_count(),
         a_blind_answer_did_not_count(),
         a_fence_keeps_a_ballot_out(),
+    ]
+}
+
+/// Things that must happen in every shape with five acceptors.
+fn two_losses_matter() -> Vec<Property<World>> {
+    vec![
+        a_later_ballot_keeps_what_an_earlier_one_chose(),
+        a_promise_of_a_dead_life_did_not_count(),
+        a_blind_answer_did_not_count(),
+        a_fence_keeps_a_ballot_out(),
+        two_acceptors_are_blank_during_two_ballots(),
+        two_acceptors_rejoined_and_voted(),
     ]
 }
 
@@ -120,6 +148,24 @@ fn acceptors_may_crash_at_any_moment_and_recover_from_their_disks() {
 #[test]
 fn an_acceptor_that_lost_its_memory_rejoins_while_its_old_packets_are_about() {
     check(LOSSY, &lives_matter());
+}
+
+#[test]
+fn a_rejoined_acceptor_restarts_from_its_new_disk() {
+    bites(Shape { plant: Plant::BlindnessForgotten, ..REJOINED });
+    let mut sometimes = lives_matter();
+    sometimes.push(a_rejoined_acceptor_restarted_and_voted());
+    check(REJOINED, &sometimes);
+}
+
+#[test]
+#[ignore = "minutes"]
+fn every_acceptor_restarts_before_during_and_after_a_rejoin() {
+    const QUORUMS: &[&[usize]] = &[&[1, 2], &[1, 3]];
+    let reach = Reach { phase1: QUORUMS, phase2: QUORUMS, ..Reach::ALL };
+    let shape = Shape { restarts: Restarts::Often, rounds: 3, reach, ..REJOINED };
+    bites(Shape { plant: Plant::BlindnessForgotten, ..shape });
+    check(shape, &[a_rejoined_acceptor_voted(), a_blind_answer_did_not_count()]);
 }
 
 #[test]
@@ -218,4 +264,26 @@ fn two_acceptors_start_without_their_disks_and_both_disks_come_back() {
 #[ignore = "a minute"]
 fn two_acceptors_lose_their_memories_at_once() {
     check(Shape { losses: &[1, 1], together: true, rounds: 2, ..LOSSY }, &lives_matter());
+}
+
+#[test]
+#[ignore = "minutes"]
+fn two_of_five_acceptors_lose_their_disks_and_help_each_other() {
+    bites(Shape { plant: Plant::RejoinedHelpersTellNoTop, ..FIVE });
+    let mut sometimes = two_losses_matter();
+    sometimes.extend([
+        a_rejoined_acceptor_helped_another(),
+        a_helper_lost_its_memory_before_its_help_counted(),
+        a_rejoined_acceptor_restarted_and_voted(),
+    ]);
+    check(FIVE, &sometimes);
+}
+
+#[test]
+#[ignore = "minutes"]
+fn two_of_five_acceptors_lose_their_disks_and_compete_for_helpers() {
+    let reach = Reach { joins: &[&[3, 4, 5], &[3, 4, 5]], ..FIVE.reach };
+    let shape = Shape { restarts: Restarts::Never, rounds: 2, reach, ..FIVE };
+    bites(Shape { plant: Plant::HelpersTellNoTop, ..shape });
+    check(shape, &two_losses_matter());
 }

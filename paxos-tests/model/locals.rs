@@ -32,6 +32,13 @@ pub struct Local {
     pub fault: Option<&'static str>,
 }
 
+impl Local {
+    /// Whether the acceptor lost its memory and is a member again.
+    pub fn has_rejoined(&self) -> bool {
+        self.member && self.start.blank
+    }
+}
+
 /// The state after a step, and the packets that the step sent.
 #[derive(Clone, Debug)]
 pub struct Step {
@@ -82,12 +89,18 @@ struct Table {
 pub struct Locals {
     shape: Shape,
     table: RwLock<Table>,
+    starts: RwLock<Map<Start, Step>>,
     steps: RwLock<Map<(LocalId, Input), Option<Step>>>,
 }
 
 impl Locals {
     pub fn new(shape: &Shape) -> Locals {
-        Locals { shape: shape.clone(), table: RwLock::default(), steps: RwLock::default() }
+        Locals {
+            shape: shape.clone(),
+            table: RwLock::default(),
+            starts: RwLock::default(),
+            steps: RwLock::default(),
+        }
     }
 
     pub fn get(&self, id: LocalId) -> Arc<Local> {
@@ -122,8 +135,13 @@ impl Locals {
     }
 
     pub fn start(&self, packets: &Packets, start: Start) -> Step {
+        if let Some(step) = self.starts.read().expect("no writer panics").get(&start) {
+            return step.clone();
+        }
         let (process, sent) = Process::new(&self.shape, packets, start);
-        Step { to: self.number(&process, None), sent: sent.into() }
+        let step = Step { to: self.number(&process, None), sent: sent.into() };
+        self.starts.write().expect("no writer panics").insert(start, step.clone());
+        step
     }
 
     /// Brings an acceptor to a state. Returns its inputs on the way, too.

@@ -86,12 +86,12 @@ impl core::fmt::Debug for PacketId {
 pub struct Sealed {
     pub from: SocketAddr,
     pub kind: Kind,
-    bytes: Box<[u8]>,
+    packet: Packet<'static>,
 }
 
 impl Sealed {
     pub fn packet(&self) -> Packet<'_> {
-        Packet::parse(&self.bytes).expect("only what can be read is sent")
+        self.packet
     }
 }
 
@@ -219,7 +219,9 @@ impl Packets {
         let bytes = key.2.clone();
         let id = *table.numbers.entry(key).or_insert(next);
         if id == next {
-            table.packets.push(Arc::new(Sealed { from, kind, bytes }));
+            // Packets are few, and parsing them at every use would take half of the search's time.
+            let packet = Packet::parse(Box::leak(bytes)).expect("only what can be read is sent");
+            table.packets.push(Arc::new(Sealed { from, kind, packet }));
         }
         id
     }
@@ -324,7 +326,8 @@ impl Packets {
                     let bytes = encode(sender, (head.0, 0), &witness, &[&helped]);
                     return vec![self.number(address(from), to, bytes, Kind::Help { slot })];
                 }
-                if plant == Plant::HelpersTellNoTop {
+                let rejoined = body.life.get() >= Start::life(2);
+                if plant == Plant::HelpersTellNoTop || plant == Plant::RejoinedHelpersTellNoTop && rejoined {
                     body.top = 0.into();
                 }
                 // Whoever asks learns its latest life from `joiner`, and only whether it had a

@@ -1,7 +1,7 @@
 //! One acceptor: the shipped one, driven as the engine drives it.
 
 use crate::packets::{LAYOUT, LOG, PacketId, Packets, address, value};
-use crate::shape::{Plant, Shape};
+use crate::shape::{Plant, Restarts, Shape};
 use core::convert::Infallible;
 use core::hash::{Hash, Hasher};
 use paxos::journal::{Frame, FrameHeader, LogMembership, LogRecord};
@@ -199,7 +199,12 @@ impl<'a> Process<'a> {
         let torn = self.shape.plant == Plant::SentBeforeDurable && self.log.len() > 1;
         for bytes in &self.log[..self.log.len() - usize::from(torn)] {
             let frame = FrameHeader::find(bytes, 1).expect("a frame was written");
-            let whole = frame.records(bytes, |_, record| {
+            let whole = frame.records(bytes, |_, mut record| {
+                if self.shape.plant == Plant::BlindnessForgotten
+                    && let LogRecord::Membership(standing) = &mut record
+                {
+                    standing.blind_until = 0;
+                }
                 if keep(&record) {
                     memory.recall(record);
                 }
@@ -210,7 +215,7 @@ impl<'a> Process<'a> {
     }
 
     fn restart(&mut self) {
-        self.start.again = self.shape.restarts == crate::shape::Restarts::Once;
+        self.start.again = self.shape.restarts != Restarts::Often;
         let setup = self.start.setup(self.shape);
         let memory = match self.shape.plant {
             Plant::PromisesForgotten => self.memory(|record| !matches!(record, LogRecord::Promised { .. })),

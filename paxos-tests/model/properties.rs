@@ -1,11 +1,12 @@
 //! Properties that must always hold, and events that must happen at least once.
 
 use crate::locals::Local;
-use crate::packets::{Kind, NOOP, own};
+use crate::packets::{Kind, NOOP, PacketId, own};
 use crate::process::Start;
 use crate::shape::{INSTANCES, Shape};
-use crate::world::{State, World};
-use stateright::Property;
+use crate::world::{Action, State, World};
+use paxos::protocol::safety::quorum::Acceptors;
+use stateright::{Model, Property};
 use wire::Body;
 
 pub const ONE_VALUE: &str = "one value is decided for an instance";
@@ -99,6 +100,59 @@ pub fn an_acceptor_recovered_and_voted() -> Property<World> {
 pub fn a_rejoined_acceptor_voted() -> Property<World> {
     Property::sometimes("a rejoined acceptor voted", |world, state: &State| {
         voted(world, state, |_, life| life >= Start::life(2))
+    })
+}
+
+pub fn a_rejoined_acceptor_restarted_and_voted() -> Property<World> {
+    Property::sometimes("a rejoined acceptor restarted and voted", |world, state: &State| {
+        // A restart before the rejoin would have begun another life.
+        voted(world, state, |incarnation, life| life == Start::life(2) && incarnation == life + 1)
+    })
+}
+
+pub fn two_acceptors_are_blank_during_two_ballots() -> Property<World> {
+    Property::sometimes("two acceptors are blank during two ballots", |world, state: &State| {
+        let undecided = state.is_led(0) && state.is_led(1) && state.chosen == 0;
+        undecided && world.acceptors(state).filter(|local| !local.member).count() == 2
+    })
+}
+
+pub fn two_acceptors_rejoined_and_voted() -> Property<World> {
+    Property::sometimes("two acceptors rejoined and voted", |world, state: &State| {
+        world.acceptors(state).filter(|local| local.has_rejoined() && !local.held.is_empty()).count() == 2
+    })
+}
+
+/// Whether the next step makes a blank acceptor a member, with a helper that `such` accepts. `such`
+/// gets the life in which the helper answered, and the helper's present state.
+fn rejoins(world: &World, state: &State, such: impl Fn(u64, &Local) -> bool) -> bool {
+    let is_such = |id: &PacketId| {
+        let sealed = world.packets.get(*id);
+        let packet = sealed.packet();
+        let helper = world.locals.get(state.processes[usize::from(packet.sender.id) - 1]);
+        matches!(packet.body, Body::JoinAnswer(body, _) if such(body.life.get(), &helper))
+    };
+    let mut actions = Vec::new();
+    world.at_once(state, &mut actions);
+    actions.iter().any(|action| {
+        let Action::Join { slot, helped } = action else { return false };
+        let is_member = |next: State| world.locals.get(next.processes[*slot]).member;
+        let all_count = helped.len() == Acceptors::new(&world.shape.ids()).helpers();
+        all_count
+            && helped.iter().any(is_such)
+            && world.next_state(state, action.clone()).is_some_and(is_member)
+    })
+}
+
+pub fn a_rejoined_acceptor_helped_another() -> Property<World> {
+    Property::sometimes("a rejoined acceptor helped another", |world, state: &State| {
+        rejoins(world, state, |life, _| life >= Start::life(2))
+    })
+}
+
+pub fn a_helper_lost_its_memory_before_its_help_counted() -> Property<World> {
+    Property::sometimes("a helper lost its memory before its help counted", |world, state: &State| {
+        rejoins(world, state, |life, helper| life < helper.life)
     })
 }
 

@@ -112,10 +112,11 @@ impl World {
         }
     }
 
-    /// Whether a packet is a request of another acceptor than the one in this slot.
+    /// Whether a packet is a request of another acceptor that reaches the one in this slot.
     pub fn hears(&self, slot: usize, packet: PacketId) -> bool {
         let other = |from: u8| self.shape.acceptor(from.into()) != self.shape.acceptor(slot);
-        matches!(packet.kind(), Kind::Join { slot: from } if other(from))
+        let reaches = |from: u8| self.shape.reaches(self.shape.reach.joins, from.into(), slot);
+        matches!(packet.kind(), Kind::Join { slot: from } if other(from) && reaches(from))
     }
 
     /// Finds every set of answers after which a blank acceptor is a member or asks for something

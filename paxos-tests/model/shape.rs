@@ -17,6 +17,24 @@ pub enum Restarts {
     Often,
     /// Once for each acceptor. The second start has its own number.
     Once,
+    /// Like `Once`, but only for an acceptor that lost its memory and is a member again.
+    AfterRejoin,
+}
+
+/// The ids of the acceptors that packets reach. Unlike [`crate::reduction`], this may hide
+/// violations. Packets without a list reach everybody.
+#[derive(Clone, Copy, Debug)]
+pub struct Reach {
+    /// For each ballot, the receivers of its 1a.
+    pub phase1: &'static [&'static [usize]],
+    /// For each ballot, the receivers of its 2a.
+    pub phase2: &'static [&'static [usize]],
+    /// For each acceptor, the receivers of its requests for help.
+    pub joins: &'static [&'static [usize]],
+}
+
+impl Reach {
+    pub const ALL: Reach = Reach { phase1: &[], phase2: &[], joins: &[] };
 }
 
 #[derive(Clone, Debug)]
@@ -51,6 +69,7 @@ pub struct Shape {
     pub decisions: bool,
     /// The second instance decides a checkpoint of the first. Acceptors that hold both forget the first.
     pub trims: bool,
+    pub reach: Reach,
     pub plant: Plant,
 }
 
@@ -60,6 +79,8 @@ pub enum Plant {
     Nothing,
     /// Helpers do not say how far they accepted, so whoever joins does not know that it is blind.
     HelpersTellNoTop,
+    /// Like `HelpersTellNoTop`, but only for helpers that rejoined. It takes two losses to show.
+    RejoinedHelpersTellNoTop,
     /// A 1b does not say that its sender is blind.
     BlindnessUntold,
     /// A 1b of an acceptor that has trimmed its log says that nothing was accepted there.
@@ -80,6 +101,8 @@ pub enum Plant {
     PromisesForgotten,
     /// A restarted acceptor has forgotten what it accepted.
     VotesForgotten,
+    /// A restarted acceptor has forgotten that it is blind.
+    BlindnessForgotten,
     /// Packets leave before the state that they report is durable.
     SentBeforeDurable,
     /// An acceptor that lost its memory is a member at once, as if it had never had any.
@@ -105,6 +128,7 @@ impl Shape {
         zombie: false,
         decisions: false,
         trims: false,
+        reach: Reach::ALL,
         plant: Plant::Nothing,
     };
 
@@ -127,6 +151,11 @@ impl Shape {
     /// The place among the acceptors of the process in this slot.
     pub fn acceptor(&self, slot: usize) -> usize {
         if slot == self.acceptors { 0 } else { slot }
+    }
+
+    /// Whether the `at`-th of these lists of a [`Reach`] includes the process in this slot.
+    pub fn reaches(&self, lists: &[&[usize]], at: usize, slot: usize) -> bool {
+        lists.get(at).is_none_or(|ids| ids.contains(&(self.acceptor(slot) + 1)))
     }
 
     /// The number of processes.

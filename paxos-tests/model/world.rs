@@ -130,26 +130,28 @@ impl World {
         })
     }
 
-    /// Every packet that a proposer may have sent by now. It is enough to assume that the proposer
-    /// sent it at once, because it may arrive at any later time.
-    fn of_proposers(&self, state: &State, mut each: impl FnMut(PacketId)) {
+    /// Every packet that a proposer may have sent to this slot by now. It is enough to assume that
+    /// the proposer sent it at once, because it may arrive at any later time.
+    fn of_proposers(&self, state: &State, slot: usize, mut each: impl FnMut(PacketId)) {
         let (ballots, instances) = (0..self.shape.ballots, self.shape.instances);
         for ballot in ballots {
+            let reaches = |lists| self.shape.reaches(lists, ballot, slot);
+            let (phase1, phase2) = (reaches(self.shape.reach.phase1), reaches(self.shape.reach.phase2));
             // Once the ballot is led, a promise only binds who gives it.
-            if !state.is_led(ballot) {
+            if phase1 && !state.is_led(ballot) {
                 each(self.packets.prepare(ballot, 0));
             }
             // A leader writes a checkpoint only of what is decided.
             let waits = self.shape.trims && !state.known(ballot, 0);
             for instance in 0..if waits { 1 } else { instances } {
-                if state.led[ballot][instance] != 0 {
+                if phase2 && state.led[ballot][instance] != 0 {
                     each(self.packets.propose(ballot, instance, state.led[ballot][instance]));
                 }
             }
             if !self.shape.decisions {
                 continue;
             }
-            for from in (1..instances).filter(|from| self.may_begin(state, ballot, *from)) {
+            for from in (1..instances).filter(|from| phase1 && self.may_begin(state, ballot, *from)) {
                 each(self.packets.prepare(ballot, from));
             }
             // Where logs are trimmed only one packet tells what is decided: others are too many states.
@@ -181,6 +183,15 @@ impl World {
             (proposed != 0 && (watermark || state.is_chosen(ballot, instance)))
                 .then_some((instance, proposed))
         })
+    }
+
+    fn may_restart(&self, local: &Local) -> bool {
+        match self.shape.restarts {
+            Restarts::Never => false,
+            Restarts::Often => true,
+            Restarts::Once => !local.start.again,
+            Restarts::AfterRejoin => !local.start.again && local.has_rejoined(),
+        }
     }
 
     fn may_lose(&self, state: &State, slot: usize) -> bool {
@@ -263,7 +274,7 @@ impl Model for World {
         for slot in 0..self.shape.slots() {
             let local = self.locals.get(state.processes[slot]);
             if local.member {
-                self.of_proposers(state, |packet| actions.push(Action::Take { slot, packet }));
+                self.of_proposers(state, slot, |packet| actions.push(Action::Take { slot, packet }));
             }
             // Who holds the whole log may have trimmed it, and lost its memory since.
             if self.shape.trims && local.member && (0..self.shape.ballots).any(|led| state.watermark(led, 2))
@@ -273,7 +284,7 @@ impl Model for World {
             }
             let taken = state.sent.iter().copied().filter(|id| self.hears(slot, *id));
             actions.extend(taken.map(|packet| Action::Take { slot, packet }));
-            if self.shape.restarts != Restarts::Never {
+            if self.may_restart(&local) {
                 actions.push(Action::Restart { slot });
             }
             if self.may_lose(state, slot) {
@@ -316,13 +327,7 @@ impl Model for World {
                 }
                 (slot, last?)
             }
-            Action::Restart { slot } => {
-                let start = self.locals.get(state.processes[slot]).start;
-                if start.again && self.shape.restarts == Restarts::Once {
-                    return None;
-                }
-                input(slot, Input::Restart)?
-            }
+            Action::Restart { slot } => input(slot, Input::Restart)?,
             Action::Lose { slot } => (slot, self.lose(self.locals.get(state.processes[slot]).start)),
             Action::Unmount { slot } => {
                 away[slot] = Some(state.processes[slot]);
