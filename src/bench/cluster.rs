@@ -186,8 +186,9 @@ fn files(setting: &Setting) -> Result<ClusterFiles, String> {
         Some(_) => &format!("interface {}\n", lan::INTERFACE),
         None => "interface loopback\n",
     };
+    let keep = setting.keep.map(|bytes| format!("keep {}KiB\n", bytes >> 10)).unwrap_or_default();
     let mut more = format!(
-        "{interface}mtu {}\nheartbeat {}\nsuspect {}\nreserve {}\n",
+        "{interface}{keep}mtu {}\nheartbeat {}\nsuspect {}\nreserve {}\n",
         setting.mtu,
         duration_text(setting.heartbeat),
         duration_text(setting.suspect),

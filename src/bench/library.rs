@@ -105,6 +105,7 @@ fn calls(config: &Config, size: usize, time: Duration) -> Result<Latency, Error>
     let directory = tempfile::tempdir().map_err(|error| Error::Ended(error.to_string()))?;
     let replica = Replica::open(config, 2, directory.path(), Echo)?;
     let (mut latency, mut command) = (Latency::default(), vec![b'v'; size.max(8)]);
+    replica.read(PATIENCE, |_| ())?; // it first catches up on the log
     let begun = Instant::now();
     for number in 0_u64.. {
         command[..8].copy_from_slice(&number.to_be_bytes());

@@ -10,6 +10,7 @@
 //! - [`failover`]: the leader is killed again and again.
 //! - [`catch_up`]: a learner restarts far behind.
 //! - [`library`]: values pass within this process.
+//! - [`snapshot`]: a new replica gets the state of another one.
 //! - [`link`]: every process has a host of its own on a [`lan`] with slow links.
 //!
 //! [`session`] repeats runs and reports them as a [`table`], as [`json`] or as a [`plot`]. [`raw`]
@@ -42,6 +43,7 @@ pub mod run;
 pub mod running;
 pub mod session;
 pub mod setting;
+pub mod snapshot;
 pub mod table;
 pub mod times;
 

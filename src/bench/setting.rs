@@ -70,6 +70,9 @@ pub struct Setting {
     /// Values per second of all clients together; without it as fast as possible.
     #[arg(skip)]
     pub rate: Option<u64>,
+    /// Bytes of the log that acceptors keep. `None`: the default.
+    #[arg(skip)]
+    pub keep: Option<u64>,
     /// By default the run ends for another reason.
     #[arg(skip = Amount::Seconds(f64::INFINITY))]
     pub amount: Amount,

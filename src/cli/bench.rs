@@ -7,7 +7,7 @@ use crate::bench::raw::{Effort, rounds};
 use crate::bench::session::BenchSession;
 use crate::bench::setting::{Amount, Setting};
 use crate::bench::table::number;
-use crate::bench::{catch_up, failover, library, link, namespace};
+use crate::bench::{catch_up, failover, library, link, namespace, snapshot};
 use crate::conf;
 use crate::interrupt;
 use crate::limits::VALUE_MAX;
@@ -46,6 +46,8 @@ enum BenchCommand {
     CatchUp(CatchUpArgs),
     /// Measure what programs get from the Rust library, beside what pipes get
     Library(LibraryArgs),
+    /// Measure how soon a new replica has the state of another one, while 200,000 commands come per second
+    Snapshot(SnapshotArgs),
     /// Measure how much of a network link the values can use
     ///
     /// Each process has a host of its own: a network namespace on a bridge, with a limited rate in
@@ -168,6 +170,15 @@ struct LibraryArgs {
 }
 
 #[derive(Args, Debug)]
+struct SnapshotArgs {
+    #[command(flatten)]
+    common: CommonArgs,
+    /// Size of the state
+    #[arg(long, value_name = "SIZE", default_value = "1GiB", value_parser = crate::conf::reserve)]
+    state: usize,
+}
+
+#[derive(Args, Debug)]
 struct LinkArgs {
     #[command(flatten)]
     common: CommonArgs,
@@ -261,6 +272,15 @@ impl LibraryArgs {
     }
 }
 
+impl SnapshotArgs {
+    fn run(&self) -> Result<(), String> {
+        const RATE: u64 = 200_000;
+        let setting = Setting { rate: Some(RATE), keep: Some(snapshot::KEEP), ..self.common.setting.clone() };
+        let what = "a new replica gets the state of another one";
+        self.common.session.measure(&[setting], what, &|setting| snapshot::run(setting, self.state, RATE))
+    }
+}
+
 impl LinkArgs {
     fn run(&self) -> Result<(), String> {
         let amount = Amount::Seconds(self.duration.as_secs_f64());
@@ -305,6 +325,7 @@ pub fn run(args: &BenchArgs) -> Result<ExitCode, String> {
         Some(BenchCommand::Failover(args)) => args.run()?,
         Some(BenchCommand::CatchUp(args)) => args.run()?,
         Some(BenchCommand::Library(args)) => args.run()?,
+        Some(BenchCommand::Snapshot(args)) => args.run()?,
         Some(BenchCommand::Link(args)) => args.run()?,
         _ => args.throughput()?,
     }

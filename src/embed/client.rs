@@ -15,6 +15,10 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use wire::{MIGRATION, Role};
 
+/// After a packet the client's thread wakes this soon at the latest. That is before the retransmission
+/// timer of the next value, so the program need not wake the thread to have that set.
+const LINGER: Duration = Duration::from_millis(2);
+
 /// Submits values to the cluster.
 ///
 /// Threads can share it. Values are decided in the order in which they were submitted, whatever is
@@ -63,6 +67,8 @@ struct State {
     /// When the client's thread takes the next turn, whatever happens.
     next_turn: Option<Instant>,
     finished: bool,
+    /// How many threads wait for a change. Waking nobody would cost a system call, too.
+    sleepers: usize,
     /// Who waits for which value.
     wakers: BTreeMap<u64, Vec<Waker>>,
     ended: Option<Error>,
@@ -93,6 +99,7 @@ impl Client {
             no_events: Events::new(),
             next_turn: None,
             finished: false,
+            sleepers: 0,
             wakers: BTreeMap::new(),
             ended: None,
         };
@@ -279,12 +286,15 @@ impl fmt::Debug for Client {
 /// Waits for this change while `holds` does, but no longer than `patience`.
 fn wait<'a>(
     change: &Condvar,
-    state: MutexGuard<'a, State>,
+    mut state: MutexGuard<'a, State>,
     patience: Duration,
     holds: impl Fn(&State) -> bool,
 ) -> MutexGuard<'a, State> {
+    state.sleepers += 1;
     let waited = change.wait_timeout_while(state, patience, |state| holds(state));
-    waited.unwrap_or_else(PoisonError::into_inner).0
+    let mut state = waited.unwrap_or_else(PoisonError::into_inner).0;
+    state.sleepers -= 1;
+    state
 }
 
 impl Shared {
@@ -312,6 +322,9 @@ impl Shared {
                 return;
             }
             timeout = state.reactor.timeout();
+            if !events.is_empty() {
+                timeout = timeout.into_iter().chain([LINGER]).min();
+            }
             state.next_turn = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
             self.tell(&mut state);
         }
@@ -331,9 +344,11 @@ impl Shared {
 
     /// Tells all who wait that more is decided, or that the client has ended.
     fn tell(&self, state: &mut State) {
-        self.changed.notify_all();
-        if state.role.is_half_free() || state.ended.is_some() {
-            self.has_room.notify_all();
+        if state.sleepers > 0 {
+            self.changed.notify_all();
+            if state.role.is_half_free() || state.ended.is_some() {
+                self.has_room.notify_all();
+            }
         }
         let later = match state.ended {
             Some(_) => BTreeMap::new(),

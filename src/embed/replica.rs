@@ -94,6 +94,8 @@ struct Progress {
     calls: VecDeque<(u64, SyncSender<Vec<u8>>)>,
     /// Entries of this session below are applied.
     entries: u64,
+    /// A read waits for more of them.
+    is_awaited: bool,
     closed: bool,
     ended: Option<Error>,
 }
@@ -216,7 +218,10 @@ impl<M: StateMachine> Replica<M> {
         let (mut number, mut moves) = mark()?;
         loop {
             let left = left(deadline);
-            let waits = |progress: &mut Progress| progress.entries <= number && progress.ended.is_none();
+            let waits = |progress: &mut Progress| {
+                progress.is_awaited = true;
+                progress.entries <= number && progress.ended.is_none()
+            };
             let progress = self.shared.progress();
             let waited = self.shared.changed.wait_timeout_while(progress, left.min(LOOK), waits);
             let progress = waited.unwrap_or_else(PoisonError::into_inner).0;
@@ -454,7 +459,9 @@ impl<M: StateMachine> Worker<M> {
         self.session = Some(session);
         let entries = self.learner.entries(self.id, session);
         let mut progress = self.shared.progress();
-        if core::mem::replace(&mut progress.entries, entries) != entries {
+        if core::mem::replace(&mut progress.entries, entries) != entries
+            && core::mem::take(&mut progress.is_awaited)
+        {
             self.shared.changed.notify_all();
         }
     }
