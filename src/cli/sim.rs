@@ -46,14 +46,14 @@ pub struct SimArgs {
     #[arg(long, conflicts_with = "seed")]
     first: bool,
     /// Plant a bug, to see how soon the checks find it
-    #[cfg(planted)]
-    #[arg(long, value_name = "BUG", value_parser = planted_bug)]
+    #[cfg(any(planted, debug_assertions))]
+    #[arg(long, value_name = "BUG", value_parser = planted_bug, hide = true)]
     planted: Option<crate::planted::Bug>,
 }
 
-#[cfg(planted)]
+#[cfg(any(planted, debug_assertions))]
 fn planted_bug(name: &str) -> Result<crate::planted::Bug, String> {
-    let names = || crate::planted::Bug::ALL.map(|(name, _)| name).join(", ");
+    let names = || crate::planted::Bug::ALL.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
     crate::planted::Bug::named(name).ok_or_else(|| format!("no such bug; choose one of {}", names()))
 }
 
@@ -67,8 +67,8 @@ const SHRINK_TIME: Duration = Duration::from_secs(30);
 const LAST_LINES: usize = 40;
 
 pub fn run(args: &SimArgs, quiet: bool) -> Result<ExitCode, String> {
-    heap::large_blocks_from_the_system();
-    #[cfg(planted)]
+    heap::keep_freed_blocks();
+    #[cfg(any(planted, debug_assertions))]
     args.planted.iter().copied().for_each(crate::planted::plant);
     let script = args.script.as_deref().map(parse).transpose()?;
     match args.seed {

@@ -4,17 +4,26 @@ use std::fs;
 use std::path::Path;
 
 /// Makes the allocator take every block of 128 KiB or more from the system, and return it when it
-/// is freed.
-///
-/// The system fills such a block with zeros page by page, when a page is first used. Without this
-/// setting the allocator keeps large blocks once some were freed, and clears all pages of a zeroed
-/// block at once. This matters only to a program that creates and drops thousands of processes,
-/// like the simulator.
+/// is freed. Benchmarks that drop processes need that, or later rounds would find their memory ready.
 pub fn large_blocks_from_the_system() {
     // SAFETY: this only sets a number in the allocator, which is always allowed.
     #[cfg(target_env = "gnu")]
     unsafe {
         libc::mallopt(libc::M_MMAP_THRESHOLD, 128 << 10);
+    }
+}
+
+/// Makes the allocator keep freed blocks, also large ones.
+///
+/// The simulator starts and drops thousands of processes a second. New pages from the system for each
+/// of them would take a quarter of its time.
+pub fn keep_freed_blocks() {
+    // SAFETY: this only sets numbers in the allocator, which is always allowed.
+    #[cfg(target_env = "gnu")]
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 32 << 20);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, 1 << 30);
+        libc::mallopt(libc::M_TOP_PAD, 64 << 20);
     }
 }
 

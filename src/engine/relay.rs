@@ -18,6 +18,7 @@
 //! catch up when they are back.
 
 use crate::limits::{MS, ROSTER_MAX};
+use crate::planted::{Bug, planted};
 use crate::protocol::{Nanos, Outbox, To};
 use std::net::SocketAddr;
 use wire::{Listener, ProcessId, Relay, flags};
@@ -39,6 +40,8 @@ const MUCH: u64 = 300_000;
 const PERIOD: Nanos = 10 * MS;
 /// For this long after much was sent it pays to go on.
 const LULL: Nanos = 200 * MS;
+/// For this long the leader sends all copies itself after relays have lost its proposals.
+const AVOID: Nanos = 2_000 * MS;
 
 /// Who passes the proposals of this process on, and to whom.
 #[derive(Default)]
@@ -58,6 +61,9 @@ pub struct RelayTree {
     counted: (Nanos, u64),
     /// Until then it pays to have others pass proposals on.
     pays_until: Nanos,
+    /// [`Outbox::repeats`] at the end of the last turn.
+    repeats: u64,
+    avoided_until: Nanos,
 }
 
 impl RelayTree {
@@ -79,6 +85,17 @@ impl RelayTree {
         self.asked = 0;
     }
 
+    /// Gives up the relays if the leader has only repeated itself for a while: a link between two of them may be
+    /// broken. `bytes`: of the proposals in this turn. Returns how many of them are surely new.
+    pub fn watch_repeats(&mut self, now: Nanos, bytes: usize, out: &Outbox) -> usize {
+        let packets = out.repeats.saturating_sub(core::mem::replace(&mut self.repeats, out.repeats));
+        let repeated = if planted(Bug::BrokenChainKept) { 0 } else { packets as usize * out.layout().packet };
+        if bytes > 0 && bytes <= repeated && now + LULL / 2 > self.pays_until && self.copies(now) < self.all {
+            (self.pays_until, self.avoided_until) = (now, now + AVOID);
+        }
+        bytes.saturating_sub(repeated)
+    }
+
     /// This process sends proposals of so many bytes to all listeners.
     pub fn sends(&mut self, now: Nanos, bytes: usize) {
         let (since, sum) = &mut self.counted;
@@ -86,7 +103,7 @@ impl RelayTree {
             (*since, *sum) = (now, 0);
         }
         *sum += (bytes * self.all) as u64;
-        if *sum >= MUCH {
+        if *sum >= MUCH && now >= self.avoided_until {
             self.pays_until = now + LULL;
         }
     }

@@ -115,7 +115,9 @@ impl Roster {
         if let Some(relays) = &mut self.relays {
             let is_spread =
                 |(to, bytes, _): &(To, &[u8], usize)| *to == To::Group(Role::Acceptor) && is_proposal(bytes);
-            relays.sends(now, out.runs(held).filter(is_spread).map(|(_, bytes, _)| bytes.len()).sum());
+            let bytes: usize = out.runs(held).filter(is_spread).map(|(_, bytes, _)| bytes.len()).sum();
+            let new = relays.watch_repeats(now, bytes, out);
+            relays.sends(now, new);
             relays.ask(now, out);
         }
         self.copies(now)

@@ -174,7 +174,7 @@ impl Frame {
     }
 
     /// Which instances it accepts.
-    pub(super) fn contents(&self) -> &Contents {
+    pub fn contents(&self) -> &Contents {
         &self.contents
     }
 

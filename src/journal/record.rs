@@ -94,7 +94,7 @@ pub struct LogCheckpoint {
     pub first: u64,
     /// One past the last instance with a piece of it.
     pub until: u64,
-    /// Bytes of the log before it was complete.
+    /// Bytes of the log before it was complete. 0 if the acceptor may not trim to it.
     pub volume: u64,
     /// Whether the acceptor may trim its log to it.
     pub trims: bool,

@@ -143,6 +143,11 @@ impl Acceptor {
         self.state.promised()
     }
 
+    /// Everything that it has promised and accepted, for checks from outside.
+    pub fn state(&self) -> &AcceptorState {
+        &self.state
+    }
+
     /// What was accepted for an instance.
     pub fn store(&self) -> &Store {
         self.state.store()
@@ -241,9 +246,8 @@ impl Acceptor {
         }
         // A blind acceptor sees again once everything is decided that it may have forgotten. It asks
         // for that, too, so that the leader has it decided although no client submits anything.
-        let complete = self.state.complete_until();
-        let known = self.state.known_until().max(self.state.blind_until());
-        if let Some(until) = self.catch_up.turn(now, CATCH_UP, complete, known, out) {
+        let gap = self.state.gap();
+        if let Some(until) = self.catch_up.turn(now, CATCH_UP, gap.first, gap.until, out) {
             self.ask(&self.state.missing(until), out);
         }
         let lost = self.state.lost();
@@ -327,7 +331,7 @@ impl Process for Acceptor {
             Body::Fetch(body, ranges) => {
                 let ballot = body.ballot.get();
                 if ballot.is_zero() || ballot == self.promised() {
-                    self.history.ask(&self.state, body, ranges);
+                    self.history.ask(body, ranges);
                 } else {
                     self.refusal_due = Some((from, ballot)); // only the promised leader hears of undecided batches
                 }

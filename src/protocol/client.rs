@@ -273,6 +273,7 @@ impl Client {
     }
 
     /// Appends bytes to the open entry, in which so many values end.
+    #[inline(always)] // so that the newline behind a value takes no call of memcpy
     fn append(&mut self, piece: &[u8], values: usize) {
         let (at, stride) = (self.slot(self.closed_until), self.stride());
         let slot = &mut self.slots[at];

@@ -70,6 +70,9 @@ pub struct Election {
     /// The sequence number of the latest packet in which the leader showed that it leads. The
     /// network may deliver an earlier one after it.
     led_at: u64,
+    /// That proposer counts as the leader again with its next packet that shows it. It was still
+    /// campaigning, or it was this process that heard nobody.
+    may_lead: bool,
     /// Since when a better proposer has had the chance to take the lead, and how often one was
     /// passed over since anybody led.
     vacant: Nanos,
@@ -89,6 +92,7 @@ impl Election {
             leader: Ballot::ZERO,
             led_until: None,
             led_at: 0,
+            may_lead: false,
             vacant: 0,
             passed: 0,
             asleep: 0,
@@ -179,7 +183,8 @@ impl Election {
             true if of_sender(ballot) => self.leads(now, ballot, sequence),
             true if of_sender(self.leader) => self.leads(now, self.leader, sequence),
             false if of_sender(self.leader) && ballot >= self.leader && sequence > self.led_at => {
-                self.led_until = None;
+                self.may_lead = (self.is_led() || self.may_lead) && !packet.has(flags::UNFIT);
+                (self.led_until, self.led_at) = (None, sequence);
             }
             _ => {}
         }
@@ -193,7 +198,9 @@ impl Election {
     /// Another proposer was seen to lead this ballot. `sequence`: of its packet that shows it, or 0 if
     /// an acceptor says so.
     pub fn leads(&mut self, now: Nanos, ballot: Ballot, sequence: u64) {
-        if ballot > self.leader || ballot == self.leader && self.is_led() {
+        let is_back = self.may_lead && sequence > self.led_at && !planted(Bug::CandidateWrittenOff);
+        if ballot > self.leader || ballot == self.leader && (self.is_led() || is_back) {
+            self.may_lead = false;
             self.led_at = if ballot > self.leader { sequence } else { self.led_at.max(sequence) };
             (self.leader, self.led_until) = (ballot, Some(now + self.suspect));
             (self.vacant, self.passed) = (now, 0);
@@ -219,6 +226,13 @@ impl Election {
         }
     }
 
+    /// This process hears no majority of the acceptors, so the leader's silence may be its own fault.
+    /// Returns whether there is such a leader.
+    pub fn excuse_leader(&mut self) -> bool {
+        self.may_lead = !self.leader.is_zero() && self.leader.proposer() != self.id;
+        self.may_lead
+    }
+
     /// The leader does not serve everybody. For this process it leads no longer.
     pub fn depose(&mut self, now: Nanos, out: &mut Outbox) {
         if self.is_led() {
@@ -242,6 +256,7 @@ impl Election {
         }
         if self.leader.proposer() == id {
             self.led_until = None;
+            self.may_lead = false;
         }
     }
 
@@ -261,6 +276,11 @@ impl Election {
             self.peers.iter_mut().for_each(|peer| peer.heard += slept);
             self.led_until = self.led_until.map(|until| until + slept);
             self.vacant = now;
+        }
+        if !planted(Bug::PauseCountedTwice) {
+            // Packets that waited during a pause were heard a moment ago, and earn no more time than others.
+            self.peers.iter_mut().for_each(|peer| peer.heard = peer.heard.min(now));
+            self.led_until = self.led_until.min(Some(now + self.suspect));
         }
         self.asleep = (self.asleep + slept.saturating_sub(self.period())).saturating_sub(slept / 2);
         for peer in self.peers.iter_mut().filter(|peer| !peer.gone) {

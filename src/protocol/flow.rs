@@ -15,6 +15,7 @@ use super::notice::Notice;
 use super::outbox::Outbox;
 use super::{Nanos, To};
 use crate::limits::{ACCEPTORS_MAX, CREDIT_SHARE, MS, PACKET_COST, PATIENCE, RECEIVERS_MAX};
+use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::Room;
 use wire::{Ballot, ProcessId, Report, Role};
@@ -246,6 +247,8 @@ pub struct FlowControl {
     /// The receive buffer of this process. While it knows no receiver it assumes that they have as
     /// much.
     own_space: u32,
+    /// The receiver that said farewell last. Its last report comes to another socket, perhaps later.
+    ended: Option<ProcessId>,
 }
 
 impl FlowControl {
@@ -264,6 +267,7 @@ impl FlowControl {
             suspect,
             left_lately: (0, 0),
             own_space: u32::MAX,
+            ended: None,
         }
     }
 
@@ -296,7 +300,8 @@ impl FlowControl {
         let read_until = room.read_until.get().clamp(self.sent.first, self.sent.until);
         let (space, drops) = (room.space.get(), room.drops.get());
         let Some(receiver) = self.receivers.iter_mut().find(key) else {
-            if sender.role == Role::Acceptor || self.receivers.len() < RECEIVERS_MAX {
+            let has_ended = self.ended == Some(sender) && !planted(Bug::EndedReceiverAwaited);
+            if !has_ended && (sender.role == Role::Acceptor || self.receivers.len() < RECEIVERS_MAX) {
                 // What was sent before it came is not in its buffer. If there are too many
                 // receivers, this one is served unwatched.
                 let mut receiver = TrackedReceiver::new(now, sender, self.sent.until, room);
@@ -344,6 +349,7 @@ impl FlowControl {
 
     /// A receiver ends: the leader waits for it no more.
     pub fn ends(&mut self, sender: ProcessId) {
+        self.ended = Some(sender);
         let ended = |receiver: &TrackedReceiver| (receiver.role, receiver.id) == (sender.role, sender.id);
         self.receivers.retain(|receiver| !ended(receiver) || receiver.incarnation != sender.incarnation);
     }

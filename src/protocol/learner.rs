@@ -239,6 +239,9 @@ impl Process for Learner {
             }
             Body::Checkpoint(body) => {
                 let next = self.delivered_until();
+                if body.kept_from.get() > next {
+                    self.catch_up.repaired(next); // this is no silence, so it soon asks the next acceptor
+                }
                 if let Some(kept_from) = self.learned.hears_checkpoint(packet.sender.id, body) {
                     // Another one may still have it. Only time tells that it does not send it.
                     let (_, since) = *self.trimmed.insert(match self.trimmed {

@@ -46,7 +46,8 @@ pub struct Outbox {
     sequence: u64,
     /// The records that must be durable before the packets leave. `None`: the process keeps no log.
     journal: Option<Frame>,
-    bytes: Box<[u8]>,
+    /// It grows within its first capacity, so that a start clears nothing that it never uses.
+    bytes: Vec<u8>,
     used: usize,
     packets: Vec<Queued>,
     /// Packets that did not fit.
@@ -75,7 +76,7 @@ impl Outbox {
             log_id: 0,
             sequence: 0,
             journal: None,
-            bytes: vec![0; OUTBOX_BYTES].into_boxed_slice(),
+            bytes: Vec::with_capacity(OUTBOX_BYTES),
             used: 0,
             packets: Vec::with_capacity(OUTBOX_PACKETS),
             overflowed: 0,
@@ -155,6 +156,7 @@ impl Outbox {
             return self.stop(Stop::Numbers);
         }
         let stamp = Stamp { sequence: self.sequence, log: self.log_id, flags };
+        self.bytes.resize(self.bytes.len().max(self.used + self.layout.packet), 0);
         let room = &mut self.bytes[self.used..];
         let length = match &self.sealer {
             None => wire::encode(room, self.layout, self.me, stamp, body, tail),
@@ -194,7 +196,7 @@ impl Outbox {
 
     /// How many more packets of full length fit.
     pub fn room(&self) -> usize {
-        ((self.bytes.len() - self.used) / self.layout.packet).min(OUTBOX_PACKETS - self.packets.len())
+        ((OUTBOX_BYTES - self.used) / self.layout.packet).min(OUTBOX_PACKETS - self.packets.len())
     }
 
     /// Arms a timer of this role, or moves it.

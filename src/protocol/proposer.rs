@@ -126,8 +126,18 @@ impl Proposer {
         self.proposals.highest()
     }
 
+    /// What it knows of the log, for checks from outside.
+    pub fn proposals(&self) -> &Proposals {
+        &self.proposals
+    }
+
     fn stage(&self) -> Stage {
         self.proposals.stage()
+    }
+
+    /// Whether it runs phase 1 for a further span. It still counts as the leader then.
+    fn is_between_spans(&self) -> bool {
+        self.stage() == Stage::Preparing && self.proposals.recover_until() > 0
     }
 
     fn frontier(&self) -> u64 {
@@ -264,7 +274,10 @@ impl Process for Proposer {
     }
 
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
-        if !self.identity.admit(now, from, packet, out) || !self.belongs(now, packet, out) {
+        if !self.identity.admit(now, from, packet, out) {
+            return self.introduce(now, from, packet, out);
+        }
+        if !self.belongs(now, packet, out) {
             return;
         }
         if packet.sender.role == Role::Proposer {

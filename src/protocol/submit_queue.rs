@@ -8,7 +8,7 @@ use super::safety::sessions::Sessions;
 use crate::limits::SESSIONS;
 use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
-use wire::{Ack, AckRecord, BEYOND_BITS, Entry, HEADER_LEN, Role, SessionStatus, flags, sequence_field};
+use wire::{Ack, AckRecord, BEYOND_BITS, Entry, Role, SessionStatus, flags, sequence_field};
 use zerocopy::{FromZeros, IntoBytes};
 
 /// What every client may have on the way, in packets.
@@ -211,7 +211,10 @@ impl SubmitQueue {
         let least = FIRST_PACKETS as u64 * cost(packet);
         let credit = (whole / self.active.0).max(least).min(u32::MAX.into()) as u32;
         let mut records: heapless::Vec<AckRecord, 18> = heapless::Vec::new();
-        let per_packet = 18.min((packet - HEADER_LEN - size_of::<Ack>()) / size_of::<AckRecord>());
+        let layout = out.layout();
+        let room = layout.room_behind(size_of::<Ack>())
+            + if planted(Bug::AckWithoutTrailer) { layout.trailer } else { 0 };
+        let per_packet = records.capacity().min(room / size_of::<AckRecord>());
         let mut add = |record: AckRecord, out: &mut Outbox| {
             let _ = records.push(record);
             if records.len() == per_packet {

@@ -1,5 +1,10 @@
 //! The world's dice: everything that is random in a run comes from its seed.
 
+/// Adds a number to a hash.
+pub fn mix(hash: u64, number: u64) -> u64 {
+    (hash ^ number).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(29)
+}
+
 /// SplitMix64 (Steele, Lea, Flood 2014).
 #[derive(Clone, Debug)]
 pub struct Chance(u64);

@@ -76,7 +76,7 @@ impl fmt::Display for SweepCoverage {
         writeln!(f, "Acceptors that had lost their memory joined again {rejoined} times.")?;
         writeln!(f, "The longest log had {longest} instances.")?;
         writeln!(f, "Faults while clients submitted:")?;
-        for (kind, (name, _)) in FAULTS.iter().enumerate() {
+        for (kind, (name, ..)) in FAULTS.iter().enumerate() {
             let count = faults.get(&kind).copied().unwrap_or(0);
             writeln!(f, "{count:>9}  {name}")?;
         }

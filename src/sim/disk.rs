@@ -168,8 +168,10 @@ impl Disk {
         }
         let numbers: Vec<u64> = self.segments.keys().copied().collect();
         let segment = chance.pick(&numbers);
-        let used = self.segments[&segment].iter().rposition(|byte| *byte != 0);
-        (segment, chance.below(used.map_or(1, |last| last as u64 + 1)))
+        let last = self.segments[&segment].chunks(SECTOR).rposition(|sector| sector != [0; SECTOR]);
+        // Most frames are short. Their records stand at the beginning of a sector.
+        let within = chance.pick(&[160, SECTOR as u64]);
+        (segment, chance.below(last.unwrap_or(0) as u64 + 1) * SECTOR as u64 + chance.below(within))
     }
 
     /// An empty disk in its place.

@@ -10,16 +10,15 @@ use super::chance::Chance;
 use super::failure;
 use super::script::Script;
 use super::{Explored, Run, Story, Watch, World};
-use crate::limits::MS;
-use crate::protocol::Nanos;
+
 use std::collections::BTreeSet;
 
 /// Seeds of a family.
 pub const FAMILY: u64 = 16;
 /// Branches that a family remembers.
 const BRANCHES: usize = 12;
-/// No run branches off later, so that runs stay short.
-const LATEST: Nanos = 40_000 * MS;
+/// No run branches off after more events, so that runs stay short.
+const LATEST: u64 = 10_000;
 
 /// Where later runs may branch off.
 struct Branch {
@@ -59,7 +58,7 @@ impl Explorer {
         self.next += 1;
         let mut chance = Chance::new(!seed);
         let branch = match self.branches.len() as u64 {
-            some @ 1.. if chance.percent(60) => Some(&self.branches[chance.below(some) as usize]),
+            some @ 1.. if chance.percent(30) => Some(&self.branches[chance.below(some) as usize]),
             _ => None,
         };
         let (world_seed, mut script, mut adversary) = match branch {
@@ -72,7 +71,10 @@ impl Explorer {
         let result = failure::catch(|| {
             world.run(&script)?;
             loop {
-                if world.now() < LATEST && adversary.may_turn() && self.reached.insert(world.state()) {
+                if world.counts().events < LATEST
+                    && adversary.may_turn()
+                    && self.reached.insert(world.state())
+                {
                     branches.push((script.sentences.len(), adversary.clone()));
                 }
                 let Some(text) = adversary.next(&world) else { return Ok(()) };

@@ -91,6 +91,8 @@ pub struct Network {
     pub holds: Vec<Cut>,
     /// Some hear only each other, and nobody else hears them.
     pub islands: Vec<Vec<Who>>,
+    /// These hear each other, whatever else is cut.
+    connected: Vec<Who>,
     /// By sender's and receiver's place: a burst of losses goes on (Gilbert 1960).
     bursting: Vec<Vec<bool>>,
 }
@@ -101,6 +103,13 @@ impl Network {
         *self = Network::default();
     }
 
+    /// Lets these processes hear each other. Other links stay broken if they lose all kinds of packets.
+    pub fn connect(&mut self, some: &[Who]) {
+        self.weather = Weather::default();
+        self.cuts.retain(|cut| cut.kind.is_none());
+        self.connected = some.to_vec();
+    }
+
     /// Nothing is cut any more.
     pub fn mend(&mut self) {
         self.cuts.clear();
@@ -109,10 +118,13 @@ impl Network {
 
     /// Whether a process is on an island.
     pub fn cut_off(&self, who: ProcessId) -> bool {
-        self.islands.iter().any(|island| lives_on(island, who))
+        self.islands.iter().any(|island| lives_on(island, who)) && !lives_on(&self.connected, who)
     }
 
     pub fn passes(&self, hop: &Hop) -> bool {
+        if lives_on(&self.connected, hop.from) && lives_on(&self.connected, hop.to) {
+            return true;
+        }
         let parted = |island: &Vec<Who>| lives_on(island, hop.from) != lives_on(island, hop.to);
         if self.islands.iter().any(parted) {
             return false;

@@ -1,5 +1,7 @@
 //! One start of one process: a role, its outbox, its timers, its receive buffers, its own clock.
 
+use super::chance::Chance;
+use super::check::evidence::Evidence;
 use super::check::logs::Bond;
 use super::clock::Clock;
 use super::disk::Disk;
@@ -19,7 +21,16 @@ use crate::protocol::safety::memory::Memory;
 use crate::protocol::safety::value_list::Position;
 use crate::protocol::{Nanos, Outbox, Process, Setup};
 use core::net::{Ipv4Addr, SocketAddr};
-use wire::{Layout, MIGRATION, Packet, ProcessId, Refusal, Role};
+use wire::sealing::Sealer;
+use wire::{Ballot, Key, Keys, Layout, Packet, ProcessId, Refusal, Role};
+
+/// What a learner prints, and how.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LearnerView {
+    pub format: ValueFormat,
+    /// `None`: all that the acceptors keep.
+    pub from: Option<Position>,
+}
 
 /// The process itself.
 pub enum Actor {
@@ -30,18 +41,12 @@ pub enum Actor {
 }
 
 impl Actor {
-    fn new(setup: Setup, memory: Memory) -> Actor {
+    fn new(setup: Setup, memory: Memory, view: LearnerView) -> Actor {
         match setup.me.role {
             Role::Client => Actor::Client(Box::new(Client::new(setup))),
             Role::Proposer => Actor::Proposer(Box::new(Proposer::new(setup))),
             Role::Acceptor => Actor::Acceptor(Box::new(Acceptor::remembering(setup, memory))),
-            Role::Learner => {
-                let from = match setup.me.id {
-                    MIGRATION => Some(Position { instance: u64::MAX, ..Position::START }),
-                    _ => (setup.sizes.keep == u64::MAX).then_some(Position::START),
-                };
-                Actor::Learner(Box::new(Learner::new(setup, ValueFormat::Value, from)))
-            }
+            Role::Learner => Actor::Learner(Box::new(Learner::new(setup, view.format, view.from))),
             Role::Observer => unreachable!("scripts name the roles of a cluster"),
         }
     }
@@ -87,6 +92,22 @@ pub fn listed(role: Role, id: u16) -> Option<usize> {
 /// The number of an address.
 pub fn number(address: SocketAddr) -> usize {
     usize::from(address.port().wrapping_sub(PORT))
+}
+
+/// The key of every cluster that has one.
+pub fn keys() -> Keys {
+    Keys::parse(&Key::new(1, core::array::from_fn(|at| Chance::new(at as u64).draw() as u8)).line())
+        .expect("a key reads its own line")
+}
+
+fn outbox(setup: &Setup) -> Outbox {
+    let mut out = Outbox::new(setup.layout, setup.me);
+    if setup.layout.is_sealed() {
+        // Packets take another way out if they are encrypted, so some processes do each.
+        let encrypts = setup.seed.is_multiple_of(2);
+        out.seal_with(Sealer::new(keys().first(), setup.layout.cluster, setup.me, encrypts));
+    }
+    out
 }
 
 /// A packet in a socket's receive buffer.
@@ -147,6 +168,12 @@ pub struct Node {
     pub printed: usize,
     /// It has printed something. Until then it may still begin with a later checkpoint.
     pub prints: bool,
+    pub view: LearnerView,
+    pub evidence: Evidence,
+    /// An acceptor: the checker has seen what it holds for the instances below.
+    pub checked_until: u64,
+    /// An acceptor: the last life in which it was a member, as far as it remembers.
+    pub life: u64,
     /// Which log it belongs to for good.
     pub bond: Bond,
     /// The order goes on in another cluster, and it waits for that one.
@@ -175,14 +202,15 @@ pub struct Birth {
     pub journal: Option<Journal<Disk>>,
     /// What it says.
     pub memory: Memory,
+    pub view: LearnerView,
     /// `None`: there is multicast.
     pub roster: Option<Roster>,
 }
 
 impl Node {
     pub fn new(birth: Birth) -> Node {
-        let Birth { setup, place, clock, now, space, read_max, feed, journal, memory, roster } = birth;
-        let out = Outbox::new(setup.layout, setup.me);
+        let Birth { setup, place, clock, now, space, read_max, feed, journal, memory, view, roster } = birth;
+        let out = outbox(&setup);
         let presence = Presence::new(setup.me, setup.suspect, setup.seed);
         let mut node = Node {
             me: setup.me,
@@ -191,7 +219,11 @@ impl Node {
             out: if journal.is_some() { out.durable() } else { out },
             journal,
             layout: setup.layout,
-            actor: Actor::new(setup, memory),
+            view,
+            evidence: Evidence::new(&setup.acceptors),
+            checked_until: 0,
+            life: memory.life(),
+            actor: Actor::new(setup, memory, view),
             clock,
             sockets: Default::default(),
             read_max: read_max as usize,
@@ -216,11 +248,20 @@ impl Node {
         node
     }
 
+    /// The acceptor, if this is one and it may vote.
+    pub fn member(&self) -> Option<&Acceptor> {
+        match &self.actor {
+            Actor::Acceptor(acceptor) if acceptor.is_member() => Some(acceptor),
+            _ => None,
+        }
+    }
+
     /// Goes on in another cluster, as the reactor does.
     pub fn go_over(&mut self, setup: Setup, roster: Option<Roster>, now: Nanos, packets: &mut Packets) {
         self.bury(packets);
         (self.me, self.address, self.layout) = (setup.me, setup.address, setup.layout);
-        self.out = Outbox::new(setup.layout, setup.me);
+        self.out = outbox(&setup);
+        self.view.from = None;
         self.presence = Presence::new(setup.me, setup.suspect, setup.seed);
         self.roster = roster;
         self.actor.process().go_over(setup);
@@ -299,7 +340,7 @@ impl Node {
         packets: &mut Packets,
         refused: &mut [u64; Refusal::COUNT],
     ) -> Result<(), Failure> {
-        let Node { sockets, actor, out, read_max, presence, roster, passed_on, layout, .. } = self;
+        let Node { sockets, actor, out, read_max, presence, roster, passed_on, layout, evidence, .. } = self;
         let socket = &mut sockets[socket];
         let count = socket.inbox.len().min(*read_max);
         self.busy_until += PER_PACKET * count as u64;
@@ -340,6 +381,13 @@ impl Node {
                             roster.hears(local, from, &packet, out);
                         }
                         actor.process().packet(local, from, &packet, out);
+                        match actor {
+                            Actor::Proposer(proposer) => {
+                                evidence.note(proposer.proposals().ballot(), &packet)
+                            }
+                            Actor::Acceptor(_) => evidence.note(Ballot::ZERO, &packet),
+                            _ => {}
+                        }
                     }
                 }
                 Err(refusal) => refused[refusal.index()] += 1,

@@ -3,10 +3,10 @@
 use super::failure::Failure;
 use super::network::Who;
 use super::node::Actor;
-use super::script::{Crash, DiskFate, Expectation, Moment, Script, Sentence, Turn};
+use super::script::{Counter, Crash, DiskFate, Expectation, Moment, Script, Sentence, Turn};
 use super::story::Seconds;
-use super::world::World;
-use crate::protocol::Nanos;
+use super::world::{Counts, World};
+
 use wire::{Ballot, Role};
 
 impl World {
@@ -18,7 +18,12 @@ impl World {
         self.storage.remembers = script.mentions_older_disks();
         for (text, sentence) in &script.sentences {
             self.tell(format_args!("--- {text}"));
+            let before = self.now();
             self.perform(sentence, text)?;
+            self.performed += 1;
+            if self.now() > before {
+                self.audit()?;
+            }
         }
         Ok(())
     }
@@ -30,6 +35,7 @@ impl World {
                 self.perform(then, text)?;
             }
             Sentence::Wait(time) => self.wait(*time)?,
+            Sentence::Pass(time) => _ = self.until(self.now() + time, |_| false)?,
             Sentence::WaitFor(kind, time) => self.wait_for(*kind, *time)?,
             Sentence::Expect(expectation) => self.expect(expectation, text)?,
             Sentence::WithinClaims => self.budget.promised = true,
@@ -98,6 +104,13 @@ impl World {
             Sentence::FarAbove => self.campaign_far_above(),
             Sentence::Migrate => self.migrate()?,
             Sentence::NoMulticast => self.leave_multicast()?,
+            Sentence::Sealed => self.use_key()?,
+            Sentence::BeginCounting => self.baseline = *self.counts(),
+            Sentence::WaitLimit(events) => self.wait_limit = *events,
+            Sentence::Rehearse(who, bits) => self.rehearse(*who, *bits)?,
+            Sentence::Format(format) => self.conditions.view.format = *format,
+            Sentence::From(from) => self.conditions.view.from = *from,
+            Sentence::Recover(some) => self.recover(some),
             Sentence::Heal => {
                 self.network.mend();
                 self.network.weather.loss = 0;
@@ -110,10 +123,22 @@ impl World {
                 self.habits.clear();
                 self.slow_turns.clear();
                 self.wake_all();
-                self.mend_disks();
+                self.mend_disks(Who { role: Role::Acceptor, id: None });
             }
         }
         Ok(())
+    }
+
+    fn recover(&mut self, some: &[Who]) {
+        self.network.connect(some);
+        self.release();
+        self.doomed.clear();
+        for who in some {
+            self.habits.retain(|recurring| !recurring.concerns(*who));
+            self.slow_turns.push((*who, 0));
+            self.pause(*who, 0);
+            self.mend_disks(*who);
+        }
     }
 
     fn turns(&mut self, turn: Turn) {
@@ -129,14 +154,26 @@ impl World {
         }
     }
 
-    fn wait(&mut self, time: Nanos) -> Result<(), Failure> {
-        self.until(self.now() + time, |_| false).map(|_| ())
-    }
-
     fn expect(&mut self, expectation: &Expectation, text: &str) -> Result<(), Failure> {
         let now = self.now();
+        let unmet =
+            |how| Failure::Unmet { expectation: text.trim_start_matches("expect ").to_owned(), text: how };
         let met = match *expectation {
             Expectation::AllDelivered { within } => self.until(now + within, World::complete)?,
+            Expectation::CaughtUp { within } => self.until(now + within, World::has_caught_up)?,
+            Expectation::ClientsDone { within } => {
+                self.until(now + within, |world| !world.is_running(Role::Client, None))?
+            }
+            Expectation::AtMost(most, counter) => {
+                let count = |counts: &Counts| match counter {
+                    Counter::Packets => counts.sent.iter().sum(),
+                    Counter::Campaigns => counts.campaigns,
+                    Counter::Overflows => counts.overflowed,
+                };
+                let count = count(self.counts()) - count(&self.baseline);
+
+                return if count <= most { Ok(()) } else { Err(unmet(format!("there were {count}"))) };
+            }
             Expectation::NothingDelivered => self.frontier() == 0,
             Expectation::Delivered { values, within } => {
                 self.until(now + within, |world| world.lines() >= values)?
@@ -170,14 +207,12 @@ impl World {
             Expectation::Moved { within } => self.until(now + within, |world| world.migration.is_none())?,
             Expectation::Ended(who) => self.ended().iter().any(|ended| who.is(ended.who)),
         };
+
         if met {
             return Ok(());
         }
         let standing = self.standing().join("\n  ");
-        Err(Failure::Unmet {
-            expectation: text.trim_start_matches("expect ").to_owned(),
-            text: format!("it is {} now, and\n  {standing}", Seconds(self.now())),
-        })
+        Err(unmet(format!("it is {} now, and\n  {standing}", Seconds(self.now()))))
     }
 
     /// Who leads, of those that are not cut off.

@@ -3,7 +3,7 @@
 use super::packets::PacketId;
 use crate::protocol::Nanos;
 use core::cmp::{Ordering, Reverse};
-use std::collections::BinaryHeap;
+use std::collections::{BinaryHeap, VecDeque};
 
 /// What happens to a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +41,8 @@ impl PartialOrd for Event {
 }
 impl Ord for Event {
     fn cmp(&self, other: &Event) -> Ordering {
-        (self.at, self.order).cmp(&(other.at, other.order))
+        let key = |event: &Event| u128::from(event.at) << 64 | u128::from(event.order);
+        key(self).cmp(&key(other))
     }
 }
 
@@ -49,6 +50,10 @@ impl Ord for Event {
 #[derive(Default)]
 pub struct Queue {
     heap: BinaryHeap<Reverse<Event>>,
+    /// Events of the present moment. They are many, and need no sorting.
+    present: VecDeque<Event>,
+    /// The time of the last event that was taken.
+    now: Nanos,
     orders: u32,
 }
 
@@ -58,19 +63,26 @@ impl Queue {
     pub fn push(&mut self, at: Nanos, node: usize, what: What) {
         self.orders = self.orders.checked_add(1).expect("a run has fewer than four billion events");
         let node = u16::try_from(node).expect("a run has fewer than 65,536 starts");
-        self.heap.push(Reverse(Event { at, order: self.orders, node, what }));
+        let event = Event { at, order: self.orders, node, what };
+        if at == self.now {
+            self.present.push_back(event);
+        } else {
+            self.heap.push(Reverse(event));
+        }
     }
 
     /// When the next event happens.
     pub fn next(&self) -> Option<Nanos> {
-        self.heap.peek().map(|Reverse(event)| event.at)
+        self.present.front().or(self.heap.peek().map(|Reverse(event)| event)).map(|event| event.at)
     }
 
     /// The next event, if it happens by then.
     pub fn pop(&mut self, until: Nanos) -> Option<Event> {
+        self.now = self.next().filter(|next| *next <= until)?;
+        // What the heap has for this moment was made earlier.
         match self.heap.peek() {
-            Some(Reverse(event)) if event.at <= until => self.heap.pop().map(|Reverse(event)| event),
-            _ => None,
+            Some(Reverse(event)) if event.at == self.now => self.heap.pop().map(|Reverse(event)| event),
+            _ => self.present.pop_front(),
         }
     }
 }

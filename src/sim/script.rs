@@ -41,12 +41,20 @@
 //! acceptors hear of an instance far ahead
 //! acceptors hear of ballots far above
 //! the cluster moves                                          (to new acceptors and proposers, with `paxos migrate`)
+//! packets are sealed                                         (before anybody starts: the cluster has a key)
+//! learners print json           learners print lines         (for those who start from now on)
+//! learners begin at instance 7 value 2                       learners begin as usual
+//! rehearse a restart of acceptors with 3 flipped bits        (from copies of their disks)
+//! acceptor 1, proposer 2, clients recover                    (they are well and hear each other; other faults stay)
+//! waits end after 500 events    pass 2s                      (a wait that never ends early)
 //! heal                          calm
 //! wait 2s                       after 20ms crash proposer 1  wait for 1b at most 30us   (until one is sent)
 //! expect all delivered within 20s        expect nothing delivered        expect 50 delivered within 3s
 //! expect 50 more delivered within 3s     (than when this sentence is reached)
 //! expect proposer 2 leads within 8s      expect one leader within 8s     expect proposer 1 ended
 //! expect ballots still for 10s within 60s                        expect acceptors whole within 5s
+//! expect clients done within 3s          expect everybody caught up within 3s    (acceptors and proposers)
+//! begin counting                         expect at most 90 packets               (or campaigns, or overflows)
 //! expect the cluster moved within 5s                             (at once if it does not move)
 //! ```
 //!
@@ -60,6 +68,8 @@ use super::failure::Failure;
 use super::network::{Cut, Who};
 use super::stream::Shape;
 use crate::protocol::Nanos;
+use crate::protocol::safety::deliver::ValueFormat;
+use crate::protocol::safety::value_list::Position;
 use core::fmt;
 use wire::{Kind, Role};
 
@@ -155,6 +165,15 @@ pub enum Fault {
     Sleeps(Nanos),
 }
 
+/// What a script can set a bound on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Counter {
+    Packets,
+    Campaigns,
+    /// Packets that a full receive buffer dropped.
+    Overflows,
+}
+
 /// What must have come about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expectation {
@@ -187,6 +206,16 @@ pub enum Expectation {
     Whole {
         within: Nanos,
     },
+    /// Every acceptor and proposer that is not cut off has all of the log.
+    CaughtUp {
+        within: Nanos,
+    },
+    /// No client runs any more.
+    ClientsDone {
+        within: Nanos,
+    },
+    /// Since [`Sentence::BeginCounting`].
+    AtMost(u64, Counter),
     Ended(Who),
     Moved {
         within: Nanos,
@@ -198,6 +227,8 @@ pub enum Expectation {
 pub enum Sentence {
     After(Nanos, Box<Sentence>),
     Wait(Nanos),
+    /// A wait that never ends early.
+    Pass(Nanos),
     /// Waits until a packet of this kind is sent, or so long.
     WaitFor(Kind, Nanos),
     Expect(Expectation),
@@ -263,6 +294,17 @@ pub enum Sentence {
     FarAbove,
     Migrate,
     NoMulticast,
+    Sealed,
+    BeginCounting,
+    /// Waits end early after this many events.
+    WaitLimit(u64),
+    /// Restarts acceptors from copies of their disks, in which this many bits are flipped.
+    Rehearse(Who, u64),
+    /// For learners that start from now on.
+    Format(ValueFormat),
+    From(Option<Position>),
+    /// The faults of these processes end, and those of the links between them. All others stay.
+    Recover(Vec<Who>),
     Heal,
     Calm,
 }

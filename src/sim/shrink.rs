@@ -23,8 +23,10 @@ const PAIR_REACH: usize = 8;
 /// Leaves out sentences, and then halves numbers, as long as a run of the same seed fails in the same
 /// way and `go_on` returns true.
 pub fn shrink(seed: u64, script: &Script, failure: &Failure, mut go_on: impl FnMut() -> bool) -> Shrunk {
-    let viable = run(seed, script, Story::Untold).world.is_viable();
-    let mut best = Shrunk { script: script.clone(), failure: failure.clone(), runs: 1, viable };
+    let world = run(seed, script, Story::Untold).world;
+    let (viable, mut script) = (world.is_viable(), script.clone());
+    script.sentences.truncate(world.performed + 1);
+    let mut best = Shrunk { script, failure: failure.clone(), runs: 1, viable };
     loop {
         let before = best.script.clone();
         best.leave_out(seed, &mut go_on);
@@ -45,6 +47,7 @@ impl Shrunk {
         let unmet = matches!(self.failure, Failure::Unmet { .. });
         match run.result {
             _ if unmet && self.viable && !run.world.is_viable() => false,
+            _ if unmet && run.world.performed + 1 < candidate.sentences.len() => false, // an earlier one
             Err(failure) if failure.is_like(&self.failure) => {
                 (self.script, self.failure) = (candidate, failure);
                 true
@@ -110,7 +113,10 @@ impl Script {
     /// Leaves out what may be left out of these sentences. Returns how many.
     fn leave_out(&mut self, range: Range<usize>, failure: &Failure) -> usize {
         let before = self.sentences.len();
-        let fair = self.sentences.iter().rposition(|(_, s)| matches!(s, Sentence::Calm | Sentence::Heal));
+        let fair = self
+            .sentences
+            .iter()
+            .rposition(|(_, s)| matches!(s, Sentence::Calm | Sentence::Heal | Sentence::Recover(_)));
         let mut at = 0;
         self.sentences.retain(|(_, sentence)| {
             // What ends all faults, and what comes behind that, stands where all faults have ended.
@@ -131,8 +137,10 @@ fn dispensable(sentence: &Sentence, after_all: bool, failure: &Failure) -> bool 
         return true;
     }
     match sentence {
-        Sentence::Acceptors { .. } | Sentence::Several { .. } | Sentence::Submit { .. } => false,
-        Sentence::Expect(_) => false,
+        Sentence::Acceptors { .. }
+        | Sentence::Several { .. }
+        | Sentence::Suspicion(_)
+        | Sentence::WithinClaims => false,
         _ => !after_all,
     }
 }
@@ -171,9 +179,7 @@ mod tests {
         let script = Script::parse(text).unwrap();
         let failure = run(3, &script, Story::Untold).result.unwrap_err();
         let shrunk = shrink(3, &script, &failure, || true);
-        let needed = "1 acceptors; 1 proposers; 1 learners; client 1 submits 100 values; \
-                      expect 100 delivered within 5s; crash proposers; expect one leader within 4s; \
-                      expect all delivered within 9s";
+        let needed = "1 acceptors; 1 proposers; 1 learners; crash proposers; expect one leader within 4s";
         assert_eq!(shrunk.script.to_string(), needed);
         assert!(shrunk.failure.is_like(&failure) && shrunk.runs < 100, "{} runs", shrunk.runs);
     }

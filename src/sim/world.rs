@@ -5,6 +5,7 @@ mod habits;
 mod judge;
 mod lives;
 mod migration;
+mod rehearsal;
 mod storage;
 mod turn;
 
@@ -13,7 +14,7 @@ use super::budget::Budget;
 use super::chance::Chance;
 use super::check::{Checked, Checker};
 use super::network::{Network, Who};
-use super::node::Node;
+use super::node::{LearnerView, Node};
 use super::packets::Packets;
 use super::queue::{Queue, What};
 use super::script::{Crash, Input};
@@ -26,6 +27,7 @@ use carry::Old;
 use habits::Recurring;
 use migration::Migration;
 use storage::Storage;
+use wire::sealing::Opener;
 use wire::{Kind, ProcessId, Refusal, Role};
 
 /// A process that ended by itself.
@@ -42,6 +44,8 @@ pub struct Counts {
     pub events: u64,
     /// Packets sent, by kind.
     pub sent: [u64; Kind::ALL.len() + 1],
+    /// Ballots that proposers began.
+    pub campaigns: u64,
     /// Packets lost because a receive buffer was full.
     pub overflowed: u64,
     /// Damaged packets, by why they were refused.
@@ -68,6 +72,7 @@ pub(super) struct Conditions {
     pub sizes: LogSizes,
     /// Everybody gets a copy of what is sent to its groups.
     pub unicast: bool,
+    pub view: LearnerView,
 }
 
 /// The first one's.
@@ -86,6 +91,14 @@ pub struct World {
     pub(super) storage: Storage,
     /// A script waits until a packet of this kind is sent.
     awaited: Option<Kind>,
+    /// Sentences that were performed to their end.
+    pub(super) performed: usize,
+    /// A wait ends early after this many events.
+    pub(super) wait_limit: u64,
+    /// The counts when the script began to count.
+    pub(super) baseline: Counts,
+    /// Opens sealed packets. `None`: the cluster has no key.
+    opener: Option<Opener>,
     /// How late timers wake a process at most.
     pub(super) late: Nanos,
     /// Whose turns take longer, and by how much; the last word counts.
@@ -144,9 +157,14 @@ impl World {
                 suspect: 5_000 * MS,
                 sizes: LogSizes::default(),
                 unicast: false,
+                view: LearnerView::default(),
             },
             storage: Storage::default(),
             awaited: None,
+            wait_limit: u64::MAX,
+            performed: 0,
+            baseline: Counts::default(),
+            opener: None,
             late: 0,
             slow_turns: Vec::new(),
             doomed: Vec::new(),

@@ -35,7 +35,9 @@ const _: () = assert!(
         + TRAILER_LEN
         <= PACKET_MIN
 );
-const _: () = assert!(HEADER_LEN + size_of::<Roster>() + LISTENERS_MAX * size_of::<Listener>() <= PACKET_MIN);
+const _: () = assert!(
+    HEADER_LEN + size_of::<Roster>() + LISTENERS_MAX * size_of::<Listener>() + TRAILER_LEN <= PACKET_MIN
+);
 const _: () = assert!(HEADER_LEN + size_of::<Tally>() + HEARD_MAX * size_of::<Heard>() <= PACKET_MIN);
 // A batch that was proposed must fit a repair, too: the same batch travels in 2a and in value
 // packets.

@@ -6,7 +6,7 @@ use super::SCAN;
 use crate::journal::OldBatches;
 use crate::limits::{FETCH_BURST, FETCH_BURST_DURABLE, FETCH_JOBS, READ_INSTANCES};
 use core::net::SocketAddr;
-use wire::{Checkpoint, Fetch, RANGES_MAX, Range, RangeRecord};
+use wire::{Fetch, RANGES_MAX, Range, RangeRecord};
 
 /// Instances that somebody asked for.
 #[derive(Clone, Debug)]
@@ -15,9 +15,9 @@ struct Job {
     /// Everything that was accepted, or only what is known decided.
     undecided: bool,
     ranges: heapless::Vec<Range, RANGES_MAX>,
-    /// Where the asker can begin instead. It comes behind the first repairs, so that it takes no
-    /// space from them.
-    checkpoint: Option<Checkpoint>,
+    /// The first instance that was asked for, until the asker is told where it can begin instead. That
+    /// comes behind the first repairs, so that it takes no space from them.
+    first: Option<u64>,
 }
 
 #[derive(Default)]
@@ -27,13 +27,13 @@ pub(super) struct History {
 
 impl History {
     /// Somebody asks. Its latest request replaces its earlier one, which it no longer waits for.
-    pub fn ask(&mut self, state: &AcceptorState, fetch: &Fetch, ranges: &[RangeRecord]) {
+    pub fn ask(&mut self, fetch: &Fetch, ranges: &[RangeRecord]) {
         let first = RangeRecord::all(ranges).next().map(|range| range.first);
         let job = Job {
             to: fetch.to(),
             undecided: !fetch.ballot.get().is_zero(),
             ranges: RangeRecord::all(ranges).take(RANGES_MAX).collect(),
-            checkpoint: first.and_then(|first| state.checkpoint(first)),
+            first,
         };
         let same = |other: &&mut Job| (other.to, other.undecided) == (job.to, job.undecided);
         if let Some(earlier) = self.jobs.iter_mut().find(same) {
@@ -75,7 +75,7 @@ impl History {
                 sent += 1;
             }
         }
-        self.put_back(job, out);
+        self.put_back(state, job, out);
     }
 
     /// Sends what was read from the disk for the first job, if that is what it waits for.
@@ -92,12 +92,12 @@ impl History {
             }
             range.first += 1;
         }
-        self.put_back(job, out);
+        self.put_back(state, job, out);
     }
 
     /// The rest of a job follows after the others.
-    fn put_back(&mut self, mut job: Job, out: &mut Outbox) {
-        if let Some(checkpoint) = job.checkpoint.take() {
+    fn put_back(&mut self, state: &AcceptorState, mut job: Job, out: &mut Outbox) {
+        if let Some(checkpoint) = job.first.take().and_then(|first| state.checkpoint(first)) {
             out.send(To::Peer(job.to), &checkpoint, &[]);
         }
         if job.ranges.iter().any(|range| !range.is_empty()) {

@@ -110,7 +110,6 @@ impl Client {
             self.former = record.former_values.get();
         }
         self.advance(decided);
-        self.sent_until = self.sent_until.max(self.decided_until);
     }
 
     /// Forgets the entries below, which are decided.
@@ -125,6 +124,7 @@ impl Client {
                 self.slots[at] = SentEntry::default();
             }
         }
+        self.sent_until = self.sent_until.max(self.decided_until);
     }
 }
 

@@ -21,6 +21,9 @@ pub(super) const SETTLE: Nanos = 50 * MS;
 const ASKS_DIRECT: u32 = 4;
 /// The proposer begins phase 1 of a span again if nothing of it came for this long.
 const STALE: Nanos = 300 * MS;
+/// How long a proposer that was cut off listens for the former leader. The two may first have to ask each
+/// other whether they run.
+const RECONNECT: Nanos = 200 * MS;
 /// Time in which acceptors can take what is proposed to them again.
 const REWINDS_APART: Nanos = 100 * MS;
 
@@ -40,6 +43,8 @@ pub(super) struct CampaignState {
     pub progress: Nanos,
     /// Acceptors that miss old instances get them proposed again, but not before this time.
     rewinds_at: Nanos,
+    /// This proposer lost the leader while it heard no majority either.
+    pub was_cut_off: bool,
 }
 
 impl CampaignState {
@@ -53,6 +58,7 @@ impl CampaignState {
             fetched_until: 0,
             progress: 0,
             rewinds_at: 0,
+            was_cut_off: false,
         }
     }
 
@@ -74,11 +80,21 @@ impl Proposer {
     /// Campaigns, unless no majority of the acceptors is heard. They would promise in vain, and
     /// another leader that is not heard either would lose the lead for nothing.
     pub(super) fn campaign_if_heard(&mut self, now: Nanos, out: &mut Outbox) {
-        if self.hears_majority(now, self.setup.suspect) {
+        // A proposer that is cut off may miss the leader somewhat sooner than the acceptors.
+        if !self.hears_majority(now, self.setup.suspect / 2) {
+            let is_cut_off = !self.hears_majority(now, self.setup.suspect) && !planted(Bug::ReturnsAsRival);
+            self.candidate.was_cut_off = is_cut_off && self.election.excuse_leader();
+            if now >= self.acceptors.asked + SETTLE {
+                self.acceptors.ask(now, out);
+                out.arm(CAMPAIGN, now + SETTLE);
+            }
+        } else if core::mem::take(&mut self.candidate.was_cut_off) {
+            // The leader may have worked all the time [Ongaro14 §9.6].
+            self.heartbeat(To::Group(Role::Proposer), flags::ASK, out);
+            self.candidate.starts_at = now + RECONNECT.min(self.setup.suspect / 2);
+            out.arm(CAMPAIGN, self.candidate.starts_at);
+        } else {
             self.campaign(now, out);
-        } else if now >= self.acceptors.asked + SETTLE {
-            self.acceptors.ask(now, out);
-            out.arm(CAMPAIGN, now + SETTLE);
         }
     }
 
@@ -134,13 +150,21 @@ impl Proposer {
     /// The retransmission timer fired in phase 1.
     pub(super) fn ask_promises_again(&mut self, now: Nanos, out: &mut Outbox) {
         self.leader.rto.expired();
-        if !self.proposals.has_quorum() {
-            self.ask_promises(out);
-        } else if now.saturating_sub(self.candidate.progress) > STALE {
+        let has_quorum = self.proposals.has_quorum();
+        let learns = has_quorum || self.proposals.should_learn() && !planted(Bug::DeadSourceAwaited);
+        if learns && now.saturating_sub(self.candidate.progress) > STALE {
+            if self.proposals.phase1().source(self.frontier(), 0).is_none()
+                && !planted(Bug::DeadCheckpointAwaited)
+            {
+                self.proposals.abandon_checkpoint(); // no acceptor that answers knows its pieces decided
+            }
             // The acceptors that told of it may have died since: ask everybody again.
             return self.begin_phase1(now, out);
-        } else {
+        }
+        if has_quorum {
             self.candidate.fetched_until = 0;
+        } else {
+            self.ask_promises(out);
         }
         out.arm(RETRANSMIT, now + self.leader.rto.timeout());
     }

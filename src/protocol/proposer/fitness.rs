@@ -60,9 +60,20 @@ impl Proposer {
         }
         // A process asks in vain for a decided instance: no acceptor is known to hold it. In a new
         // ballot phase 1 finds it again, see `Proposals::prepared`.
-        if self.leads() && self.repairs.asked_in_vain(suspect) {
+        if self.leads() && self.repairs.asked_in_vain(suspect) || self.lags_behind_acceptor(now) {
             self.step_down(now, out);
         }
+    }
+
+    /// Whether this leader is stuck on an instance that an acceptor knows decided. That acceptor casts no vote
+    /// once it has moved the instance to disk, or trimmed it. A new campaign learns the decision from it.
+    fn lags_behind_acceptor(&self, now: Nanos) -> bool {
+        let is_stuck = self.stage() == Stage::Leading
+            && now.saturating_sub(self.fitness.progress) >= self.setup.suspect / 4;
+        let mut heard = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
+        is_stuck
+            && !planted(Bug::DecidedVoteAwaited)
+            && heard.any(|said| said.at > self.fitness.progress && said.complete_until > self.frontier())
     }
 
     fn become_unfit(&mut self, now: Nanos, why: Notice, out: &mut Outbox) {

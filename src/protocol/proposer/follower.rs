@@ -37,6 +37,7 @@ impl Proposer {
         self.outranked(now, ballot, false, out);
         self.follower.reader.heard(ballot, from);
         self.election.leads(now, ballot, packet.header.sequence());
+        self.candidate.was_cut_off &= !self.election.is_led();
         if ballot > self.follower.ballot && self.stage() == Stage::Following {
             self.follower.ballot = ballot;
             self.follower.askers.begin(now);

@@ -9,13 +9,22 @@ use wire::{Body, Heartbeat, Packet, Role, flags};
 impl Proposer {
     pub(super) fn heartbeat(&self, to: To, ask: u8, out: &mut Outbox) {
         let mut flags = ask;
-        // Between two spans of phase 1 it still counts as the leader.
-        let between = self.stage() == Stage::Preparing && self.proposals.recover_until() > 0;
-        flags |= if self.stage() == Stage::Leading || between { flags::LEADING } else { 0 };
+
+        flags |= if self.stage() == Stage::Leading || self.is_between_spans() { flags::LEADING } else { 0 };
         flags |= if self.fitness.unfit { flags::UNFIT } else { 0 };
         flags |= if self.is_ready() { flags::READY } else { 0 };
         let body = Heartbeat { ballot: self.highest().into(), decided_until: self.decided_until().into() };
         out.send_flagged(to, flags, &body, &[]);
+    }
+
+    /// Repeats the first heartbeat when another proposer has answered that it runs. The two have ignored each
+    /// other until now, and would both campaign if they started together.
+    pub(super) fn introduce(&self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        let Body::Hello(hello, ..) = packet.body else { return };
+        let answers = hello.asked() == Some((Role::Proposer, packet.sender.id)) && !packet.has(flags::ASK);
+        if answers && now < self.candidate.starts_at && self.highest().is_zero() {
+            self.heartbeat(To::Peer(from), flags::ASK, out);
+        }
     }
 
     /// Tells the others at once when this proposer has fallen behind, or caught up. They wait for

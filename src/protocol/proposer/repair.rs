@@ -8,6 +8,7 @@ use super::super::safety::ballots::Stage;
 use super::super::safety::ranges::RangeSet;
 use super::{HeardAcceptor, NEARLY, Nanos, Proposer};
 use crate::limits::{ACCEPTORS_MAX, CATCH_UP_MAX, MS, REPAIR_BURST};
+use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::{Ballot, Body, Fetch, Packet, RangeRecord, Role};
 use zerocopy::IntoBytes;
@@ -44,6 +45,8 @@ struct Handed {
     times: u32,
     /// Until then the leader hands nothing of this asker on that it has itself.
     kept_until: Nanos,
+    /// Which acceptor got it. Askers that shared a counter could take turns, and each miss some acceptors.
+    source: usize,
 }
 
 #[derive(Default)]
@@ -92,12 +95,14 @@ impl Repairs {
     fn hand_on(&mut self, asker: AskerId, first: u64) {
         if let Some(handed) = self.handed.iter_mut().find(|handed| handed.asker == asker) {
             (handed.first, handed.times) = (first, handed.times + 1);
+            handed.source += 1;
+            self.source = handed.source;
             return;
         }
         if self.handed.is_full() {
             self.handed.remove(0); // the oldest: it has moved on, or comes again
         }
-        let _ = self.handed.push(Handed { asker, first, times: 1, kept_until: 0 });
+        let _ = self.handed.push(Handed { asker, first, times: 1, kept_until: 0, source: self.source });
     }
 
     /// Remembers whether an acceptor is `sure` to have what is asked for.
@@ -117,7 +122,9 @@ impl Proposer {
     /// Somebody misses decided instances.
     pub(super) fn repair(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
         let Body::CatchUp(_, ranges) = packet.body else { return };
-        if self.stage() != Stage::Leading {
+        // A rewind may not end before an acceptor has got an older instance from another one.
+        if self.stage() != Stage::Leading && (!self.is_between_spans() || planted(Bug::NoRepairsBetweenSpans))
+        {
             return;
         }
         if packet.sender.role == Role::Acceptor

@@ -27,10 +27,7 @@ use crate::protocol::{Nanos, Setup};
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
 use wire::Room;
-use wire::{
-    Ballot, Batch, Body, Nack, Packet, Phase1b, Phase2b, ProcessStatus, RUNS_MAX, Range, flags,
-    sequence_field,
-};
+use wire::{Ballot, Batch, Body, Nack, Packet, Phase1b, Phase2b, RUNS_MAX, Range, flags, sequence_field};
 use zerocopy::IntoBytes;
 
 /// See also [`super::membership`], which contains the methods for joining a log.
@@ -158,9 +155,11 @@ impl AcceptorState {
     pub fn reaches(&mut self, packet: &Packet<'_>) -> bool {
         let complete = self.complete.max(self.complete_elsewhere);
         let reach = complete.saturating_add(self.reach);
+        // A watermark lies one past the last instance that it covers.
+        let last = |watermark: u64| watermark.saturating_sub((!planted(Bug::WatermarkOutOfReach)).into());
         let (until, most) = match packet.body {
-            Body::Phase2a(body, _) => (body.decided_until.get().max(body.instance.get()), reach),
-            Body::Watermark(body) => (body.decided_until.get(), reach),
+            Body::Phase2a(body, _) => (last(body.decided_until.get()).max(body.instance.get()), reach),
+            Body::Watermark(body) => (last(body.decided_until.get()), reach),
             // Whoever trims the log has all of it until there.
             Body::Checkpoint(body) => (CheckpointPlace::oldest(body).map_or(0, |oldest| oldest.at), complete),
             _ => return true,
@@ -175,11 +174,6 @@ impl AcceptorState {
     /// Packets come at this time from now on.
     pub fn set_time(&mut self, now: Nanos) {
         self.checkpoints.now = now;
-    }
-
-    /// Tells what it keeps of the log.
-    pub fn status(&self, now: Nanos, status: &mut ProcessStatus) {
-        self.checkpoints.status(now, self.store.kept_from(), self.volume(), status);
     }
 
     /// The journal has taken so many bytes in all.

@@ -12,6 +12,7 @@ use super::log_state::LogState;
 use crate::journal::LogCheckpoint;
 use crate::journal::summary::Summary;
 use crate::limits::{CHECKPOINT_SPACING, CHECKPOINTS_KEPT, KEPT_FOR_LEARNERS, MS, STORE_MAX};
+
 use crate::protocol::Nanos;
 use wire::{Ballot, Batch, CHECKPOINT, Checkpoint, ENTRY_OVERHEAD, EntryHeader, ProcessStatus};
 use zerocopy::byteorder::big_endian::{U32, U64};
@@ -138,13 +139,9 @@ pub struct CheckpointIndex {
     /// trimmed, what it keeps begins at the first of them.
     places: heapless::Deque<TrimPoint, CHECKPOINTS_KEPT>,
     latest: Option<CheckpointPlace>,
-    /// Checkpoints that the journal does not have yet.
-    unwritten: heapless::Deque<LogCheckpoint, UNWRITTEN_MAX>,
+    /// The journal has the checkpoints of the log below this instance, and those before.
+    written: u64,
 }
-
-/// Checkpoints that one turn can complete, and more: each takes hundreds of instances. If there are
-/// still more, the journal has the latest.
-const UNWRITTEN_MAX: usize = 16;
 
 impl CheckpointIndex {
     pub fn new(keep: u64) -> CheckpointIndex {
@@ -156,7 +153,7 @@ impl CheckpointIndex {
             finder,
             places: heapless::Deque::new(),
             latest: None,
-            unwritten: heapless::Deque::new(),
+            written: 0,
         }
     }
 
@@ -169,12 +166,23 @@ impl CheckpointIndex {
             let _ = index.places.push_back(TrimPoint { place: place(found), volume: found.volume, at: 0 }); // no more are kept
         }
         index.latest = summary.latest_checkpoint.as_ref().map(place);
+        index.written = index.latest.map_or(0, |latest| latest.at);
         index
     }
 
     /// A checkpoint that the journal does not have yet.
     pub fn next_unwritten(&mut self) -> Option<LogCheckpoint> {
-        self.unwritten.pop_front()
+        let latest = self.latest.filter(|latest| latest.at > self.written)?;
+        let point = self.places.iter().find(|point| point.place.at > self.written);
+        let CheckpointPlace { at, first, until } = point.map_or(latest, |point| point.place);
+        self.written = at;
+        Some(LogCheckpoint {
+            at,
+            first,
+            until,
+            volume: point.map_or(0, |point| point.volume),
+            trims: point.is_some(),
+        })
     }
 
     pub fn clear(&mut self) {
@@ -209,11 +217,7 @@ impl CheckpointIndex {
             }
             let _ = self.places.push_back(point);
         }
-        if self.unwritten.is_full() {
-            self.unwritten.pop_front();
-        }
-        let CheckpointPlace { at, first, until } = place;
-        let _ = self.unwritten.push_back(LogCheckpoint { at, first, until, volume, trims });
+
         let enough = |oldest: &TrimPoint| {
             let kept = volume.saturating_sub(oldest.volume);
             kept >= self.keep && (oldest.place.at <= piece.needed_from || kept >= most)
@@ -289,7 +293,7 @@ impl CheckpointWriter {
         (self.ballot, self.at, self.next) = (ballot, at, 0);
         self.bytes.clear();
         state.copy_to(&mut self.bytes);
-        self.earliest = at + self.pieces() as u64 * CHECKPOINT_SPACING;
+        self.earliest = at + self.pieces() as u64 * CHECKPOINT_SPACING.min(state.digest.interval());
     }
 
     /// Whether the last checkpoint is far enough from this instance.

@@ -196,22 +196,21 @@ fn json(output: &mut Vec<u8>, origin: &ValueOrigin, value: &[u8]) {
     match core::str::from_utf8(value) {
         Ok(text) => {
             output.extend_from_slice(b"\"value\":\"");
-            for char in text.chars() {
-                let _ = match char {
-                    '"' => write!(output, "\\\""),
-                    '\\' => write!(output, "\\\\"),
-                    '\t' => write!(output, "\\t"),
-                    '\r' => write!(output, "\\r"),
-                    char if char < ' ' || char == '\u{7f}' => write!(output, "\\u{:04x}", char as u32),
-                    char => write!(output, "{char}"),
-                };
+            // The bytes of longer characters are all above 0x7f, and need no escape.
+            for byte in text.bytes() {
+                match byte {
+                    b'"' | b'\\' => output.extend_from_slice(&[b'\\', byte]),
+                    b'\t' => output.extend_from_slice(b"\\t"),
+                    b'\r' => output.extend_from_slice(b"\\r"),
+                    ..b' ' | 0x7f => _ = write!(output, "\\u{byte:04x}"),
+                    _ => output.push(byte),
+                }
             }
         }
         Err(_) => {
             output.extend_from_slice(b"\"bytes\":\"");
-            for byte in value {
-                let _ = write!(output, "{byte:02x}");
-            }
+            let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
+            output.extend(value.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
         }
     }
     output.extend_from_slice(b"\"}\n");

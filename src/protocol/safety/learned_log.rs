@@ -209,11 +209,11 @@ impl LearnedLog {
         {
             self.read(place);
         }
-        if self.reader.is_some() {
+        if self.reader.is_some() && planted(Bug::TrimmedCheckpointAwaited) {
             return None;
         }
         self.kept_from[self.acceptors.index(acceptor)?] = body.kept_from.get();
-        let without = self.kept_from.iter().filter(|kept_from| **kept_from > next);
+        let without = self.kept_from.iter().filter(|kept_from| **kept_from > self.needed());
         (without.count() >= self.acceptors.majority()).then_some(body.kept_from.get())
     }
 
@@ -224,8 +224,12 @@ impl LearnedLog {
 
     /// Whether no acceptor has the instance that must be delivered next.
     pub fn is_gone(&self) -> bool {
-        let next = self.delivered_until();
-        self.kept_from[..self.acceptors.len()].iter().all(|kept_from| *kept_from > next)
+        self.kept_from[..self.acceptors.len()].iter().all(|kept_from| *kept_from > self.needed())
+    }
+
+    /// The first instance that the acceptors must still have for this learner.
+    fn needed(&self) -> u64 {
+        self.reader.as_ref().map_or(self.delivered_until(), |reader| reader.place.first)
     }
 
     /// Delivers the next instance, if it is decided.

@@ -158,15 +158,15 @@ const KEPT: usize = 4 << 10;
 
 impl UnfinishedValues {
     pub fn get(&self, client: u16) -> &[u8] {
-        self.0.get(usize::from(client)).map_or(&[], |unfinished| unfinished)
+        self.0.get(sessions::slot(client)).map_or(&[], |unfinished| unfinished)
     }
 
     pub fn of(&mut self, client: u16) -> &mut Vec<u8> {
-        let client = usize::from(client);
-        if self.0.len() <= client {
-            self.0.resize_with(client + 1, Vec::new);
+        let slot = sessions::slot(client);
+        if self.0.len() <= slot {
+            self.0.resize_with(slot + 1, Vec::new);
         }
-        &mut self.0[client]
+        &mut self.0[slot]
     }
 
     /// The session of this client has another entry, after which `partial` bytes are unfinished.

@@ -13,7 +13,7 @@ use wire::{AckRecord, Batch, Entry, MIGRATION, SessionStatus};
 use zerocopy::FromZeros;
 
 /// How a client's session stands at the frontier of the log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, FromZeros)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Session {
     /// The number of the session, which usually is the client's incarnation: see
     /// [`crate::protocol::client`].
@@ -52,9 +52,8 @@ pub enum EntryVerdict {
 }
 
 pub struct Sessions {
-    table: Box<[Session]>,
-    /// Clients with this id and above never had a session.
-    top: usize,
+    /// By [`slot`], up to the highest one in use. It has the capacity for all.
+    table: Vec<Session>,
     partial: usize,
     /// Whether the log takes what clients submit.
     pub phase: LogPhase,
@@ -69,11 +68,8 @@ pub struct Sessions {
 
 impl Default for Sessions {
     fn default() -> Sessions {
-        // Zeroed, so that only the part that is used takes memory.
-        let table = <[Session]>::new_box_zeroed_with_elems(SESSIONS).expect("memory for the table");
         Sessions {
-            table,
-            top: 0,
+            table: Vec::with_capacity(SESSIONS),
             partial: 0,
             phase: LogPhase::Open,
             instance: 0,
@@ -86,24 +82,32 @@ impl Default for Sessions {
 
 impl Sessions {
     pub fn get(&self, client: u16) -> &Session {
-        &self.table[usize::from(client)]
+        const NONE: Session =
+            Session { incarnation: 0, next: 0, values: 0, former: 0, partial: 0, ended: false };
+        self.table.get(slot(client)).unwrap_or(&NONE)
+    }
+
+    fn make_slot(&mut self, client: u16) {
+        if self.table.len() <= slot(client) {
+            self.table.resize(slot(client) + 1, Session::default());
+        }
     }
 
     /// All clients that have had a session, with the latest one.
     pub fn opened(&self) -> impl Iterator<Item = (u16, &Session)> {
-        let table = self.table[..self.top].iter().enumerate();
-        table.filter(|(_, session)| session.incarnation > 0).map(|(client, session)| (client as u16, session))
+        let clients = [MIGRATION].into_iter().chain(0..MIGRATION);
+        clients.zip(&self.table).filter(|(_, session)| session.incarnation > 0)
     }
 
     /// Takes a session from a checkpoint.
     pub fn resume(&mut self, client: u16, session: Session) {
         self.partial += session.partial as usize;
-        if !planted(Bug::SessionsForgotten) {
-            self.top = self.top.max(usize::from(client) + 1);
+        self.make_slot(client);
+        if session.partial > 0 || !planted(Bug::SessionsForgotten) {
+            self.table[slot(client)] = session;
         }
-        self.table[usize::from(client)] = session;
         if planted(Bug::ValuesForgotten) {
-            self.table[usize::from(client)].values = 0;
+            self.table[slot(client)].values = 0;
         }
     }
 
@@ -183,7 +187,8 @@ impl Sessions {
             }
             return EntryVerdict::Closed;
         }
-        let session = &mut self.table[usize::from(entry.client)];
+        self.make_slot(entry.client);
+        let session = &mut self.table[slot(entry.client)];
         if entry.incarnation < session.incarnation {
             return EntryVerdict::Superseded;
         }
@@ -193,7 +198,7 @@ impl Sessions {
                 return EntryVerdict::Gap;
             }
             self.partial -= session.partial as usize;
-            self.top = self.top.max(usize::from(entry.client) + 1);
+
             let values = session.values;
             *session =
                 Session { incarnation: entry.incarnation, values, former: values, ..Session::default() };
@@ -229,6 +234,12 @@ impl Sessions {
         }
         EntryVerdict::Deliver { fresh }
     }
+}
+
+/// The place of a client in a table. [`MIGRATION`], the highest id, comes first. Otherwise one
+/// migration would make every later checkpoint search all 65,536 places.
+pub fn slot(client: u16) -> usize {
+    client.wrapping_add(1).into()
 }
 
 /// How many bytes of an entry belong to a value that does not end in it.

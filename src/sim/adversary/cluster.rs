@@ -1,6 +1,6 @@
 //! The cluster of a run, and the clients that keep it at work.
 
-use super::Adversary;
+use super::{Adversary, Area};
 use crate::sim::chance::Chance;
 
 /// What a run has to begin with.
@@ -26,23 +26,41 @@ pub(super) struct Cluster {
     pub starved: bool,
     /// There is no multicast.
     pub unicast: bool,
+    /// Hosts are quick, and buffers and windows are large enough to promise a speed.
+    pub ordinary: bool,
+    /// Acceptors trim their logs.
+    pub trims: bool,
+    /// A client has submitted megabytes. With tiny windows and segments it takes long to catch up on them.
+    pub is_long: bool,
 }
 
 impl Cluster {
-    pub fn new(chance: &mut Chance) -> Cluster {
-        let acceptors = chance.pick(&[1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7]);
+    /// Draws a cluster in which faults of this area can do harm. `None`: one for drills.
+    pub fn new(chance: &mut Chance, focus: Option<Area>) -> Cluster {
+        let acceptors = match focus {
+            Some(Area::Memory) => chance.pick(&[3, 3, 3, 4, 5, 5, 5]),
+            Some(Area::Disks | Area::Sessions) => chance.pick(&[1, 3, 3, 3, 3]),
+            _ => chance.pick(&[1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7]),
+        };
+        let storms = focus.is_some();
         Cluster {
             acceptors,
-            proposers: chance.pick(&[1, 2, 2, 2, 3, 3, 4]),
-            learners: chance.pick(&[1, 1, 1, 2, 2, 2, 5]),
+            proposers: chance.pick(&[1, 2, 2, 2, 2, 3, 3, 4]),
+            learners: chance.pick(&[1, 1, 1, 1, 1, 2, 2, 2, 2, 5]),
             clients: 0,
-            durable: chance.percent(50),
-            beyond: acceptors > 1 && chance.percent(16),
-            suspect: chance.pick(&[5_000, 1_000, 400, 400]),
-            packet: if chance.percent(85) { 1472 } else { chance.pick(&[1252, 4_000, 9_000, 9_188]) },
-            set_back: chance.percent(20),
-            starved: acceptors > 1 && chance.percent(40),
-            unicast: chance.percent(20),
+            durable: focus == Some(Area::Disks)
+                || chance.percent(if focus == Some(Area::Memory) { 60 } else { 35 }),
+            beyond: storms
+                && acceptors > 1
+                && chance.percent(if focus == Some(Area::Memory) { 30 } else { 8 }),
+            suspect: chance.pick(&[5_000, 5_000, 1_000, 1_000, 400]),
+            packet: if chance.percent(90) { 1472 } else { chance.pick(&[1252, 4_000, 9_000, 9_188]) },
+            set_back: storms && chance.percent(20),
+            starved: storms && acceptors > 1 && chance.percent(25),
+            unicast: chance.percent(10),
+            ordinary: !storms,
+            is_long: false,
+            trims: chance.percent(if focus == Some(Area::CatchUp) { 70 } else { 45 }),
         }
     }
 }
@@ -61,21 +79,49 @@ impl Adversary {
         if packet != 1472 {
             self.say(format!("packets of {packet} bytes"));
         }
-        if self.chance.percent(60) {
-            // Everybody's windows follow from this, so a few values are more than they hold.
-            let instances = self.chance.pick(&[4, 16, 16, 64, 256]);
-            self.say(format!("leaders propose {instances} instances ahead"));
+        if self.chance.percent(5) {
+            self.say("packets are sealed");
         }
-        if self.chance.percent(50) {
-            let instances = self.chance.pick(&[4, 16, 64]);
+        if !self.cluster.ordinary {
+            self.draw_handicaps();
+        } else if self.chance.percent(90) {
+            self.say("leaders propose 256 instances ahead"); // such processes start sooner
+        }
+        if self.cluster.trims || self.chance.percent(30) {
+            let instances = self.chance.pick(&[4, 8, 16, 64]);
             self.say(format!("checkpoints every {instances} instances"));
-            let kib = self.chance.pick(&[0, 1, 5, 50]);
+        }
+        if self.cluster.trims {
+            let kib = self.chance.pick(&[0, 1, 5, 20, 50]);
             self.say(format!("acceptors keep {kib} KiB"));
         }
         if durable && self.chance.percent(70) {
             let kib = self.chance.pick(&[0, 5, 50]);
             self.say(format!("acceptors hold {kib} KiB"));
         }
+
+        if durable {
+            let segment =
+                if self.cluster.ordinary { 256 } else { self.chance.pick(&[16, 32, 32, 64, 64, 256]) };
+            self.say(format!("segments of {segment} KiB"));
+            self.say(format!("{acceptors} durable acceptors"));
+        } else {
+            self.say(format!("{acceptors} acceptors"));
+        }
+        self.say(format!("{proposers} proposers"));
+        self.say(format!("{learners} learners"));
+        if !self.cluster.ordinary && self.chance.percent(15) {
+            self.disturb_founding();
+        }
+        self.all_remember();
+    }
+
+    /// Small windows, small buffers and bad clocks.
+    fn draw_handicaps(&mut self) {
+        let packet = self.cluster.packet;
+        // Everybody's windows follow from this, so a few values are more than they hold.
+        let instances = self.chance.pick(&[4, 4, 4, 8, 8, 16, 16, 16, 64, 64, 256, 256, 2048]);
+        self.say(format!("leaders propose {instances} instances ahead"));
         let drift = self.chance.pick(&[0, 0, 1, 5]);
         if drift > 0 {
             self.say(format!("clocks drift {drift}%"));
@@ -83,7 +129,8 @@ impl Adversary {
         if self.chance.percent(20) {
             self.say("packets come alone");
         }
-        let late = self.chance.pick(&[0, 0, 0, 1, 5, 30]);
+        // A process with a small window needs a timer for every few instances that it catches up on.
+        let late = self.chance.pick(&[0, 0, 0, 1, 5, 30]).min(instances / 4);
         if late > 0 {
             self.say(format!("timers late by {late}ms"));
         }
@@ -92,16 +139,28 @@ impl Adversary {
             let packets = self.chance.pick(&[2, 6, 24, 48, 768]);
             self.say(format!("{role} have {} KiB", (packets * packet).div_ceil(1024)));
         }
-        if durable {
-            let segment = self.chance.pick(&[64, 256, 1024]);
-            self.say(format!("segments of {segment} KiB"));
-            self.say(format!("{acceptors} durable acceptors"));
-        } else {
-            self.say(format!("{acceptors} acceptors"));
+    }
+
+    /// Acceptors restart and miss each other while they found the log. Nothing can be lost yet.
+    fn disturb_founding(&mut self) {
+        for _ in 0..self.chance.between(1, 8) {
+            let (one, other) = (self.acceptor(), self.acceptor());
+            let fault = self.chance.pick(&[
+                "restart X",
+                "restart X",
+                "X is cut off",
+                "X hears no Y",
+                "X hears no found",
+                "heal",
+            ]);
+            self.say(
+                fault.replace('X', &format!("acceptor {one}")).replace('Y', &format!("acceptor {other}")),
+            );
+            let wait =
+                self.chance.pick(&["for found at most 1s", "for join at most 1s", "30ms", "700ms", "6s"]);
+            self.say(format!("wait {wait}"));
         }
-        self.say(format!("{proposers} proposers"));
-        self.say(format!("{learners} learners"));
-        self.all_remember();
+        self.say("heal");
     }
 
     /// Waits until every acceptor remembers all that it must.
@@ -115,18 +174,27 @@ impl Adversary {
     pub(super) fn submit(&mut self) {
         // Few values suffice to be lost, doubled or mixed up, and many short runs see more than few
         // long ones.
-        let values = match self.chance.below(3_000) {
-            0 => "10000 values of 1200 bytes", // more instances than anybody keeps in a window
-            1..=100 => self.chance.pick(&["300 values of 300 bytes", "200 values of 1200 bytes at 1000/s"]),
+        let draw = self.chance.below(1_000);
+        self.cluster.is_long |= draw <= 2;
+        let values = match draw {
+            0 => "5000 values of 1400 bytes", // more instances than a learner's largest window
+            1..=2 => "2 values of 1048576 bytes",
+            3..=60 => self.chance.pick(&[
+                "400 values of 1400 bytes",
+                "100 values of 1200 bytes at 1000/s",
+                "3 values of 50000 bytes",
+            ]),
             _ => self.chance.pick(&[
                 "1 value",
                 "3 values",
                 "10 odd values",
                 "20 odd values at 100/s",
                 "10 values of 3000 bytes at 50/s",
-                "20 values at 20/s",
+                "10 values at 20/s",
+                "8 values at 2/s",
+                "12 values of 5000 bytes",
                 "40 values of 700 bytes at 400/s",
-                "60 values at 2000/s",
+                "30 values at 2000/s",
             ]),
         };
         self.next_client(values);

@@ -1,5 +1,9 @@
 //! The kinds of faults. Each is one move of the adversary.
 
+mod clients;
+mod memory;
+mod takeovers;
+
 use super::Adversary;
 use super::siege::again_and_again;
 use crate::sim::world::World;
@@ -8,47 +12,78 @@ use wire::Role;
 /// Says what goes wrong next.
 pub(in crate::sim) type Move = fn(&mut Adversary, &World);
 
-/// All kinds, with their names. Each run has some of them, and always the first and the last one.
-pub(in crate::sim) const FAULTS: [(&str, Move); 33] = [
-    ("another majority is left", Adversary::majority_changes),
-    ("a proposer crashes", Adversary::proposer_crashes),
-    ("a proposer restarts", Adversary::proposer_restarts),
-    ("a proposer is paused", Adversary::proposer_sleeps),
-    ("a proposer hears less", Adversary::proposer_hears_less),
-    ("a proposer is heard less", Adversary::proposer_is_heard_less),
-    ("an acceptor crashes", Adversary::acceptor_crashes),
-    ("an acceptor restarts", Adversary::acceptor_restarts),
-    ("acceptors miss proposals", Adversary::acceptor_misses_proposals),
-    ("an acceptor hears less", Adversary::acceptor_hears_less),
-    ("a disk is lost or damaged", Adversary::disk_is_lost),
-    ("a disk is not mounted for a while", Adversary::disk_is_away),
-    ("a disk is not mounted for a moment", Adversary::disk_is_away_briefly),
-    ("a disk is slow, full or fails", Adversary::disk_misbehaves),
-    ("another client submits", Adversary::client_arrives),
-    ("a client restarts or ends", Adversary::client_restarts),
-    ("clocks are set back", Adversary::clocks_are_set_back),
-    ("a process restarts again and again", Adversary::anybody_restarts_again_and_again),
-    ("an acceptor stays blind", Adversary::acceptor_stays_blind),
-    ("a learner restarts", Adversary::learner_restarts),
-    ("a process is paused", Adversary::anybody_sleeps),
-    ("a link breaks", Adversary::link_breaks),
-    ("packets of one kind are lost", Adversary::kind_is_lost),
-    ("some processes are cut off", Adversary::some_are_cut_off),
-    ("packets are lost", Adversary::packets_are_lost),
-    ("packets are late, doubled or old", Adversary::packets_are_late),
-    ("packets are damaged", Adversary::packets_are_damaged),
-    ("packets of a process are held back", Adversary::packets_are_held),
-    ("an address changes", Adversary::address_changes),
-    ("a process is told to end", Adversary::process_ends),
-    ("a proposer starts twice", Adversary::twin_starts),
-    ("the cluster moves", Adversary::cluster_moves),
-    ("a fault ends", Adversary::relieve),
+/// The part of the protocol that a fault mostly tries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::sim) enum Area {
+    Leaders,
+    Memory,
+    Disks,
+    Sessions,
+    CatchUp,
+    Network,
+}
+
+/// All kinds, with their names. Each run has some of them, and always the last one.
+pub(in crate::sim) const FAULTS: [(&str, Area, Move); 47] = [
+    ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
+    ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
+    ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),
+    ("another majority is left", Area::Leaders, Adversary::majority_changes),
+    ("a proposer crashes", Area::Leaders, Adversary::proposer_crashes),
+    ("a proposer restarts", Area::Leaders, Adversary::proposer_restarts),
+    ("a proposer is paused", Area::Leaders, Adversary::proposer_sleeps),
+    ("a proposer hears less", Area::Leaders, Adversary::proposer_hears_less),
+    ("a proposer is heard less", Area::Leaders, Adversary::proposer_is_heard_less),
+    ("acceptors miss proposals", Area::Leaders, Adversary::acceptor_misses_proposals),
+    ("a process is told to end", Area::Leaders, Adversary::process_ends),
+    ("a proposer starts twice", Area::Leaders, Adversary::twin_starts),
+    ("the lead changes hands", Area::Leaders, Adversary::lead_changes),
+    ("an acceptor restarts", Area::Memory, Adversary::acceptor_restarts),
+    ("an acceptor hears less", Area::Memory, Adversary::acceptor_hears_less),
+    ("a disk is lost or damaged", Area::Memory, Adversary::disk_is_lost),
+    ("a disk is not mounted for a while", Area::Memory, Adversary::disk_is_away),
+    ("a disk is not mounted for a moment", Area::Memory, Adversary::disk_is_away_briefly),
+    ("an acceptor stays blind", Area::Memory, Adversary::acceptor_stays_blind),
+    ("acceptors lose their memory in turn", Area::Memory, Adversary::memories_are_lost),
+    ("an acceptor crashes", Area::Disks, Adversary::acceptor_crashes),
+    ("a disk is slow, full or fails", Area::Disks, Adversary::disk_misbehaves),
+    ("a copy of a disk is recovered", Area::Disks, Adversary::restart_is_rehearsed),
+    ("a disk fills up", Area::Disks, Adversary::disk_fills_up),
+    ("an acceptor crashes at each write", Area::Disks, Adversary::acceptor_keeps_crashing),
+    ("another client submits", Area::Sessions, Adversary::client_arrives),
+    ("a client restarts or ends", Area::Sessions, Adversary::client_restarts),
+    ("clocks are set back", Area::Sessions, Adversary::clocks_are_set_back),
+    ("the cluster moves", Area::Sessions, Adversary::cluster_moves),
+    ("a client dies within a value", Area::Sessions, Adversary::client_dies_within_value),
+    ("a crowd of clients submits", Area::Sessions, Adversary::crowd_arrives),
+    ("a client misses packets", Area::Sessions, Adversary::client_misses_packets),
+    ("a process restarts again and again", Area::CatchUp, Adversary::anybody_restarts_again_and_again),
+    ("a learner restarts", Area::CatchUp, Adversary::learner_restarts),
+    ("a process is paused", Area::CatchUp, Adversary::anybody_sleeps),
+    ("a process falls behind", Area::CatchUp, Adversary::process_falls_behind),
+    ("a process fails while it catches up", Area::CatchUp, Adversary::catch_up_is_cut_short),
+    ("a process is slow", Area::CatchUp, Adversary::process_is_slow),
+    ("a link breaks", Area::Network, Adversary::link_breaks),
+    ("packets of one kind are lost", Area::Network, Adversary::kind_is_lost),
+    ("some processes are cut off", Area::Network, Adversary::some_are_cut_off),
+    ("packets are lost", Area::Network, Adversary::packets_are_lost),
+    ("packets are late, doubled or old", Area::Network, Adversary::packets_are_late),
+    ("packets are damaged", Area::Network, Adversary::packets_are_damaged),
+    ("packets of a process are held back", Area::Network, Adversary::packets_are_held),
+    ("an address changes", Area::Network, Adversary::address_changes),
+    ("a fault ends", Area::Network, Adversary::relieve),
 ];
+
+/// The first kinds leave a new leader a difficult start, so they often end a storm.
+pub(super) const TAKEOVERS: u64 = 4;
 
 /// Kinds of packets that decide something.
 const PAXOS: [&str; 4] = ["1a", "1b", "2a", "2b"];
+/// Those with which a process catches up.
+const CATCH_UP: [&str; 4] = ["catch-up", "fetch", "value", "checkpoint"];
+
 /// All kinds that matter.
-pub(super) const KINDS: [&str; 21] = [
+pub(super) const KINDS: [&str; 23] = [
     "1a",
     "1b",
     "2a",
@@ -70,6 +105,8 @@ pub(super) const KINDS: [&str; 21] = [
     "helped",
     "witness",
     "over",
+    "hello",
+    "checkpoint",
 ];
 
 impl Adversary {
@@ -115,7 +152,7 @@ impl Adversary {
         format!("proposer {id}")
     }
 
-    fn acceptor(&mut self) -> u64 {
+    pub(super) fn acceptor(&mut self) -> u64 {
         self.chance.between(1, self.cluster.acceptors + 1)
     }
 
@@ -132,7 +169,7 @@ impl Adversary {
             0..=2 => format!("acceptor {}", self.acceptor()),
             3 | 4 => self.proposer(world),
             _ if self.chance.percent(50) => {
-                format!("client {}", self.chance.between(1, self.cluster.clients + 1))
+                format!("client {}", self.client())
             }
             _ => format!("learner {}", self.chance.between(1, self.cluster.learners + 1)),
         }
@@ -141,11 +178,6 @@ impl Adversary {
     /// A time around the suspicion time, milliseconds.
     fn nap(&mut self) -> u64 {
         (self.cluster.suspect * self.chance.pick(&[1, 20, 90, 130, 250]) / 100).max(1)
-    }
-
-    /// Whether this acceptor may lose its memory, too.
-    fn may_lose(&self, world: &World, id: u64) -> bool {
-        self.cluster.beyond || world.may_lose(id as u16)
     }
 
     fn proposer_crashes(&mut self, world: &World) {
@@ -157,6 +189,43 @@ impl Adversary {
     fn proposer_restarts(&mut self, world: &World) {
         let who = self.proposer(world);
         self.say(format!("restart {who}"));
+    }
+
+    /// A process misses more than it can get from the windows of others.
+    fn process_falls_behind(&mut self, world: &World) {
+        let who = self.anybody(world);
+        let how = self.chance.pick(&["is cut off", "is cut off", "hears nothing"]);
+        self.say(format!("{who} {how}"));
+        let values = self.chance.pick(&[10, 30, 30, 100, 300]);
+        self.next_client(&format!("{values} values of 1500 bytes"));
+        self.say("wait 700ms");
+        self.say("heal");
+        let kind = self.chance.pick(&CATCH_UP);
+        self.say(format!("wait for {kind} at most {}ms", self.cluster.suspect));
+    }
+
+    /// A process starts late, and the acceptor or leader that helps it fails halfway.
+    fn catch_up_is_cut_short(&mut self, world: &World) {
+        let starts: [Move; 3] =
+            [Adversary::learner_restarts, Adversary::proposer_restarts, Adversary::acceptor_restarts];
+        self.chance.pick(&starts)(self, world);
+        let (kind, who) = (self.chance.pick(&CATCH_UP), self.anybody(world));
+        self.say(format!("wait for {kind} at most 1s"));
+        let fault = self.chance.pick(&[
+            "X is cut off",
+            "X hears no value",
+            "learners hear no value",
+            "proposers hear no value",
+            "acceptors hear no value",
+        ]);
+        self.say(fault.replace('X', &who));
+        self.next_client("50 values of 1400 bytes at 2000/s"); // so that acceptors trim what it was fetching
+        self.say("wait 100ms");
+    }
+
+    fn process_is_slow(&mut self, world: &World) {
+        let (who, time) = (self.anybody(world), self.chance.pick(&[1, 5, 50]));
+        self.say(format!("turns of {who} take {time}ms"));
     }
 
     fn proposer_sleeps(&mut self, world: &World) {
@@ -184,32 +253,6 @@ impl Adversary {
         self.say(format!("{} hear no {who}", whom.replace('A', &format!("acceptor {acceptor}"))));
     }
 
-    fn acceptor_crashes(&mut self, world: &World) {
-        let id = self.informed(world);
-        if self.cluster.durable {
-            let how = self.chance.pick(&["crash", "cut the power of", "cut the power of"]);
-            let whom = if self.chance.percent(20) { "acceptors".into() } else { format!("acceptor {id}") };
-            let moment = self.chance.pick(&[
-                "",
-                " before writing",
-                " before syncing",
-                " before sending",
-                " while sending",
-            ]);
-            self.say(format!("{how} {whom}{moment}"));
-        } else if self.may_lose(world, id) {
-            let moment = self.chance.pick(&["", " before sending", " while sending"]);
-            self.say(format!("crash acceptor {id}{moment}"));
-        }
-    }
-
-    fn acceptor_restarts(&mut self, world: &World) {
-        let id = self.informed(world);
-        if self.cluster.durable || self.may_lose(world, id) {
-            self.say(format!("restart acceptor {id}"));
-        }
-    }
-
     /// All acceptors but some miss what is proposed, so that a later leader finds little of it.
     fn acceptor_misses_proposals(&mut self, _: &World) {
         self.acceptors_hear_again();
@@ -220,129 +263,10 @@ impl Adversary {
         }
     }
 
-    /// Only a majority of the acceptors is left, and each time another one. What one leader had
-    /// accepted by few, the next one does not hear of, and the one after that does.
-    fn majority_changes(&mut self, world: &World) {
-        self.acceptors_hear_again();
-        let mut ids: Vec<u64> = (1..=self.cluster.acceptors).collect();
-        self.chance.shuffle(&mut ids);
-        if self.chance.percent(50) {
-            // Those who know least decide what comes next.
-            let known = world.acceptors_by_knowledge();
-            ids.sort_by_key(|id| known.iter().position(|other| other == id).unwrap_or(usize::MAX));
-        }
-        for id in &ids[ids.len() / 2 + 1..] {
-            self.say(format!("acceptor {id} is cut off"));
-        }
-        match self.chance.below(10) {
-            0..=1 => {
-                self.say("crash proposers"); // only acceptors know anything
-                self.revive("proposer", 1..=self.cluster.proposers);
-            }
-            2..=6 => self.proposer_restarts(world),
-            _ => {}
-        }
-        if self.chance.percent(60) {
-            // Of what is proposed next, only one of them hears.
-            for id in &ids[1..=ids.len() / 2] {
-                self.say(format!("acceptor {id} hears no 2a"));
-            }
-        }
-        // So that whoever leads now proposes something.
-        self.say("wait for 2a at most 200ms");
-    }
-
     fn acceptor_hears_less(&mut self, world: &World) {
         let (id, proposer) = (self.acceptor(), self.proposer(world));
         let what = self.chance.pick(&["nothing", "no 1a", "no 2a", "no acceptors", "no P", "again", "again"]);
         self.say(format!("acceptor {id} hears {}", what.replace('P', &proposer)));
-    }
-
-    fn disk_is_lost(&mut self, world: &World) {
-        let id = self.informed(world);
-        if self.cluster.durable && self.may_lose(world, id) {
-            let with =
-                self.chance.pick(&["an empty disk", "1 flipped bit", "30 flipped bits", "300 flipped bits"]);
-            self.say(format!("restart acceptor {id} with {with}"));
-        }
-    }
-
-    /// The disk is not mounted when the acceptor starts, and is back later.
-    fn disk_is_away(&mut self, world: &World) {
-        let id = self.informed(world);
-        if self.chance.percent(50) {
-            self.disks_return(world);
-        } else if self.cluster.durable && self.may_lose(world, id) {
-            self.say(format!("restart acceptor {id} without its disk"));
-            if self.chance.percent(50) {
-                // It may become a member without its memory, and vote.
-                let time = self.chance.pick(&[100, 500, 2_000]);
-                self.say(format!("wait {time}ms"));
-            }
-        }
-    }
-
-    /// The disk is back before the acceptor can be a member without it. Another acceptor may be in
-    /// doubt for the same reason.
-    fn disk_is_away_briefly(&mut self, world: &World) {
-        let id = self.acceptor();
-        if !self.cluster.durable || self.cluster.acceptors < 3 || !world.may_doubt(id as u16) {
-            return;
-        }
-        for other in (1..=self.cluster.acceptors).filter(|other| world.is_in_doubt(*other as u16)) {
-            self.say(format!("acceptor {other} hears no join"));
-        }
-        self.say(format!("restart acceptor {id} without its disk"));
-        self.say("wait for helped at most 1s");
-        let deaf = self.acceptor();
-        self.say(format!("acceptor {deaf} hears no join"));
-        let time = self.chance.pick(&[20, 200, 50_000]);
-        self.say(format!("wait {time}us"));
-        self.say(format!("restart acceptor {id} with its former disk"));
-        self.say("heal");
-    }
-
-    fn disk_misbehaves(&mut self, _: &World) {
-        if self.cluster.durable {
-            let whose = if self.chance.percent(40) {
-                "acceptors".into()
-            } else {
-                format!("acceptor {}", self.acceptor())
-            };
-            let trouble = self.chance.pick(&[
-                "takes 200us",
-                "takes 5ms",
-                "takes 100ms",
-                "is full",
-                "is full",
-                "has space",
-                "fails",
-            ]);
-            self.say(format!("disk of {whose} {trouble}"));
-        }
-    }
-
-    fn client_arrives(&mut self, _: &World) {
-        self.submit();
-    }
-
-    fn client_restarts(&mut self, _: &World) {
-        if self.cluster.clients > 0 {
-            // Those that came last are at work.
-            let latest = self.cluster.clients;
-            let any = self.chance.between(1, latest + 1);
-            let id = self.chance.pick(&[latest, latest, any]);
-            let how = self.chance.pick(&["restart", "restart", "crash", "start another", "end"]);
-            self.say(format!("{how} client {id}"));
-        }
-    }
-
-    /// Whoever starts from now on takes an earlier time for the present than all before it.
-    fn clocks_are_set_back(&mut self, world: &World) {
-        if self.cluster.set_back {
-            self.say("clocks are set back");
-            self.client_restarts(world);
-        }
     }
 
     fn anybody_restarts_again_and_again(&mut self, world: &World) {
@@ -352,23 +276,6 @@ impl Adversary {
             let habit = again_and_again(&who, self.cluster.suspect, &mut self.chance);
             self.say(habit);
         }
-    }
-
-    /// An acceptor loses its memory, and hears nothing of what was decided before.
-    fn acceptor_stays_blind(&mut self, world: &World) {
-        let id = self.informed(world);
-        if self.may_lose(world, id) {
-            self.say("acceptors hear no value");
-            let disk = if self.cluster.durable { " with an empty disk" } else { "" };
-            self.say(format!("restart acceptor {id}{disk}"));
-            self.say("wait 1s");
-        }
-    }
-
-    fn learner_restarts(&mut self, _: &World) {
-        let id = self.chance.between(1, self.cluster.learners + 1);
-        let how = self.chance.pick(&["restart", "restart", "crash"]);
-        self.say(format!("{how} learner {id}"));
     }
 
     fn anybody_sleeps(&mut self, world: &World) {
@@ -431,8 +338,8 @@ impl Adversary {
 
     fn packets_are_held(&mut self, world: &World) {
         let (from, to) = (self.anybody(world), self.anybody(world));
-        let kind = self.chance.pick(&PAXOS);
-        let what = self.chance.pick(&["all", "all", kind]);
+        let (vital, any) = (self.chance.pick(&PAXOS), self.chance.pick(&KINDS));
+        let what = self.chance.pick(&["all", "all", vital, any]);
         let to = if self.chance.percent(50) { format!(" to {to}") } else { String::new() };
         if !self.cluster.set_back {
             self.say(format!("hold {what} from {from}{to}"));
@@ -455,6 +362,8 @@ impl Adversary {
     fn cluster_moves(&mut self, _: &World) {
         // Where too many memories are lost, nobody may ever answer.
         if !self.cluster.beyond {
+            self.submit();
+            self.pause();
             self.say("the cluster moves");
         }
     }

@@ -3,13 +3,14 @@
 //! Each seed draws a cluster of its own and a random subset of the kinds of faults, each with its
 //! own weight. Runs that differ so much reach more states than runs in which everything goes wrong
 //! a little (swarm testing, \[ISSTA12\]). The adversary acts while clients submit, often at the
-//! moment at which a certain packet leaves. In between it lays siege: one process stays faulty for
-//! good, and the others must go on deciding values in time.
+//! moment at which a certain packet leaves. After each storm of [`faults`] it demands progress, often from
+//! a bare majority ([`siege`]). Other runs are [`drills`] with one mishap at a time.
 //!
 //! Everything it does is a sentence of the scripting language, so its run is recorded as a script,
 //! and replayed by it.
 
 mod cluster;
+mod drills;
 mod faults;
 mod siege;
 
@@ -18,7 +19,7 @@ use super::coverage::SweepCoverage;
 use super::world::World;
 use cluster::Cluster;
 pub(super) use faults::FAULTS;
-use faults::KINDS;
+use faults::{Area, KINDS, TAKEOVERS};
 use std::collections::VecDeque;
 use wire::Role;
 
@@ -29,6 +30,12 @@ enum Episode {
     Storm(u64),
     /// A fault that stays.
     Siege,
+    /// A bare majority recovers, and must do without the others.
+    Survivors,
+    /// Everybody recovers, and must catch up.
+    Recovery,
+    /// One mishap in a healthy cluster, which may cost only so much.
+    Drill,
     /// All acceptors forget everything, and begin a new log.
     NewLog,
     /// Faults end, and everything is delivered.
@@ -44,6 +51,12 @@ pub struct Adversary {
     faults: Vec<u64>,
     /// The longest waits between two faults, microseconds.
     paces: Vec<u64>,
+    /// The area with most faults. `None`: the run has only drills and sieges.
+    focus: Option<Area>,
+    /// Faults end after this many in a row without a decision. A cluster that stands still reaches few states.
+    patience: u64,
+    /// The instances that were chosen at the last fault, and for how many faults that has been so.
+    stall: (u64, u64),
     /// Episodes to come, the next one last.
     episodes: Vec<Episode>,
     /// Sentences that are decided and not said yet.
@@ -54,8 +67,13 @@ pub struct Adversary {
 impl Adversary {
     /// An adversary of a new cluster.
     pub fn new(mut chance: Chance) -> Adversary {
-        let cluster = Cluster::new(&mut chance);
-        let mut adversary = Adversary::of(cluster, chance);
+        use Area::{CatchUp, Disks, Leaders, Memory, Network, Sessions};
+        let focus = chance
+            .percent(70)
+            .then(|| chance.pick(&[Leaders, Leaders, Memory, Memory, Disks, Sessions, CatchUp, Network]));
+        let cluster = Cluster::new(&mut chance, focus);
+        let mut adversary = Adversary::of(cluster, focus, chance);
+        adversary.say("waits end after 1500 events");
         adversary.begin();
         adversary
     }
@@ -68,27 +86,39 @@ impl Adversary {
     /// Another adversary of the same cluster.
     pub fn turn(&self, chance: Chance) -> Adversary {
         let coverage = self.coverage.go_on();
-        Adversary { coverage, ..Adversary::of(self.cluster.clone(), chance) }
+        Adversary { coverage, ..Adversary::of(self.cluster.clone(), self.focus, chance) }
     }
 
-    fn of(cluster: Cluster, mut chance: Chance) -> Adversary {
-        let (last, share) = (FAULTS.len() - 1, chance.pick(&[10, 25, 50]));
-        let faults = (0..=last).map(|kind| match chance.percent(share) || kind == 0 || kind == last {
-            true => chance.pick(&[1, 1, 3, 8]),
-            false => 0,
-        });
-        let faults: Vec<u64> = faults.collect();
+    fn of(cluster: Cluster, focus: Option<Area>, mut chance: Chance) -> Adversary {
+        let share = chance.pick(&[5, 15, 40]);
+        let weigh = |(_, area, _): &(_, Area, _)| match Some(*area) == focus {
+            true => chance.pick(&[0, 2, 6, 12]),
+            false => u64::from(chance.percent(share)) * chance.pick(&[1, 1, 3, 8]),
+        };
+        let mut faults: Vec<u64> = FAULTS.iter().map(weigh).collect();
+        faults[FAULTS.len() - 1] = chance.pick(&[2, 6, 20]);
         let mut paces: Vec<u64> = vec![30, 300, 3_000, 30_000, 300_000, 1_500 * cluster.suspect];
         chance.shuffle(&mut paces);
         paces.truncate(chance.between(1, 5) as usize);
         let mut episodes = vec![Episode::End];
         for _ in 0..chance.pick(&[1, 1, 2, 3]) {
-            if chance.percent(40) {
-                episodes.push(if cluster.beyond { Episode::NewLog } else { Episode::Siege });
+            if focus.is_none() {
+                episodes.push(chance.pick(&[Episode::Drill, Episode::Drill, Episode::Drill, Episode::Siege]));
+                continue;
             }
-            episodes.push(Episode::Storm(chance.pick(&[5, 10, 20, 60])));
+            match chance.below(10) {
+                0..=3 if cluster.beyond => episodes.push(Episode::NewLog),
+                _ if cluster.beyond => {}
+                0..=5 => episodes.push(Episode::Survivors),
+                6..=8 => episodes.push(Episode::Recovery),
+                _ => episodes.push(Episode::Siege),
+            }
+            episodes.push(Episode::Storm(chance.pick(&[1, 2, 3, 4, 8, 16, 30])));
         }
         Adversary {
+            focus,
+            patience: chance.pick(&[2, 4, 8, 30]),
+            stall: (0, 0),
             chance,
             cluster,
             faults,
@@ -103,24 +133,18 @@ impl Adversary {
     pub fn next(&mut self, world: &World) -> Option<String> {
         self.coverage.look(world);
         while self.decided.is_empty() {
-            match self.episodes.last_mut()? {
-                Episode::Storm(left @ 1..) => {
-                    *left -= 1;
-                    self.strike(world);
+            match self.episodes.pop()? {
+                Episode::Storm(0) => self.restart_is_rehearsed(world),
+                Episode::Storm(left) => {
+                    self.episodes.push(Episode::Storm(left - 1));
+                    self.strike(world, left == 1);
                 }
-                Episode::Storm(_) => _ = self.episodes.pop(),
-                Episode::Siege => {
-                    self.episodes.pop();
-                    self.besiege(world);
-                }
-                Episode::NewLog => {
-                    self.episodes.pop();
-                    self.begin_anew(world);
-                }
-                Episode::End => {
-                    self.episodes.pop();
-                    self.end(world);
-                }
+                Episode::Siege => self.besiege(world),
+                Episode::Survivors => self.leave_survivors(world),
+                Episode::Recovery => self.recover(world),
+                Episode::Drill => self.drill(world),
+                Episode::NewLog => self.begin_anew(world),
+                Episode::End => self.end(world),
             }
         }
         self.decided.pop_front()
@@ -131,9 +155,17 @@ impl Adversary {
     }
 
     /// One fault, while there is work, and some time after it.
-    fn strike(&mut self, world: &World) {
+    fn strike(&mut self, world: &World, is_last: bool) {
         if !world.is_running(Role::Client, None) {
             self.submit();
+        }
+        self.stall = (world.frontier(), if self.stall.0 == world.frontier() { self.stall.1 + 1 } else { 0 });
+        if self.stall.1 > self.patience {
+            self.stall.1 = 0;
+            self.say("calm");
+            self.revive_all();
+            self.say(format!("wait for 2a at most {}ms", 2 * self.cluster.suspect));
+            return self.pause();
         }
         let mut at = self.chance.below(self.faults.iter().sum());
         let mut kind = 0;
@@ -141,9 +173,27 @@ impl Adversary {
             at -= self.faults[kind];
             kind += 1;
         }
+        if is_last && self.chance.percent(25) {
+            kind = self.chance.below(TAKEOVERS) as usize;
+        }
         self.coverage.fault(kind);
-        (FAULTS[kind].1)(self, world);
+        let (_, area, strike) = FAULTS[kind];
+        strike(self, world);
+        if is_last && area != Area::Memory && self.chance.percent(50) {
+            // The next episode finds the cluster in the middle of it. Half a fault of memories could cost too many.
+            for _ in 0..self.chance.below(4) {
+                if self.decided.back().is_some_and(|last| !last.contains("submits")) {
+                    self.decided.pop_back();
+                }
+            }
+            return;
+        }
         self.pause();
+    }
+
+    /// Waits for all of this time, however much happens in it.
+    fn wait_out(&mut self, milliseconds: u64) {
+        self.say(format!("pass {milliseconds}ms"));
     }
 
     /// Waits for some time, or for the next packet of some kind.

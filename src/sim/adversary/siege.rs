@@ -46,11 +46,10 @@ impl Adversary {
     /// One process is faulty for good. The others go on within twice the suspicion time, also
     /// later, when whoever took over the lead may have given it back.
     pub(super) fn besiege(&mut self, world: &World) {
-        self.everybody_returns(world);
-        self.all_remember();
+        self.recover(world);
         let suspect = self.cluster.suspect;
         if self.chance.percent(15) {
-            self.say("wait 20s"); // a quiet cluster must notice as soon
+            self.wait_out(4 * suspect); // a quiet cluster must notice as soon
         }
         self.submit_slowly();
         let (acceptors, proposers) = (self.cluster.acceptors, self.cluster.proposers);
@@ -76,33 +75,101 @@ impl Adversary {
             self.submit_slowly();
             // It takes at least 3 s until others notice that a leader hears no clients.
             let time = (2 * suspect + 2_000).max(6_000);
-            self.say(format!("expect 20 more delivered within {time}ms"));
-            self.say(format!("wait {wait}ms"));
+            let outcome = if fault.contains("learner") { "clients done" } else { "all delivered" };
+            self.say(format!("expect {outcome} within {}ms", time + 1_000));
+            self.wait_out(wait);
         }
         self.say("calm");
     }
 
     fn submit_slowly(&mut self) {
-        self.next_client("100 values of 100 bytes at 20/s");
+        self.next_client("10 values of 100 bytes at 10/s");
     }
 
     /// All faults end, and who was down starts again.
     pub(super) fn everybody_returns(&mut self, world: &World) {
         self.say("calm");
         self.disks_return(world);
-        for (role, count) in [
-            ("acceptor", self.cluster.acceptors),
-            ("proposer", self.cluster.proposers),
-            ("learner", self.cluster.learners),
-        ] {
-            self.revive(role, 1..=count);
-        }
+        self.revive_all();
         if (1..=self.cluster.acceptors).any(|id| world.is_in_doubt(id as u16)) || world.has_twins() {
-            self.say("wait 3s"); // until the others have told it, and the wrong twin has ended
+            self.wait_out(3_000); // until the others have told it, and the wrong twin has ended
         }
         if world.is_moving() {
             self.say("expect the cluster moved within 60s");
         }
+    }
+
+    pub(super) fn revive_all(&mut self) {
+        self.revive("acceptor", 1..=self.cluster.acceptors);
+        self.revive("proposer", 1..=self.cluster.proposers);
+        self.revive("learner", 1..=self.cluster.learners);
+    }
+
+    /// Without loss nothing takes longer than to notice who has died, and to catch up.
+    fn expect_soon(&mut self, outcome: &str) {
+        let catch_up = if self.cluster.is_long { 60_000 } else { 4_000 };
+        // A learner that needs trimmed instances gives up only after the leader has looked for them.
+        let suspicions = if self.cluster.trims { 5 } else { 3 };
+        self.say(format!("expect {outcome} within {}ms", catch_up + suspicions * self.cluster.suspect));
+    }
+
+    /// All faults end, and nobody may stay behind. No new value comes that would remind anybody.
+    pub(super) fn recover(&mut self, world: &World) {
+        self.everybody_returns(world);
+        self.all_remember();
+        self.expect_soon("all delivered");
+        self.expect_soon("everybody caught up");
+    }
+
+    /// A majority of the acceptors recovers, and has no time to learn from the others. Those keep
+    /// their faults or are cut off. TigerBeetle's simulator has such a liveness mode.
+    pub(super) fn leave_survivors(&mut self, world: &World) {
+        let (acceptors, majority) = (self.cluster.acceptors, self.cluster.acceptors as usize / 2 + 1);
+        let mut survivors: Vec<u64> = (1..=acceptors).filter(|id| world.is_dependable(*id as u16)).collect();
+        if survivors.len() < majority || world.is_moving() || world.has_twins() {
+            return self.recover(world);
+        }
+        self.chance.shuffle(&mut survivors);
+        if self.chance.percent(50) {
+            let known = world.acceptors_by_knowledge();
+            survivors.sort_by_key(|id| known.iter().position(|other| other == id));
+        }
+        survivors.truncate(majority);
+        // Those that lost something get it from the majority, although it may know least.
+        let is_cut_clean = self.chance.percent(70);
+        let is_needy = |id: &u64| !world.is_dependable(*id as u16) && !world.is_in_doubt(*id as u16);
+        survivors.extend((1..=acceptors).filter(is_needy).filter(|_| self.chance.percent(60)));
+        let names: Vec<String> = survivors.iter().map(|id| format!("acceptor {id}")).collect();
+        self.say(format!("{}, proposers, learners, clients recover", names.join(", ")));
+        for id in 1..=acceptors {
+            if survivors.contains(&id) {
+                self.revive("acceptor", id..=id);
+            } else if is_cut_clean {
+                self.say(format!("acceptor {id} is cut off"));
+            }
+        }
+        let any = self.chance.between(1, self.cluster.proposers + 1);
+        let proposer = world.candidate().map_or(any, u64::from); // it must get out of its campaign by itself
+        for id in 1..=self.cluster.proposers {
+            if self.chance.percent(if id == proposer { 20 } else { 60 }) {
+                self.say(format!("crash proposer {id}"));
+            }
+        }
+        self.revive("proposer", proposer..=proposer);
+        self.revive("learner", 1..=self.cluster.learners);
+        if self.chance.percent(55) {
+            self.next_client("3 values");
+        }
+        self.expect_soon("all delivered");
+        if is_cut_clean {
+            self.expect_soon("everybody caught up");
+        }
+        if self.chance.percent(50) {
+            self.draw_view(world);
+            self.say("restart learner 1");
+            self.expect_soon("all delivered");
+        }
+        self.say("calm");
     }
 
     pub(super) fn revive(&mut self, role: &str, ids: RangeInclusive<u64>) {
@@ -120,10 +187,10 @@ impl Adversary {
     /// end, and others start.
     pub(super) fn begin_anew(&mut self, world: &World) {
         self.everybody_returns(world);
-        self.say("wait 20s");
         if self.cluster.durable {
-            return; // a person must recover what was lost
+            return self.say("wait 20s"); // a person must recover what was lost
         }
+        self.say("wait 20s");
         let acceptors = self.cluster.acceptors;
         // A client of the former log that got nothing into it goes over to the next one.
         let waits = self.chance.percent(50);
@@ -136,17 +203,22 @@ impl Adversary {
         if self.chance.percent(50) {
             self.say("crash proposers");
         }
+        if self.cluster.set_back || self.episodes.is_empty() && self.chance.percent(30) {
+            self.say("clocks are set back");
+        }
         self.say("crash acceptors");
         self.say("heal");
         let absent = self.chance.pick(&[0, 0, acceptors.saturating_sub(1) / 2]);
         self.revive("acceptor", absent + 1..=acceptors);
         self.revive("proposer", 1..=self.cluster.proposers);
         if !waits {
-            self.say("wait 10s");
+            self.wait_out(10_000);
             self.next_client("20 values");
         }
         self.revive("learner", 1..=self.cluster.learners);
         self.say("expect 20 more delivered within 60s");
+        self.revive("acceptor", 1..=acceptors);
+        self.say("expect acceptors whole within 60s");
     }
 
     /// The last faults end, or stay with a minority, and everything is delivered.
@@ -156,6 +228,11 @@ impl Adversary {
         }
         self.everybody_returns(world);
         self.all_remember();
+        if !self.cluster.durable && self.chance.percent(10) {
+            self.expect_soon("all delivered");
+            self.say("beyond what is claimed");
+            return self.begin_anew(world);
+        }
         let acceptors = self.cluster.acceptors;
         for id in 1..=(acceptors - 1) / 2 {
             if self.chance.percent(20) {
@@ -173,12 +250,19 @@ impl Adversary {
         if weather != "calm" {
             self.say(weather);
         }
-        // Without loss nothing takes longer than to notice who has died, and to catch up.
-        let time = if weather == "calm" { 4 + 3 * self.cluster.suspect / 1000 } else { 120 };
-        self.say(format!("expect all delivered within {time}s"));
+        if self.chance.percent(50) {
+            self.next_client("5 values of 1000 bytes");
+        }
+        if weather == "calm" {
+            self.expect_soon("all delivered");
+        } else {
+            self.say("expect all delivered within 120s");
+        }
         self.say("calm");
-        self.say("expect ballots still for 10s within 60s");
-        self.say("expect one leader within 20s");
+        if self.chance.percent(25) {
+            self.say(format!("expect ballots still for {}ms within 60s", 2 * self.cluster.suspect));
+            self.say("expect one leader within 20s");
+        }
     }
 }
 

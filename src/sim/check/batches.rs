@@ -4,6 +4,7 @@ use super::Checked;
 use super::bounds::{self, Pace};
 use crate::protocol::Nanos;
 use crate::sim::failure::hold;
+use std::collections::BTreeMap;
 use wire::{Ballot, Batch, Packet, Phase2a};
 
 /// What was proposed for an instance in one ballot.
@@ -20,6 +21,10 @@ pub struct Batches {
     /// By instance.
     proposals: Vec<Vec<CheckedBatch>>,
     bytes: Vec<u8>,
+    /// By instance: the ballot that chose it first.
+    chosen: Vec<Ballot>,
+    /// By ballot: its first proposal that none of its watermarks has covered.
+    unconfirmed: BTreeMap<Ballot, u64>,
 }
 
 /// No leader proposes so far beyond what is chosen. Such a proposal is a bug, and would take all memory here.
@@ -31,6 +36,43 @@ impl Batches {
         let proposals = self.proposals.get(instance as usize)?;
         let proposal = proposals.iter().find(|proposal| proposal.ballot == ballot)?;
         Some(&self.bytes[proposal.batch.clone()])
+    }
+
+    /// Notes that the next instance is chosen in this ballot, and returns its batch.
+    pub fn choose(&mut self, ballot: Ballot) -> &[u8] {
+        self.chosen.push(ballot);
+        self.get(self.chosen.len() as u64 - 1, ballot).expect("what is chosen was proposed")
+    }
+
+    /// The ballot that chose an instance, if all instances before it are chosen, too.
+    pub fn chosen_in(&self, instance: u64) -> Option<Ballot> {
+        self.chosen.get(instance as usize).copied()
+    }
+
+    /// The batch of such an instance.
+    pub fn chosen(&self, instance: u64) -> Option<&[u8]> {
+        self.get(instance, self.chosen_in(instance)?)
+    }
+
+    /// The highest ballot below `before` that proposed this batch for an instance; zero if none did.
+    pub fn last_proposal(&self, instance: u64, batch: &[u8], before: Ballot) -> Ballot {
+        let proposals = self.proposals.get(instance as usize).into_iter().flatten();
+        let same =
+            proposals.filter(|other| other.ballot < before && self.bytes[other.batch.clone()] == *batch);
+        same.map(|other| other.ballot).max().unwrap_or_default()
+    }
+
+    /// Checks a leader's watermark: others take its proposals below `until` for decided.
+    ///
+    /// # Errors
+    /// When another batch was chosen for one of them.
+    pub fn check_watermark(&mut self, packet: &Packet<'_>, ballot: Ballot, until: u64) -> Checked {
+        let Some(from) = self.unconfirmed.get_mut(&ballot) else { return Ok(()) };
+        for instance in core::mem::replace(from, until.max(*from))..until {
+            let is_chosen = self.get(instance, ballot).is_none_or(|own| Some(own) == self.chosen(instance));
+            hold!(is_chosen, TotalOrder, "{packet}: its own proposal for instance {instance} was not chosen");
+        }
+        Ok(())
     }
 
     /// A leader proposes. `frontier`: instances below are chosen.
@@ -48,6 +90,7 @@ impl Batches {
         bounds::proposal(packet, body)?;
         let (instance, ballot) = (body.instance.get(), body.ballot(packet.sender));
         hold!(instance < frontier + FAR, Bounds, "{packet}: far beyond all that is chosen");
+        self.unconfirmed.entry(ballot).or_insert(instance);
         let at = instance as usize;
         if self.proposals.len() <= at {
             self.proposals.resize_with(at + 1, Vec::new);

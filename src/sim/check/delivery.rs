@@ -2,10 +2,15 @@
 
 use super::Checked;
 use crate::limits::VALUE_MAX;
+use crate::protocol::safety::checkpoint::{CheckpointPlace, Piece};
+use crate::protocol::safety::log_state::{LogState, UnfinishedValues};
+use crate::protocol::safety::sessions::{Session, Sessions};
+use crate::protocol::safety::value_list::{Position, ValueOrigin};
+use crate::sim::chance::mix;
 use crate::sim::failure::hold;
 use crate::sim::stream::Stream;
 use std::collections::BTreeMap;
-use wire::{Batch, Entry, MIGRATION};
+use wire::{Batch, Entry, MIGRATION, ProcessId};
 
 /// A client's latest start that got something into the log. (Not the roles' own table: what is
 /// wrong in that must show here.)
@@ -45,6 +50,34 @@ impl Legacy {
     }
 }
 
+/// What all sessions amount to, apart from that of `paxos migrate`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct SessionsHash {
+    counters: u64,
+    /// Of the last bytes of unfinished values.
+    tails: u64,
+}
+
+impl SessionsHash {
+    fn with(self, client: u16, counters: [u64; 5], tail: &[u8]) -> SessionsHash {
+        if client == MIGRATION || counters[0] == 0 {
+            return self;
+        }
+        let last = &tail[tail.len().saturating_sub(64)..];
+        SessionsHash {
+            counters: counters.into_iter().fold(mix(self.counters, client.into()), mix),
+            tails: last.iter().map(|byte| u64::from(*byte)).fold(self.tails, mix),
+        }
+    }
+
+    fn of(sessions: &Sessions, unfinished: &UnfinishedValues) -> SessionsHash {
+        sessions.opened().fold(SessionsHash::default(), |hash, (client, session)| {
+            let Session { incarnation, next, values, former, partial, .. } = *session;
+            hash.with(client, [incarnation, next, values, former, partial.into()], unfinished.get(client))
+        })
+    }
+}
+
 /// The chosen values, in order.
 #[derive(Default)]
 pub struct Delivery {
@@ -55,9 +88,14 @@ pub struct Delivery {
     applied: u64,
     /// What every learner must print.
     output: Vec<u8>,
-    /// By instance: how much of `output` comes before it.
-    before: Vec<usize>,
-    lines: u64,
+    /// Every value, with the place where it begins in `output`.
+    values: Vec<(ValueOrigin, usize)>,
+    /// By instance: the sessions behind it.
+    states: Vec<SessionsHash>,
+    /// The complete checkpoints in the log.
+    pub checkpoints: Vec<CheckpointPlace>,
+    /// The checkpoint whose pieces come at present: its place, its bytes, and the number of its next piece.
+    pieces: (CheckpointPlace, Vec<u8>, u64),
     /// By stream: values that came out.
     delivered: Vec<u64>,
     /// Room for the value that is compared at the moment.
@@ -69,14 +107,60 @@ impl Delivery {
         &self.output
     }
 
-    /// How much of it the instances before this one print.
-    pub fn output_before(&self, instance: u64) -> usize {
-        self.before.get(instance as usize).copied().unwrap_or(self.output.len())
+    /// How much of it the values before this position print.
+    pub fn output_before(&self, position: Position) -> usize {
+        let at = self.values.partition_point(|(origin, _)| origin.position < position);
+        self.values.get(at).map_or(self.output.len(), |(_, begin)| *begin)
+    }
+
+    /// Whose value begins at this place of the output. Its position names no log.
+    pub fn origin(&self, place: usize) -> Option<ValueOrigin> {
+        let at = self.values.binary_search_by_key(&place, |(_, begin)| *begin).ok()?;
+        Some(self.values[at].0)
+    }
+
+    /// Checks the session table of a process that has applied all instances below `until`.
+    ///
+    /// # Errors
+    /// When it does not follow from those instances.
+    pub fn check_sessions(&self, who: ProcessId, sessions: &Sessions, until: u64) -> Checked {
+        let own = SessionsHash::of(sessions, &UnfinishedValues::default());
+        hold!(
+            own.counters == self.state(until).counters,
+            TotalOrder,
+            "{who} has a wrong session table at instance {until}"
+        );
+        Ok(())
+    }
+
+    /// The sessions before this instance.
+    fn state(&self, instance: u64) -> SessionsHash {
+        instance.checked_sub(1).and_then(|last| self.states.get(last as usize)).copied().unwrap_or_default()
+    }
+
+    /// Collects the pieces of a checkpoint, and checks it when it is complete.
+    fn collect(&mut self, piece: &Piece<'_>) -> Checked {
+        if piece.number == 0 {
+            self.pieces = (CheckpointPlace { at: piece.at, first: self.applied, until: 0 }, Vec::new(), 0);
+        }
+        let (place, bytes, next) = &mut self.pieces;
+        if (piece.at, piece.number) != (place.at, *next) {
+            return Ok(());
+        }
+        bytes.extend_from_slice(piece.bytes);
+        (*next, place.until) = (*next + 1, self.applied + 1);
+        if *next == piece.pieces {
+            self.checkpoints.push(*place);
+            let state = LogState::from_bytes(bytes, 1);
+            let hash = state.map(|state| SessionsHash::of(&state.sessions, &state.unfinished));
+            hold!(hash == Some(self.state(piece.at)), TotalOrder, "the checkpoint at {} is wrong", piece.at);
+        }
+        Ok(())
     }
 
     /// Values that came out of the log.
     pub fn lines(&self) -> u64 {
-        self.lines
+        self.values.len() as u64
     }
 
     /// How many values of one of the world's streams came out.
@@ -101,10 +185,16 @@ impl Delivery {
     /// When a value comes out that nobody submitted, twice, or out of its client's order.
     pub fn deliver(&mut self, batch: &[u8], streams: &[Stream], legacy: &mut Legacy) -> Checked {
         let batch = Batch::parse(batch).expect("it came in a packet that was parsed");
-        self.before.push(self.output.len());
+        if let Some(piece) = Piece::of(batch.as_bytes()) {
+            self.collect(&piece)?;
+        }
         for entry in batch.entries() {
             self.apply(&entry, streams, legacy)?;
         }
+        self.states.push(self.sessions.iter().fold(SessionsHash::default(), |hash, (client, session)| {
+            let LatestStart { incarnation, next, values, former, ref tail } = *session;
+            hash.with(*client, [incarnation, next, values, former, tail.len() as u64], tail)
+        }));
         self.applied += 1;
         Ok(())
     }
@@ -112,7 +202,7 @@ impl Delivery {
     /// `paxos migrate` had this decided.
     fn command(&mut self, command: &[u8], legacy: &mut Legacy) {
         match (command.first(), self.gate) {
-            (Some(1), Gate::Open) if self.lines == 0 => self.gate = Gate::Reserved,
+            (Some(1), Gate::Open) if self.values.is_empty() => self.gate = Gate::Reserved,
             (Some(2), Gate::Open) => {
                 self.gate = Gate::Ended;
                 *legacy = Legacy { sessions: self.sessions.clone(), delivered: self.delivered.clone() };
@@ -161,7 +251,15 @@ impl Delivery {
             }
             let length = session.tail.len();
             hold!(length <= VALUE_MAX, Bounds, "client {}: a value of {length} bytes", entry.client);
-            self.lines += 1;
+            let first = Position { instance: self.applied, ..Position::START };
+            let position = self.values.last().map_or(first, |(last, _)| last.position.next().max(first));
+            let origin = ValueOrigin {
+                position,
+                client: entry.client,
+                session: entry.incarnation,
+                sequence: session.values,
+            };
+            self.values.push((origin, self.output.len()));
             session.values += 1;
             self.delivered.resize(streams.len(), 0);
             comes_out(entry, &session.tail, streams, &mut self.delivered, &mut self.value)?;

@@ -3,7 +3,9 @@
 use super::Checked;
 use crate::journal::LogRecord;
 use crate::journal::frame::FrameHeader;
+use crate::protocol::safety::membership::Membership;
 use crate::protocol::safety::memory::Memory;
+use crate::protocol::safety::quorum::lives;
 use crate::sim::failure::hold;
 use std::collections::BTreeMap;
 use wire::{Ballot, Body, Packet, ProcessId, Range, RangeRecord};
@@ -16,6 +18,8 @@ pub struct Shadow {
     promised: Ballot,
     /// By instance: the highest ballot in which it accepted.
     accepted: BTreeMap<u64, Ballot>,
+    /// By instance: the lowest ballot of a record that says it is decided. That record is as good as any.
+    decided: BTreeMap<u64, Ballot>,
     /// It has forgotten the instances below, all of them decided.
     kept_from: u64,
     /// The life that it speaks from.
@@ -42,7 +46,13 @@ impl Shadow {
         }
         let _ = header.records(bytes, |_, record| match record {
             LogRecord::Promised { ballot } => self.promised = self.promised.max(ballot),
-            LogRecord::Accepted { instance, ballot, .. } => {
+            LogRecord::Accepted { instance, ballot, decided, .. } => {
+                if decided {
+                    self.decided
+                        .entry(instance)
+                        .and_modify(|lowest| *lowest = ballot.min(*lowest))
+                        .or_insert(ballot);
+                }
                 self.promised = self.promised.max(ballot);
                 let accepted = self.accepted.entry(instance).or_default();
                 *accepted = ballot.max(*accepted);
@@ -91,8 +101,25 @@ impl Shadow {
         let kept_from = on_disk.first;
         hold!(kept_from <= self.kept_from, Memory, "{who} has forgotten everything below {kept_from}");
         let mut held = self.accepted.range(on_disk.until..);
-        let forgotten = held.find(|(at, ballot)| memory.accepted(**at) < **ballot);
+        let forgotten =
+            held.find(|(at, ballot)| memory.accepted(**at) < *self.decided.get(at).unwrap_or(ballot));
         hold!(forgotten.is_none(), Memory, "{who} has forgotten what it accepted: {forgotten:?}");
+        Ok(())
+    }
+
+    /// Checks an acceptor that keeps this disk, at the end of a turn or when it has just started.
+    ///
+    /// # Errors
+    /// When the two disagree on whom the acceptor has helped, or the acceptor knows too few lives.
+    pub fn check_membership(&self, who: ProcessId, membership: &Membership) -> Checked {
+        let Some((_, life)) = membership.remembered() else { return Ok(()) };
+        let helped = lives(&membership.helped_lives()).eq(self.helped.iter().copied());
+        let knows = membership.lives().all().iter().zip(&self.lives).all(|(known, written)| known >= written);
+        hold!(
+            life == self.life && helped && knows,
+            DurableFirst,
+            "{who} and its disk disagree on the acceptors' lives"
+        );
         Ok(())
     }
 

@@ -8,33 +8,41 @@
 //!
 //! | invariant | where |
 //! |---|---|
-//! | 1 total order, only chosen values, no gaps | judge, [`delivery`], [`logs`] |
+//! | 1 total order, only chosen values, no gaps | judge, [`delivery`], [`logs`], [`evidence`] |
 //! | 2 one value per ballot, ballots of one start | judge |
 //! | 3 promises never fall, nothing accepted below | judge, [`promises`] |
 //! | 4 durable before it is said | [`durable`] |
 //! | 5 quorums count distinct acceptors | judge, [`claims`] |
-//! | 6 nothing forgotten silently | judge |
+//! | 6 nothing forgotten silently | judge, [`acceptors`] |
 //! | 7 acknowledged is delivered | judge, [`claims`], [`delivery`] |
 //! | 8 bounds | [`bounds`], [`batches`] |
 //! | 9 bytes | [`super::node`], where damaged packets are read |
 //! | 10 the same seed, the same run | [`super::World::digest`] |
 
+pub mod acceptors;
 pub mod batches;
 pub mod bounds;
 pub mod claims;
 pub mod delivery;
 pub mod durable;
+pub mod evidence;
+mod json;
 pub mod logs;
 pub mod promises;
 
-use super::failure::{Failure, Rule};
+use super::failure::{Failure, Rule, hold};
 use super::node::{Actor, Node};
 use super::stream::Stream;
-use crate::protocol::Nanos;
+use crate::protocol::safety::deliver::ValueFormat;
+use crate::protocol::safety::value_list::{Position, ValueOrigin};
+use crate::protocol::{MembershipOrigin, Nanos};
+use acceptors::VotingRecord;
 use batches::Batches;
 use delivery::{Delivery, Legacy};
 use durable::Shadow;
+use evidence::Evidence;
 use promises::Promises;
+use std::collections::BTreeMap;
 use wire::judge::{self, Judge, Place};
 use wire::{Body, Packet};
 
@@ -42,11 +50,14 @@ use wire::{Body, Packet};
 pub type Checked = Result<(), Failure>;
 
 /// One log of the acceptors: instances begin anew in each, and nothing of one has to do with another.
+#[derive(Default)]
 pub struct CheckedLog {
     /// As it stands in the headers; 0: what is said of no log.
     pub id: u32,
     pub batches: Batches,
     pub delivery: Delivery,
+    /// By acceptor.
+    records: BTreeMap<u16, VotingRecord>,
 }
 
 /// All that is known of a run, and what must be true of it.
@@ -123,9 +134,49 @@ impl Checker {
 
     fn place(&mut self, id: u32) -> usize {
         self.logs.iter().position(|log| log.id == id).unwrap_or_else(|| {
-            self.logs.push(CheckedLog { id, batches: Batches::default(), delivery: Delivery::default() });
+            self.logs.push(CheckedLog { id, ..CheckedLog::default() });
             self.logs.len() - 1
         })
+    }
+
+    /// Checks that a process has received what it needs to send this packet.
+    ///
+    /// # Errors
+    /// When it has not.
+    pub fn is_justified(&self, packet: &Packet<'_>, evidence: &Evidence) -> Checked {
+        let log = self.log(packet.header.log.get()).filter(|_| !self.suspended);
+        log.map_or(Ok(()), |log| evidence.allows_proposal(packet, &log.batches))
+    }
+
+    /// An acceptor has become a member in this turn.
+    ///
+    /// # Errors
+    /// When it had no right to, or has forgotten something.
+    pub fn admit(&mut self, node: &Node, how: MembershipOrigin) -> Checked {
+        let Some(acceptor) = node.member().filter(|_| !self.suspended) else { return Ok(()) };
+        let at = self.place(acceptor.log_id());
+        let record = self.logs[at].records.entry(node.me.id).or_default();
+        record.admit(node.me, acceptor, (how, node.life), &node.evidence)?;
+        self.audit(node)
+    }
+
+    /// Looks at more of a process than each turn can afford.
+    ///
+    /// # Errors
+    /// When it holds something wrong.
+    pub fn audit(&self, node: &Node) -> Checked {
+        let Some(log) = self.log(node.out.log_id()).filter(|_| !self.suspended) else { return Ok(()) };
+        match &node.actor {
+            Actor::Acceptor(acceptor) if log.id != 0 => log.audit(node.me, acceptor),
+            Actor::Proposer(proposer) => {
+                let proposals = proposer.proposals();
+                log.delivery.check_sessions(node.me, proposals.sessions(), proposals.digest().until())
+            }
+            Actor::Learner(learner) => {
+                log.delivery.check_sessions(node.me, learner.sessions(), learner.delivered_until())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// A packet leaves a process. `durable`: what its disk holds, if it keeps one.
@@ -147,7 +198,7 @@ impl Checker {
         }
         let id = packet.header.log.get();
         let at = self.place(id);
-        let CheckedLog { batches, delivery, .. } = &mut self.logs[at];
+        let CheckedLog { batches, delivery, records, .. } = &mut self.logs[at];
         if let Body::Phase2a(body, batch) = packet.body {
             batches.propose(now, packet, body, batch, delivery.applied())?;
         }
@@ -158,12 +209,27 @@ impl Checker {
             let text = format!("{packet}: {}", breach.text);
             return Err(Failure::Violation { rule: invariant(breach.rule), text });
         }
+        match packet.body {
+            Body::Phase2a(body, _) => {
+                batches.check_watermark(packet, body.ballot(packet.sender), body.decided_until.get())?
+            }
+            Body::Watermark(body) => {
+                batches.check_watermark(packet, body.ballot.get(), body.decided_until.get())?
+            }
+            Body::Checkpoint(body) => {
+                let record = records.entry(packet.sender.id).or_default();
+                record.kept_from = record.kept_from.max(body.kept_from.get());
+            }
+            Body::Phase2b(body, _, ranges) => {
+                records.entry(packet.sender.id).or_default().note_votes(body, ranges)
+            }
+            _ => {}
+        }
         let frontier = self.judge.frontier(id);
         while delivery.applied() < frontier {
             let instance = delivery.applied();
             let ballot = self.judge.chosen(id, instance).expect("it lies below the frontier");
-            let batch = batches.get(instance, ballot).expect("what is chosen was proposed");
-            delivery.deliver(batch, streams, &mut self.legacy)?;
+            delivery.deliver(batches.choose(ballot), streams, &mut self.legacy)?;
             self.current = at;
         }
         Ok(())
@@ -173,7 +239,7 @@ impl Checker {
     ///
     /// # Errors
     /// What it violates.
-    pub fn turned(&mut self, node: &Node, streams: &[Stream]) -> Checked {
+    pub fn turned(&mut self, node: &mut Node, streams: &[Stream]) -> Checked {
         if self.suspended {
             return Ok(());
         }
@@ -188,6 +254,9 @@ impl Checker {
                 self.promises.promised(node.me, acceptor.life(), acceptor.promised())?;
                 if acceptor.is_member() {
                     bounds::store(node.me, acceptor.store().top(), frontier)?;
+                    let from = core::mem::replace(&mut node.checked_until, acceptor.complete_until());
+                    self.logs[at].check_complete(node.me, acceptor, from)?;
+                    node.life = acceptor.life();
                 }
                 Ok(())
             }
@@ -202,16 +271,38 @@ impl Checker {
         }
     }
 
-    /// A process of this log prints `new` after `printed` bytes.
+    /// A learner prints `new`. Advances [`Node::printed`].
     ///
     /// # Errors
     /// When that is not what was chosen there.
-    pub fn printed(&mut self, node: &Node, new: &[u8]) -> Checked {
-        if self.suspended {
-            return Ok(());
+    pub fn printed(&mut self, node: &mut Node, new: &[u8]) -> Checked {
+        let (me, log_id) = (node.me, node.out.log_id());
+        let at = self.place(log_id);
+        let delivery = &self.logs[at].delivery;
+        if node.view.format != ValueFormat::Json || self.suspended {
+            let before = node.printed;
+            node.printed += new.len();
+            return if self.suspended { Ok(()) } else { delivery.printed(me.id, before, new) };
         }
-        let at = self.place(node.out.log_id());
-        self.logs[at].delivery.printed(node.me.id, node.printed, new)
+        for line in new.split_inclusive(|byte| *byte == b'\n') {
+            let in_log = |origin: ValueOrigin| ValueOrigin {
+                position: Position { log_id, ..origin.position },
+                ..origin
+            };
+            let right = delivery.origin(node.printed).map(in_log);
+            let value = json::parse(line).filter(|(origin, _)| Some(*origin) == right);
+            hold!(
+                value.is_some(),
+                TotalOrder,
+                "{me} prints {:.200} for {right:?}",
+                String::from_utf8_lossy(line)
+            );
+            let mut bytes = value.map(|(_, bytes)| bytes).unwrap_or_default();
+            bytes.push(b'\n');
+            delivery.printed(me.id, node.printed, &bytes)?;
+            node.printed += bytes.len();
+        }
+        Ok(())
     }
 }
 

@@ -1,8 +1,12 @@
 //! From words to meaning.
 
-use super::{Crash, DiskFate, DiskTrouble, Expectation, Fault, Habit, Input, Moment, One, Sentence, Turn};
+use super::{
+    Counter, Crash, DiskFate, DiskTrouble, Expectation, Fault, Habit, Input, Moment, One, Sentence, Turn,
+};
 use crate::limits::PIPELINE;
 use crate::protocol::Nanos;
+use crate::protocol::safety::deliver::ValueFormat;
+use crate::protocol::safety::value_list::Position;
 use crate::sim::network::{Cut, Who};
 use crate::sim::stream::Shape;
 use wire::{Kind, PACKET_MAX, PACKET_MIN, Role};
@@ -72,6 +76,22 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
             Sentence::Hold(Cut { from: Some(who(from)?), to, kind, group: None })
         }
         ["release"] => Sentence::Release,
+        ["packets", "are", "sealed"] => Sentence::Sealed,
+        ["begin", "counting"] => Sentence::BeginCounting,
+        ["waits", "end", "after", events, "events"] => Sentence::WaitLimit(number(events)?),
+        ["pass", time] => Sentence::Pass(duration(time)?),
+        ["rehearse", "a", "restart", "of", rest @ .., "with", bits, "flipped", "bits"] => {
+            Sentence::Rehearse(who(rest)?, number(bits)?)
+        }
+        ["learners", "print", "json"] => Sentence::Format(ValueFormat::Json),
+        ["learners", "print", "lines"] => Sentence::Format(ValueFormat::Value),
+        ["learners", "begin", "as", "usual"] => Sentence::From(None),
+        ["learners", "begin", "at", "instance", instance, "value", index] => Sentence::From(Some(Position {
+            log_id: 0,
+            instance: number(instance)?,
+            index: id(index)?.into(),
+        })),
+        [some @ .., "recover"] => Sentence::Recover(several(some)?),
         ["nobody", "is", "cut", "off"] => Sentence::NobodyCutOff,
         ["the", "cluster", "moves"] => Sentence::Migrate,
         ["there", "is", "no", "multicast"] => Sentence::NoMulticast,
@@ -233,6 +253,11 @@ fn input(words: &[&str]) -> Understood<Input> {
 fn expectation(words: &[&str]) -> Understood<Expectation> {
     Ok(match words {
         ["all", "delivered", "within", time] => Expectation::AllDelivered { within: duration(time)? },
+        ["clients", "done", "within", time] => Expectation::ClientsDone { within: duration(time)? },
+        ["everybody", "caught", "up", "within", time] => Expectation::CaughtUp { within: duration(time)? },
+        ["at", "most", count, "packets"] => Expectation::AtMost(number(count)?, Counter::Packets),
+        ["at", "most", count, "campaigns"] => Expectation::AtMost(number(count)?, Counter::Campaigns),
+        ["at", "most", count, "overflows"] => Expectation::AtMost(number(count)?, Counter::Overflows),
         ["nothing", "delivered"] => Expectation::NothingDelivered,
         ["one", "leader", "within", time] => Expectation::OneLeader { within: duration(time)? },
         ["ballots", "still", "for", time, "within", within] => {

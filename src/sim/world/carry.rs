@@ -4,7 +4,9 @@ use super::World;
 use super::turn::Origin;
 use crate::protocol::round_limit::LEAP;
 use crate::protocol::{To, listens_to};
+use crate::sim::chance::mix;
 use crate::sim::check::durable::Shadow;
+use crate::sim::check::evidence::Evidence;
 use crate::sim::failure::{Failure, hold};
 use crate::sim::network::{Hop, damage};
 use crate::sim::node;
@@ -38,9 +40,15 @@ impl World {
         origin: Origin,
         (to, copies): (To, Option<Copies<'_>>),
         bytes: &[u8],
-        durable: Option<&Shadow>,
+        (durable, evidence): (Option<&Shadow>, &Evidence),
     ) -> Result<(), Failure> {
         let me = origin.me;
+        // The seal is checked here, once for all receivers.
+        let mut unsealed = Vec::new();
+        if let Some(opener) = &mut self.opener {
+            opener.unseal(bytes, &mut unsealed);
+        }
+        let bytes = if self.opener.is_some() { &unsealed } else { bytes };
         let packet = match Packet::parse(bytes) {
             Ok(packet) => packet,
             Err(refusal) => {
@@ -51,11 +59,12 @@ impl World {
         self.counts.sent[packet.kind as usize] += 1;
         self.awaited = self.awaited.filter(|kind| *kind != packet.kind);
         let tag = u64::from_le_bytes(packet.header.tag);
-        self.digest = (self.digest ^ tag ^ self.now).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(29);
+        self.digest = mix(self.digest, tag ^ self.now);
         if let Some(trace) = &mut self.trace {
             trace.packet(self.now, origin.address, to, bytes);
         }
-        let checked = self.checker.sent(self.now, &packet, durable, &self.streams);
+        let justified = self.checker.is_justified(&packet, evidence);
+        let checked = self.checker.sent(self.now, &packet, durable, &self.streams).and(justified);
         self.found(checked)?;
         let id = self.packets.put(bytes);
         let sent = Old { origin, to, kind: packet.kind, packet: id };
@@ -221,7 +230,9 @@ impl World {
         }
         let from = node::number(sent.origin.address) as u16;
         for (copy, delay) in fate.copies.into_iter().flatten().enumerate() {
-            let packet = if fate.damaged && copy == 0 { self.damaged(sent.packet) } else { sent.packet };
+            // A relay may pass on a damaged packet. More damage could undo the first.
+            let damages = fate.damaged && copy == 0 && !self.packets.damaged(sent.packet);
+            let packet = if damages { self.damaged(sent.packet) } else { sent.packet };
             if packet == sent.packet {
                 self.packets.hold(packet);
             }

@@ -5,6 +5,7 @@ use crate::protocol::Nanos;
 use crate::sim::failure::Failure;
 use crate::sim::network::Who;
 use crate::sim::script::{DiskFate, Fault, Habit};
+use wire::ProcessId;
 
 /// A habit, and when it shows next.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +14,13 @@ pub struct Recurring {
     next: Nanos,
     /// The process was started, and crashes next.
     started: bool,
+}
+
+impl Recurring {
+    pub fn concerns(&self, who: Who) -> bool {
+        let (role, id) = self.habit.one;
+        who.is(ProcessId { role, id, incarnation: 0 })
+    }
 }
 
 impl World {

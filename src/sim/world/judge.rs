@@ -1,6 +1,8 @@
 //! How things stand.
 
 use super::World;
+use crate::protocol::safety::ballots::Stage;
+use crate::sim::chance::mix;
 use crate::sim::network::Who;
 use crate::sim::node::{Actor, Node};
 use wire::{Ballot, ProcessId, Role};
@@ -23,6 +25,26 @@ impl World {
         })
     }
 
+    /// Whether every acceptor and proposer that is not cut off has all of the log.
+    pub(in crate::sim) fn has_caught_up(&self) -> bool {
+        self.alive().filter(|node| !self.network.cut_off(node.me)).all(|node| match &node.actor {
+            Actor::Acceptor(acceptor) => {
+                acceptor.complete_until() == self.frontier()
+                    && acceptor.state().lost().is_empty()
+                    && acceptor.is_member()
+                    && acceptor.blind_until() == 0
+            }
+            Actor::Proposer(proposer) => proposer.decided_until() == self.frontier(),
+            _ => true,
+        })
+    }
+
+    /// Whether an acceptor remembers all that it ever said, and nobody doubts that. It need not run.
+    pub(in crate::sim) fn is_dependable(&self, id: u16) -> bool {
+        let at = self.acceptors.iter().position(|other| *other == id);
+        at.is_some_and(|at| !self.budget.is_lost(at)) && !self.is_in_doubt(id) && !self.was_damaged(id)
+    }
+
     /// Whether the order is on its way to another cluster.
     pub(in crate::sim) fn is_moving(&self) -> bool {
         self.migration.is_some()
@@ -32,6 +54,14 @@ impl World {
     pub(in crate::sim) fn is_running(&self, role: Role, id: Option<u16>) -> bool {
         let who = Who { role, id };
         self.alive().any(|node| who.is(node.me))
+    }
+
+    /// A proposer that is in phase 1.
+    pub(in crate::sim) fn candidate(&self) -> Option<u16> {
+        self.alive().find_map(|node| match &node.actor {
+            Actor::Proposer(proposer) if proposer.proposals().stage() == Stage::Preparing => Some(node.me.id),
+            _ => None,
+        })
     }
 
     /// Whether some proposer runs twice.
@@ -104,7 +134,7 @@ impl World {
                 Actor::Client(_) => return None,
                 Actor::Learner(learner) => (0, lag(learner.delivered_until())),
                 Actor::Proposer(proposer) => {
-                    (u64::from(proposer.leads()) << 1 | newest, lag(proposer.decided_until()))
+                    ((proposer.proposals().stage() as u64) << 1 | newest, lag(proposer.decided_until()))
                 }
                 Actor::Acceptor(acceptor) => {
                     let (member, blind) = (acceptor.is_member(), acceptor.blind_until() > 0);
@@ -119,7 +149,7 @@ impl World {
         };
         let mut parts: Vec<u64> = self.alive().filter_map(stands).collect();
         parts.sort_unstable();
-        let mix = |state: u64, part: u64| (state ^ part).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(29);
+
         parts.into_iter().fold(self.acceptors.len() as u64, mix)
     }
 

@@ -7,6 +7,7 @@ use crate::engine::roster::Roster;
 use crate::limits::{PACKET_COST, TURN_ENOUGH, TURN_PACKETS};
 use crate::planted::{Bug, planted};
 use crate::protocol::safety::memory::Memory;
+use crate::protocol::safety::value_list::Position;
 use crate::protocol::{Nanos, Setup, listens_to};
 use crate::sim::budget::Budget;
 use crate::sim::chance::Chance;
@@ -14,12 +15,13 @@ use crate::sim::check::Checker;
 use crate::sim::clock::Clock;
 use crate::sim::failure::Failure;
 use crate::sim::network::Who;
-use crate::sim::node::{self, Actor, Birth, Node};
+use crate::sim::node::{self, Actor, Birth, LearnerView, Node};
 use crate::sim::script::{DiskFate, Input};
 use crate::sim::stream::{Feed, Stream};
 use core::net::SocketAddr;
 use core::time::Duration;
-use wire::{Layout, ProcessId, Role};
+use wire::sealing::Opener;
+use wire::{Layout, MIGRATION, ProcessId, Role, TRAILER_LEN};
 
 /// What Linux grants by default, as the kernel counts.
 const SPACE: u32 = 212_992;
@@ -45,6 +47,25 @@ impl World {
         self.conditions.unicast = true;
         self.homes = vec![usize::MAX; 2 * usize::from(node::LISTED.end)];
         Ok(())
+    }
+
+    /// All processes seal their packets.
+    pub(in crate::sim) fn use_key(&mut self) -> Result<(), Failure> {
+        if !self.nodes.is_empty() {
+            return Err(Failure::Script("say first that packets are sealed".into()));
+        }
+        self.opener = Some(Opener::new(node::keys()));
+        Ok(())
+    }
+
+    /// What the learner with this id prints if it starts now.
+    fn view(&self, id: u16) -> LearnerView {
+        let LearnerView { format, from } = self.conditions.view;
+        let from = match id {
+            MIGRATION => Some(Position { instance: u64::MAX, ..Position::START }),
+            _ => from.or((self.conditions.sizes.keep == u64::MAX).then_some(Position::START)),
+        };
+        LearnerView { format, from }
     }
 
     /// What a process knows of the others when it starts, if there is no multicast.
@@ -98,8 +119,19 @@ impl World {
         let clock = Clock::new(self.now, self.conditions.drift, &mut self.chance);
         let read_max = if self.conditions.alone { TURN_ENOUGH } else { TURN_PACKETS };
         let roster = self.roster(me);
-        let birth =
-            Birth { setup, place, clock, now: self.now, space, read_max, feed, journal, memory, roster };
+        let birth = Birth {
+            setup,
+            place,
+            clock,
+            now: self.now,
+            space,
+            read_max,
+            feed,
+            journal,
+            memory,
+            view: self.view(id),
+            roster,
+        };
         self.nodes.push(Some(Box::new(Node::new(birth))));
         for (socket, group) in listens_to(role).iter().enumerate() {
             self.listeners[*group as usize - 1].push((start as u16, socket as u8));
@@ -112,10 +144,19 @@ impl World {
     pub(super) fn setup(&mut self, role: Role, id: u16, start: usize) -> Setup {
         let reused = planted(Bug::BallotReused) && role == Role::Proposer;
         let incarnation = if reused { u64::from(id) } else { self.incarnation() };
+        let address = self.new_address(role, id, start);
+        self.setup_of(ProcessId { role, id, incarnation }, address)
+    }
+
+    pub(super) fn setup_of(&mut self, me: ProcessId, address: SocketAddr) -> Setup {
         Setup {
-            me: ProcessId { role, id, incarnation },
-            layout: Layout { packet: self.conditions.packet_length, cluster: self.cluster, trailer: 0 },
-            address: self.new_address(role, id, start),
+            me,
+            layout: Layout {
+                packet: self.conditions.packet_length,
+                cluster: self.cluster,
+                trailer: if self.opener.is_some() { TRAILER_LEN } else { 0 },
+            },
+            address,
             acceptors: self.acceptors.clone(),
             heartbeat: self.conditions.suspect * 2 / 5,
             suspect: self.conditions.suspect,
@@ -139,6 +180,7 @@ impl World {
 
     pub(in crate::sim) fn submit(&mut self, client: u16, input: Input) -> Result<(), Failure> {
         if matches!(self.migration, Some(Migration::Reserving { .. })) {
+            self.newcomers.retain(|(other, _)| *other != client);
             self.newcomers.push((client, input)); // a log that clients have used cannot be reserved any more
             return Ok(());
         }
@@ -177,10 +219,10 @@ impl World {
         }
     }
 
-    /// Crashes processes. With `power` they also lose what they have not synced.
+    /// Crashes processes. With `power` they also lose what they have not synced. `paxos migrate` runs on.
     pub(in crate::sim) fn crash(&mut self, who: Who, power: bool) -> Result<(), Failure> {
         for start in 0..self.nodes.len() {
-            if self.nodes[start].as_ref().is_some_and(|node| who.is(node.me)) {
+            if self.nodes[start].as_ref().is_some_and(|node| who.is(node.me) && node.me.id != MIGRATION) {
                 self.bury(start, power)?;
             }
         }
@@ -286,8 +328,8 @@ impl World {
     }
 }
 
-/// Of the process that is started as the so-manieth: later starts have larger ones, whose lowest 22
-/// bits are anything, as those of real clocks are.
+/// The incarnation of the start with this number. Later starts have larger ones. The lowest 22 bits are
+/// random, as those of real ones are.
 fn incarnation(start: usize) -> u64 {
     let start = start as u64;
     (1_000_000 + start) << 22 | Chance::new(1_000 + start).below(1 << 22)

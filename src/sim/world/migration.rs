@@ -91,7 +91,9 @@ impl World {
             }
             Some(Migration::Beginning) => {
                 for (client, input) in core::mem::take(&mut self.newcomers) {
-                    self.submit(client, input)?;
+                    if !self.is_running(Role::Client, Some(client)) {
+                        self.submit(client, input)?;
+                    }
                 }
             }
             other => self.migration = other,

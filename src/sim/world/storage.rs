@@ -170,6 +170,10 @@ impl World {
                 self.budget.set(at, true)?;
             }
             DiskFate::Rotten(bits) => {
+                // Bits flip in what the disk holds, not in what is still on its way there.
+                disk.lose_power(&mut self.chance);
+                let shadow = storage.shadows.entry(me.id).or_default();
+                disk.take_synced(|_, bytes| shadow.synced(bytes));
                 disk.rot(bits, &mut self.chance);
                 storage.damaged.insert(me.id, true);
                 self.budget.set(at, true)?; // until it has looked at its disk, and is whole
@@ -186,6 +190,11 @@ impl World {
         }
         self.tell(format_args!("--- the disk of {me}: {fate:?}"));
         Ok(())
+    }
+
+    /// Whether a disk of this acceptor was ever damaged.
+    pub(super) fn was_damaged(&self, id: u16) -> bool {
+        self.storage.damaged.contains_key(&id)
     }
 
     /// Whether this acceptor's disk is not mounted.
@@ -256,10 +265,10 @@ impl World {
         }
     }
 
-    /// No disk does anything bad any more.
-    pub(in crate::sim) fn mend_disks(&mut self) {
-        self.storage.slow.clear();
-        for node in self.nodes.iter_mut().flatten() {
+    /// The disks of these acceptors work from now on.
+    pub(in crate::sim) fn mend_disks(&mut self, who: Who) {
+        self.storage.slow.push((who, 0));
+        for node in self.nodes.iter_mut().flatten().filter(|node| who.is(node.me)) {
             if let Some(journal) = &mut node.journal {
                 let disk = &mut journal.medium;
                 (disk.fails_after, disk.full, disk.slow) = (None, false, 0);

@@ -3,6 +3,7 @@
 use super::{Ended, World};
 use crate::journal::Frame;
 use crate::limits::MS;
+use crate::protocol::safety::value_list::Position;
 use crate::protocol::{Nanos, Notice, Stop};
 use crate::sim::check::logs::holds;
 use crate::sim::failure::{Failure, hold};
@@ -14,7 +15,8 @@ use crate::sim::script::{Crash, Moment};
 use crate::sim::stream::Stream;
 use core::cell::RefCell;
 use core::net::SocketAddr;
-use wire::{Kind, MIGRATION, Packet, ProcessId};
+use std::io::ErrorKind;
+use wire::{Kind, MIGRATION, Packet, ProcessId, Range};
 
 /// Who sends.
 #[derive(Clone, Copy)]
@@ -73,11 +75,32 @@ impl World {
         Ok(enough(self))
     }
 
+    /// Looks into every process.
+    pub(in crate::sim) fn audit(&mut self) -> Result<(), Failure> {
+        let checked = self.alive().try_for_each(|node| {
+            if let (Actor::Acceptor(acceptor), Some(shadow)) =
+                (&node.actor, self.storage.shadows.get(&node.me.id))
+                && !self.checker.is_suspended()
+            {
+                shadow.check_membership(node.me, acceptor.state().membership())?;
+            }
+            self.checker.audit(node)
+        });
+        self.found(checked)
+    }
+
+    /// Lets this much time pass, or less if more than [`World::wait_limit`] happens in it.
+    pub(in crate::sim) fn wait(&mut self, time: Nanos) -> Result<(), Failure> {
+        let limit = self.counts.events.saturating_add(self.wait_limit);
+        self.until(self.now + time, |world| world.counts.events >= limit).map(|_| ())
+    }
+
     /// Lets time pass until a packet of this kind was sent, or so long.
     pub(in crate::sim) fn wait_for(&mut self, kind: Kind, time: Nanos) -> Result<(), Failure> {
         let end = self.now + time;
+        let limit = self.counts.events.saturating_add(self.wait_limit);
         self.awaited = Some(kind);
-        while self.awaited.is_some() && self.now < end {
+        while self.awaited.is_some() && self.now < end && self.counts.events < limit {
             let next = self.queue.next().unwrap_or(end).min(end).max(self.now);
             self.until(next, |_| false)?;
         }
@@ -150,7 +173,13 @@ impl World {
     /// Does what a node's turn wants done: makes durable what must be, sends, prints.
     fn act(&mut self, start: usize, node: &mut Node) -> Result<AfterTurn, Failure> {
         let me = node.me;
+        let mut admitted = None;
         for notice in &node.out.take_notices() {
+            match notice {
+                Notice::Member { how, .. } => admitted = Some(*how),
+                Notice::Campaign { .. } => self.counts.campaigns += 1,
+                _ => {}
+            }
             if matches!(notice, Notice::Moved { .. } | Notice::Blank) {
                 node.bond.leave(me);
             }
@@ -165,6 +194,10 @@ impl World {
         if left != AfterTurn::Alive {
             return Ok(left);
         }
+        if let Some(how) = admitted {
+            let checked = self.checker.admit(node, how);
+            self.found(checked)?;
+        }
         node.read_journal();
         let output = node.out.output();
         let printed = output.joined(node.actor.send_buffer());
@@ -173,12 +206,13 @@ impl World {
             && !node.prints
             && let Some(log) = self.checker.log(node.out.log_id())
         {
-            node.printed = log.delivery.output_before(learner.begins());
+            let oldest = Position { instance: learner.begins(), ..Position::START };
+            node.printed = log.delivery.output_before(node.view.from.unwrap_or(oldest));
         }
         if !printed.is_empty() {
             let checked = self.checker.printed(node, &printed);
             self.found(checked)?;
-            node.printed += printed.len();
+
             node.prints = true;
         }
         node.bond.keep(me, node.out.log_id(), holds(node))?;
@@ -225,6 +259,7 @@ impl World {
         let shadow = durable.then(|| self.storage.shadows.remove(&me.id)).flatten();
         let shadow = RefCell::new(shadow.unwrap_or_default());
         let mut slow = self.slow_turns.iter().rev().find(|(who, _)| who.is(me)).map_or(0, |(_, time)| *time);
+        let mut overdrawn = false;
         let persist = |frame: &mut Frame| {
             let journal = journal.as_mut().ok_or(())?;
             match moment {
@@ -233,6 +268,8 @@ impl World {
                 _ => {}
             }
             let result = journal.commit(frame);
+            let is_full = result.as_ref().is_err_and(|error| error.kind() == ErrorKind::StorageFull);
+            overdrawn = is_full && frame.contents().meets(Range::new(0, u64::MAX));
             let disk = &mut journal.medium;
             disk.take_synced(|_, bytes| shadow.borrow_mut().synced(bytes));
             slow += disk.take_time();
@@ -243,7 +280,12 @@ impl World {
             let mut packets = out.queued(held).take(leave);
             sent = packets.try_for_each(|(to, bytes)| {
                 let copies = roster.as_ref().map(|roster| roster.recipients(to, bytes, copies));
-                self.send(origin, (to, copies), bytes, durable.then(|| shadow.borrow()).as_deref())
+                self.send(
+                    origin,
+                    (to, copies),
+                    bytes,
+                    (durable.then(|| shadow.borrow()).as_deref(), &node.evidence),
+                )
             });
         });
         if durable {
@@ -251,6 +293,7 @@ impl World {
         }
         node.busy_until += slow;
         sent?;
+        hold!(!overdrawn, Bounds, "{me} has accepted more than its full disk can take");
         match (persisted, doom) {
             (_, Some(Crash { power, .. })) => Ok(AfterTurn::Dead { power }),
             (Err(()), None) => {
@@ -299,9 +342,13 @@ impl World {
                 let beyond = self.budget.is_exceeded();
                 hold!(beyond, TotalOrder, "{who} ends: {stop:?}, and a majority remembers");
             }
-            Stop::Trimmed { .. } => {
-                let trims = self.conditions.sizes.keep < u64::MAX;
-                hold!(trims, Acknowledged, "{who} ends: {stop:?}, and acceptors keep everything");
+            Stop::Trimmed { next, .. } => {
+                let trimmed = self.checker.log(log).map_or(0, |log| log.trimmed(next));
+                hold!(
+                    2 * trimmed > self.acceptors.len() || self.checker.is_suspended(),
+                    Acknowledged,
+                    "{who} ends: {stop:?}, but only {trimmed} acceptors have trimmed that"
+                );
             }
             Stop::Ended
             | Stop::Numbers

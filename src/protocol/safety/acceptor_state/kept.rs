@@ -3,9 +3,10 @@
 use super::AcceptorState;
 use crate::journal::OldBatches;
 use crate::planted::{Bug, planted};
+use crate::protocol::Nanos;
 use crate::protocol::safety::checkpoint::CheckpointPlace;
 use crate::protocol::safety::ranges::first_ranges;
-use wire::{Checkpoint, RANGES_MAX, Range};
+use wire::{Checkpoint, ProcessStatus, RANGES_MAX, Range};
 
 impl AcceptorState {
     pub(super) fn complete_more(&mut self) {
@@ -33,6 +34,11 @@ impl AcceptorState {
         self.wanted = None;
     }
 
+    /// Tells what it keeps of the log.
+    pub fn status(&self, now: Nanos, status: &mut ProcessStatus) {
+        self.checkpoints.status(now, self.store.kept_from(), self.volume(), status);
+    }
+
     /// What it tells a process that asks for instances from `first` on. See
     /// [`tell`](crate::protocol::safety::checkpoint::CheckpointIndex::tell).
     pub fn checkpoint(&self, first: u64) -> Option<Checkpoint> {
@@ -44,18 +50,19 @@ impl AcceptorState {
     pub fn hears_checkpoint(&mut self, body: &Checkpoint) {
         self.lost.trim(body.kept_from.get()); // it asked for that in vain
         if let Some(oldest) = CheckpointPlace::oldest(body).filter(|oldest| oldest.at > self.complete)
-            && self.wanted.is_none_or(|wanted| wanted.is_gone(body))
+            && self.wanted.is_none_or(|wanted| wanted.at < oldest.at)
         {
             self.wanted = Some(oldest);
             self.complete_more();
         }
     }
 
-    /// Goes on behind the wanted checkpoint, once it holds all of that. Not before: the acceptor that
-    /// told of it may lose its memory, and somebody must know what the log before it amounts to.
+    /// Goes on behind the wanted checkpoint, once it holds the log from there to the last piece. Not
+    /// before: the acceptor that told of it may lose its memory, and then this one must offer the checkpoint.
     fn begin_with_checkpoint(&mut self) {
-        if let Some(CheckpointPlace { at, first, until }) = self.wanted
-            && ((first..until).all(|instance| self.store.decided(instance)) || planted(Bug::TrimmedUnheld))
+        if let Some(wanted @ CheckpointPlace { at, .. }) = self.wanted
+            && (self.needed_for(wanted).rev().all(|instance| self.store.decided(instance))
+                || planted(Bug::TrimmedUnheld))
         {
             self.wanted = None;
             // It may have got the log before the checkpoint after all.
@@ -69,10 +76,16 @@ impl AcceptorState {
         }
     }
 
+    /// The instances that it must hold before it can begin with this checkpoint.
+    fn needed_for(&self, place: CheckpointPlace) -> core::ops::Range<u64> {
+        let first = if planted(Bug::TrimmedBeforeGap) { place.first } else { place.at };
+        first.max(self.complete)..place.until
+    }
+
     /// Whether it stores a decided batch of this instance now, and not only later.
     pub fn wants(&self, instance: u64, ahead: u64) -> bool {
         let near = instance >= self.complete && instance < self.complete.saturating_add(ahead);
-        near || self.wanted.is_some_and(|wanted| (wanted.first..wanted.until).contains(&instance))
+        near || self.wanted.is_some_and(|wanted| self.needed_for(wanted).contains(&instance))
             || self.lost.contains(instance)
     }
 
@@ -92,9 +105,21 @@ impl AcceptorState {
         }
     }
 
+    /// From the first instance that it needs next, to the end of what it should ask for.
+    pub fn gap(&self) -> Range {
+        match self.wanted.filter(|_| !planted(Bug::CheckpointAskedAtOnce)) {
+            Some(wanted) => {
+                let first = self.needed_for(wanted).find(|instance| !self.store.decided(*instance));
+                Range::new(first.unwrap_or(wanted.until), wanted.until)
+            }
+            None => Range::new(self.complete, self.known.max(self.blind_until()).max(self.complete)),
+        }
+    }
+
     /// Instances below `until` that it does not know decided.
     pub fn missing(&self, until: u64) -> heapless::Vec<Range, RANGES_MAX> {
-        let all = self.wanted.map_or(self.complete..until, |wanted| wanted.first..wanted.until);
+        let all = self.wanted.map_or(self.complete..until, |wanted| self.needed_for(wanted));
+        let all = all.take_while(|instance| *instance < until || planted(Bug::CheckpointAskedAtOnce));
         first_ranges(all.filter(|instance| !self.store.decided(*instance)))
     }
 }

@@ -32,6 +32,13 @@ impl Proposals {
         }
     }
 
+    /// Stops reading a checkpoint, and goes on with the log that it has applied.
+    pub fn abandon_checkpoint(&mut self) {
+        if self.reader.take().is_some() {
+            self.window.go_to(self.applied);
+        }
+    }
+
     /// Takes the next instance of the checkpoint that is read. With the last piece the proposer knows
     /// the log below the checkpoint, and goes on from there.
     pub(super) fn read_checkpoint(&mut self, instance: u64) {

@@ -1,0 +1,98 @@
+//! Faults of clients and learners.
+
+use super::Adversary;
+use crate::sim::world::World;
+
+impl Adversary {
+    /// A client, most often the latest one, which is probably at work.
+    pub(super) fn client(&mut self) -> u64 {
+        let latest = self.cluster.clients;
+        let any = self.chance.between(1, latest + 1);
+        self.chance.pick(&[latest, latest, any])
+    }
+
+    pub(super) fn client_arrives(&mut self, _: &World) {
+        self.submit();
+    }
+
+    pub(super) fn client_restarts(&mut self, _: &World) {
+        if self.cluster.clients > 0 {
+            let id = self.client();
+            let how = self.chance.pick(&["restart", "restart", "crash", "start another", "end"]);
+            self.say(format!("{how} client {id}"));
+        }
+    }
+
+    /// Whoever starts from now on takes an earlier time for the present than all before it.
+    pub(super) fn clocks_are_set_back(&mut self, world: &World) {
+        if self.cluster.set_back {
+            self.say("clocks are set back");
+            self.client_restarts(world);
+        }
+    }
+
+    pub(super) fn learner_restarts(&mut self, world: &World) {
+        self.draw_view(world);
+        let id = self.chance.between(1, self.cluster.learners + 1);
+        let how = self.chance.pick(&["restart", "restart", "crash"]);
+        self.say(format!("{how} learner {id}"));
+    }
+
+    /// More clients than a leader with a small window serves at once.
+    pub(super) fn crowd_arrives(&mut self, _: &World) {
+        if self.cluster.clients < 10 && self.chance.percent(25) {
+            let values =
+                self.chance.pick(&["1 value", "2 values of 3000 bytes at 1/s", "3 values of 1400 bytes"]);
+            (0..20).for_each(|_| self.next_client(values));
+        }
+    }
+
+    /// A client is in the middle of a value, or has gaps in what the leader got. Then it may restart.
+    pub(super) fn client_misses_packets(&mut self, world: &World) {
+        let values = self.chance.pick(&["4 values of 9000 bytes", "20 odd values", "20 values at 1000/s"]);
+        self.next_client(values);
+        self.say("wait for 2a at most 1s");
+        let fault = self.chance.pick(&[
+            "lose 30%",
+            "clients hear no ack",
+            "proposers hear no submit",
+            "proposers hear no 2b",
+        ]);
+        self.say(fault);
+        self.pause();
+        if self.chance.percent(50) {
+            self.client_restarts(world);
+        }
+        self.say("heal");
+    }
+
+    /// The pieces of its last value lie between the values of another client.
+    pub(super) fn client_dies_within_value(&mut self, _: &World) {
+        self.next_client("10 values of 2000 bytes at 1000/s");
+        self.next_client("2 values of 20000 bytes");
+        let id = self.cluster.clients;
+        for _ in 0..self.chance.between(1, 5) {
+            self.say("wait for 2a at most 100ms");
+        }
+        self.say(format!("crash client {id}"));
+        self.pause();
+        if self.chance.percent(70) {
+            self.say(format!("crash client {id}")); // a migration may have put off its start
+            self.say(format!("client {id} submits 3 odd values"));
+        }
+    }
+
+    /// Draws the format and the first position of the learners that start next.
+    pub(in crate::sim::adversary) fn draw_view(&mut self, world: &World) {
+        let format = self.chance.pick(&["lines", "lines", "json"]);
+        self.say(format!("learners print {format}"));
+        if self.chance.percent(40) {
+            let back = self.chance.pick(&[5, 30, world.frontier() + 1]);
+            let instance = world.frontier().saturating_sub(self.chance.below(back));
+            let index = self.chance.pick(&[0, 0, 1, 2]);
+            self.say(format!("learners begin at instance {instance} value {index}"));
+        } else {
+            self.say("learners begin as usual");
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Faults of the acceptors' memories and disks.
+
+use super::Adversary;
+use crate::sim::world::World;
+
+impl Adversary {
+    /// Whether this acceptor may lose its memory, too.
+    pub(super) fn may_lose(&self, world: &World, id: u64) -> bool {
+        self.cluster.beyond || world.may_lose(id as u16)
+    }
+
+    pub(super) fn lose_memory(&mut self, id: u64) {
+        let disk = if self.cluster.durable { " with an empty disk" } else { "" };
+        self.say(format!("restart acceptor {id}{disk}"));
+    }
+
+    pub(super) fn acceptor_crashes(&mut self, world: &World) {
+        let id = self.informed(world);
+        if self.cluster.durable {
+            let how = self.chance.pick(&["crash", "cut the power of", "cut the power of"]);
+            let whom = if self.chance.percent(20) { "acceptors".into() } else { format!("acceptor {id}") };
+            let moment = self.chance.pick(&[
+                "",
+                " before writing",
+                " before syncing",
+                " before sending",
+                " while sending",
+            ]);
+            self.say(format!("{how} {whom}{moment}"));
+        } else if self.may_lose(world, id) {
+            let moment = self.chance.pick(&["", " before sending", " while sending"]);
+            self.say(format!("crash acceptor {id}{moment}"));
+        }
+    }
+
+    pub(super) fn acceptor_restarts(&mut self, world: &World) {
+        let id = self.informed(world);
+        if self.cluster.durable || self.may_lose(world, id) {
+            self.say(format!("restart acceptor {id}"));
+        }
+    }
+
+    pub(super) fn disk_is_lost(&mut self, world: &World) {
+        let id = self.informed(world);
+        if self.cluster.durable && self.may_lose(world, id) {
+            let with =
+                self.chance.pick(&["an empty disk", "1 flipped bit", "30 flipped bits", "300 flipped bits"]);
+            self.say(format!("restart acceptor {id} with {with}"));
+        }
+    }
+
+    /// The disk is not mounted when the acceptor starts, and is back later.
+    pub(super) fn disk_is_away(&mut self, world: &World) {
+        let id = self.informed(world);
+        if self.chance.percent(50) {
+            self.disks_return(world);
+        } else if self.cluster.durable && self.may_lose(world, id) {
+            self.say(format!("restart acceptor {id} without its disk"));
+            if self.chance.percent(50) {
+                // It may become a member without its memory, and vote.
+                let time = self.chance.pick(&[100, 500, 2_000]);
+                self.say(format!("wait {time}ms"));
+            }
+        }
+    }
+
+    /// The disk is back before the acceptor can be a member without it. Another acceptor may be in
+    /// doubt for the same reason.
+    pub(super) fn disk_is_away_briefly(&mut self, world: &World) {
+        let id = self.acceptor();
+        if !self.cluster.durable || self.cluster.acceptors < 3 || !world.may_doubt(id as u16) {
+            return;
+        }
+        for other in (1..=self.cluster.acceptors).filter(|other| world.is_in_doubt(*other as u16)) {
+            self.say(format!("acceptor {other} hears no join"));
+        }
+        self.say(format!("restart acceptor {id} without its disk"));
+        self.say("wait for helped at most 1s");
+        let deaf = self.acceptor();
+        self.say(format!("acceptor {deaf} hears no join"));
+        let time = self.chance.pick(&[20, 200, 50_000]);
+        self.say(format!("wait {time}us"));
+        self.say(format!("restart acceptor {id} with its former disk"));
+        self.say("heal");
+    }
+
+    pub(super) fn disk_misbehaves(&mut self, _: &World) {
+        if self.cluster.durable {
+            let whose = if self.chance.percent(40) {
+                "acceptors".into()
+            } else {
+                format!("acceptor {}", self.acceptor())
+            };
+            let trouble = self.chance.pick(&[
+                "takes 200us",
+                "takes 5ms",
+                "takes 100ms",
+                "is full",
+                "is full",
+                "has space",
+                "fails",
+            ]);
+            self.say(format!("disk of {whose} {trouble}"));
+        }
+    }
+
+    /// An acceptor loses its memory, and hears nothing of what was decided before.
+    pub(super) fn acceptor_stays_blind(&mut self, world: &World) {
+        let id = self.informed(world);
+        if self.may_lose(world, id) {
+            self.say("acceptors hear no value");
+            self.lose_memory(id);
+            self.say("wait 1s");
+        }
+    }
+
+    /// An acceptor loses its memory, and hears only some helpers. In a larger cluster the next one may
+    /// lose its own before the first has joined.
+    pub(super) fn memories_are_lost(&mut self, world: &World) {
+        let id = self.informed(world);
+        if !self.may_lose(world, id) {
+            self.say("heal");
+            return self.say("wait 300ms");
+        }
+        self.lose_memory(id);
+        for _ in 0..self.chance.below(4) {
+            let kind = self.chance.pick(&["join", "helped"]);
+            self.say(format!("wait for {kind} at most 300ms"));
+        }
+        let other = self.acceptor();
+        match self.chance.below(4) {
+            0 => self.say(format!("acceptor {other} hears no acceptors")),
+            1 if !self.cluster.set_back => self.say(format!("hold helped from acceptor {other}")),
+            _ => {}
+        }
+    }
+
+    pub(in crate::sim::adversary) fn restart_is_rehearsed(&mut self, _: &World) {
+        if self.cluster.durable {
+            let id = self.acceptor();
+            for bits in [0, 1, self.chance.pick(&[1, 2, 4, 30, 300])] {
+                self.say(format!("rehearse a restart of acceptor {id} with {bits} flipped bits"));
+            }
+        }
+    }
+
+    pub(super) fn disk_fills_up(&mut self, _: &World) {
+        if self.cluster.durable {
+            let one = format!("acceptor {}", self.acceptor());
+            let whose = self.chance.pick(&[&one, "acceptors"]).to_owned();
+            self.say(format!("disk of {whose} is full"));
+            self.next_client("50 values of 1400 bytes");
+            self.say("wait 100ms");
+        }
+    }
+
+    /// Each start must deal with what the one before it has left on the disk.
+    pub(super) fn acceptor_keeps_crashing(&mut self, _: &World) {
+        if self.cluster.durable {
+            let id = self.acceptor();
+            self.next_client("20 values of 3000 bytes at 100/s");
+            for _ in 0..self.chance.between(2, 5) {
+                let how = self.chance.pick(&["crash", "cut the power of", "cut the power of"]);
+                let moment = self.chance.pick(&["", " before syncing", " before syncing"]);
+                self.say(format!("{how} acceptor {id}{moment}"));
+                self.say("wait 30ms");
+                self.say(format!("revive acceptor {id}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Restarts of an acceptor from a copy of its disk, while the acceptor itself runs on.
+//!
+//! A cluster survives only a few damaged disks, and takes long to recover from each. A copy can be
+//! damaged at any moment, so a run tries recovery many times more often.
+
+use super::World;
+use crate::journal::{Journal, Owner};
+use crate::limits::READ_INSTANCES;
+use crate::protocol::acceptor::Acceptor;
+use crate::protocol::safety::memory::Memory;
+use crate::sim::check::{Checked, CheckedLog};
+use crate::sim::disk::Disk;
+use crate::sim::failure::hold;
+use crate::sim::network::Who;
+use wire::{ProcessId, Range};
+
+impl World {
+    /// Flips this many bits in a copy of each disk, and checks what an acceptor recovers from it.
+    pub(in crate::sim) fn rehearse(&mut self, who: Who, bits: u64) -> Checked {
+        for start in 0..self.nodes.len() {
+            if self.nodes[start].as_ref().is_some_and(|node| who.is(node.me)) && !self.checker.is_suspended()
+            {
+                let checked = self.rehearse_one(start, bits);
+                self.found(checked)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn rehearse_one(&mut self, start: usize, bits: u64) -> Checked {
+        let Some(node) = &self.nodes[start] else { return Ok(()) };
+        let (Some(original), Some(journal)) = (node.member(), &node.journal) else { return Ok(()) };
+        let (me, log_id, blind_until) = (node.me, original.log_id(), original.blind_until());
+        let mut disk = journal.medium.clone();
+        disk.full = false;
+        disk.forget_failed();
+        disk.lose_power(&mut self.chance);
+        if bits > 0 {
+            disk.rot(bits, &mut self.chance);
+        }
+        let is_damaged = bits > 0 || self.was_damaged(me.id);
+        let setup = self.setup_of(me, node.address);
+        let (Some(log), Some(shadow)) = (self.checker.log(log_id), self.storage.shadows.get(&me.id)) else {
+            return Ok(());
+        };
+
+        // Recovery writes to the disk, so the second start finds something else than the first.
+        for _ in 0..1 + u64::from(bits > 0) {
+            let mut memory = Memory::default();
+            let opened = Journal::open(
+                disk,
+                Owner { cluster: self.cluster, acceptor: me.id },
+                self.chance.draw(),
+                &mut memory,
+            );
+            let Ok((mut journal, report)) = opened else {
+                hold!(false, Memory, "{me} could not open its log after a restart");
+                return Ok(());
+            };
+            if report.lost() {
+                hold!(is_damaged, Memory, "{me} would lose its log without a cause: {:?}", report.damage);
+                hold!(
+                    memory.life() == 0 && memory.remains().until == 0,
+                    Memory,
+                    "{me} would trust a part of a lost log"
+                );
+                return Ok(());
+            }
+            shadow.recalled(me, &memory)?;
+            check_old_batches(me, log, &mut journal, memory.only_on_disk(), is_damaged)?;
+            let twin = Acceptor::remembering(setup.clone(), memory);
+            shadow.check_membership(me, twin.state().membership())?;
+            log.check_complete(me, &twin, 0)?;
+            log.audit(me, &twin)?;
+            let (blind, same_log) = (twin.blind_until(), twin.log_id() == log_id);
+            hold!(
+                same_log && (blind == blind_until || is_damaged),
+                Memory,
+                "{me} is blind below {blind_until}, and would be blind below {blind} after a restart"
+            );
+            disk = journal.into_medium();
+            disk.lose_power(&mut self.chance);
+        }
+        Ok(())
+    }
+}
+
+/// A disk returns the chosen batch of each old instance. Only a damaged one may return nothing.
+fn check_old_batches(
+    me: ProcessId,
+    log: &CheckedLog,
+    journal: &mut Journal<Disk>,
+    old: Range,
+    is_damaged: bool,
+) -> Checked {
+    for first in (old.first..old.until).step_by(READ_INSTANCES as usize) {
+        let until = old.until.min(first + READ_INSTANCES);
+        let batches = journal.read(Range::new(first, until));
+        for instance in first..until {
+            let read = batches.get(instance).map(|(_, batch)| batch);
+            let is_right = read == log.batches.chosen(instance) || read.is_none() && is_damaged;
+            hold!(is_right, Memory, "{me} would not read from its disk what instance {instance} chose");
+        }
+    }
+    Ok(())
+}
