@@ -36,6 +36,7 @@ arm
 
 passed=0 failures=0 skips=0 number=0 table=''
 active=()                                        # numbers of the steps that run
+background=()                                    # the same for those that `behind` has started
 declare -A name_of=() log_of=() begun_at=() done_by=() # by number: name, log, start in µs, second at which it must be done
 
 # row RESULT SECONDS NAME DETAIL
@@ -61,9 +62,13 @@ begin_step() {
     RESULTS=$base/$(printf '%02d-%s' $number "${name//[^A-Za-z0-9]/-}")
     name_of[$number]=$name log_of[$number]=$RESULTS.log begun_at[$number]=${EPOCHREALTIME/./}
     done_by[$number]=$((SECONDS + limit))
-    # The step leaves its end and its exit status in a file: the shell forgets how a process ended once its number is used again.
+    # The step leaves its end, its exit status and its processor time in a file: the shell forgets how a process ended once its
+    # number is used again.
     # shellcheck disable=SC2016 # for the inner shell
-    setsid -- "$BASH" -c 'code=0; "$@" || code=$?; echo "${EPOCHREALTIME/./} $code" >"$0"; exit $code' "$RESULTS.end" "$@" \
+    setsid -- "$BASH" -c '
+        # Linux may share the processors among sessions first. Then `nice` alone would change nothing.
+        if [[ $1 == nice ]]; then echo 10 2>/dev/null >/proc/self/autogroup; fi
+        code=0; "$@" || code=$?; echo "${EPOCHREALTIME/./} $code" >"$0"; times >>"$0"; exit $code' "$RESULTS.end" "$@" \
         </dev/null >>"$RESULTS.log" 2>&1 8<&- &
     pid[step$number]=$!
     groups+=("$!")
@@ -77,7 +82,7 @@ end_step() {
         echo "all.sh: not done in time" >>"$log"
         signal "$step" TERM
         give=$((SECONDS + 10)) # for the processes of its own
-        while running "$step" && ((SECONDS < give)); do sleep 0.05; done
+        while running "$step" && ((SECONDS < give)); do rest 0.05; done
         signal "$step" KILL
         disown "${pid[$step]}" 2>/dev/null || true
         forget "$step"
@@ -112,6 +117,7 @@ end_step() {
 # wait_for_steps MOST: reports steps as they end, until at most MOST run.
 wait_for_steps() {
     local each left
+    if (($1 == 0)); then active+=("${background[@]}") background=(); fi
     while ((${#active[@]} > $1)); do
         left=()
         for each in "${active[@]}"; do
@@ -122,7 +128,7 @@ wait_for_steps() {
             clear_progress
             printf '        %7s  %s' ... "${name_of[${active[0]}]}" >&2
         fi
-        if ((${#active[@]} > $1)); then sleep 0.05; fi
+        if ((${#active[@]} > $1)); then rest 0.05; fi
     done
 }
 
@@ -137,6 +143,13 @@ alone() {
 beside() {
     wait_for_steps $((jobs - 1))
     begin_step "$@"
+}
+
+# behind NAME LIMIT COMMAND...: at once, with the processor time that the other steps leave. It takes none of their places.
+behind() {
+    begin_step "$1" "$2" nice "${@:3}"
+    background+=("$number")
+    unset 'active[-1]'
 }
 
 # scenario SCRIPT ARGUMENT...: a run of the suite.
@@ -176,10 +189,9 @@ fi
 # --- Rust -----------------------------------------------------------------------------------------------------------
 
 # One profile serves lints, tests and the shell suite, so each crate is compiled once. It has debug assertions.
-export CARGO_INCREMENTAL=0 CFLAGS=-O0
-cargo=(nice cargo)
+export CARGO_INCREMENTAL=0 CFLAGS=-O0 CARGO_PROFILE_DEV_DEBUG=0
 if [[ $shell ]]; then
-    unset CARGO_INCREMENTAL CFLAGS
+    unset CARGO_INCREMENTAL CFLAGS CARGO_PROFILE_DEV_DEBUG
     alone "build the program, if it is missing" 900 "$scripts/start.sh" build
 elif ! cargo --version >/dev/null 2>&1; then
     skipped "everything in Rust" "cargo is missing"
@@ -196,19 +208,25 @@ else
     if [[ $quick ]]; then
         alone "Rust tests without real processes" 300 cargo test --workspace --lib --bins --test roles
     else
-        # What takes all processors gives way to what waits most of the time. Some tests with real processes measure, so
-        # only one such step runs beside them.
-        beside "Rust tests with real processes" 600 cargo test --test processes --test speed
-        beside "Rust tests without" 900 "${cargo[@]}" test --workspace --lib --bins --examples \
-            --test allocations --test check --test fuzz --test model --test roles
-        wait_for_steps 1
-        if cargo clippy --version >/dev/null 2>&1; then
-            beside "cargo clippy" 900 "${cargo[@]}" clippy --workspace --all-targets --profile test -- -D warnings
-        fi
-        beside "mishaps.sh" 300 "$suite/mishaps.sh"
-        RUSTDOCFLAGS='-D warnings' beside "cargo doc" 900 "${cargo[@]}" doc --workspace --no-deps --profile test
         # Each benchmark runs once, to see that it does; `cargo bench` measures.
-        beside "benchmarks, once" 300 "${cargo[@]}" test --workspace --bench codec --bench turns
+        behind "Rust tests without real processes" 900 cargo test --workspace --no-fail-fast --lib --bins --examples \
+            --test allocations --test check --test fuzz --test model --test roles --bench codec --bench turns
+        # Some of these measure, so no other cluster runs beside them.
+        beside "Rust tests with real processes" 600 cargo test --workspace --test processes --test speed
+        if command -v shellcheck >/dev/null; then
+            behind "shellcheck" 900 shellcheck -x .ci/run scripts/*.sh scripts/debian/{postinst,prerm,postrm} \
+                paxos-tests/*.sh paxos-tests/peers/*.sh
+        else
+            skipped "shellcheck" "it is missing"
+        fi
+        while running "step${active[-1]}" && ((SECONDS < done_by[${active[-1]}])); do rest 0.1; done
+        if cargo clippy --version >/dev/null 2>&1; then
+            behind "cargo clippy" 900 cargo clippy --workspace --all-targets --profile test -- -D warnings
+        fi
+        # With the examples it needs the dependencies as clippy has checked them.
+        RUSTDOCFLAGS='-D warnings' behind "cargo doc" 900 cargo doc --workspace --lib --examples --no-deps --profile test
+        beside "planted.sh --sample 3" 600 "$suite/planted.sh" --sample 3
+        beside "mishaps.sh" 300 "$suite/mishaps.sh"
     fi
 fi
 
@@ -223,18 +241,12 @@ elif [[ ! -x $paxos ]]; then
     skipped "the simulator and the shell suite" "$paxos is missing"
 else
     beside "chaos.sh 60 1" 300 "$suite/chaos.sh" 60 1
-    beside "paxos sim --seeds 160" 600 nice "$paxos" -qq sim --seeds 160
+    beside "paxos sim --seeds 160" 600 "$paxos" -qq sim --from 48 --seeds 160
     beside "chaos.sh 20 2, unicast" 300 env DATA=0 CONF="$suite/unicast.conf" "$suite/chaos.sh" 20 2
-    beside "run_bindings.sh" 900 env TIME_LIMIT=200 nice "$suite/run_bindings.sh" "$scripts"
+    behind "run_bindings.sh" 900 env TIME_LIMIT=200 "$suite/run_bindings.sh" "$scripts"
     scenario run_addresses.sh
     scenario run_unicast.sh
     checked run_migrate.sh 20000
-    if command -v shellcheck >/dev/null; then
-        beside "shellcheck" 400 nice shellcheck -x .ci/run scripts/*.sh scripts/debian/{postinst,prerm,postrm} \
-            paxos-tests/*.sh paxos-tests/peers/*.sh
-    else
-        skipped "shellcheck" "it is missing"
-    fi
     beside "check_selftest.sh" 150 "$suite/check_selftest.sh"
     beside "check_chaos_selftest.sh" 150 "$suite/check_chaos_selftest.sh"
     beside "check_starters.sh" 150 "$suite/check_starters.sh"
@@ -270,8 +282,9 @@ else
 fi
 
 if [[ $long ]]; then
+    wait_for_steps 0
     jobs=1 # what takes all processors runs by itself, with the program that users have
-    unset PAXOS_BIN WIRE_BIN FORGE_BIN CARGO_INCREMENTAL CFLAGS
+    unset PAXOS_BIN WIRE_BIN FORGE_BIN CARGO_INCREMENTAL CFLAGS CARGO_PROFILE_DEV_DEBUG
     alone "cargo build --release --workspace" 900 cargo build --release --workspace
     beside "paxos sim --seeds 10000" 900 target/release/paxos -qq sim --seeds 10000
     beside "run_package.sh" 900 "$suite/run_package.sh"

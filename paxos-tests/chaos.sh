@@ -90,14 +90,13 @@ launch_acceptor() {
 # feed ID START: values for that start of the client, `rate` per second, until there is a file `stop`. How many is noted
 # before they are given away, so nobody can print one that was not noted. Without the client it dies of SIGPIPE.
 feed() {
-    local chunk=$((rate / 20)) at=0 until_at lines never
-    exec {never}<> <(:) # to wait on, which takes no process as sleep does
+    local chunk=$((rate / 20)) at=0 until_at lines
     while [[ ! -e $RESULTS/stop ]] && kill -0 $$ 2>/dev/null; do
         lines=() until_at=$((at + chunk))
         while ((at < until_at)); do long_value "c$1-$2" $((++at)); done
         echo "$at" >>"$RESULTS/client$1.$2.sent"
         printf '%s\n' "${lines[@]}"
-        read -rt 0.05 -u "$never" || true
+        rest 0.05
     done
 }
 
@@ -300,7 +299,7 @@ pass() {
     until "$@"; do
         glance
         if ((SECONDS >= deadline)); then fail "not done within $time_limit s (TIME_LIMIT) after the faults: ${*}; $(standing)"; fi
-        sleep 0.05
+        rest 0.05
     done
 }
 

@@ -40,10 +40,6 @@ from=0                 # when the fault began, µs
 
 now() { echo "${EPOCHREALTIME/./}"; }
 
-# rest SECONDS: waits without a process of its own, which `sleep` would take.
-exec {never}<> <(:)
-rest() { read -rt "$1" -u "$never" || true; }
-
 # on_host NAME COMMAND...: becomes that command, on the host of that process.
 on_host() { exec setsid -- nsenter --net="/run/netns/${net_of[$1]}" -- env "${environment[@]}" "${@:2}"; }
 

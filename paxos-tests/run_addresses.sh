@@ -10,7 +10,7 @@ set -euo pipefail
 usage='run_addresses.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 required=1
-begin "$@" 2400
+begin "$@" 8000 # for 20 s, so that a busy host does not run out of values
 
 command -v "$tables" >/dev/null || skip "$tables is missing"
 if is_unicast; then skip "$CONF lists addresses; run_unicast.sh changes them"; fi

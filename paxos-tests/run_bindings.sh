@@ -12,9 +12,9 @@ python=$installed/python/bin/python3
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
     command -v cargo pkg-config cc >/dev/null || skip "cargo, pkg-config or a C compiler is missing"
     rm -rf -- "$installed"
-    PROFILE=dev "$root/scripts/capi.sh" "$installed"
+    CARGO_PROFILE_DEV_OPT_LEVEL=0 PROFILE=dev "$root/scripts/capi.sh" "$installed"
     python3 -m venv "$installed/python" || skip "python3 has no venv"
-    MATURIN_PEP517_ARGS='--profile dev' "$python" -m pip install -q --disable-pip-version-check "$root/src/capi"
+    CARGO_PROFILE_DEV_OPT_LEVEL=0 MATURIN_PEP517_ARGS='--profile dev' "$python" -m pip install -q --disable-pip-version-check "$root/src/capi"
     [[ -x $root/target/debug/examples/counter ]] || (cd "$root" && cargo build --profile test --example counter)
 fi
 begin "$@" 1000

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run_migrate.sh DIR N [SECONDS]: while the clients submit N values each over SECONDS (default 6), `paxos migrate` moves them to
+# run_migrate.sh DIR N [SECONDS]: while the clients submit N values each over SECONDS (default 20), `paxos migrate` moves them to
 # one cluster after the other: from 3 acceptors to 5, to others that seal and encrypt shorter packets, to a cluster without
 # multicast, and back to the first configuration. The old proposers and acceptors are stopped each time.
 set -euo pipefail
@@ -8,7 +8,7 @@ set -euo pipefail
 usage='run_migrate.sh DIR N [SECONDS], where DIR holds the role scripts and N is the number of values per client'
 begin "$@"
 ((ours)) || skip "other programs have no \`paxos migrate\`"
-pace=${3:-6}
+pace=${3:-20}
 [[ $pace =~ ^[1-9][0-9]*$ ]] || die "'$pace' is no number of seconds"
 poll=0.01
 

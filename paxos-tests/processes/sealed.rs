@@ -103,6 +103,7 @@ fn keys_are_replaced_under_a_running_cluster_and_no_value_is_a_second_late() {
     };
     // The second one is quiet, and turns its keys like the others.
     let (mut busy, mut quiet) = (paced("1"), paced("2"));
+    quiet.client.says("sealing with key 1"); // until then SIGHUP would end it
     busy.until(&learners[0], |busy| busy.printed >= 200);
     let steps = [
         ([line(1, 1), line(2, 2)].concat(), "sealing with key 1, and accepting key 2"),
