@@ -189,15 +189,16 @@ fi
 # --- Rust -----------------------------------------------------------------------------------------------------------
 
 # One profile serves lints, tests and the shell suite, so each crate is compiled once. It has debug assertions.
-export CARGO_INCREMENTAL=0 CFLAGS=-O0 CARGO_PROFILE_DEV_DEBUG=0
+test_build=(CARGO_INCREMENTAL=0 CFLAGS=-O0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_DEV_CODEGEN_UNITS=1
+    "RUSTC_WORKSPACE_WRAPPER=$suite/rustc.sh")
 if [[ $shell ]]; then
-    unset CARGO_INCREMENTAL CFLAGS CARGO_PROFILE_DEV_DEBUG
     alone "build the program, if it is missing" 900 "$scripts/start.sh" build
 elif ! cargo --version >/dev/null 2>&1; then
     skipped "everything in Rust" "cargo is missing"
     wait_for_steps 0
 else
-    beside "build the tests and the programs" 900 cargo build --workspace --all-targets --profile test
+    export "${test_build[@]}"
+    beside "build with clippy and rustdoc" 900 cargo build --workspace --all-targets --profile test
     wait_for_steps 0
     if ((failures)); then
         echo "$passed passed, $failures failed, $skips skipped"
@@ -209,28 +210,28 @@ else
         alone "Rust tests without real processes" 300 cargo test --workspace --lib --bins --test roles
     else
         # Each benchmark runs once, to see that it does; `cargo bench` measures.
-        behind "Rust tests without real processes" 900 cargo test --workspace --no-fail-fast --lib --bins --examples \
+        behind "Rust tests without real processes" 900 cargo test --workspace --no-fail-fast --lib --bins \
             --test allocations --test check --test fuzz --test model --test roles --bench codec --bench turns
         # Some of these measure, so no other cluster runs beside them.
         beside "Rust tests with real processes" 600 cargo test --workspace --test processes --test speed
-        if command -v shellcheck >/dev/null; then
-            behind "shellcheck" 900 shellcheck -x .ci/run scripts/*.sh scripts/debian/{postinst,prerm,postrm} \
-                paxos-tests/*.sh paxos-tests/peers/*.sh
-        else
-            skipped "shellcheck" "it is missing"
-        fi
         while running "step${active[-1]}" && ((SECONDS < done_by[${active[-1]}])); do rest 0.1; done
-        if cargo clippy --version >/dev/null 2>&1; then
-            behind "cargo clippy" 900 cargo clippy --workspace --all-targets --profile test -- -D warnings
-        fi
-        # With the examples it needs the dependencies as clippy has checked them.
-        RUSTDOCFLAGS='-D warnings' behind "cargo doc" 900 cargo doc --workspace --lib --examples --no-deps --profile test
         beside "planted.sh --sample 3" 600 "$suite/planted.sh" --sample 3
         beside "mishaps.sh" 300 "$suite/mishaps.sh"
     fi
 fi
 
 # --- the simulator and the shell suite -------------------------------------------------------------------------------
+
+if [[ $quick ]]; then
+    :
+elif command -v shellcheck >/dev/null; then
+    # With -x it goes through lib.sh again for each script. Without, it cannot tell who declares and reads a variable.
+    if [[ $long ]]; then sourced=-x; else sourced=--exclude=SC1091,SC2004,SC2034,SC2153,SC2154; fi
+    printf '%s\0' .ci/run scripts/*.sh scripts/debian/{postinst,prerm,postrm} paxos-tests/{,peers/}*.sh >"$base/scripts"
+    behind "shellcheck" 900 xargs -0 -n 1 -a "$base/scripts" shellcheck "$sourced"
+else
+    skipped "shellcheck" "it is missing"
+fi
 
 paxos=${PAXOS_BIN:-$paxos}
 if [[ $quick ]]; then
@@ -243,7 +244,7 @@ else
     beside "chaos.sh 60 1" 300 "$suite/chaos.sh" 60 1
     beside "paxos sim --seeds 160" 600 "$paxos" -qq sim --from 48 --seeds 160
     beside "chaos.sh 20 2, unicast" 300 env DATA=0 CONF="$suite/unicast.conf" "$suite/chaos.sh" 20 2
-    behind "run_bindings.sh" 900 env TIME_LIMIT=200 "$suite/run_bindings.sh" "$scripts"
+    behind "run_bindings.sh" 900 env -u RUSTC_WORKSPACE_WRAPPER TIME_LIMIT=200 "$suite/run_bindings.sh" "$scripts"
     scenario run_addresses.sh
     scenario run_unicast.sh
     checked run_migrate.sh 20000
@@ -284,7 +285,9 @@ fi
 if [[ $long ]]; then
     wait_for_steps 0
     jobs=1 # what takes all processors runs by itself, with the program that users have
-    unset PAXOS_BIN WIRE_BIN FORGE_BIN CARGO_INCREMENTAL CFLAGS CARGO_PROFILE_DEV_DEBUG
+    alone "scenarios with 100 seeds each" 1800 env PAXOS_SEEDS=100 cargo test --workspace --test roles
+    unset PAXOS_BIN WIRE_BIN FORGE_BIN "${test_build[@]%%=*}"
+    alone "cargo clippy" 900 cargo clippy --workspace --all-targets -- -D warnings
     alone "cargo build --release --workspace" 900 cargo build --release --workspace
     beside "paxos sim --seeds 10000" 900 target/release/paxos -qq sim --seeds 10000
     beside "run_package.sh" 900 "$suite/run_package.sh"

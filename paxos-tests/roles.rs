@@ -37,6 +37,7 @@ fn env(name: &str) -> Option<u64> {
 
 /// Runs a script with one seed, and returns the world that it leaves behind.
 fn run_seed(seed: u64, text: &str) -> World {
+    paxos::engine::heap::keep_freed_blocks();
     let script = Script::parse(text).unwrap_or_else(|failure| panic!("{failure}"));
     let run = sim::run(seed, &script, Story::Untold);
     if let Err(failure) = run.result {

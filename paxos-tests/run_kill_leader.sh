@@ -15,6 +15,7 @@ begin "$@"
 pace=${3:-3}
 [[ $pace =~ ^[0-9]+$ ]] || die "'$pace' is no number of seconds"
 poll=0.02
+((pace == 0)) || poll=0.05
 
 # feed ID: the values of client ID; each part after the first waits for the file go<part>.
 feed() {
@@ -23,7 +24,7 @@ feed() {
     for part in 1 2 3; do
         until ((part == 1)) || [[ -e $RESULTS/go$part ]]; do
             kill -0 $$ 2>/dev/null || return 0
-            sleep 0.02
+            rest 0.02
         done
         left=$((part < 3 ? n / 3 : n - 2 * (n / 3)))
         while ((left > 0)); do
@@ -31,7 +32,7 @@ feed() {
             mapfile -t -n "$count" lines
             printf '%s\n' "${lines[@]}"
             left=$((left - count))
-            ((pace == 0)) || sleep 0.05
+            ((pace == 0)) || rest 0.05
         done
     done <"$RESULTS/prop$1"
 }

@@ -17,7 +17,7 @@ fn an_acceptor_that_lost_its_memory_comes_back_and_the_others_may_go() {
 
 #[test]
 fn acceptors_that_lose_their_memory_one_after_the_other_under_load_lose_no_value() {
-    sweep(20, |seed| {
+    sweep(4, |seed| {
         let pause = 1000 + seed * 13;
         format!(
             "3 acceptors; 2 proposers; 2 learners; lose {}%; client 1 submits 8000 values of 100 bytes at 1000/s; wait {pause}ms; \
@@ -38,7 +38,7 @@ fn an_acceptor_that_loses_its_memory_while_nobody_leads_comes_back() {
 
 #[test]
 fn of_five_acceptors_two_lose_their_memory_at_once() {
-    sweep(20, |seed| {
+    sweep(5, |seed| {
         format!(
             "5 acceptors; 2 proposers; 2 learners; client 1 submits 3000 values of 100 bytes at 1500/s; wait {}ms; restart acceptor 2; \
              restart acceptor 4; expect all delivered within 5s; wait 5s; crash acceptor 1; crash acceptor 3; \

@@ -309,7 +309,7 @@ impl FrameHeader {
             condition.padded &= parsed.padded;
             each(at, parsed.record);
         }
-        condition.padded &= padding.iter().all(|byte| *byte == PADDING);
+        condition.padded &= consists_of(PADDING, padding);
         if rest.is_empty() { Ok(condition) } else { Err(end - rest.len()) }
     }
 }
@@ -323,7 +323,13 @@ pub fn begun(sector: &[u8]) -> bool {
 
 /// Returns whether at least `count` bytes are not zero.
 fn holds(count: usize, bytes: &[u8]) -> bool {
-    bytes.iter().filter(|byte| **byte != 0).nth(count - 1).is_some()
+    !consists_of(0, bytes) && bytes.iter().filter(|byte| **byte != 0).nth(count - 1).is_some()
+}
+
+/// Returns whether all bytes are this one. It compares whole sectors, which is faster than single bytes.
+pub fn consists_of(byte: u8, bytes: &[u8]) -> bool {
+    let sector = [byte; SECTOR];
+    bytes.chunks(SECTOR).all(|chunk| chunk == &sector[..chunk.len()])
 }
 
 /// An empty header to read into.

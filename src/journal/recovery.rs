@@ -204,7 +204,7 @@ impl<M: Medium> SegmentSource for EndOfLog<'_, M> {
         if self.medium.read_at(segment, 0, &mut bytes).is_err() {
             return self.medium.read(segment); // it is shorter than it should be
         }
-        if bytes.iter().all(|byte| *byte == 0) {
+        if super::frame::consists_of(0, &bytes) {
             return Ok(bytes);
         }
         let header = SegmentHeader::read(&bytes, segment).ok().flatten();

@@ -1,6 +1,7 @@
 //! Damages every byte of a log.
 
 use super::*;
+use std::sync::LazyLock;
 
 /// The position and length of every frame of a log.
 fn frames_of(disk: &MemoryDisk) -> Vec<(LogPosition, u64)> {
@@ -19,6 +20,7 @@ fn frames_of(disk: &MemoryDisk) -> Vec<(LogPosition, u64)> {
 /// Checks what recovery makes of a log with these records and damage at `place`. Damage within
 /// `torn`, a position and a length, may pass for a frame that a power cut tore.
 fn judge(place: LogPosition, disk: &mut MemoryDisk, all: &[String], torn: Option<(LogPosition, u64)>) {
+    static NEXT: LazyLock<(Frame, Vec<String>)> = LazyLock::new(|| (frame(101), lines_of([101])));
     let kept = {
         let (mut journal, report, memory) = open(disk, 0xe2);
         let text = || format!("{place}: {report:?}");
@@ -51,8 +53,8 @@ fn judge(place: LogPosition, disk: &mut MemoryDisk, all: &[String], torn: Option
             };
             assert!(report.damage.iter().all(|finding| harmless(&finding.what)), "{}", text());
         }
-        journal.commit(&mut frame(101)).expect("it goes on");
-        [memory.records, lines_of([101])].concat()
+        journal.commit(&mut NEXT.0.clone()).expect("it goes on");
+        [memory.records, NEXT.1.clone()].concat()
     };
     let (_, report, memory) = open(disk, 0xe3);
     assert_eq!(memory.records, kept, "{place}: what was recovered is recovered again, and what followed");

@@ -9,6 +9,7 @@ use crate::tool::dump::walk::walk;
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::process::{Command, Output};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// tshark with the dissector, in a directory of its own.
@@ -20,7 +21,9 @@ impl Tshark {
     /// To look at these datagrams. `None` where there is no tshark.
     fn new(datagrams: &[Vec<u8>]) -> Option<Tshark> {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
-        if Command::new("tshark").arg("--version").output().is_err() {
+        static IS_MISSING: LazyLock<bool> =
+            LazyLock::new(|| Command::new("tshark").arg("--version").output().is_err());
+        if *IS_MISSING {
             // Not by a macro: what they print of a test that passes, nobody sees.
             let _ = writeln!(io::stderr(), "SKIPPED: tshark is missing, the dissector is not tested");
             return None;
