@@ -131,6 +131,8 @@ bugs! {
 
     /// A follower that was cut off deposes the leader as soon as it hears the acceptors again.
     ReturnsAsRival = "returns-as-rival",
+    /// Of two followers that were cut off together, only the better one gives the leader another chance.
+    SecondReturnsAsRival = "second-returns-as-rival",
     /// An acceptor trims its log to a checkpoint that it cannot offer, because a gap precedes the pieces.
     TrimmedBeforeGap = "trimmed-before-gap",
     /// An ack for many clients leaves no room for the seal.

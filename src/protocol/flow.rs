@@ -247,8 +247,8 @@ pub struct FlowControl {
     /// The receive buffer of this process. While it knows no receiver it assumes that they have as
     /// much.
     own_space: u32,
-    /// The receiver that said farewell last. Its last report comes to another socket, perhaps later.
-    ended: Option<ProcessId>,
+    /// The receivers that said farewell last. Their last reports come to another socket, perhaps later.
+    ended: heapless::HistoryBuf<ProcessId, RECEIVERS_MAX>,
 }
 
 impl FlowControl {
@@ -267,7 +267,7 @@ impl FlowControl {
             suspect,
             left_lately: (0, 0),
             own_space: u32::MAX,
-            ended: None,
+            ended: heapless::HistoryBuf::new(),
         }
     }
 
@@ -300,7 +300,7 @@ impl FlowControl {
         let read_until = room.read_until.get().clamp(self.sent.first, self.sent.until);
         let (space, drops) = (room.space.get(), room.drops.get());
         let Some(receiver) = self.receivers.iter_mut().find(key) else {
-            let has_ended = self.ended == Some(sender) && !planted(Bug::EndedReceiverAwaited);
+            let has_ended = self.ended.contains(&sender) && !planted(Bug::EndedReceiverAwaited);
             if !has_ended && (sender.role == Role::Acceptor || self.receivers.len() < RECEIVERS_MAX) {
                 // What was sent before it came is not in its buffer. If there are too many
                 // receivers, this one is served unwatched.
@@ -349,7 +349,9 @@ impl FlowControl {
 
     /// A receiver ends: the leader waits for it no more.
     pub fn ends(&mut self, sender: ProcessId) {
-        self.ended = Some(sender);
+        if !self.ended.contains(&sender) {
+            self.ended.write(sender);
+        }
         let ended = |receiver: &TrackedReceiver| (receiver.role, receiver.id) == (sender.role, sender.id);
         self.receivers.retain(|receiver| !ended(receiver) || receiver.incarnation != sender.incarnation);
     }

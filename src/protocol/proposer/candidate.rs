@@ -77,13 +77,18 @@ impl CampaignState {
 }
 
 impl Proposer {
+    /// If no majority of the acceptors is heard, the leader may only seem dead.
+    pub(super) fn notice_cut_off(&mut self, now: Nanos) {
+        let is_cut_off = !self.hears_majority(now, self.setup.suspect) && !planted(Bug::ReturnsAsRival);
+        self.candidate.was_cut_off = is_cut_off && self.election.excuse_leader();
+    }
+
     /// Campaigns, unless no majority of the acceptors is heard. They would promise in vain, and
     /// another leader that is not heard either would lose the lead for nothing.
     pub(super) fn campaign_if_heard(&mut self, now: Nanos, out: &mut Outbox) {
         // A proposer that is cut off may miss the leader somewhat sooner than the acceptors.
         if !self.hears_majority(now, self.setup.suspect / 2) {
-            let is_cut_off = !self.hears_majority(now, self.setup.suspect) && !planted(Bug::ReturnsAsRival);
-            self.candidate.was_cut_off = is_cut_off && self.election.excuse_leader();
+            self.notice_cut_off(now);
             if now >= self.acceptors.asked + SETTLE {
                 self.acceptors.ask(now, out);
                 out.arm(CAMPAIGN, now + SETTLE);

@@ -89,6 +89,14 @@ impl Proposer {
         if self.election.look(now, waits, out) {
             self.heartbeat(To::Group(Role::Proposer), flags::ASK, out);
         }
+        if self.election.is_led() {
+            self.candidate.was_cut_off = false;
+        } else if follows
+            && !self.hears_majority(now, self.setup.suspect)
+            && !planted(Bug::SecondReturnsAsRival)
+        {
+            self.notice_cut_off(now); // also if another follower, cut off with this one, should lead
+        }
         let service = self.follower.askers.look(now, !follows);
         if service >= Service::Slow && follows {
             self.heartbeat(To::Group(Role::Proposer), flags::WAITING, out);

@@ -8,7 +8,8 @@ use crate::sim::world::World;
 
 /// Something that goes wrong, and what it may cost.
 struct Mishap {
-    /// Sentences. `P` is the leader, `F` a follower, `A` an acceptor, `L` a learner, and `T` twice the suspicion time.
+    /// Sentences. `P` is the leader, `F` a follower, `G` the last follower, `A` an acceptor, `L` a learner,
+    /// and `T` twice the suspicion time.
     script: &'static str,
     /// For how long it may hold up values: milliseconds, plus a percentage of the suspicion time.
     stall: (u64, u64),
@@ -49,6 +50,7 @@ const MISHAPS: &[Mishap] = &[
     mishap("crash F", (600, 0), 0),
     mishap("pause F for T; pass T", (100, 0), 0),
     mishap("F is cut off; pass T; heal", (100, 0), 0),
+    mishap("F, G are cut off; pass T; heal; pass T", (100, 0), 0),
     mishap("F hears no P; pass T", (600, 0), 0),
     // The acceptor believes a checkpoint only after the heartbeat of the one that offers it.
     mishap("restart A; expect acceptors whole within 3s", (100, 0), 2),
@@ -98,9 +100,11 @@ impl Adversary {
         let (acceptors, proposers, suspect) =
             (self.cluster.acceptors, self.cluster.proposers, self.cluster.suspect);
         let is_possible = |mishap: &&Mishap| {
-            (proposers > 1 || !mishap.script.contains('F')) && (acceptors > 2 || !mishap.script.contains('A'))
-// Only a leader that still holds the whole log can do without the acceptors.
-&& (world.frontier() == 0 && !self.cluster.trims || !mishap.script.contains("acceptors hear no fetch"))
+            // Only a leader that still holds the whole log can do without the acceptors.
+            let holds_all = world.frontier() == 0 && !self.cluster.trims;
+            (proposers > 1 || !mishap.script.contains('F'))
+                && (acceptors > 2 || !mishap.script.contains('A'))
+                && (holds_all || !mishap.script.contains("acceptors hear no fetch"))
         };
         let mishap = self.chance.pick(&MISHAPS.iter().filter(is_possible).collect::<Vec<_>>());
         let load = self.chance.pick(&LOADS.each_ref());
@@ -121,6 +125,7 @@ impl Adversary {
             .script
             .replace('P', "proposer 1")
             .replace('F', &format!("proposer {}", self.chance.between(2, proposers.max(2) + 1)))
+            .replace('G', &format!("proposer {proposers}"))
             .replace('A', &format!("acceptor {}", self.acceptor()))
             .replace('L', "learner 1")
             .replace('T', &format!("{}ms", 2 * suspect));

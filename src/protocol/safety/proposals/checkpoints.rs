@@ -49,8 +49,7 @@ impl Proposals {
             Ok(Some(state)) => (self.state, self.applied) = (state, reader.place.at),
             Err(NoCheckpoint) => {}
         }
-        self.reader = None;
-        self.window.go_to(self.applied);
+        self.abandon_checkpoint();
     }
 
     /// Copies the state for a checkpoint, if it is time for one.
