@@ -14,6 +14,8 @@ const VALUE: usize = 1000;
 /// Values that are submitted at once, and the time to the next ones.
 const BURST: usize = 50;
 const PAUSE: Duration = Duration::from_millis(10);
+/// For so many of them the program waits for the reply.
+const CALLS: usize = 3;
 
 /// By program: how many of its numbers were applied. And a digest of all in their order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,6 +34,10 @@ impl StateMachine for Survey {
         }
         *next += 1;
         self.digest = (self.digest ^ number ^ u64::from(command.client) << 48).wrapping_mul(0x0100_0000_01b3);
+    }
+
+    fn is_nonblocking(&self) -> bool {
+        true
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
@@ -69,9 +75,13 @@ fn main() -> Result<(), paxos::Error> {
     let mut number = client.resume_after(Duration::MAX)?;
     let mut value = [b'v'; VALUE];
     loop {
-        for _ in 0..BURST {
+        for at in 0..BURST {
             value[..8].copy_from_slice(&number.to_be_bytes());
-            client.submit(&value)?;
+            if at < CALLS {
+                replica.call(&value, Duration::MAX)?;
+            } else {
+                client.submit(&value)?;
+            }
             number += 1;
         }
         std::thread::sleep(PAUSE);

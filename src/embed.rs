@@ -88,6 +88,10 @@ fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<
     thread.map_err(|error| Error::Ended(format!("the system refuses a thread: {error}")))
 }
 
+fn system_fails(error: std::io::Error) -> Error {
+    Error::Ended(format!("the system fails: {error}"))
+}
+
 /// Why a reactor has ended in this turn, if it has.
 fn ended(turn: Result<Option<End>, ReactorError>) -> Option<Error> {
     Some(match turn {

@@ -196,6 +196,10 @@ pub const READ_DELAY: u64 = 2 * MS;
 /// trip, and learners count them themselves. Only the client hears of the decision that much later.
 pub const VOTES_GATHER: u64 = 200 * US;
 
+/// How long votes and acks may lie unread while a client submits one value right after the other, without
+/// waiting for acks. The next value makes both sides read them. It is below every retransmission timeout.
+pub const ACK_DELAY: u64 = MS;
+
 /// Bytes of a block of a trace, which one write takes: 3,500 packets cut to 96 bytes, or 340 whole
 /// ones. Writes of a quarter of it take three times as much processor time, without the page cache.
 pub const TRACE_BLOCK: usize = 512 << 10;

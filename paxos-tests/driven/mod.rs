@@ -229,8 +229,10 @@ impl<G: Gauge> Cluster<G> {
 /// What a program does with the values that a learner has delivered.
 fn take_values(learner: &mut Learner) {
     let (values, held) = learner.values();
-    let bytes: usize = (0..values.len()).map(|at| values.get(at, held).1.len()).sum();
-    assert_eq!(bytes, VALUE * values.len());
+    let mut cursor = Default::default();
+    while let Some((_, value)) = values.next(&mut cursor, held) {
+        assert_eq!(value.len(), VALUE);
+    }
     learner.clear_values();
 }
 

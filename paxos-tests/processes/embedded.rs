@@ -3,8 +3,10 @@
 use crate::cluster::{Cluster, PATIENCE};
 use paxos::{Client, Config, Error, Learner, Position, Replica, Snapshot, StateMachine, Value};
 use std::io::{self, Read, Write};
+use std::os::fd::AsFd;
 use std::process::Stdio;
-use std::time::Duration;
+use std::thread::{self, ThreadId};
+use std::time::{Duration, Instant};
 
 /// Of all lengths up to some packets, with any bytes.
 fn values() -> Vec<Vec<u8>> {
@@ -69,6 +71,39 @@ fn a_client_that_finishes_has_got_everything_decided_and_one_that_is_replaced_sa
     former.finish().expect("nobody has replaced it");
 }
 
+/// The learner starts late, so it gets nothing unless its timers work.
+#[test]
+fn an_event_loop_gets_values_that_were_submitted_at_once() {
+    let cluster = Cluster::quick();
+    let _servers = cluster.servers();
+    let config = Config::load(cluster.conf()).expect("it is right");
+    let client = Client::open(&config, 1).expect("it starts");
+    let none: [&str; 0] = [];
+    client.wait(client.submit_all(&none).expect("it runs"), Duration::ZERO).expect("nothing is left");
+    assert_eq!(client.submit_all(&[vec![1], vec![0; (1 << 20) + 1]]), Err(Error::TooLong));
+    let values = [values(), vec![vec![]; 9000], vec![vec![7; 1 << 20]; 3]].concat(); // more than it has room for
+    let last = client.submit_all(&values).expect("it runs");
+    assert_eq!(last.number(), values.len() as u64);
+    client.wait(last, PATIENCE).expect("they are decided");
+
+    let mut learner = Learner::open(&config, 1, Position::START).expect("it starts");
+    let mut next = 0;
+    while next < values.len() {
+        match learner.receive(Duration::ZERO) {
+            Ok(value) => {
+                assert!(value.sequence == next as u64 && value.bytes == values[next]);
+                next += 1;
+            }
+            Err(Error::TimedOut) => assert!(is_readable(&learner, PATIENCE)),
+            Err(error) => panic!("{error}"),
+        }
+    }
+}
+
+fn is_readable(learner: &Learner, within: Duration) -> bool {
+    paxos::interrupt::wait([learner.as_fd()], Some(within)).expect("it can be polled")
+}
+
 /// More waits for it than the learner holds.
 #[test]
 fn a_program_that_is_busy_for_a_while_gets_everything_afterwards() {
@@ -90,9 +125,13 @@ fn a_program_that_is_busy_for_a_while_gets_everything_afterwards() {
 
 /// Appends every command to a text, and replies how long that is then.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Text(Vec<u8>);
+struct Text<const NONBLOCKING: bool>(Vec<u8>);
 
-impl StateMachine for Text {
+impl<const NONBLOCKING: bool> StateMachine for Text<NONBLOCKING> {
+    fn is_nonblocking(&self) -> bool {
+        NONBLOCKING
+    }
+
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
         assert_ne!(command.bytes, b"panic");
         self.0.extend_from_slice(command.bytes);
@@ -112,22 +151,28 @@ impl StateMachine for Text {
 
 #[test]
 fn replicas_reply_what_apply_says_and_read_what_others_have_written() {
+    call_and_read::<false>();
+    call_and_read::<true>();
+}
+
+fn call_and_read<const NONBLOCKING: bool>() {
     let cluster = Cluster::quick();
     let _servers = cluster.servers();
     let config = Config::load(cluster.conf()).expect("it is right");
     let open = |id: u16| {
         let directory = cluster.conf().with_file_name(format!("replica-{id}"));
-        Replica::open(&config, id, directory, Text::default()).expect("it starts")
+        Replica::open(&config, id, directory, Text::<NONBLOCKING>::default()).expect("it starts")
     };
     let replicas = [open(1), open(2)];
-    let length = |replica: &Replica<Text>| replica.read(PATIENCE, |text| text.0.len()).expect("it runs");
+    let length =
+        |replica: &Replica<Text<NONBLOCKING>>| replica.read(PATIENCE, |text| text.0.len()).expect("it runs");
     for round in 1..=200 {
         let (writer, reader) = (&replicas[round % 2], &replicas[(round + 1) % 2]);
         let reply = writer.call(b"12345", PATIENCE).expect("a reply");
         assert_eq!(reply, (5 * round).to_string().as_bytes());
         assert_eq!(length(reader), 5 * round);
     }
-    std::thread::scope(|scope| {
+    thread::scope(|scope| {
         for replica in &replicas {
             for _ in 0..4 {
                 scope.spawn(|| (0..100).for_each(|_| drop(replica.call(b"x", PATIENCE).expect("a reply"))));
@@ -146,13 +191,66 @@ fn replicas_reply_what_apply_says_and_read_what_others_have_written() {
     assert!(replicas[1].read(PATIENCE, |_| ()).is_err(), "it gets the same command before that");
 }
 
+/// Counts commands, and those among them that a certain thread applied. There "panic" makes it panic.
+struct Threads {
+    caller: ThreadId,
+    is_nonblocking: bool,
+    in_caller: usize,
+    all: usize,
+}
+
+impl StateMachine for Threads {
+    fn apply(&mut self, command: &Value<'_>, _: &mut Vec<u8>) {
+        self.all += 1;
+        if thread::current().id() == self.caller {
+            assert_ne!(command.bytes, b"panic");
+            self.in_caller += 1;
+        }
+    }
+
+    fn is_nonblocking(&self) -> bool {
+        self.is_nonblocking
+    }
+}
+
+#[test]
+fn a_caller_applies_commands_only_if_it_may_and_the_replica_goes_on_without_it() {
+    let cluster = Cluster::quick();
+    let servers = cluster.servers();
+    let config = Config::load(cluster.conf()).expect("it is right");
+    let open = |id: u16, is_nonblocking| {
+        let machine = Threads { caller: thread::current().id(), is_nonblocking, in_caller: 0, all: 0 };
+        let directory = cluster.conf().with_file_name(format!("replica-{id}"));
+        Replica::open(&config, id, directory, machine).expect("it starts")
+    };
+    let (quick, slow) = (open(1, true), open(2, false));
+    for replica in [&quick, &slow] {
+        (0..300).for_each(|_| drop(replica.call(b"x", PATIENCE).expect("a reply")));
+    }
+    assert_eq!(slow.read_local(|threads| threads.in_caller), Ok(0));
+    assert_eq!(quick.read_local(|threads| threads.in_caller > 0), Ok(true));
+    let begun = Instant::now();
+    while quick.read_local(|threads| threads.all) != Ok(600) {
+        assert!(begun.elapsed() < PATIENCE, "nobody applies what others submit");
+        thread::yield_now();
+    }
+
+    let error = (0..1000).find_map(|_| quick.call(b"panic", PATIENCE).err());
+    assert_eq!(error, Some(Error::Ended("the state machine could not apply a command".into())));
+    drop(quick);
+    let quick = open(1, true);
+    quick.call(b"x", PATIENCE).expect("its id is free again");
+    drop(servers);
+    assert_eq!(quick.call(b"x", Duration::from_millis(5)), Err(Error::TimedOut));
+}
+
 #[test]
 fn a_replica_goes_on_behind_its_snapshot() {
     let cluster = Cluster::quick();
     let _servers = cluster.servers();
     let config = Config::load(cluster.conf()).expect("it is right");
     let directory = cluster.conf().with_file_name("replica");
-    let open = || Replica::open(&config, 1, &directory, Text::default()).expect("it starts");
+    let open = || Replica::open(&config, 1, &directory, Text::<false>::default()).expect("it starts");
     let chunk = vec![b'v'; 1 << 20];
     let mut length = 0;
     for _ in 0..3 {
@@ -168,7 +266,7 @@ fn a_replica_goes_on_behind_its_snapshot() {
     assert!(bytes.len() > 16 << 20);
     bytes[5 << 20] ^= 1;
     std::fs::write(&snapshot, bytes).expect("it is ours");
-    let refused = Replica::open(&config, 1, &directory, Text::default()).expect_err("it is damaged");
+    let refused = Replica::open(&config, 1, &directory, Text::<false>::default()).expect_err("it is damaged");
     assert!(refused.to_string().contains("the snapshot is damaged"), "{refused}");
 }
 
@@ -194,7 +292,7 @@ fn a_replica_that_starts_too_late_gets_the_state_of_another_one() {
         let config = Config::load(&conf).expect("it is right");
         let open = |id: u16| {
             let directory = cluster.conf().with_file_name(format!("late-{key}-{id}"));
-            Replica::open(&config, id, directory, Text::default()).expect("it starts")
+            Replica::open(&config, id, directory, Text::<true>::default()).expect("it starts")
         };
         let first = open(1);
         for number in 0..60_u8 {
@@ -238,6 +336,12 @@ fn without_a_cluster_nothing_is_decided_and_nobody_hangs() {
     assert_eq!(client.wait(ticket, Duration::from_millis(50)), Err(Error::TimedOut));
     let mut learner = Learner::open(&config, 1, Position::START).expect("it starts");
     assert_eq!(learner.receive(Duration::from_millis(50)), Err(Error::TimedOut));
+    let begun = Instant::now();
+    for _ in 0..20 {
+        assert!(is_readable(&learner, PATIENCE), "its heartbeats are due");
+        assert_eq!(learner.receive(Duration::ZERO), Err(Error::TimedOut));
+    }
+    assert!(begun.elapsed() > Duration::from_millis(20), "an event loop would never sleep");
     drop((client, learner));
     let missing = Config::load("no-such-file.conf");
     assert!(matches!(missing, Err(Error::Configuration(sentence)) if sentence.contains("no-such-file.conf")));

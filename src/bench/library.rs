@@ -21,13 +21,21 @@ const PATIENCE: Duration = Duration::from_secs(20);
 const FIRST_CALLS: u64 = 100;
 /// How many values pass between two looks at the clock.
 const LOOK: u64 = 1000;
+/// Values for each call of [`Client::submit_all`]. It divides [`LOOK`].
+const AT_ONCE: usize = 100;
 
 /// Runs once. Each part takes `time`. The pipes come first or last, since what comes later finds memory that
 /// is in use already.
 pub fn run(setting: &Setting, time: Duration, pipes_first: bool) -> Result<Vec<Measure>, String> {
     let earlier = pipes_first.then(|| run::run(setting)).transpose()?;
-    let (per_s, calls) = run_embedded(setting, time)?;
+    let one_by_one = with_servers(setting, |config| throughput(config, setting.size, 1, time))?;
+    let per_s = with_servers(setting, |config| throughput(config, setting.size, AT_ONCE, time))?;
     let pipes = earlier.map_or_else(|| run::run(setting), Ok)?;
+    let calls = |is_nonblocking| {
+        with_servers(setting, |config| calls(config, Echo { is_nonblocking }, setting.size, time))
+    };
+    let blocking = calls(false)?.quantile_us(0.5);
+    let calls = calls(true)?;
     let raw = rounds::measure(setting, time)?.back_to_back.quantile_us(0.5);
     let piped = find(&pipes, "values_per_s").unwrap_or(f64::NAN);
     let call = calls.quantile_us(0.5);
@@ -35,27 +43,31 @@ pub fn run(setting: &Setting, time: Duration, pipes_first: bool) -> Result<Vec<M
         Measure::new("library_values_per_s", "values/s in a program", per_s),
         Measure::new("values_per_s", "values/s through pipes", piped),
         Measure::new("library_to_pipes", "program ÷ pipes", per_s / piped),
+        Measure::new("one_by_one_to_pipes", "the same, submitted one by one", one_by_one / piped),
         Measure::new("call_p50_us", "call of a replica, p50, µs", call),
         Measure::new("call_p99_us", "call of a replica, p99, µs", calls.quantile_us(0.99)),
         Measure::new("raw_round_p50_us", "raw three hops, back to back, p50, µs", raw),
         Measure::new("call_to_raw", "call ÷ raw three hops", call / raw),
+        Measure::new("blocking_call_to_raw", "the same, if apply may block", blocking / raw),
     ])
 }
 
-/// What a program gets: values per second, and the latency of calls.
-fn run_embedded(setting: &Setting, time: Duration) -> Result<(f64, Latency), String> {
+/// Measures something with new acceptors and proposers.
+fn with_servers<T>(
+    setting: &Setting,
+    measure: impl FnOnce(&Config) -> Result<T, Error>,
+) -> Result<T, String> {
     let failed = |error: Error| format!("the library: {error}");
     let servers = Setting { clients: 0, learners: 0, ..setting.clone() };
     let (mut cluster, _) = BenchCluster::start(&servers)?;
     let config = Config::of(cluster.conf.clone());
-    let per_s = throughput(&config, setting.size, time).map_err(failed)?;
-    let calls = calls(&config, setting.size, time).map_err(failed)?;
+    let measured = measure(&config).map_err(failed)?;
     cluster.end()?;
-    Ok((per_s, calls))
+    Ok(measured)
 }
 
 /// Values per second from a client to a learner.
-fn throughput(config: &Config, size: usize, time: Duration) -> Result<f64, Error> {
+fn throughput(config: &Config, size: usize, at_once: usize, time: Duration) -> Result<f64, Error> {
     let client = Client::open(config, 1)?;
     let mut learner = Learner::open(config, 1, Position::START)?;
     client.wait(client.submit(b"the first")?, PATIENCE)?;
@@ -63,10 +75,13 @@ fn throughput(config: &Config, size: usize, time: Duration) -> Result<f64, Error
     let begun = Instant::now();
     thread::scope(|scope| {
         let submitting = scope.spawn(|| {
-            let (value, mut count) = (vec![b'v'; size], 0_u64);
+            let (values, mut count) = (vec![vec![b'v'; size]; at_once], 0_u64);
             while count % LOOK != 0 || begun.elapsed() < time {
-                client.submit(&value)?;
-                count += 1;
+                match &values[..] {
+                    [value] => client.submit(value)?,
+                    values => client.submit_all(values)?,
+                };
+                count += at_once as u64;
             }
             client.submit(b"")?; // the last
             Ok(count)
@@ -92,20 +107,26 @@ fn throughput(config: &Config, size: usize, time: Duration) -> Result<f64, Error
     })
 }
 
-struct Echo;
+struct Echo {
+    is_nonblocking: bool,
+}
 
 impl StateMachine for Echo {
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
         reply.extend_from_slice(&command.bytes[..command.bytes.len().min(8)]);
     }
+
+    fn is_nonblocking(&self) -> bool {
+        self.is_nonblocking
+    }
 }
 
 /// Latency from the submission of a command to its reply, with one on the way.
-fn calls(config: &Config, size: usize, time: Duration) -> Result<Latency, Error> {
+fn calls(config: &Config, machine: Echo, size: usize, time: Duration) -> Result<Latency, Error> {
     let directory = tempfile::tempdir().map_err(|error| Error::Ended(error.to_string()))?;
-    let replica = Replica::open(config, 2, directory.path(), Echo)?;
+    let replica = Replica::open(config, 2, directory.path(), machine)?;
     let (mut latency, mut command) = (Latency::default(), vec![b'v'; size.max(8)]);
-    replica.read(PATIENCE, |_| ())?; // it first catches up on the log
+    replica.read(PATIENCE, |_| ())?; // until there is a leader
     let begun = Instant::now();
     for number in 0_u64.. {
         command[..8].copy_from_slice(&number.to_be_bytes());

@@ -1,8 +1,8 @@
 //! The client inside a program.
 
-use super::{Config, Error, ended, spawn};
+use super::{Config, Error, ended, spawn, system_fails};
 use crate::engine::reactor::{End, Host, NextTurn, Reactor};
-use crate::limits::VALUE_MAX;
+use crate::limits::{ACK_DELAY, VALUE_MAX};
 use crate::protocol;
 use polling::{Events, Poller};
 use std::collections::BTreeMap;
@@ -12,12 +12,8 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use wire::{MIGRATION, Role};
-
-/// After a packet the client's thread wakes this soon at the latest. That is before the retransmission
-/// timer of the next value, so the program need not wake the thread to have that set.
-const LINGER: Duration = Duration::from_millis(2);
 
 /// Submits values to the cluster.
 ///
@@ -64,11 +60,11 @@ struct State {
     role: protocol::client::Client,
     /// What a turn is told of that no event has caused.
     no_events: Events,
-    /// When the client's thread takes the next turn, whatever happens.
-    next_turn: Option<Instant>,
     finished: bool,
     /// How many threads wait for a change. Waking nobody would cost a system call, too.
     sleepers: usize,
+    /// See [`Client::expect_more`].
+    expects_more: bool,
     /// Who waits for which value.
     wakers: BTreeMap<u64, Vec<Waker>>,
     ended: Option<Error>,
@@ -97,9 +93,9 @@ impl Client {
             reactor,
             role,
             no_events: Events::new(),
-            next_turn: None,
             finished: false,
             sleepers: 0,
+            expects_more: false,
             wakers: BTreeMap::new(),
             ended: None,
         };
@@ -125,6 +121,27 @@ impl Client {
         self.submit_with(value, Duration::MAX, |_| {})
     }
 
+    /// Submits values in their order, and returns the ticket of the last one. For short values that is faster than a
+    /// call of [`Client::submit`] for each. Values of other threads may come between them. Without values it returns a
+    /// ticket that is decided already.
+    ///
+    /// # Errors
+    /// [`Error::TooLong`] when a value has more than 1 MiB: then none is submitted. Otherwise the client has ended.
+    pub fn submit_all(&self, values: &[impl AsRef<[u8]>]) -> Result<Ticket, Error> {
+        if values.iter().any(|value| value.as_ref().len() > VALUE_MAX) {
+            return Err(Error::TooLong);
+        }
+        let (mut values, mut last) = (values.iter().map(AsRef::as_ref).peekable(), Ticket(0));
+        while let Some(next) = values.peek() {
+            self.enter(next.len(), Duration::MAX, |role| {
+                while let Some(value) = values.next_if(|value| role.has_room_for(value.len())) {
+                    last = offer(role, value);
+                }
+            })?;
+        }
+        Ok(last)
+    }
+
     /// Submits a value if that is possible at once.
     ///
     /// # Errors
@@ -144,11 +161,9 @@ impl Client {
             return Err(Error::TooLong);
         }
         self.enter(value.len(), patience, |role| {
-            let taken = role.offer_value(value);
-            assert!(taken > value.len(), "there was room for it");
-            let number = role.progress().offered;
-            numbered(number);
-            Ticket(number)
+            let ticket = offer(role, value);
+            numbered(ticket.0);
+            ticket
         })
     }
 
@@ -204,6 +219,12 @@ impl Client {
             (None, Some(error)) => Err(error.clone()),
             (None, None) => Err(Error::TimedOut),
         }
+    }
+
+    /// Nobody will wait for the ack of the next value, and another value will probably follow. Whoever submits that one
+    /// reads the ack, so the client's thread need not wake for it.
+    pub(super) fn expect_more(&self) {
+        self.shared.lock().expects_more = true;
     }
 
     /// The number of its session, once that is certain.
@@ -283,6 +304,14 @@ impl fmt::Debug for Client {
     }
 }
 
+/// Hands in a value for which there is room.
+#[inline]
+fn offer(role: &mut protocol::client::Client, value: &[u8]) -> Ticket {
+    let taken = role.offer_value(value);
+    assert!(taken > value.len(), "there was room for it");
+    Ticket(role.progress().offered)
+}
+
 /// Waits for this change while `holds` does, but no longer than `patience`.
 fn wait<'a>(
     change: &Condvar,
@@ -309,36 +338,29 @@ impl Shared {
     /// What the client's thread does.
     fn run(&self) {
         let mut events = Events::new();
-        let mut timeout = Some(Duration::ZERO);
         loop {
-            events.clear();
-            let waited = self.poller.wait(&mut events, timeout);
             let mut state = self.lock();
             state.turn(Some(&events));
-            if let Err(error) = waited {
-                state.ended.get_or_insert_with(|| Error::Ended(format!("the system fails: {error}")));
-            }
             if state.ended.is_some() {
                 return;
             }
-            timeout = state.reactor.timeout();
-            if !events.is_empty() {
-                timeout = timeout.into_iter().chain([LINGER]).min();
-            }
-            state.next_turn = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
             self.tell(&mut state);
+            drop(state);
+            events.clear();
+            if let Err(error) = self.poller.wait(&mut events, None) {
+                self.lock().ended.get_or_insert(system_fails(error));
+            }
         }
     }
 
-    /// Takes a turn in the thread of the program. The client's thread must know if it shall take the
-    /// next one earlier than it believes, or not at all.
+    /// Takes a turn in the thread of the program.
     fn turn(&self, state: &mut State) {
+        let before = state.role.decided_until();
         state.turn(None);
-        let next = state.reactor.timeout().and_then(|timeout| Instant::now().checked_add(timeout));
-        let is_earlier = next.is_some_and(|next| state.next_turn.is_none_or(|planned| next < planned));
-        if is_earlier || state.ended.is_some() {
-            state.next_turn = next;
-            let _ = self.poller.notify(); // if that fails, the next packet wakes it
+        if state.ended.is_some() {
+            let _ = self.poller.notify(); // if that fails, the alarm wakes the client's thread
+        } else if state.role.decided_until() != before {
+            self.tell(state);
         }
     }
 
@@ -371,7 +393,11 @@ impl State {
             NextTurn::Whenever
         };
         let events = events.unwrap_or(&self.no_events);
-        self.ended = ended(self.reactor.turn(events, &mut self.role, &mut command));
+        let may_wait =
+            core::mem::take(&mut self.expects_more) && self.sleepers == 0 && self.wakers.is_empty();
+        self.reactor.own_read_delay = if may_wait { ACK_DELAY } else { 0 };
+        self.ended = ended(self.reactor.turn(events, &mut self.role, &mut command))
+            .or_else(|| self.reactor.set_alarm().err().map(system_fails));
     }
 
     /// Ends the client, unless it has ended.

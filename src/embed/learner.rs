@@ -1,10 +1,10 @@
 //! The learner inside a program.
 
-use super::{Config, Error, ended};
+use super::{Config, Error, ended, system_fails};
 use crate::engine::reactor::{End, Host, NextTurn, Reactor};
 use crate::protocol;
 use crate::protocol::safety::deliver::ValueFormat;
-use crate::protocol::safety::value_list::{Position, ValueOrigin};
+use crate::protocol::safety::value_list::{Position, ValueCursor, ValueOrigin};
 use polling::{Events, Poller};
 use std::fmt;
 use std::net::{SocketAddr, TcpListener};
@@ -19,15 +19,15 @@ use wire::Role;
 /// the buffers of its sockets. If it is more than they hold, the learner asks the acceptors for it
 /// later. They keep as much as `keep` in the configuration says.
 ///
-/// A program with an event loop of its own watches the learner's descriptor. When that is readable, and
-/// every 100 ms at the latest, it calls [`Learner::receive`] without patience until nothing comes.
+/// A program with an event loop of its own watches the learner's descriptor. At first, and whenever
+/// that is readable, it calls [`Learner::receive`] without patience until nothing comes.
 pub struct Learner {
     reactor: Reactor,
     role: protocol::learner::Learner,
     poller: Arc<Poller>,
     events: Events,
     /// How many of the delivered values the program has.
-    taken: usize,
+    taken: ValueCursor,
     ended: Option<Error>,
 }
 
@@ -70,43 +70,57 @@ impl Learner {
         let mut role = protocol::learner::Learner::new(setup, ValueFormat::List, from);
         reactor.start(&mut role);
         let poller = reactor.poller();
-        Ok(Learner { reactor, role, poller, events: Events::new(), taken: 0, ended: None })
+        Ok(Learner {
+            reactor,
+            role,
+            poller,
+            events: Events::new(),
+            taken: ValueCursor::default(),
+            ended: None,
+        })
     }
 
     /// Returns the next value. Waits for it if there is none yet.
     ///
     /// # Errors
     /// [`Error::TimedOut`] when none comes within `patience`. Otherwise the learner has ended.
+    #[inline(always)] // a call takes as long as the work for a short value
     pub fn receive(&mut self, patience: Duration) -> Result<Value<'_>, Error> {
         if self.is_empty() {
-            let deadline = Instant::now().checked_add(patience);
-            loop {
-                let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
-                self.turn(left)?;
-                if !self.is_empty() {
-                    break;
-                }
-                if left == Some(Duration::ZERO) {
-                    return Err(Error::TimedOut);
-                }
-            }
+            self.fill(patience)?;
         }
         Ok(self.next().expect("there is one"))
     }
 
+    /// Takes turns until a value is delivered.
+    #[cold]
+    fn fill(&mut self, patience: Duration) -> Result<(), Error> {
+        let deadline = Instant::now().checked_add(patience);
+        loop {
+            let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
+            self.turn(left)?;
+            if !self.is_empty() {
+                return Ok(());
+            }
+            if left == Some(Duration::ZERO) && self.ended.is_none() {
+                self.reactor.set_alarm().map_err(system_fails)?; // for a program that watches the descriptor
+                return Err(Error::TimedOut);
+            }
+        }
+    }
+
     /// Whether the program has taken everything that was delivered.
+    #[inline]
     fn is_empty(&self) -> bool {
-        self.taken == self.role.values().0.len()
+        !self.role.values().0.has_next(&self.taken)
     }
 
     /// The next of the values that the last turn has delivered.
+    #[inline]
     pub(super) fn next(&mut self) -> Option<Value<'_>> {
-        if self.is_empty() {
-            return None;
-        }
-        self.taken += 1;
         let (values, held) = self.role.values();
-        let (ValueOrigin { position, client, session, sequence }, bytes) = values.get(self.taken - 1, held);
+        let (ValueOrigin { position, client, session, sequence }, bytes) =
+            values.next(&mut self.taken, held)?;
         Some(Value { position, client, session, sequence, bytes })
     }
 
@@ -117,11 +131,9 @@ impl Learner {
             return Err(error.clone());
         }
         self.role.clear_values();
-        self.taken = 0;
-        let timeout = [self.reactor.timeout(), most].into_iter().flatten().min();
-        self.events.clear();
-        self.ended = match self.poller.wait(&mut self.events, timeout) {
-            Ok(_) => ended(self.reactor.turn(&self.events, &mut self.role, &mut |_, _| NextTurn::Whenever)),
+        self.taken = ValueCursor::default();
+        self.ended = match self.reactor.wait(&mut self.events, most.unwrap_or(Duration::MAX)) {
+            Ok(()) => ended(self.reactor.turn(&self.events, &mut self.role, &mut |_, _| NextTurn::Whenever)),
             Err(error) => ended(Err(error.into())),
         };
         Ok(()) // what came before the end comes first

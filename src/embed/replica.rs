@@ -1,9 +1,9 @@
 //! A replicated state machine.
 
 mod snapshots;
+mod worker;
 
-use super::snapshot::{SnapshotDirectory, SnapshotReader};
-use super::transfer::{self, Secrets, Server};
+use super::snapshot::SnapshotDirectory;
 use super::{Client, Config, Error, Learner, Position, Value, spawn};
 use crate::protocol;
 use polling::Poller;
@@ -15,8 +15,9 @@ use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
+use worker::{Worker, WorkerSlot};
 
 /// What a service does with the values of the cluster.
 ///
@@ -47,6 +48,15 @@ pub trait StateMachine: Send + 'static {
     fn position(&self) -> Option<Position> {
         None
     }
+
+    /// Whether `apply` and `snapshot` never wait, and may run in any thread. Then a thread that waits in
+    /// [`Replica::call`] or [`Replica::read`] may apply commands itself, which makes a series of calls faster.
+    ///
+    /// Such a thread cannot time out while `apply` or the closure of a read runs, so neither may use the replica. And
+    /// after the last call, commands of other replicas wait up to 2 ms. [`Replica::open`] asks once.
+    fn is_nonblocking(&self) -> bool {
+        false
+    }
 }
 
 /// Writes a state to a snapshot.
@@ -54,10 +64,6 @@ pub type Snapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
 
 /// How often a thread that waits for a reply sees whether the client still runs.
 const LOOK: Duration = Duration::from_millis(100);
-/// How long a replica that starts too late looks for another one.
-const SEARCH: Duration = Duration::from_secs(20);
-/// Why nobody finds the state in pieces.
-const WHOLE: &str = "only `apply` can panic while it changes the state, and then it is not called again";
 
 /// How long a wait may take now that must end at this time; [`LOOK`] if it need not end.
 fn left(deadline: Option<Instant>) -> Duration {
@@ -70,6 +76,7 @@ fn left(deadline: Option<Instant>) -> Duration {
 pub struct Replica<M> {
     shared: Arc<Shared<M>>,
     client: Arc<Client>,
+    worker: Arc<WorkerSlot<M>>,
     /// Wakes the thread.
     poller: Arc<Poller>,
     thread: Option<JoinHandle<()>>,
@@ -80,6 +87,9 @@ struct Shared<M> {
     progress: Mutex<Progress>,
     /// More is applied, or the replica has ended.
     changed: Condvar,
+    /// The replica's thread shall take the worker back.
+    recalled: Condvar,
+    is_nonblocking: bool,
 }
 
 struct State<M> {
@@ -96,6 +106,8 @@ struct Progress {
     entries: u64,
     /// A read waits for more of them.
     is_awaited: bool,
+    /// The worker was left to callers since the replica's thread last looked.
+    was_lent: bool,
     closed: bool,
     ended: Option<Error>,
 }
@@ -135,35 +147,22 @@ impl<M: StateMachine> Replica<M> {
             restored.map_err(broken)?;
         }
         let learner = Learner::open(config, id, position.map_or(Position::START, Position::next))?;
-        let secrets = Secrets::of(config)?;
         let poller = learner.poller();
         let client = Arc::new(Client::open(config, id)?);
         let shared = Arc::new(Shared {
+            is_nonblocking: machine.is_nonblocking(),
             state: Mutex::new(State { machine, position }),
             progress: Mutex::new(Progress::default()),
             changed: Condvar::new(),
+            recalled: Condvar::new(),
         });
-        let mut worker = Worker {
-            learner,
-            client: Arc::clone(&client),
-            shared: Arc::clone(&shared),
-            config: config.clone(),
-            secrets,
-            incarnation: 0,
-            server: None,
-            id,
-            session: None,
-            snapshots: Snapshots::new(directory, config.0.keep),
-            reply: Vec::new(),
-        };
-        worker.snapshots.resume(position.unwrap_or_default(), last);
-        let thread = spawn(&format!("replica {id}"), move || {
-            let ended = panic::catch_unwind(AssertUnwindSafe(|| worker.run()));
-            let ended =
-                ended.unwrap_or_else(|_| Error::Ended("the state machine could not apply a command".into()));
-            worker.shared.end(ended);
-        })?;
-        Ok(Replica { shared, client, poller, thread: Some(thread) })
+        let mut snapshots = Snapshots::new(directory, config.0.keep);
+        snapshots.resume(position.unwrap_or_default(), last);
+        let worker = Worker::new(id, learner, Arc::clone(&client), Arc::clone(&shared), snapshots)?;
+        let worker = Arc::new(Mutex::new(Some(worker)));
+        let (slot, of_thread) = (Arc::clone(&worker), Arc::clone(&shared));
+        let thread = spawn(&format!("replica {id}"), move || worker::run(&slot, &of_thread))?;
+        Ok(Replica { shared, client, worker, poller, thread: Some(thread) })
     }
 
     /// Submits a command, and returns the reply of this replica's `apply`.
@@ -174,13 +173,26 @@ impl<M: StateMachine> Replica<M> {
     pub fn call(&self, command: &[u8], patience: Duration) -> Result<Vec<u8>, Error> {
         let deadline = Instant::now().checked_add(patience);
         let (reply, told) = sync_channel(1);
-        self.client.submit_with(command, patience, |number| {
+        if self.shared.is_nonblocking && self.worker.try_lock().is_ok() {
+            self.client.expect_more();
+        }
+        let ticket = self.client.submit_with(command, patience, |number| {
             let mut progress = self.shared.progress();
             if progress.ended.is_none() {
                 progress.calls.push_back((number, reply));
             }
         })?;
+        self.help(deadline, |progress| {
+            progress.calls.front().is_none_or(|(first, _)| *first > ticket.number())
+        });
         self.reply(&told, deadline)
+    }
+
+    /// Applies commands in this thread until `is_done`, if it may and no other thread does.
+    fn help(&self, deadline: Option<Instant>, is_done: impl Fn(&mut Progress) -> bool) {
+        if self.shared.is_nonblocking {
+            worker::help(&self.worker, &self.shared, deadline, || is_done(&mut self.shared.progress()));
+        }
     }
 
     fn reply(&self, told: &Receiver<Vec<u8>>, deadline: Option<Instant>) -> Result<Vec<u8>, Error> {
@@ -217,10 +229,19 @@ impl<M: StateMachine> Replica<M> {
         };
         let (mut number, mut moves) = mark()?;
         loop {
+            let is_done = |progress: &mut Progress| {
+                let is_done = progress.entries > number || progress.ended.is_some();
+                progress.is_awaited |= !is_done;
+                is_done
+            };
+            self.help(deadline, is_done);
             let left = left(deadline);
             let waits = |progress: &mut Progress| {
-                progress.is_awaited = true;
-                progress.entries <= number && progress.ended.is_none()
+                let waits = !is_done(progress);
+                if waits {
+                    self.shared.recall(progress);
+                }
+                waits
             };
             let progress = self.shared.progress();
             let waited = self.shared.changed.wait_timeout_while(progress, left.min(LOOK), waits);
@@ -298,6 +319,24 @@ impl<M> Shared<M> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// A thread has let go of the worker. Leaves it to the next caller if the replica is quiet and nobody waits.
+    fn lend(&self, is_quiet: bool) {
+        let mut progress = self.progress();
+        if is_quiet && progress.calls.is_empty() && !progress.is_awaited {
+            progress.was_lent = true;
+        } else {
+            self.recall(&mut progress);
+        }
+    }
+
+    /// Makes the replica's thread take the worker back.
+    fn recall(&self, progress: &mut Progress) {
+        if self.is_nonblocking {
+            progress.was_lent = false;
+            self.recalled.notify_one();
+        }
+    }
+
     fn end(&self, why: Error) {
         let mut progress = self.progress();
         progress.ended = Some(why);
@@ -307,162 +346,5 @@ impl<M> Shared<M> {
 
     fn why(&self) -> Error {
         self.progress().ended.clone().unwrap_or_else(|| Error::Ended("it was closed".into()))
-    }
-}
-
-/// Applies commands, in a thread of its own.
-struct Worker<M> {
-    learner: Learner,
-    client: Arc<Client>,
-    shared: Arc<Shared<M>>,
-    config: Config,
-    secrets: Secrets,
-    /// That of the learner when `config` was its configuration.
-    incarnation: u64,
-    /// Where other replicas ask for the state.
-    server: Option<Server>,
-    id: u16,
-    /// That of this replica's client, as soon as it is certain.
-    session: Option<u64>,
-    snapshots: Snapshots,
-    reply: Vec<u8>,
-}
-
-impl<M: StateMachine> Worker<M> {
-    fn run(&mut self) -> Error {
-        loop {
-            if self.incarnation != self.learner.incarnation()
-                && let Err(error) = self.serve()
-            {
-                return error;
-            }
-            match self.learner.turn(Some(LOOK)) {
-                Err(trimmed @ Error::Trimmed { .. }) => match self.fetch() {
-                    Ok(true) => {}
-                    Ok(false) => return trimmed,
-                    Err(error) => return error,
-                },
-                Err(error) => return error,
-                Ok(()) => self.apply(),
-            }
-            if self.shared.progress().closed {
-                return Error::Ended("it was closed".into());
-            }
-        }
-    }
-
-    /// Lets other replicas get the state at the address from which the learner's packets come.
-    fn serve(&mut self) -> Result<(), Error> {
-        self.server = None;
-        (self.config, self.incarnation) = (self.learner.config(), self.learner.incarnation());
-        self.secrets = Secrets::of(&self.config)?;
-        let shared = Arc::clone(&self.shared);
-        let start = |listener| Server::start(listener, self.secrets.clone(), move || shared.snapshot());
-        self.server = self.learner.listen().and_then(|listener| start(listener).ok());
-        Ok(())
-    }
-
-    /// Gets the state of another replica, and a learner that goes on behind it. Returns whether that
-    /// worked.
-    fn fetch(&mut self) -> Result<bool, Error> {
-        // Until it delivers something, the acceptors keep all that they have.
-        self.learner = Learner::open_oldest(&self.config, self.id)?;
-        self.learner.pause(true);
-        let begun = Instant::now();
-        while begun.elapsed() < SEARCH && !self.shared.progress().closed {
-            self.learner.turn(Some(LOOK))?;
-            for peer in self.learner.peers() {
-                match transfer::fetch(peer, &self.secrets) {
-                    Ok(snapshot) => {
-                        log::info!(target: "paxos", "loading the state of the replica at {peer}");
-                        if self.restore(snapshot)? {
-                            return Ok(true);
-                        }
-                    }
-                    Err(error) => log::debug!(target: "paxos", "no snapshot from {peer}: {error}"),
-                }
-            }
-        }
-        Ok(false)
-    }
-
-    /// Restores a state in another thread, while the learner tells the acceptors that it is there.
-    fn restore(&mut self, mut snapshot: SnapshotReader<impl Read + Send>) -> Result<bool, Error> {
-        let position = snapshot.position;
-        // It begins now, so that the latest checkpoint leads it there.
-        self.learner = Learner::open(&self.config, self.id, position.next())?;
-        self.learner.pause(true);
-        let mut state = self.shared.state.lock().expect(WHOLE);
-        state.position = None; // nobody may get half a state
-        let machine = &mut state.machine;
-        let restored = thread::scope(|scope| {
-            let restoring = scope.spawn(move || machine.restore(&mut snapshot).map(|()| snapshot.length));
-            while !restoring.is_finished() {
-                self.learner.turn(Some(LOOK))?;
-            }
-            Ok(restoring.join().unwrap_or_else(|panic| panic::resume_unwind(panic)))
-        })?;
-        match restored {
-            Ok(length) => self.snapshots.resume(position, length),
-            Err(error) => {
-                log::warn!(target: "paxos", "the state of another replica cannot be restored: {error}");
-                return Ok(false);
-            }
-        }
-        state.position = Some(position);
-        drop(state);
-        self.learner.pause(false);
-        Ok(true)
-    }
-
-    /// Applies everything that the learner has.
-    fn apply(&mut self) {
-        let shared = Arc::clone(&self.shared);
-        let mut state = shared.state.lock().expect(WHOLE);
-        let State { machine, position: last } = &mut *state;
-        let before = *last;
-        while let Some(value) = self.learner.next() {
-            self.reply.clear();
-            machine.apply(&value, &mut self.reply);
-            self.snapshots.applied(&value);
-            *last = Some(value.position);
-            if value.client == self.id {
-                let (session, sequence) = (value.session, value.sequence);
-                self.answer(session, sequence);
-            }
-        }
-        if let Some(position) = last.filter(|_| before != *last) {
-            self.snapshots.turn(position, machine);
-        }
-        drop(state);
-        self.tell();
-    }
-
-    /// Hands the reply to whoever waits for it.
-    fn answer(&mut self, session: u64, sequence: u64) {
-        self.session = self.session.or_else(|| self.client.session());
-        if self.session != Some(session) {
-            return; // of an earlier client with this id
-        }
-        let number = sequence - self.learner.former(self.id) + 1;
-        let mut progress = self.shared.progress();
-        if progress.calls.front().is_some_and(|(first, _)| *first == number)
-            && let Some((_, waiting)) = progress.calls.pop_front()
-        {
-            let _ = waiting.try_send(core::mem::take(&mut self.reply)); // unless it has lost patience
-        }
-    }
-
-    /// Tells those who wait for a mark how far this session is applied.
-    fn tell(&mut self) {
-        let Some(session) = self.session.or_else(|| self.client.session()) else { return };
-        self.session = Some(session);
-        let entries = self.learner.entries(self.id, session);
-        let mut progress = self.shared.progress();
-        if core::mem::replace(&mut progress.entries, entries) != entries
-            && core::mem::take(&mut progress.is_awaited)
-        {
-            self.shared.changed.notify_all();
-        }
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! The engine knows nothing about ballots or quorums.
 
+mod alarm;
 mod authenticator;
 pub mod batch;
 pub mod clock;

@@ -15,9 +15,10 @@ mod send;
 pub use build::Host;
 pub use end::{End, NextTurn, ReactorError};
 
+use super::alarm::Alarm;
 use super::authenticator::Authenticator;
 use super::batch::{BatchReceiver, BatchSender};
-use super::clock::Clock;
+use super::clock::{self, Clock};
 use super::endpoints::Endpoints;
 use super::files::Files;
 use super::hearing::Hearing;
@@ -57,6 +58,8 @@ const HANGUPS: usize = 1001;
 const CHANGES: usize = 1003;
 /// The reader of the output may have closed it.
 const OUTPUT: usize = 1004;
+/// A timer may be due.
+const ALARM: usize = 1005;
 
 const ROLES: usize = Role::GROUPS.len();
 
@@ -64,6 +67,7 @@ const ROLES: usize = Role::GROUPS.len();
 pub struct Reactor {
     poller: Arc<Poller>,
     clock: Clock,
+    alarm: Alarm,
     /// The sockets of the groups that this role listens to, most important first, and last the
     /// process's own.
     endpoints: Endpoints,
@@ -71,6 +75,8 @@ pub struct Reactor {
     drops: Vec<u32>,
     /// When each socket wakes this process.
     wake_policies: Vec<WakePolicy>,
+    /// How long packets may lie unread at the process's own socket, whatever the role says.
+    pub own_read_delay: Nanos,
     /// How much to read from each socket at once.
     batch_sizes: Vec<ReadBatchSize>,
     /// Readable when a signal asks this process to end. Signals of a program that embeds the reactor
@@ -164,11 +170,10 @@ impl Reactor {
         role: &mut R,
         mut command: impl FnMut(Nanos, &mut R) -> NextTurn,
     ) -> Result<End, ReactorError> {
-        let (poller, mut events) = (self.poller(), Events::new());
+        let mut events = Events::new();
         self.start(role);
         loop {
-            events.clear();
-            poller.wait(&mut events, self.timeout())?;
+            self.wait(&mut events, Duration::MAX)?;
             if let Some(end) = self.turn(&events, role, &mut command)? {
                 return Ok(end);
             }
@@ -209,7 +214,7 @@ impl Reactor {
                 OUTPUT if self.output.as_ref().is_some_and(Stdout::is_closed) => {
                     return self.finish(End::OutputClosed, role).map(Some);
                 }
-                OUTPUT => {}
+                OUTPUT | ALARM => {}
                 stdin::KEY => {} // the command reads it in every turn
                 key => readable |= 1 << key,
             }
@@ -281,9 +286,27 @@ impl Reactor {
         Ok(None)
     }
 
-    /// How long the next turn may wait for packets. `None`: until some come.
-    pub fn timeout(&mut self) -> Option<Duration> {
+    /// Waits until there is something to do, or for this long at most. It may return early.
+    pub fn wait(&mut self, events: &mut Events, most: Duration) -> io::Result<()> {
         let now = self.clock.now();
+        let deadline = self.deadline(now).min(now.saturating_add(clock::nanos(most)));
+        let is_due = deadline <= now;
+        if !is_due {
+            self.alarm.ring_by(now, deadline)?;
+        }
+        events.clear();
+        self.poller.wait(events, is_due.then_some(Duration::ZERO)).map(drop)
+    }
+
+    /// Makes the poller report an event when the next turn is due. For threads that wait for the poller themselves.
+    pub fn set_alarm(&mut self) -> io::Result<()> {
+        let now = self.clock.now();
+        let deadline = self.deadline(now);
+        self.alarm.ring_by(now, deadline)
+    }
+
+    /// When the next turn is due, even if no packet comes.
+    fn deadline(&mut self, now: Nanos) -> Nanos {
         let timer = self.outbox.next_timer();
         let look = self.wake_policies.iter().filter_map(|policy| policy.look).min();
         let traced = self.trace.as_mut().and_then(PacketTrace::turn).map(|after| now + after);
@@ -298,8 +321,7 @@ impl Reactor {
             self.endpoints.look_at,
             self.roster.next,
         ];
-        let until = until.into_iter().flatten().min();
-        until.map(|until| Duration::from_nanos(until.saturating_sub(now)))
+        until.into_iter().flatten().min().unwrap_or(Nanos::MAX)
     }
 
     /// Decides which sockets wake this process. `costs` is what each group's packets of this turn
@@ -307,12 +329,10 @@ impl Reactor {
     fn choose_wakers<R: Process>(&mut self, now: Nanos, costs: [u64; ROLES], role: &R) -> io::Result<()> {
         let sockets = self.endpoints.sockets();
         let unicast = listens_to(self.me.role).iter().filter(|group| !self.groups.contains(group));
-        let all = unicast.map(|group| role.read_delay(*group)).min();
+        // What comes to the process alone may not wait, unless all packets come that way.
+        let own = unicast.map(|group| role.read_delay(*group)).min().unwrap_or(0).max(self.own_read_delay);
         for (key, cost) in costs.into_iter().enumerate().take(sockets.len()) {
-            // What comes to the process alone may not wait, unless all packets come that way.
-            let Some(patience) = self.groups.get(key).map(|group| role.read_delay(*group)).or(all) else {
-                break;
-            };
+            let patience = self.groups.get(key).map_or(own, |group| role.read_delay(*group));
             if self.wake_policies[key].turn(now, cost, patience) {
                 let interest = match self.wake_policies[key].look {
                     Some(_) => Event::none(key),
@@ -352,6 +372,7 @@ impl Reactor {
 
 impl Drop for Reactor {
     fn drop(&mut self) {
+        let _ = self.poller.delete(&self.alarm);
         unwatch(&self.poller, self.endpoints.sockets());
         if let Some(changes) = self.endpoints.changes() {
             let _ = self.poller.delete(changes);

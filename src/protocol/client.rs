@@ -180,7 +180,7 @@ impl Client {
         while taken < bytes.len() && !self.is_full() {
             let room = self.room - self.slots[self.slot(self.closed_until)].length;
             let piece = &bytes[taken..bytes.len().min(taken + room)];
-            self.append(piece, memchr::memchr_iter(b'\n', piece).count());
+            self.append(piece, b"", memchr::memchr_iter(b'\n', piece).count());
             taken += piece.len();
             if piece.len() == room {
                 self.close_entry();
@@ -214,16 +214,15 @@ impl Client {
             self.lists = lists;
             let rest = &value[taken..];
             if !ends && rest.len() <= room {
-                self.append(rest, 0);
+                self.append(rest, b"", 0);
                 return value.len();
             }
             if rest.len() < room {
                 self.ends.push((slot.length + rest.len() + 1) as u16);
-                self.append(rest, 0);
-                self.append(b"\n", 1);
+                self.append(rest, b"\n", 1);
                 return value.len() + 1;
             }
-            self.append(&rest[..room], 0);
+            self.append(&rest[..room], b"", 0);
             taken += room;
             self.close_entry();
         }
@@ -272,13 +271,14 @@ impl Client {
         (self.decided_until > 0).then_some(self.former)
     }
 
-    /// Appends bytes to the open entry, in which so many values end.
-    #[inline(always)] // so that the newline behind a value takes no call of memcpy
-    fn append(&mut self, piece: &[u8], values: usize) {
+    /// Appends a piece and its `end` to the open entry. So many values end in them.
+    fn append<const N: usize>(&mut self, piece: &[u8], end: &[u8; N], values: usize) {
         let (at, stride) = (self.slot(self.closed_until), self.stride());
         let slot = &mut self.slots[at];
-        copy(&mut self.bytes[at * stride + FRONT + slot.length..][..piece.len()], piece);
-        slot.length += piece.len();
+        let (place, behind) = self.bytes[at * stride + FRONT + slot.length..].split_at_mut(piece.len());
+        copy(place, piece);
+        behind[..N].copy_from_slice(end);
+        slot.length += piece.len() + N;
         slot.values += values as u64;
         self.progress.offered += values as u64;
     }

@@ -34,7 +34,7 @@ use super::safety::ranges::records;
 use super::safety::sessions::EntryVerdict;
 use super::safety::succession::LogPhase;
 use super::{Nanos, Process, Setup};
-use crate::limits::{MS, READ_DELAY, VOTES_GATHER};
+use crate::limits::{MS, READ_DELAY};
 use crate::planted::{Bug, planted};
 use acceptor_watch::{AcceptorWatch, HeardAcceptor};
 use candidate::CampaignState;
@@ -422,7 +422,9 @@ impl Process for Proposer {
         match group {
             Role::Acceptor => READ_DELAY,
             Role::Learner | Role::Proposer if self.stage() == Stage::Following => READ_DELAY,
-            Role::Learner if self.leads() && self.leader.sent_until == self.frontier() + 1 => VOTES_GATHER,
+            Role::Learner if self.leads() && self.leader.sent_until == self.frontier() + 1 => {
+                self.leader.vote_delay()
+            }
             _ => 0,
         }
     }

@@ -1,7 +1,8 @@
 //! Opening everything that a process needs.
 
-use super::{CHANGES, HANGUPS, Reactor, SIGNALS, buffer, destinations, receive, watch, watch_sockets};
+use super::{ALARM, CHANGES, HANGUPS, Reactor, SIGNALS, buffer, destinations, receive, watch, watch_sockets};
 use crate::conf::Conf;
+use crate::engine::alarm::Alarm;
 use crate::engine::authenticator::Authenticator;
 use crate::engine::batch::{BatchReceiver, BatchSender};
 use crate::engine::clock::{self, Clock};
@@ -23,6 +24,7 @@ use crate::protocol::presence::Presence;
 use crate::protocol::{LogSizes, Outbox, Setup, listens_to};
 use polling::Poller;
 use std::io;
+use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -95,6 +97,8 @@ impl Reactor {
             sizes: LogSizes { keep: conf.keep, cache: conf.cache, ..LogSizes::default() },
         };
         watch_sockets(&poller, sockets).map_err(|error| system("wait for packets", error))?;
+        let alarm = Alarm::new().map_err(|error| system("set timers", error))?;
+        watch(&poller, &alarm.as_fd(), ALARM).map_err(|error| system("set timers", error))?;
         if let Some(changes) = endpoints.changes() {
             watch(&poller, &changes, CHANGES).map_err(|error| system("hear of changed addresses", error))?;
         }
@@ -133,7 +137,9 @@ impl Reactor {
         let loopback = via.loopback;
         let mut reactor = Reactor {
             poller,
+            alarm,
             clock,
+            own_read_delay: 0,
             drops: vec![0; sockets.len()],
             wake_policies: vec![WakePolicy::default(); sockets.len()],
             batch_sizes: vec![ReadBatchSize::default(); sockets.len()],

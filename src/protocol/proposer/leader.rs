@@ -18,7 +18,7 @@ use super::super::safety::window::VoteNews;
 use super::super::submit_queue::{AckLimits, SubmitQueue};
 use super::sendings::Sendings;
 use super::{FLOW, HeardAcceptor, IDLE, Nanos, Proposer, RETRANSMIT, Setup};
-use crate::limits::{ACCEPTORS_MAX, MS, NAGLE_INSTANCES};
+use crate::limits::{ACCEPTORS_MAX, ACK_DELAY, MS, NAGLE_INSTANCES, VOTES_GATHER};
 use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, MIGRATION, Packet, Role, Successor, flags};
@@ -27,6 +27,8 @@ use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, MIGRATION, Packet, Role, Suc
 const IDLE_DELAYS: [Nanos; 3] = [MS, 10 * MS, 100 * MS];
 /// How often a proposer that does not lead yet tells clients why.
 const EXPLAIN: Nanos = 500 * MS;
+/// After so many early entries in a row the leader expects another one.
+const STREAK: u8 = 8;
 
 pub(super) struct Leader {
     pub queue: SubmitQueue,
@@ -50,6 +52,8 @@ pub(super) struct Leader {
     pub waiting_since: Option<Nanos>,
     /// When any client's entry came last.
     pub client_heard: Nanos,
+    /// How many entries in a row came early: right behind another one, and before that was acknowledged.
+    early_entries: u8,
     /// When this proposer last told clients that it does not lead yet.
     explained: Nanos,
     /// The watermark that was told last, and how often since then.
@@ -72,6 +76,7 @@ impl Leader {
             heard_until: [0; ACCEPTORS_MAX],
             waiting_since: None,
             client_heard: 0,
+            early_entries: 0,
             explained: 0,
             told_watermark: (0, 0),
             idle_timer_set: false,
@@ -84,6 +89,11 @@ impl Leader {
         self.heard_until.fill(0);
         self.sendings.forget_from(first);
         self.flow.begin(first);
+    }
+
+    /// How long the votes on a lone instance may lie unread.
+    pub fn vote_delay(&self) -> Nanos {
+        if self.early_entries < STREAK { VOTES_GATHER } else { ACK_DELAY }
     }
 
     /// Another proposer may lead now.
@@ -103,8 +113,11 @@ impl Proposer {
     /// A client submits an entry, or asks for its latest session.
     pub(super) fn submit(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
         let Body::Submit(body, piece) = packet.body else { return };
-        self.leader.client_heard = now;
         let client = packet.sender.id;
+        let is_early = now < self.leader.client_heard + ACK_DELAY / 2
+            && body.number() > self.proposals.sessions().get(client).next;
+        self.leader.early_entries = if is_early { self.leader.early_entries.saturating_add(1) } else { 0 };
+        self.leader.client_heard = now;
         let migrates = client == MIGRATION;
         if !migrates && self.tell_successor(To::Peer(from), client, out) {
             return;

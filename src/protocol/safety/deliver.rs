@@ -157,9 +157,15 @@ impl Deliver {
         let session = self.sessions.get(entry.client);
         let mut sequence = session.values.wrapping_sub(entry.count().into());
         let tail = self.tails.of(entry.client);
-        for value in entry.values() {
+        let mut values = entry.values();
+        loop {
             let position = Position { log_id: self.from.log_id, instance, index: self.index };
             let origin = ValueOrigin { position, client: entry.client, session: entry.incarnation, sequence };
+            if self.format == ValueFormat::List && tail.is_empty() && position >= self.from {
+                self.index += self.values.add_held(origin, values, held);
+                break;
+            }
+            let Some(value) = values.next() else { break };
             self.index += 1;
             sequence = sequence.wrapping_add(1);
             let is_whole = tail.is_empty();
@@ -169,7 +175,6 @@ impl Deliver {
             let value = if is_whole { value } else { &tail[..] };
             if position >= self.from {
                 match self.format {
-                    ValueFormat::List if is_whole => self.values.add_held(origin, value, held),
                     ValueFormat::List => self.values.add_copy(origin, value),
                     ValueFormat::Json => output.print(|output| json(output, &origin, value)),
                     ValueFormat::Value => output.print(|output| {
@@ -337,9 +342,13 @@ mod tests {
                 ValueFormat::Value => assert_eq!(printed, "two\nthree\n"),
                 ValueFormat::Json => assert_eq!(printed.matches("\"client\":2").count(), 2),
                 ValueFormat::List => {
-                    assert_eq!(learner.deliver.values.len(), 2);
-                    let (origin, value) = learner.deliver.values.get(1, &learner.held);
-                    assert_eq!((origin.position, value.len()), (from.next(), 5));
+                    let mut cursor = Default::default();
+                    let values =
+                        core::iter::from_fn(|| learner.deliver.values.next(&mut cursor, &learner.held));
+                    let values: Vec<_> = values
+                        .map(|(origin, value)| (origin.position, origin.sequence, value.len()))
+                        .collect();
+                    assert_eq!(values, [(from, 0, 3), (from.next(), 1, 5)]);
                 }
             }
         }

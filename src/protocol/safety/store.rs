@@ -185,9 +185,7 @@ impl Store {
             stored = StoredBatch { ballot, place, decided: false };
         }
         stored.decided |= decided;
-        let chunk = self.chunks.entry(instance / CHUNK);
-        chunk.or_insert_with(|| vec![NOTHING; CHUNK as usize].into_boxed_slice())
-            [(instance % CHUNK) as usize] = stored;
+        *self.place_mut(instance) = stored;
         self.top = self.top.max(instance + 1);
         Ok(stored != before)
     }
@@ -202,8 +200,7 @@ impl Store {
     /// Marks what is stored for an instance as decided.
     pub fn decide(&mut self, instance: u64) {
         assert!(instance >= self.held_from);
-        let chunk = self.chunks.get_mut(&(instance / CHUNK)).expect("only stored instances are decided");
-        let place = &mut chunk[(instance % CHUNK) as usize];
+        let place = self.place_mut(instance);
         assert!(!place.ballot.is_zero(), "only stored instances are decided");
         place.decided = true;
     }
@@ -247,8 +244,26 @@ impl Store {
         if instance < self.held_from {
             return None;
         }
-        let place = &self.chunks.get(&(instance / CHUNK))?[(instance % CHUNK) as usize];
+        let chunk = self.last_chunk_with(instance).or_else(|| Some(self.chunks.get(&(instance / CHUNK))?))?;
+        let place = &chunk[(instance % CHUNK) as usize];
         (!place.ballot.is_zero()).then_some(place)
+    }
+
+    /// Makes the instance's chunk if it is missing.
+    fn place_mut(&mut self, instance: u64) -> &mut StoredBatch {
+        let chunk = match self.last_chunk_with(instance) {
+            Some(_) => self.chunks.last_entry().expect("there is one").into_mut(),
+            None => {
+                self.chunks.entry(instance / CHUNK).or_insert_with(|| vec![NOTHING; CHUNK as usize].into())
+            }
+        };
+        &mut chunk[(instance % CHUNK) as usize]
+    }
+
+    /// Nearly every packet is about the last chunk, which a search of the tree finds most slowly.
+    fn last_chunk_with(&self, instance: u64) -> Option<&[StoredBatch]> {
+        let (number, chunk) = self.chunks.last_key_value()?;
+        (*number == instance / CHUNK).then_some(chunk)
     }
 
     /// Whether the store takes only what still fits its last block.

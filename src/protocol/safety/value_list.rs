@@ -11,6 +11,7 @@ const FULL: usize = 4096;
 #[derive(Default)]
 pub struct ValueList {
     values: Vec<ValuePlace>,
+    runs: Vec<ValueRun>,
     /// Values that came in several entries, put together.
     joined: Vec<u8>,
 }
@@ -87,11 +88,25 @@ pub struct ValueOrigin {
 
 #[derive(Clone, Copy, Debug)]
 struct ValuePlace {
-    origin: ValueOrigin,
-    /// Whether it is in the memory that holds the batches, and not among the joined ones.
-    held: bool,
     begin: u32,
     length: u32,
+}
+
+/// Values of one entry that follow each other.
+#[derive(Clone, Copy, Debug)]
+struct ValueRun {
+    first: ValueOrigin,
+    count: u32,
+    /// Whether they are in the memory that holds the batches, and not among the joined ones.
+    is_held: bool,
+}
+
+/// How far a [`ValueList`] has been read.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ValueCursor {
+    value: usize,
+    run: usize,
+    within_run: u32,
 }
 
 impl ValueList {
@@ -99,6 +114,7 @@ impl ValueList {
     pub fn with_room_for(batch: usize) -> ValueList {
         ValueList {
             values: Vec::with_capacity(FULL + batch),
+            runs: Vec::with_capacity(FULL + batch),
             joined: Vec::with_capacity(OUTPUT_TURN + batch + VALUE_MAX),
         }
     }
@@ -108,41 +124,53 @@ impl ValueList {
         self.values.len() >= FULL || self.joined.len() >= OUTPUT_TURN
     }
 
-    /// How many there are.
-    pub fn len(&self) -> usize {
-        self.values.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.values.is_empty()
+    /// Whether a value is left behind the cursor.
+    #[inline]
+    pub fn has_next(&self, cursor: &ValueCursor) -> bool {
+        cursor.value < self.values.len()
     }
 
     pub fn clear(&mut self) {
         self.values.clear();
+        self.runs.clear();
         self.joined.clear();
     }
 
-    /// Value `at`. `held` is the memory that holds the batches.
-    ///
-    /// # Panics
-    /// When there are fewer.
-    pub fn get<'a>(&'a self, at: usize, held: &'a [u8]) -> (ValueOrigin, &'a [u8]) {
-        let ValuePlace { origin, held: is_held, begin, length } = self.values[at];
+    /// The value behind the cursor, which moves on. `held` is the memory that holds the batches.
+    #[inline]
+    pub fn next<'a>(&'a self, cursor: &mut ValueCursor, held: &'a [u8]) -> Option<(ValueOrigin, &'a [u8])> {
+        let ValuePlace { begin, length } = *self.values.get(cursor.value)?;
+        let ValueRun { first: mut origin, count, is_held } = self.runs[cursor.run];
+        origin.position.index += cursor.within_run;
+        origin.sequence = origin.sequence.wrapping_add(cursor.within_run.into());
+        cursor.value += 1;
+        cursor.within_run += 1;
+        if cursor.within_run == count {
+            (cursor.run, cursor.within_run) = (cursor.run + 1, 0);
+        }
         let memory = if is_held { held } else { &self.joined };
-        (origin, &memory[begin as usize..][..length as usize])
+        Some((origin, &memory[begin as usize..][..length as usize]))
     }
 
-    /// Adds a value that is in one piece, in the memory that holds the batches.
-    pub fn add_held(&mut self, origin: ValueOrigin, value: &[u8], held: &[u8]) {
-        let begin = value.as_ptr().addr() - held.as_ptr().addr();
-        self.values.push(ValuePlace { origin, held: true, begin: begin as u32, length: value.len() as u32 });
+    /// Adds values of one entry, each in one piece in the memory that holds the batches. Returns how many.
+    pub fn add_held(&mut self, first: ValueOrigin, values: wire::Values<'_>, held: &[u8]) -> u32 {
+        let before = self.values.len();
+        self.values.extend(values.map(|value| ValuePlace {
+            begin: (value.as_ptr().addr() - held.as_ptr().addr()) as u32,
+            length: value.len() as u32,
+        }));
+        let count = (self.values.len() - before) as u32;
+        if count > 0 {
+            self.runs.push(ValueRun { first, count, is_held: true });
+        }
+        count
     }
 
     /// Adds a copy of a value.
     pub fn add_copy(&mut self, origin: ValueOrigin, value: &[u8]) {
-        let begin = self.joined.len() as u32;
+        self.values.push(ValuePlace { begin: self.joined.len() as u32, length: value.len() as u32 });
+        self.runs.push(ValueRun { first: origin, count: 1, is_held: false });
         self.joined.extend_from_slice(value);
-        self.values.push(ValuePlace { origin, held: false, begin, length: value.len() as u32 });
     }
 }
 

@@ -1,0 +1,69 @@
+//! The timer that ends a reactor's wait.
+
+use crate::protocol::Nanos;
+use rustix::time::{
+    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
+};
+use std::io;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+
+const SECOND: Nanos = 1_000_000_000;
+
+/// A descriptor that becomes readable at a deadline, or earlier.
+///
+/// Nearly every turn puts a deadline off. To move the kernel's timer each time would take longer than the
+/// turn, above all in a virtual machine. So the alarm rings at the old time, and costs an empty turn.
+pub struct Alarm {
+    timer: OwnedFd,
+    rings_at: Nanos,
+}
+
+impl Alarm {
+    pub fn new() -> io::Result<Alarm> {
+        let timer = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?;
+        Ok(Alarm { timer, rings_at: 0 })
+    }
+
+    /// Makes sure that it rings by `deadline`. An alarm that has rung stays readable until this call.
+    pub fn ring_by(&mut self, now: Nanos, deadline: Nanos) -> io::Result<()> {
+        if now < self.rings_at && self.rings_at <= deadline {
+            return Ok(());
+        }
+        let after = deadline.saturating_sub(now).max(1); // 0 would stop the timer
+        let it_value = Timespec { tv_sec: (after / SECOND) as _, tv_nsec: (after % SECOND) as _ };
+        let once = Itimerspec { it_interval: Timespec::default(), it_value };
+        timerfd_settime(&self.timer, TimerfdTimerFlags::empty(), &once)?;
+        self.rings_at = deadline;
+        Ok(())
+    }
+}
+
+impl AsFd for Alarm {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.timer.as_fd()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::interrupt::wait;
+    use std::time::Duration;
+
+    fn rings_within(alarm: &Alarm, ms: u64) -> bool {
+        wait([alarm.as_fd()], Some(Duration::from_millis(ms))).unwrap()
+    }
+
+    #[test]
+    fn the_earliest_deadline_counts_until_it_has_passed() {
+        let mut alarm = Alarm::new().unwrap();
+        for deadline in [Nanos::MAX, 1000, 1000 * SECOND] {
+            alarm.ring_by(0, deadline).unwrap();
+        }
+        assert!(rings_within(&alarm, 10_000));
+        alarm.ring_by(1000, 1000 * SECOND).unwrap();
+        assert!(!rings_within(&alarm, 5));
+        alarm.ring_by(2000, 0).unwrap();
+        assert!(rings_within(&alarm, 10_000), "a deadline in the past");
+    }
+}
