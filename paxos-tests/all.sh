@@ -180,7 +180,7 @@ elif ((EUID != 0)) || ! command -v apt-get >/dev/null; then
     skipped "install ${packages[*]}" "only root with apt-get can; what needs them is skipped below"
 else
     # shellcheck disable=SC2016 # for the inner shell
-    beside "install ${packages[*]}" 300 "$BASH" -c '
+    behind "install ${packages[*]}" 900 "$BASH" -c '
         export DEBIAN_FRONTEND=noninteractive
         { apt-get -q update && apt-get -q -y --no-install-recommends install "$@"; } ||
             { echo "skipped: apt-get failed; what needs them is skipped below"; exit 77; }' install "${packages[@]}"
@@ -209,14 +209,15 @@ else
     if [[ $quick ]]; then
         alone "Rust tests without real processes" 300 cargo test --workspace --lib --bins --test roles
     else
+        behind "unit tests" 900 cargo test --workspace --no-fail-fast --lib --bins
         # Each benchmark runs once, to see that it does; `cargo bench` measures.
-        behind "Rust tests without real processes" 900 cargo test --workspace --no-fail-fast --lib --bins \
+        behind "other Rust tests without real processes" 900 cargo test --workspace --no-fail-fast \
             --test allocations --test check --test fuzz --test model --test roles --bench codec --bench turns
         # Some of these measure, so no other cluster runs beside them.
         beside "Rust tests with real processes" 600 cargo test --workspace --test processes --test speed
         while running "step${active[-1]}" && ((SECONDS < done_by[${active[-1]}])); do rest 0.1; done
         beside "planted.sh --sample 3" 600 "$suite/planted.sh" --sample 3
-        beside "mishaps.sh" 300 "$suite/mishaps.sh"
+        beside "mishaps.sh" 300 env INTERVAL=0.1 "$suite/mishaps.sh"
     fi
 fi
 

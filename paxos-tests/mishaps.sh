@@ -11,6 +11,7 @@
 #   - the cluster is much slower afterwards;
 #   - outputs differ, an acknowledged value is missing, or a healthy process ended.
 #
+#   INTERVAL seconds between two values of a client, and so the precision of the figures (default: 0.04)
 #   JOBS     cells that run side by side (default: 6 for each core, for most of the time they wait)
 #   RESULTS  where the cells leave logs and outputs (default: results-mishaps)
 set -euo pipefail
@@ -28,7 +29,7 @@ set -euo pipefail
 usage='usage: mishaps.sh [--markdown] [--runs N], or mishaps.sh FAULT TARGET'
 suspect=1000            # ms, the suspicion time of the clusters
 bound=$((10 * suspect)) # ms without a value that count as "never"
-interval=0.04           # s between two values of a client
+interval=${INTERVAL:-0.04}
 
 # --- the processes of a cell ----------------------------------------------------------------------------------------
 
@@ -208,6 +209,7 @@ make_hosts() {
 # on the struck process; how long the burst of values took before and after.
 run_cell() {
     fault=$1 target=$2 struck=${process_of[$2]}
+    if [[ $fault == full ]]; then interval=0.04; fi # a file must outgrow its last block
     local name number clients=() outputs=() waits back=- before after=-
     ip link set lo up
     use_interface eth0

@@ -8,7 +8,7 @@ set -euo pipefail
 
 if [[ " $* " == *" --crate-type lib "* ]]; then
     # Clippy sees a library together with its unit tests.
-    "$@" -D warnings
+    "$@" -D warnings &
     options=()
     while shift && (($#)); do
         case $1 in
@@ -17,7 +17,10 @@ if [[ " $* " == *" --crate-type lib "* ]]; then
         --out-dir) options+=(--out-dir "$2/../doc/$CARGO_CRATE_NAME") ;;
         esac
     done
-    exec rustdoc "${options[@]}" -D warnings
+    status=0
+    rustdoc "${options[@]}" -D warnings || status=$?
+    wait $!
+    exit "$status"
 fi
 
 case $CARGO_CRATE_NAME in

@@ -8,7 +8,6 @@ use super::record::{
 };
 use super::summary::Summary;
 use super::{LogPosition, SECTOR};
-use twox_hash::XxHash3_64;
 use wire::{Ballot, Batch};
 use zerocopy::byteorder::big_endian::{U32, U64};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -249,7 +248,7 @@ impl Frame {
         while !rest.is_empty() {
             let (record, after) = RecordHeader::mut_from_prefix(rest).expect("records were pushed whole");
             let length = usize::from(record.length.get());
-            record.body_check = XxHash3_64::oneshot_with_seed(epoch, &after[..length]).into();
+            record.body_check = wire::checksum(epoch, &after[..length]).into();
             chain = record.expected(chain);
             record.check = chain.into();
             rest = &mut rest[padded(length)..];
@@ -260,7 +259,7 @@ impl Frame {
 
 impl FrameHeader {
     fn expected(&self, epoch: u64) -> u64 {
-        XxHash3_64::oneshot_with_seed(epoch, &self.as_bytes()[..FRAME_LEN - size_of::<U64>()])
+        wire::checksum(epoch, &self.as_bytes()[..FRAME_LEN - size_of::<U64>()])
     }
 
     /// Returns the header at the front of `bytes`, if a frame of this epoch begins there.

@@ -3,7 +3,6 @@
 use super::LogPosition;
 use super::index::Block;
 use core::fmt;
-use twox_hash::XxHash3_64;
 use wire::{Ballot, BallotField, Batch, LIVES_MAX, Life};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -204,7 +203,7 @@ impl LogMembership {
 impl RecordHeader {
     /// Computes the check of this header from the check before it.
     pub(super) fn expected(&self, chain: u64) -> u64 {
-        XxHash3_64::oneshot_with_seed(chain, &self.as_bytes()[size_of::<U64>()..])
+        wire::checksum(chain, &self.as_bytes()[size_of::<U64>()..])
     }
 }
 
@@ -233,7 +232,7 @@ pub(super) fn parse(bytes: &[u8], epoch: u64, chain: u64) -> Option<Parsed<'_>> 
     let length = usize::from(header.length.get());
     let (body, rest) = rest.split_at_checked(length)?;
     let (padding, rest) = rest.split_at_checked(padded(length) - RECORD_LEN - length)?;
-    let whole = header.body_check.get() == XxHash3_64::oneshot_with_seed(epoch, body);
+    let whole = header.body_check.get() == wire::checksum(epoch, body);
     let (instance, ballot) = (header.instance.get(), header.ballot.get());
     let decided = header.flags & DECIDED != 0;
     let record = match RecordKind::from_log(header.kind)? {

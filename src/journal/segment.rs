@@ -2,7 +2,6 @@
 
 use super::frame::FrameHeader;
 use super::{Owner, SECTOR};
-use twox_hash::XxHash3_64;
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -76,7 +75,7 @@ impl SegmentHeader {
     }
 
     fn expected(&self) -> u64 {
-        XxHash3_64::oneshot(&self.as_bytes()[..SECTOR - size_of::<U64>()])
+        wire::checksum(0, &self.as_bytes()[..SECTOR - size_of::<U64>()])
     }
 
     /// Reads the header of segment `number` from the front of `bytes`. `None`: there is no whole

@@ -9,7 +9,6 @@ mod torn;
 
 use super::*;
 use memory_disk::MemoryDisk;
-use twox_hash::XxHash3_64;
 use wire::{Ballot, Batch, EntryHeader};
 use zerocopy::IntoBytes;
 
@@ -37,7 +36,7 @@ impl Recall for Memory {
 
 fn line(record: &LogRecord<'_>) -> String {
     match record {
-        LogRecord::Accepted { batch, .. } => format!("{record} {:x}", XxHash3_64::oneshot(batch.as_bytes())),
+        LogRecord::Accepted { batch, .. } => format!("{record} {:x}", wire::checksum(0, batch.as_bytes())),
         _ => record.to_string(),
     }
 }
@@ -56,7 +55,8 @@ fn ballot(round: u64) -> Ballot {
 /// A batch of one entry of `length` bytes. No two are alike.
 fn batch(number: u64, length: usize) -> Vec<u8> {
     let mut bytes = EntryHeader::new(7, 99, number, length).as_bytes().to_vec();
-    bytes.extend((0..length).map(|at| (at as u64 * 31 + number * 7 + 1) as u8));
+    let period: Vec<u8> = (0..length.min(256)).map(|at| (at as u64 * 31 + number * 7 + 1) as u8).collect();
+    bytes.extend_from_slice(&period.repeat(length.div_ceil(256))[..length]);
     bytes
 }
 

@@ -186,6 +186,12 @@ pub fn tag(packet: &[u8]) -> [u8; 8] {
     XxHash3_64::oneshot(&hashed).to_be_bytes()
 }
 
+/// XXH3 with 64 bits, the hash behind [`tag`], for other bytes than packets.
+#[inline(never)] // one optimized copy serves all callers, unoptimized tests too
+pub fn checksum(seed: u64, bytes: &[u8]) -> u64 {
+    XxHash3_64::oneshot_with_seed(seed, bytes)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -49,7 +49,9 @@ pub mod packets {}
 
 pub use ballot::{Ballot, BallotField};
 pub use batch::{Batch, CHECKPOINT, ENTRY_OVERHEAD, Entries, Entry, EntryHeader, LISTED, MIGRATION, Values};
-pub use header::{HEADER_LEN, Header, MAGIC, ProcessId, Role, TRAILER_LEN, VERSION, sequence_field, tag};
+pub use header::{
+    HEADER_LEN, Header, MAGIC, ProcessId, Role, TRAILER_LEN, VERSION, checksum, sequence_field, tag,
+};
 pub use key::{KEY_LEN, KEYS_MAX, Key, Keys};
 pub use kinds::*;
 pub use packet::{BATCH_AT, Layout, PACKET_MAX, PACKET_MIN, Packet, Stamp, encode, encode_in_place, split};

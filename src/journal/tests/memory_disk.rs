@@ -146,7 +146,8 @@ impl Medium for MemoryDisk {
         }
         // Extend a segment that is too short.
         let mut bytes = self.remove(segment).unwrap_or_default();
-        bytes.resize(self.segment_len as usize, 0);
+        bytes.truncate(self.segment_len as usize);
+        bytes.extend(vec![0; self.segment_len as usize - bytes.len()]); // unoptimized, `resize` is slow
         self.put(segment, bytes);
         Ok(true)
     }

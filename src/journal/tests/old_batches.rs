@@ -97,6 +97,7 @@ fn damage_to_old_segments_costs_some_old_batches_and_nothing_else() {
     let whole = long();
     let (_, _, remembered) = open(&mut whole.clone(), 0xe2);
     let segments = whole.clone().segments().unwrap().len() as u64;
+    let batches: Vec<_> = (0..DECIDED).map(chosen).collect();
     let mut lost = 0;
     for step in 0..200 {
         let mut disk = whole.clone();
@@ -109,8 +110,11 @@ fn damage_to_old_segments_costs_some_old_batches_and_nothing_else() {
         for first in (0..DECIDED).step_by(100) {
             let old = journal.read(wire::Range::new(first, DECIDED.min(first + 100)));
             for instance in first..old.range().until {
-                let found = old.get(instance).map(|(_, bytes)| bytes.to_vec());
-                assert!(found.is_none() || found == Some(chosen(instance)), "{segment}:{offset}: {instance}");
+                let found = old.get(instance).map(|(_, bytes)| bytes);
+                assert!(
+                    found.is_none_or(|found| found == batches[instance as usize]),
+                    "{segment}:{offset}: {instance}"
+                );
                 assert_eq!(found.is_none(), missing.contains(&instance));
             }
         }
