@@ -38,6 +38,7 @@ for unit in "$place"/units/*.service; do
     for line in Type=notify WatchdogSec=30 Restart=on-failure User=paxos StateDirectory=paxos ProtectSystem=strict CapabilityBoundingSet=; do
         grep -qxF "$line" "$unit" || problem "${unit##*/} lacks $line"
     done
+    grep -q '^RestrictAddressFamilies=.*AF_INET6' "$unit" || problem "${unit##*/} forbids IPv6"
 done
 
 # start_unit ROLE ID: the command line of its unit.
@@ -59,6 +60,10 @@ timeout "$time_limit" "$place/bin/paxos" client 1 "$place/etc/paxos.conf" <"$RES
     fail "the client failed: $(tail -n 2 "$RESULTS/logs/client1.log")"
 # shellcheck disable=SC2317 # called by await
 all_there() { cmp -s "$RESULTS/prop1" "$place/state/learner-1.values"; }
+await all_there
+stop learner1
+start_unit learner 1
+await cmp -s "$RESULTS/prop1" "$place/state/learner-1.values.old"
 await all_there
 stop_all
 as="this user"
