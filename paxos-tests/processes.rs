@@ -27,6 +27,8 @@ mod learners;
 mod order;
 #[path = "processes/outsiders.rs"]
 mod outsiders;
+#[path = "processes/replicas.rs"]
+mod replicas;
 #[path = "processes/sealed.rs"]
 mod sealed;
 #[path = "processes/sentences.rs"]

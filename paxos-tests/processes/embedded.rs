@@ -1,11 +1,9 @@
 //! Clients and learners in this very program, with a cluster of real processes.
 
 use crate::cluster::{Cluster, PATIENCE};
-use paxos::{Client, Config, Error, Learner, Position, Replica, Snapshot, StateMachine, Value};
-use std::io::{self, Read, Write};
+use paxos::{Client, Config, Error, Learner, Position};
 use std::os::fd::AsFd;
-use std::process::Stdio;
-use std::thread::{self, ThreadId};
+use std::thread;
 use std::time::{Duration, Instant};
 
 /// Of all lengths up to some packets, with any bytes.
@@ -123,187 +121,20 @@ fn a_program_that_is_busy_for_a_while_gets_everything_afterwards() {
     }
 }
 
-/// Appends every command to a text, and replies how long that is then.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Text<const NONBLOCKING: bool>(Vec<u8>);
-
-impl<const NONBLOCKING: bool> StateMachine for Text<NONBLOCKING> {
-    fn is_nonblocking(&self) -> bool {
-        NONBLOCKING
-    }
-
-    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
-        assert_ne!(command.bytes, b"panic");
-        self.0.extend_from_slice(command.bytes);
-        reply.extend_from_slice(self.0.len().to_string().as_bytes());
-    }
-
-    fn snapshot(&self) -> Option<Snapshot> {
-        let text = self.0.clone();
-        Some(Box::new(move |to: &mut dyn Write| to.write_all(&text)))
-    }
-
-    fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
-        self.0.clear();
-        from.read_to_end(&mut self.0).map(|_| ())
-    }
-}
-
 #[test]
-fn replicas_reply_what_apply_says_and_read_what_others_have_written() {
-    call_and_read::<false>();
-    call_and_read::<true>();
-}
-
-fn call_and_read<const NONBLOCKING: bool>() {
-    let cluster = Cluster::quick();
+fn an_idle_client_sends_a_long_value_without_waiting_for_a_heartbeat() {
+    let cluster = Cluster::with("", "heartbeat 20s\nsuspect 50s\n");
     let _servers = cluster.servers();
-    let config = Config::load(cluster.conf()).expect("it is right");
-    let open = |id: u16| {
-        let directory = cluster.conf().with_file_name(format!("replica-{id}"));
-        Replica::open(&config, id, directory, Text::<NONBLOCKING>::default()).expect("it starts")
-    };
-    let replicas = [open(1), open(2)];
-    let length =
-        |replica: &Replica<Text<NONBLOCKING>>| replica.read(PATIENCE, |text| text.0.len()).expect("it runs");
-    for round in 1..=200 {
-        let (writer, reader) = (&replicas[round % 2], &replicas[(round + 1) % 2]);
-        let reply = writer.call(b"12345", PATIENCE).expect("a reply");
-        assert_eq!(reply, (5 * round).to_string().as_bytes());
-        assert_eq!(length(reader), 5 * round);
-    }
-    thread::scope(|scope| {
-        for replica in &replicas {
-            for _ in 0..4 {
-                scope.spawn(|| (0..100).for_each(|_| drop(replica.call(b"x", PATIENCE).expect("a reply"))));
-            }
-        }
+    let client = Client::open(&Config::load(cluster.conf()).expect("it is right"), 1).expect("it starts");
+    client.resume_after(PATIENCE).expect("there is a leader");
+    let mut times = [(); 9].map(|()| {
+        thread::sleep(Duration::from_millis(30));
+        let begun = Instant::now();
+        client.wait(client.submit(&[0; 20_000]).expect("it runs"), PATIENCE).expect("it is decided");
+        begun.elapsed()
     });
-    assert_eq!(replicas.each_ref().map(length), [1800; 2]);
-    let states = replicas.each_ref().map(|replica| replica.read_local(Text::clone).expect("it runs"));
-    assert_eq!(states[0], states[1]);
-    let look = || replicas[0].read_local(|text| assert!(text.0.is_empty()));
-    std::panic::catch_unwind(std::panic::AssertUnwindSafe(look)).expect_err("that is the reader's matter");
-    let error = replicas[0].call(b"panic", PATIENCE).expect_err("there is no reply");
-    assert_eq!(error, Error::Ended("the state machine could not apply a command".into()));
-    assert_eq!(replicas[0].read(PATIENCE, |_| ()), Err(error));
-    assert!(replicas[0].read_local(|_| ()).is_err(), "its state may be half changed");
-    assert!(replicas[1].read(PATIENCE, |_| ()).is_err(), "it gets the same command before that");
-}
-
-/// Counts commands, and those among them that a certain thread applied. There "panic" makes it panic.
-struct Threads {
-    caller: ThreadId,
-    is_nonblocking: bool,
-    in_caller: usize,
-    all: usize,
-}
-
-impl StateMachine for Threads {
-    fn apply(&mut self, command: &Value<'_>, _: &mut Vec<u8>) {
-        self.all += 1;
-        if thread::current().id() == self.caller {
-            assert_ne!(command.bytes, b"panic");
-            self.in_caller += 1;
-        }
-    }
-
-    fn is_nonblocking(&self) -> bool {
-        self.is_nonblocking
-    }
-}
-
-#[test]
-fn a_caller_applies_commands_only_if_it_may_and_the_replica_goes_on_without_it() {
-    let cluster = Cluster::quick();
-    let servers = cluster.servers();
-    let config = Config::load(cluster.conf()).expect("it is right");
-    let open = |id: u16, is_nonblocking| {
-        let machine = Threads { caller: thread::current().id(), is_nonblocking, in_caller: 0, all: 0 };
-        let directory = cluster.conf().with_file_name(format!("replica-{id}"));
-        Replica::open(&config, id, directory, machine).expect("it starts")
-    };
-    let (quick, slow) = (open(1, true), open(2, false));
-    for replica in [&quick, &slow] {
-        (0..300).for_each(|_| drop(replica.call(b"x", PATIENCE).expect("a reply")));
-    }
-    assert_eq!(slow.read_local(|threads| threads.in_caller), Ok(0));
-    assert_eq!(quick.read_local(|threads| threads.in_caller > 0), Ok(true));
-    let begun = Instant::now();
-    while quick.read_local(|threads| threads.all) != Ok(600) {
-        assert!(begun.elapsed() < PATIENCE, "nobody applies what others submit");
-        thread::yield_now();
-    }
-
-    let error = (0..1000).find_map(|_| quick.call(b"panic", PATIENCE).err());
-    assert_eq!(error, Some(Error::Ended("the state machine could not apply a command".into())));
-    drop(quick);
-    let quick = open(1, true);
-    quick.call(b"x", PATIENCE).expect("its id is free again");
-    drop(servers);
-    assert_eq!(quick.call(b"x", Duration::from_millis(5)), Err(Error::TimedOut));
-}
-
-#[test]
-fn a_replica_goes_on_behind_its_snapshot() {
-    let cluster = Cluster::quick();
-    let _servers = cluster.servers();
-    let config = Config::load(cluster.conf()).expect("it is right");
-    let directory = cluster.conf().with_file_name("replica");
-    let open = || Replica::open(&config, 1, &directory, Text::<false>::default()).expect("it starts");
-    let chunk = vec![b'v'; 1 << 20];
-    let mut length = 0;
-    for _ in 0..3 {
-        let replica = open();
-        assert_eq!(replica.read(PATIENCE, |text| text.0.len()), Ok(length));
-        for _ in 0..18 {
-            replica.call(&chunk, PATIENCE).expect("a reply");
-        }
-        length += 18 << 20;
-    }
-    let snapshot = directory.join("snapshot");
-    let mut bytes = std::fs::read(&snapshot).expect("there is one");
-    assert!(bytes.len() > 16 << 20);
-    bytes[5 << 20] ^= 1;
-    std::fs::write(&snapshot, bytes).expect("it is ours");
-    let refused = Replica::open(&config, 1, &directory, Text::<false>::default()).expect_err("it is damaged");
-    assert!(refused.to_string().contains("the snapshot is damaged"), "{refused}");
-}
-
-/// The acceptors keep so little that a new replica cannot get the state from the log.
-#[test]
-fn a_replica_that_starts_too_late_gets_the_state_of_another_one() {
-    for (key, unicast) in [(false, false), (true, false), (false, true)] {
-        let more = "heartbeat 50ms\nsuspect 200ms\nkeep 16MiB\n";
-        let cluster = if unicast { Cluster::unicast("127.0.0.1", more) } else { Cluster::with("", more) };
-        let mut conf = cluster.conf().to_path_buf();
-        if key {
-            let text = std::fs::read_to_string(&conf).expect("it is there");
-            let secret: String = (1..=32).map(|at| format!("{:02x}", at * 7)).collect();
-            let line = format!("1 {secret}\n");
-            let path = cluster.write("keys", line);
-            std::fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o600))
-                .expect("ours");
-            conf = cluster.write("sealed.conf", text + "key keys\nencrypt yes\n");
-        }
-        let start = |role: &str, id: &str| cluster.run(&[role, id], &conf, &[], Stdio::null());
-        let _acceptors = ["1", "2", "3"].map(|id| start("acceptor", id));
-        let _proposer = start("proposer", "1");
-        let config = Config::load(&conf).expect("it is right");
-        let open = |id: u16| {
-            let directory = cluster.conf().with_file_name(format!("late-{key}-{id}"));
-            Replica::open(&config, id, directory, Text::<true>::default()).expect("it starts")
-        };
-        let first = open(1);
-        for number in 0..60_u8 {
-            first.call(&vec![number; 1 << 20], PATIENCE).expect("a reply");
-        }
-        let late = open(2);
-        assert_eq!(late.read(PATIENCE, |text| text.0.len()), Ok(60 << 20));
-        late.call(b"the end", PATIENCE).expect("a reply");
-        let states = [&first, &late].map(|replica| replica.read(PATIENCE, Text::clone).expect("it runs"));
-        assert!(states[0] == states[1]);
-    }
+    times.sort();
+    assert!(times[4] < Duration::from_millis(300), "{times:?}");
 }
 
 /// What a program does that copies a file into the order, and is killed again and again.

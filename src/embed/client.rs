@@ -196,8 +196,10 @@ impl Client {
         if is_full(&state) {
             return Err(Error::TimedOut);
         }
+        // Otherwise an ack will come and cause a turn. What `work` hands in is not on the way yet.
+        let sends_at_once = state.role.sends_at_once();
         let result = work(&mut state.role);
-        if state.role.sends_at_once() {
+        if sends_at_once {
             self.shared.turn(&mut state);
         }
         Ok(result)

@@ -4,6 +4,7 @@ use super::{Config, Error, ended, system_fails};
 use crate::engine::reactor::{End, Host, NextTurn, Reactor};
 use crate::protocol;
 use crate::protocol::safety::deliver::ValueFormat;
+use crate::protocol::safety::sessions::Session;
 use crate::protocol::safety::value_list::{Position, ValueCursor, ValueOrigin};
 use polling::{Events, Poller};
 use std::fmt;
@@ -180,15 +181,9 @@ impl Learner {
         Arc::clone(&self.poller)
     }
 
-    /// How many values of a client's earlier sessions are delivered.
-    pub(super) fn former(&self, client: u16) -> u64 {
-        self.role.session(client).former
-    }
-
-    /// Every entry of this session of a client below is delivered.
-    pub(super) fn entries(&self, client: u16, session: u64) -> u64 {
-        let latest = self.role.session(client);
-        if latest.incarnation == session { latest.next } else { 0 }
+    /// How much of this session of a client is delivered, if it is the client's latest.
+    pub(super) fn session(&self, client: u16, session: u64) -> Option<&Session> {
+        Some(self.role.session(client)).filter(|latest| latest.incarnation == session)
     }
 }
 

@@ -15,7 +15,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::thread::JoinHandle;
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 use worker::{Worker, WorkerSlot};
 
@@ -96,6 +96,8 @@ struct State<M> {
     machine: M,
     /// That of the last command that was applied.
     position: Option<Position>,
+    /// False after a `restore` that failed, until one succeeds. Nobody may see half a state.
+    is_whole: bool,
 }
 
 #[derive(Default)]
@@ -110,6 +112,15 @@ struct Progress {
     was_lent: bool,
     closed: bool,
     ended: Option<Error>,
+}
+
+impl Progress {
+    /// Tells the callers of earlier commands that no reply will come: another replica's state has brought their effect.
+    fn drop_calls_below(&mut self, number: u64) {
+        while self.calls.front().is_some_and(|(first, _)| *first < number) {
+            self.calls.pop_front();
+        }
+    }
 }
 
 impl<M: StateMachine> Replica<M> {
@@ -151,7 +162,7 @@ impl<M: StateMachine> Replica<M> {
         let client = Arc::new(Client::open(config, id)?);
         let shared = Arc::new(Shared {
             is_nonblocking: machine.is_nonblocking(),
-            state: Mutex::new(State { machine, position }),
+            state: Mutex::new(State { machine, position, is_whole: true }),
             progress: Mutex::new(Progress::default()),
             changed: Condvar::new(),
             recalled: Condvar::new(),
@@ -169,7 +180,8 @@ impl<M: StateMachine> Replica<M> {
     ///
     /// # Errors
     /// [`Error::TooLong`] when the command has more than 1 MiB. [`Error::TimedOut`] when there is no
-    /// reply within `patience`: the command may still be applied. Otherwise the replica has ended.
+    /// reply within `patience`: the command may still be applied. That error comes sooner if this replica
+    /// was late, and has loaded a state that holds the command already. Otherwise the replica has ended.
     pub fn call(&self, command: &[u8], patience: Duration) -> Result<Vec<u8>, Error> {
         let deadline = Instant::now().checked_add(patience);
         let (reply, told) = sync_channel(1);
@@ -200,7 +212,9 @@ impl<M: StateMachine> Replica<M> {
             let left = left(deadline);
             match told.recv_timeout(left.min(LOOK)) {
                 Ok(reply) => return Ok(reply),
-                Err(RecvTimeoutError::Disconnected) => return Err(self.shared.why()),
+                Err(RecvTimeoutError::Disconnected) => {
+                    return Err(self.shared.progress().ended.clone().unwrap_or(Error::TimedOut));
+                }
                 Err(RecvTimeoutError::Timeout) => {
                     if let Some(error) = self.client.error() {
                         return Err(error);
@@ -225,7 +239,7 @@ impl<M: StateMachine> Replica<M> {
         let mark = || {
             let enter =
                 |role: &mut protocol::client::Client| (role.mark().expect("there is room"), role.moves());
-            self.client.enter(0, left(deadline), enter)
+            self.client.enter(0, deadline.map_or(Duration::MAX, |_| left(deadline)), enter)
         };
         let (mut number, mut moves) = mark()?;
         loop {
@@ -246,19 +260,14 @@ impl<M: StateMachine> Replica<M> {
             let progress = self.shared.progress();
             let waited = self.shared.changed.wait_timeout_while(progress, left.min(LOOK), waits);
             let progress = waited.unwrap_or_else(PoisonError::into_inner).0;
-            if progress.entries > number {
-                drop(progress);
-                if self.client.moves() == moves {
-                    break;
-                }
-                (number, moves) = mark()?;
-                continue;
-            }
-            if let Some(error) = &progress.ended {
-                return Err(error.clone());
-            }
+            let (is_applied, ended) = (progress.entries > number, progress.ended.clone());
             drop(progress); // whoever holds the client's lock may wait for this one
-            if let Some(error) = self.client.error() {
+            if self.client.moves() != moves {
+                (number, moves) = mark()?;
+            } else if is_applied {
+                break;
+            }
+            if let Some(error) = ended.or_else(|| self.client.error()) {
                 return Err(error);
             }
             if left.is_zero() {
@@ -268,15 +277,23 @@ impl<M: StateMachine> Replica<M> {
         self.read_local(look)
     }
 
-    /// Looks at the state as this replica has it now. Other replicas may be ahead.
+    /// Looks at the state as this replica has it now. Other replicas may be ahead. Like every read, it waits
+    /// while `apply` runs, and while the state of another replica is loaded.
     ///
     /// # Errors
     /// When the replica has ended.
     pub fn read_local<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
-        let state = self.shared.state.lock().map_err(|_| self.shared.why())?;
-        if let Some(error) = &self.shared.progress().ended {
-            return Err(error.clone());
-        }
+        let state = loop {
+            let state = self.shared.state.lock().map_err(|_| self.shared.why())?;
+            if let Some(error) = &self.shared.progress().ended {
+                return Err(error.clone());
+            }
+            if state.is_whole {
+                break state;
+            }
+            drop(state);
+            thread::sleep(LOOK);
+        };
         // If it panics, that is the caller's matter, and the replica goes on.
         let seen = panic::catch_unwind(AssertUnwindSafe(|| look(&state.machine)));
         drop(state);
@@ -308,7 +325,7 @@ impl<M> fmt::Debug for Replica<M> {
 impl<M: StateMachine> Shared<M> {
     /// The present state, for another replica.
     fn snapshot(&self) -> Option<(Position, Snapshot)> {
-        let state = self.state.lock().ok()?;
+        let state = self.state.lock().ok().filter(|state| state.is_whole)?;
         Some((state.position?, state.machine.snapshot()?))
     }
 }

@@ -110,7 +110,15 @@ fn serve(
     let connections = Arc::new(Mutex::new(Connections::default()));
     let shared = Arc::new((secrets, snapshot));
     for stream in listener.incoming() {
-        let Ok(stream) = stream.map(Arc::new) else { return };
+        let stream = match stream {
+            Ok(stream) => Arc::new(stream),
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => return, // it was shut down
+            // Descriptors may be short for a while.
+            Err(_) => {
+                thread::sleep(Duration::from_millis(100));
+                continue;
+            }
+        };
         let mut open = lock(&connections);
         if open.unproven.len() == ASKERS {
             let _ = shutdown(open.unproven.remove(0), Shutdown::Both); // which ends its thread

@@ -158,12 +158,16 @@ impl<M: StateMachine> Worker<M> {
     /// Gets the state of another replica, and a learner that goes on behind it. Returns whether that
     /// worked.
     fn fetch(&mut self) -> Result<bool, Error> {
-        // Until it delivers something, the acceptors keep all that they have.
-        self.learner = Learner::open_oldest(&self.config, self.id)?;
-        self.learner.pause(true);
         let begun = Instant::now();
         while begun.elapsed() < SEARCH && !self.shared.progress().closed {
-            self.learner.turn(Some(LOOK))?;
+            match self.learner.turn(Some(LOOK)) {
+                Err(Error::Trimmed { .. }) => {
+                    // Until it delivers something, the acceptors keep all that they have.
+                    self.learner = Learner::open_oldest(&self.config, self.id)?;
+                    self.learner.pause(true);
+                }
+                turned => turned?,
+            }
             for peer in self.learner.peers() {
                 match transfer::fetch(peer, &self.secrets) {
                     Ok(snapshot) => {
@@ -182,19 +186,22 @@ impl<M: StateMachine> Worker<M> {
     /// Restores a state in another thread, while the learner tells the acceptors that it is there.
     fn restore(&mut self, mut snapshot: SnapshotReader<impl Read + Send>) -> Result<bool, Error> {
         let position = snapshot.position;
+        let own = self.shared.state.lock().expect(WHOLE).position;
+        if own.is_some_and(|own| own.log_id == position.log_id && own >= position) {
+            return Ok(false); // that replica is late, too
+        }
         // It begins now, so that the latest checkpoint leads it there.
         self.learner = Learner::open(&self.config, self.id, position.next())?;
         self.learner.pause(true);
         let mut state = self.shared.state.lock().expect(WHOLE);
-        state.position = None; // nobody may get half a state
+        state.is_whole = false;
         let machine = &mut state.machine;
         let restored = thread::scope(|scope| {
             let restoring = scope.spawn(move || machine.restore(&mut snapshot).map(|()| snapshot.length));
-            while !restoring.is_finished() {
-                self.learner.turn(Some(LOOK))?;
-            }
-            Ok(restoring.join().unwrap_or_else(|panic| panic::resume_unwind(panic)))
-        })?;
+            // A learner that ends meanwhile says so again in its next turn.
+            while !restoring.is_finished() && self.learner.turn(Some(LOOK)).is_ok() {}
+            restoring.join().unwrap_or_else(|panic| panic::resume_unwind(panic))
+        });
         match restored {
             Ok(length) => self.snapshots.resume(position, length),
             Err(error) => {
@@ -202,7 +209,7 @@ impl<M: StateMachine> Worker<M> {
                 return Ok(false);
             }
         }
-        state.position = Some(position);
+        (state.position, state.is_whole) = (Some(position), true);
         drop(state);
         self.learner.pause(false);
         Ok(true)
@@ -213,7 +220,7 @@ impl<M: StateMachine> Worker<M> {
     fn apply(&mut self) -> bool {
         let shared = Arc::clone(&self.shared);
         let mut state = shared.state.lock().expect(WHOLE);
-        let State { machine, position: last } = &mut *state;
+        let State { machine, position: last, .. } = &mut *state;
         let (mut count, mut has_answered) = (0, false);
         while let Some(value) = self.learner.next() {
             count += 1;
@@ -239,8 +246,10 @@ impl<M: StateMachine> Worker<M> {
         if self.session != Some(session) {
             return false; // of an earlier client with this id
         }
-        let number = sequence - self.learner.former(self.id) + 1;
+        let Some(own) = self.learner.session(self.id, session) else { return false };
+        let number = sequence - own.former + 1;
         let mut progress = self.shared.progress();
+        progress.drop_calls_below(number);
         if progress.calls.front().is_some_and(|(first, _)| *first == number)
             && let Some((_, waiting)) = progress.calls.pop_front()
         {
@@ -253,9 +262,10 @@ impl<M: StateMachine> Worker<M> {
     fn tell(&mut self) -> bool {
         let Some(session) = self.session.or_else(|| self.client.session()) else { return false };
         self.session = Some(session);
-        let entries = self.learner.entries(self.id, session);
+        let Some(own) = self.learner.session(self.id, session) else { return false };
         let mut progress = self.shared.progress();
-        if core::mem::replace(&mut progress.entries, entries) != entries
+        progress.drop_calls_below(own.values - own.former + 1);
+        if core::mem::replace(&mut progress.entries, own.next) != own.next
             && core::mem::take(&mut progress.is_awaited)
         {
             self.shared.changed.notify_all();

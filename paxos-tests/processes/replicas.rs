@@ -1,0 +1,278 @@
+//! Replicas in this very program, with a cluster of real processes.
+
+use crate::cluster::{Cluster, PATIENCE};
+use paxos::{Config, Error, Learner, Position, Replica, Snapshot, StateMachine, Value};
+use std::io::{self, Read, Write};
+use std::process::Stdio;
+use std::sync::mpsc::{Sender, channel};
+use std::thread::{self, ThreadId};
+use std::time::{Duration, Instant};
+
+/// Appends every command to a text, and replies how long that is then.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Text<const NONBLOCKING: bool>(Vec<u8>);
+
+impl<const NONBLOCKING: bool> StateMachine for Text<NONBLOCKING> {
+    fn is_nonblocking(&self) -> bool {
+        NONBLOCKING
+    }
+
+    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
+        assert_ne!(command.bytes, b"panic");
+        self.0.extend_from_slice(command.bytes);
+        reply.extend_from_slice(self.0.len().to_string().as_bytes());
+    }
+
+    fn snapshot(&self) -> Option<Snapshot> {
+        let text = self.0.clone();
+        Some(Box::new(move |to: &mut dyn Write| to.write_all(&text)))
+    }
+
+    fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
+        self.0.clear();
+        from.read_to_end(&mut self.0).map(|_| ())
+    }
+}
+
+#[test]
+fn replicas_reply_what_apply_says_and_read_what_others_have_written() {
+    call_and_read::<false>();
+    call_and_read::<true>();
+}
+
+fn call_and_read<const NONBLOCKING: bool>() {
+    let cluster = Cluster::quick();
+    let _servers = cluster.servers();
+    let config = Config::load(cluster.conf()).expect("it is right");
+    let open = |id: u16| {
+        let directory = cluster.conf().with_file_name(format!("replica-{id}"));
+        Replica::open(&config, id, directory, Text::<NONBLOCKING>::default()).expect("it starts")
+    };
+    let replicas = [open(1), open(2)];
+    let length =
+        |replica: &Replica<Text<NONBLOCKING>>| replica.read(PATIENCE, |text| text.0.len()).expect("it runs");
+    for round in 1..=200 {
+        let (writer, reader) = (&replicas[round % 2], &replicas[(round + 1) % 2]);
+        let reply = writer.call(b"12345", PATIENCE).expect("a reply");
+        assert_eq!(reply, (5 * round).to_string().as_bytes());
+        assert_eq!(length(reader), 5 * round);
+    }
+    thread::scope(|scope| {
+        for replica in &replicas {
+            for _ in 0..4 {
+                scope.spawn(|| (0..100).for_each(|_| drop(replica.call(b"x", PATIENCE).expect("a reply"))));
+            }
+        }
+    });
+    assert_eq!(replicas.each_ref().map(length), [1800; 2]);
+    let states = replicas.each_ref().map(|replica| replica.read_local(Text::clone).expect("it runs"));
+    assert_eq!(states[0], states[1]);
+    let look = || replicas[0].read_local(|text| assert!(text.0.is_empty()));
+    std::panic::catch_unwind(std::panic::AssertUnwindSafe(look)).expect_err("that is the reader's matter");
+    let error = replicas[0].call(b"panic", PATIENCE).expect_err("there is no reply");
+    assert_eq!(error, Error::Ended("the state machine could not apply a command".into()));
+    assert_eq!(replicas[0].read(PATIENCE, |_| ()), Err(error));
+    assert!(replicas[0].read_local(|_| ()).is_err(), "its state may be half changed");
+    assert!(replicas[1].read(PATIENCE, |_| ()).is_err(), "it gets the same command before that");
+}
+
+/// Counts commands, and those among them that a certain thread applied. There "panic" makes it panic.
+struct Threads {
+    caller: ThreadId,
+    is_nonblocking: bool,
+    in_caller: usize,
+    all: usize,
+}
+
+impl StateMachine for Threads {
+    fn apply(&mut self, command: &Value<'_>, _: &mut Vec<u8>) {
+        self.all += 1;
+        if thread::current().id() == self.caller {
+            assert_ne!(command.bytes, b"panic");
+            self.in_caller += 1;
+        }
+    }
+
+    fn is_nonblocking(&self) -> bool {
+        self.is_nonblocking
+    }
+}
+
+#[test]
+fn a_caller_applies_commands_only_if_it_may_and_the_replica_goes_on_without_it() {
+    let cluster = Cluster::quick();
+    let servers = cluster.servers();
+    let config = Config::load(cluster.conf()).expect("it is right");
+    let open = |id: u16, is_nonblocking| {
+        let machine = Threads { caller: thread::current().id(), is_nonblocking, in_caller: 0, all: 0 };
+        let directory = cluster.conf().with_file_name(format!("replica-{id}"));
+        Replica::open(&config, id, directory, machine).expect("it starts")
+    };
+    let (quick, slow) = (open(1, true), open(2, false));
+    for replica in [&quick, &slow] {
+        (0..300).for_each(|_| drop(replica.call(b"x", PATIENCE).expect("a reply")));
+    }
+    assert_eq!(slow.read_local(|threads| threads.in_caller), Ok(0));
+    assert_eq!(quick.read_local(|threads| threads.in_caller > 0), Ok(true));
+    let begun = Instant::now();
+    while quick.read_local(|threads| threads.all) != Ok(600) {
+        assert!(begun.elapsed() < PATIENCE, "nobody applies what others submit");
+        thread::yield_now();
+    }
+
+    let error = (0..1000).find_map(|_| quick.call(b"panic", PATIENCE).err());
+    assert_eq!(error, Some(Error::Ended("the state machine could not apply a command".into())));
+    drop(quick);
+    let quick = open(1, true);
+    quick.call(b"x", PATIENCE).expect("its id is free again");
+    drop(servers);
+    assert_eq!(quick.call(b"x", Duration::from_millis(5)), Err(Error::TimedOut));
+}
+
+#[test]
+fn a_replica_goes_on_behind_its_snapshot() {
+    let cluster = Cluster::quick();
+    let _servers = cluster.servers();
+    let config = Config::load(cluster.conf()).expect("it is right");
+    let directory = cluster.conf().with_file_name("replica");
+    let open = || Replica::open(&config, 1, &directory, Text::<false>::default()).expect("it starts");
+    let chunk = vec![b'v'; 1 << 20];
+    let mut length = 0;
+    for _ in 0..3 {
+        let replica = open();
+        assert_eq!(replica.read(PATIENCE, |text| text.0.len()), Ok(length));
+        for _ in 0..18 {
+            replica.call(&chunk, PATIENCE).expect("a reply");
+        }
+        length += 18 << 20;
+    }
+    let snapshot = directory.join("snapshot");
+    let mut bytes = std::fs::read(&snapshot).expect("there is one");
+    assert!(bytes.len() > 16 << 20);
+    bytes[5 << 20] ^= 1;
+    std::fs::write(&snapshot, bytes).expect("it is ours");
+    let refused = Replica::open(&config, 1, &directory, Text::<false>::default()).expect_err("it is damaged");
+    assert!(refused.to_string().contains("the snapshot is damaged"), "{refused}");
+}
+
+/// Acceptors keep little.
+const FORGETFUL: &str = "heartbeat 100ms\nsuspect 1s\nkeep 16MiB\n";
+
+/// Submits 480 commands of 128 KiB. Then a new replica cannot get the state from the log. Longer commands
+/// would make checkpoints long, and so too rare.
+fn outgrow_the_log(replica: &Replica<impl StateMachine>, config: &Config) {
+    replica.read(PATIENCE, |_| ()).expect("it runs");
+    thread::sleep(Duration::from_secs(1)); // a new leader lets nobody trim
+    for number in 0..480_u16 {
+        replica.call(&vec![number as u8; 128 << 10], PATIENCE).expect("a reply");
+    }
+    let mut learner = Learner::open(config, 9, Position::START).expect("it starts");
+    assert!(matches!(learner.receive(PATIENCE), Err(Error::Trimmed { .. })));
+}
+
+#[test]
+fn a_replica_that_starts_too_late_gets_the_state_of_another_one() {
+    for (key, unicast) in [(false, false), (true, false), (false, true)] {
+        let cluster =
+            if unicast { Cluster::unicast("127.0.0.1", FORGETFUL) } else { Cluster::with("", FORGETFUL) };
+        let mut conf = cluster.conf().to_path_buf();
+        if key {
+            let text = std::fs::read_to_string(&conf).expect("it is there");
+            let secret: String = (1..=32).map(|at| format!("{:02x}", at * 7)).collect();
+            let line = format!("1 {secret}\n");
+            let path = cluster.write("keys", line);
+            std::fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o600))
+                .expect("ours");
+            conf = cluster.write("sealed.conf", text + "key keys\nencrypt yes\n");
+        }
+        let start = |role: &str, id: &str| cluster.run(&[role, id], &conf, &[], Stdio::null());
+        let _acceptors = ["1", "2", "3"].map(|id| start("acceptor", id));
+        let _proposer = start("proposer", "1");
+        let config = Config::load(&conf).expect("it is right");
+        let open = |id: u16| {
+            let directory = cluster.conf().with_file_name(format!("late-{key}-{id}"));
+            Replica::open(&config, id, directory, Text::<true>::default()).expect("it starts")
+        };
+        let first = open(1);
+        outgrow_the_log(&first, &config);
+        let late = open(2);
+        assert_eq!(late.read(PATIENCE, |text| text.0.len()), Ok(60 << 20));
+        late.call(b"the end", PATIENCE).expect("a reply");
+        let states = [&first, &late].map(|replica| replica.read(PATIENCE, Text::clone).expect("it runs"));
+        assert!(states[0] == states[1]);
+    }
+}
+
+/// Counts commands, and replies the count. A restore reports that it has begun, and is told whether it succeeds.
+struct Fragile {
+    count: u64,
+    restores: Sender<Sender<bool>>,
+}
+
+impl StateMachine for Fragile {
+    fn apply(&mut self, _: &Value<'_>, reply: &mut Vec<u8>) {
+        self.count += 1;
+        reply.extend_from_slice(&self.count.to_be_bytes());
+    }
+
+    fn snapshot(&self) -> Option<Snapshot> {
+        let count = self.count;
+        Some(Box::new(move |to| to.write_all(&count.to_be_bytes())))
+    }
+
+    fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
+        self.count = u64::MAX; // half a state
+        let (verdict, told) = channel();
+        self.restores.send(verdict).expect("the test runs");
+        if told.recv() != Ok(true) {
+            return Err(io::ErrorKind::ConnectionReset.into());
+        }
+        let mut count = [0; 8];
+        from.read_exact(&mut count)?;
+        self.count = u64::from_be_bytes(count);
+        Ok(())
+    }
+}
+
+#[test]
+fn a_late_replica_shows_no_half_state_and_answers_calls_after_one_that_it_skipped() {
+    let cluster = Cluster::with("", FORGETFUL);
+    let _servers = cluster.servers();
+    let config = Config::load(cluster.conf()).expect("it is right");
+    let (restores, begun) = channel();
+    let open = |id: u16| {
+        let machine = Fragile { count: 0, restores: restores.clone() };
+        Replica::open(&config, id, cluster.conf().with_file_name(format!("replica-{id}")), machine)
+            .expect("it starts")
+    };
+    let first = open(1);
+    outgrow_the_log(&first, &config);
+    let late = open(2);
+    let verdict = begun.recv_timeout(PATIENCE).expect("it asks the other one");
+    thread::scope(|scope| {
+        let skipped = scope.spawn(|| late.call(b"x", Duration::MAX));
+        let seen = scope.spawn(|| late.read_local(|state| state.count));
+        while first.read(PATIENCE, |state| state.count).expect("it runs") < 481 {}
+        verdict.send(false).expect("it waits");
+        begun.recv_timeout(PATIENCE).expect("it tries again").send(true).expect("it waits");
+        assert_eq!(seen.join().expect("no panic"), Ok(481));
+        assert_eq!(skipped.join().expect("no panic"), Err(Error::TimedOut));
+    });
+    assert_eq!(late.call(b"x", PATIENCE), Ok(482_u64.to_be_bytes().into()));
+}
+
+#[test]
+fn a_read_without_a_deadline_waits_for_room() {
+    let cluster = Cluster::quick();
+    let config = Config::load(cluster.conf()).expect("it is right");
+    let replica =
+        Replica::open(&config, 1, cluster.conf().with_file_name("replica"), Text::<true>::default())
+            .expect("it starts");
+    let length = 500 * (0..).take_while(|_| replica.client().try_submit(&[0; 500]).is_ok()).count();
+    thread::scope(|scope| {
+        let read = scope.spawn(|| replica.read(Duration::MAX, |text| text.0.len()));
+        thread::sleep(Duration::from_millis(300));
+        let _servers = cluster.servers();
+        assert_eq!(read.join().expect("no panic"), Ok(length));
+    });
+}
