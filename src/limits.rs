@@ -1,4 +1,4 @@
-//! Every bound of every buffer, table, window and queue, with the arithmetic behind it.
+//! The main bounds of buffers, tables, windows and queues, with the arithmetic behind it.
 //!
 //! Sizes are in bytes and times in nanoseconds, unless the name says otherwise. "A packet" has
 //! 1,472 bytes, as at the default MTU.
@@ -23,7 +23,7 @@ pub const STATE_MAX: usize = PARTIAL_MAX + 64 * SESSIONS;
 /// That is three quarters of what fits a 2b, because packets on the way may add ranges.
 pub const VOTES_CROWDED: usize = wire::RANGES_MAX * 3 / 4;
 
-/// Client ids, and so sessions: each id has one live session. 65,536 × 32 bytes = 2 MiB in each
+/// Client ids, and so sessions: each id has one live session. 65,536 × 40 bytes = 2.5 MiB in each
 /// proposer and learner.
 pub const SESSIONS: usize = 1 << 16;
 

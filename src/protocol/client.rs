@@ -123,7 +123,7 @@ pub struct Client {
     progress: ClientProgress,
     rto: Rto,
     /// Something got through since the retransmission timer was set.
-    moved: bool,
+    progressed: bool,
     timer_set: bool,
 }
 
@@ -164,7 +164,7 @@ impl Client {
             moves: 0,
             progress: ClientProgress::default(),
             rto: Rto::new(2 * MS, 100 * MS),
-            moved: false,
+            progressed: false,
             timer_set: false,
             setup,
         }
@@ -386,7 +386,7 @@ impl Process for Client {
                 if !self.knows_latest {
                     return self.rto.expired();
                 }
-                if core::mem::take(&mut self.moved) {
+                if core::mem::take(&mut self.progressed) {
                     self.rto.progress();
                     if self.direct.is_some() && self.direct_failures < DIRECT_FAILURES {
                         self.direct_failures = 0;

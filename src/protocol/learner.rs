@@ -29,7 +29,7 @@ const SETTLE: usize = 2;
 /// How often a learner asks for a leader's word while it has none: that may have been lost.
 const ASK_INTERVAL: Nanos = 200 * MS;
 /// How often a learner asks what the acceptors keep, before it begins without a majority of the
-/// answers: see [`LearnedLog::settles`]. The leader hands each request on to another acceptor.
+/// answers: see [`LearnedLog::try_settle`]. The leader hands each request on to another acceptor.
 const SETTLE_REQUESTS: u32 = 10;
 const SETTLE_INTERVAL: Nanos = 50 * MS;
 
@@ -258,7 +258,7 @@ impl Process for Learner {
     }
 
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {
-        if timer == SETTLE && !self.learned.settles(self.requests < SETTLE_REQUESTS) {
+        if timer == SETTLE && !self.learned.try_settle(self.requests < SETTLE_REQUESTS) {
             if self.log_id() != 0 {
                 self.requests += 1;
                 let first = records(&[Range::new(0, 1)]);

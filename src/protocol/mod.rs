@@ -4,8 +4,8 @@
 //! clock, or draw a random number that its seed does not determine.
 //!
 //! **Where safety is.** The rules of the protocol that total order depends on are in [`safety`].
-//! The other files decide *when* something is sent, asked for, or tried. A mistake there can stall
-//! the cluster, but it can never make two learners disagree.
+//! The other files decide *when* something is sent, asked for, or tried. Wrong timing can only
+//! stall the cluster. [`safety`] lists what else these files must get right.
 //!
 //! **How a value gets through:**
 //!

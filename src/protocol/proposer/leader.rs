@@ -12,7 +12,6 @@ use super::super::outbox::{Outbox, To};
 use super::super::rto::Rto;
 use super::super::safety::ballots::Stage;
 use super::super::safety::quorum::Acceptors;
-use super::super::safety::sessions::Session;
 use super::super::safety::succession::LogPhase;
 use super::super::safety::window::VoteNews;
 use super::super::submit_queue::{AckLimits, SubmitQueue};
@@ -21,7 +20,7 @@ use super::{FLOW, HeardAcceptor, IDLE, Nanos, Proposer, RETRANSMIT, Setup};
 use crate::limits::{ACCEPTORS_MAX, ACK_DELAY, MS, NAGLE_INSTANCES, VOTES_GATHER};
 use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
-use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, MIGRATION, Packet, Role, Successor, flags};
+use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, MIGRATION, Packet, Role, flags};
 
 /// When the leader tells the watermark again while nothing else carries it.
 const IDLE_DELAYS: [Nanos; 3] = [MS, 10 * MS, 100 * MS];
@@ -153,15 +152,7 @@ impl Proposer {
     pub(super) fn tell_successor(&self, to: To, client: u16, out: &mut Outbox) -> bool {
         let sessions = self.proposals.sessions();
         let LogPhase::Ended { successor } = &sessions.phase else { return false };
-        let session = if client == MIGRATION { Session::default() } else { *sessions.get(client) };
-        let body = Successor {
-            client: client.into(),
-            reserved: 0.into(),
-            session: session.incarnation.into(),
-            decided_until: session.next.into(),
-            former_values: session.former.into(),
-        };
-        out.send(to, &body, &[successor.as_bytes()]);
+        out.send(to, &sessions.successor(client), &[successor.as_bytes()]);
         true
     }
 

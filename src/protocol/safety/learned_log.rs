@@ -24,7 +24,7 @@ pub struct LearnedLog {
     digest: Digest,
     /// Instances below are not to be printed. `None`: all that the acceptors still have is.
     from: Option<u64>,
-    /// Nothing is delivered before [`LearnedLog::settle`].
+    /// It knows where to begin: see [`LearnedLog::try_settle`].
     settled: bool,
     /// What the acceptors that told so far still have begins with this checkpoint.
     oldest: Option<CheckpointPlace>,
@@ -90,7 +90,8 @@ impl LearnedLog {
         log
     }
 
-    /// Delivers nothing before the log goes on in which everything before this position was delivered.
+    /// The former log was delivered up to this position. Delivers nothing until this log is known to
+    /// continue from there.
     fn expect(&mut self, behind: Position) {
         self.from = Some(0);
         self.deliver.expect(behind);
@@ -171,7 +172,7 @@ impl LearnedLog {
     /// Whether it is clear where to begin. Whoever wants all that is left first hears of a majority of
     /// the acceptors what they keep, if `waits`. Each trims its own log. What only one of them has
     /// would be gone if that one failed meanwhile.
-    pub fn settles(&mut self, waits: bool) -> bool {
+    pub fn try_settle(&mut self, waits: bool) -> bool {
         let heard = self.told.iter().filter(|told| **told).count() >= self.acceptors.majority();
         if !self.settled && (heard || !waits) {
             self.settled = true;

@@ -1,10 +1,10 @@
 //! The rules that total order depends on.
 //!
 //! The rest of [`crate::protocol`] decides *when* something is sent, asked for, or tried. It
-//! reaches the state in here only through methods that keep the rules, whoever calls them, in
-//! whatever order. So a mistake outside can stall the cluster, but never split the order. Three
-//! tests see to that. One puts dice in the place of all those decisions. One makes sure that only
-//! these files make packets that others believe. One compares this list with the directory.
+//! reaches the state in here only through methods that keep the rules, whatever their timing. So
+//! apart from the promises listed below, a mistake outside can only stall the cluster. Three tests
+//! see to that. One puts dice in the place of all those decisions. One makes sure that only these
+//! files make promises, votes and decisions. One compares this list with the directory.
 //!
 //! | file | what it holds |
 //! |---|---|
@@ -24,12 +24,12 @@
 //! | [`memory`] | what an acceptor knows again after a restart |
 //! | [`output`] | the bytes that a learner prints |
 //! | [`persist`] | nothing leaves before what it says is durable |
-//! | [`phase1`] | which value a new leader must propose |
-//! | [`proposals`] | what a leader proposes: one value per instance in its ballot |
+//! | [`phase1`] | which batch a new leader must propose |
+//! | [`proposals`] | what a leader proposes: one batch per instance in its ballot |
 //! | [`quorum`] | who the acceptors are, and whose votes count |
 //! | [`ranges`] | sets of instances |
 //! | [`sessions`] | each client's entries exactly once, in their order |
-//! | [`store`] | what an acceptor has accepted: one value per ballot and instance |
+//! | [`store`] | what an acceptor has accepted: one batch per ballot and instance |
 //! | [`succession`] | how the order goes on in another cluster |
 //! | [`value_list`] | the values that a program gets from a learner |
 //! | [`window`] | when an instance is decided |
@@ -41,7 +41,11 @@
 //! - No two starts of a process have the same [incarnation](crate::engine::clock::incarnation).
 //! - The engine prints a turn's output before it hands in more packets. Until then the output lies
 //!   where the batches are held: see [`output`].
-//! - A client never changes an entry that it has sent: see [`super::client`].
+//! - Roles hand in only packets that [`identity`] and [`log_follower`] have admitted, each with its
+//!   sender's own index among the acceptors. They start anew in a new log, and stop at a conflict.
+//! - Within one cluster a client never changes an entry that it has sent, and forgets only decided
+//!   ones: see [`super::client`].
+//! - `paxos migrate` begins the new log only after the old one has ended, and with its final state.
 
 pub mod acceptor_state;
 pub mod ballots;

@@ -426,6 +426,13 @@ impl Proposals {
             self.stage() == Stage::Leading && instance < self.proposed_until,
             "only a closed batch is sent"
         );
+        // Below the frontier a jump to a checkpoint may have left batches that were never chosen.
+        assert!(
+            instance >= self.window.frontier()
+                || self.window.decided(instance).is_some()
+                || self.window.held(instance) == Some(self.ballot()),
+            "no outvoted batch is sent"
+        );
         let body = Phase2a::new(instance, self.decided_until(), self.ballot().round());
         let (packet, at) = self.window.packet(instance).expect("what is proposed is held");
         (body, packet, at)

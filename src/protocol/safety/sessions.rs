@@ -9,7 +9,7 @@ use super::value_list::Position;
 use crate::limits::{PARTIAL_MAX, SESSIONS, STATE_MAX, VALUE_MAX};
 use crate::planted::{Bug, planted};
 use core::cmp::Ordering;
-use wire::{AckRecord, Batch, Entry, MIGRATION, SessionStatus};
+use wire::{AckRecord, Batch, Entry, MIGRATION, SessionStatus, Successor};
 use zerocopy::FromZeros;
 
 /// How a client's session stands at the frontier of the log.
@@ -159,6 +159,18 @@ impl Sessions {
             decided_until: decided_until.into(),
             former_values: if decided_until > 0 { latest.former.into() } else { 0.into() },
             ..AckRecord::new_zeroed()
+        }
+    }
+
+    /// What a client may be told of its entries when the log has ended. [`MIGRATION`] stands for all clients.
+    pub fn successor(&self, client: u16) -> Successor {
+        let session = if client == MIGRATION { Session::default() } else { *self.get(client) };
+        Successor {
+            client: client.into(),
+            reserved: 0.into(),
+            session: session.incarnation.into(),
+            decided_until: session.next.into(),
+            former_values: session.former.into(),
         }
     }
 

@@ -396,6 +396,7 @@ fn only_these_files_make_packets_that_claim_something() {
         "Phase2a::new(",
         "Phase2b {",
         "Repair {",
+        "Successor {",
         "Watermark {",
         "Witness::new(",
     ];
