@@ -397,7 +397,7 @@ impl State {
         let events = events.unwrap_or(&self.no_events);
         let may_wait =
             core::mem::take(&mut self.expects_more) && self.sleepers == 0 && self.wakers.is_empty();
-        self.reactor.own_read_delay = if may_wait { ACK_DELAY } else { 0 };
+        self.reactor.read_delay = if may_wait { ACK_DELAY } else { 0 };
         self.ended = ended(self.reactor.turn(events, &mut self.role, &mut command))
             .or_else(|| self.reactor.set_alarm().err().map(system_fails));
     }

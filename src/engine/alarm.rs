@@ -12,7 +12,8 @@ const SECOND: Nanos = 1_000_000_000;
 /// A descriptor that becomes readable at a deadline, or earlier.
 ///
 /// Nearly every turn puts a deadline off. To move the kernel's timer each time would take longer than the
-/// turn, above all in a virtual machine. So the alarm rings at the old time, and costs an empty turn.
+/// turn, above all in a virtual machine. So the alarm is put off only when it is about to ring. If no turn
+/// comes until then, it rings early, which costs an empty turn.
 pub struct Alarm {
     timer: OwnedFd,
     rings_at: Nanos,
@@ -26,10 +27,10 @@ impl Alarm {
 
     /// Makes sure that it rings by `deadline`. An alarm that has rung stays readable until this call.
     pub fn ring_by(&mut self, now: Nanos, deadline: Nanos) -> io::Result<()> {
-        if now < self.rings_at && self.rings_at <= deadline {
+        let after = deadline.saturating_sub(now).max(1); // 0 would stop the timer
+        if now + after / 4 < self.rings_at && self.rings_at <= deadline {
             return Ok(());
         }
-        let after = deadline.saturating_sub(now).max(1); // 0 would stop the timer
         let it_value = Timespec { tv_sec: (after / SECOND) as _, tv_nsec: (after % SECOND) as _ };
         let once = Itimerspec { it_interval: Timespec::default(), it_value };
         timerfd_settime(&self.timer, TimerfdTimerFlags::empty(), &once)?;
@@ -55,13 +56,13 @@ mod tests {
     }
 
     #[test]
-    fn the_earliest_deadline_counts_until_it_has_passed() {
+    fn it_rings_by_the_deadline_and_not_long_before() {
         let mut alarm = Alarm::new().unwrap();
-        for deadline in [Nanos::MAX, 1000, 1000 * SECOND] {
+        for deadline in [Nanos::MAX, 1000, 2000] {
             alarm.ring_by(0, deadline).unwrap();
         }
         assert!(rings_within(&alarm, 10_000));
-        alarm.ring_by(1000, 1000 * SECOND).unwrap();
+        alarm.ring_by(900, 1000 * SECOND).unwrap();
         assert!(!rings_within(&alarm, 5));
         alarm.ring_by(2000, 0).unwrap();
         assert!(rings_within(&alarm, 10_000), "a deadline in the past");

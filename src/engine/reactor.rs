@@ -75,8 +75,8 @@ pub struct Reactor {
     drops: Vec<u32>,
     /// When each socket wakes this process.
     wake_policies: Vec<WakePolicy>,
-    /// How long packets may lie unread at the process's own socket, whatever the role says.
-    pub own_read_delay: Nanos,
+    /// How long packets may lie unread, whatever the role says.
+    pub read_delay: Nanos,
     /// How much to read from each socket at once.
     batch_sizes: Vec<ReadBatchSize>,
     /// Readable when a signal asks this process to end. Signals of a program that embeds the reactor
@@ -330,10 +330,10 @@ impl Reactor {
         let sockets = self.endpoints.sockets();
         let unicast = listens_to(self.me.role).iter().filter(|group| !self.groups.contains(group));
         // What comes to the process alone may not wait, unless all packets come that way.
-        let own = unicast.map(|group| role.read_delay(*group)).min().unwrap_or(0).max(self.own_read_delay);
+        let own = unicast.map(|group| role.read_delay(*group)).min().unwrap_or(0);
         for (key, cost) in costs.into_iter().enumerate().take(sockets.len()) {
             let patience = self.groups.get(key).map_or(own, |group| role.read_delay(*group));
-            if self.wake_policies[key].turn(now, cost, patience) {
+            if self.wake_policies[key].turn(now, cost, patience.max(self.read_delay)) {
                 let interest = match self.wake_policies[key].look {
                     Some(_) => Event::none(key),
                     None => Event::readable(key),

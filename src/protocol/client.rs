@@ -432,6 +432,8 @@ impl Process for Client {
                 out.arm(RETRANSMIT, now + self.rto.timeout());
             }
         } else if self.settled {
+            self.timer_set &= self.sent_until > self.decided_until; // the next entry gets the whole timeout
+
             self.send_missed(now, out);
             self.send_new(now, out);
         }

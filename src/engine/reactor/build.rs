@@ -139,7 +139,7 @@ impl Reactor {
             poller,
             alarm,
             clock,
-            own_read_delay: 0,
+            read_delay: 0,
             drops: vec![0; sockets.len()],
             wake_policies: vec![WakePolicy::default(); sockets.len()],
             batch_sizes: vec![ReadBatchSize::default(); sockets.len()],
