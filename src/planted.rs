@@ -133,6 +133,8 @@ bugs! {
     ReturnsAsRival = "returns-as-rival",
     /// Of two followers that were cut off together, only the better one gives the leader another chance.
     SecondReturnsAsRival = "second-returns-as-rival",
+    /// A candidate asks for more batches at once than its receive buffer holds.
+    CandidateFloodsItself = "candidate-floods-itself",
     /// An acceptor trims its log to a checkpoint that it cannot offer, because a gap precedes the pieces.
     TrimmedBeforeGap = "trimmed-before-gap",
     /// An ack for many clients leaves no room for the seal.

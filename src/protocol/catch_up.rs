@@ -55,6 +55,11 @@ impl CatchUpTimer {
         self.limit = (share(space) / cost(packet) / 2).clamp(1, CATCH_UP_MAX);
     }
 
+    /// How many batches the receive buffer can take at a time.
+    pub fn limit(&self) -> u64 {
+        self.limit
+    }
+
     /// Somebody else is asked from now on, so the silence of the others before says nothing.
     pub fn begin_anew(&mut self) {
         self.waiting = None;

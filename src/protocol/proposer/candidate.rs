@@ -229,7 +229,12 @@ impl Proposer {
     /// Asks the acceptors that told of them for the batches of these instances.
     fn fetch_accepted(&mut self, missing: &[Range], out: &mut Outbox) {
         let turn = self.repairs.next_source() + 1;
-        let wanted = || missing.iter().flat_map(|range| range.first..range.until).take(RANGES_MAX);
+        let most = if planted(Bug::CandidateFloodsItself) {
+            RANGES_MAX
+        } else {
+            RANGES_MAX.min(self.catch_up.limit() as usize)
+        };
+        let wanted = || missing.iter().flat_map(|range| range.first..range.until).take(most);
         self.candidate.fetched_until = wanted().last().map_or(0, |last| last + 1);
         for acceptor in 0..self.acceptors.set.len() {
             let mut from_this = RangeSet::default();

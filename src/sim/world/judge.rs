@@ -1,6 +1,7 @@
 //! How things stand.
 
 use super::World;
+use super::migration::Migration;
 use crate::protocol::safety::ballots::Stage;
 use crate::sim::chance::mix;
 use crate::sim::network::Who;
@@ -79,7 +80,9 @@ impl World {
             _ => None,
         });
         let log = logs.next();
-        if logs.any(|other| Some(other) != log) {
+        // A fault that is planned now may hit the next cluster, whose acceptors have no memory yet.
+        let will_move = matches!(self.migration, Some(Migration::Ending | Migration::Ended { .. }));
+        if will_move || logs.any(|other| Some(other) != log) {
             return false;
         }
         let doomed = |id| {
