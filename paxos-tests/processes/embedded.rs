@@ -71,18 +71,16 @@ fn a_client_that_finishes_has_got_everything_decided_and_one_that_is_replaced_sa
 
 /// The learner starts late, so it gets nothing unless its timers work.
 #[test]
-fn an_event_loop_gets_values_that_were_submitted_at_once() {
+fn an_event_loop_gets_all_values() {
     let cluster = Cluster::quick();
     let _servers = cluster.servers();
     let config = Config::load(cluster.conf()).expect("it is right");
     let client = Client::open(&config, 1).expect("it starts");
-    let none: [&str; 0] = [];
-    client.wait(client.submit_all(&none).expect("it runs"), Duration::ZERO).expect("nothing is left");
-    assert_eq!(client.submit_all(&[vec![1], vec![0; (1 << 20) + 1]]), Err(Error::TooLong));
     let values = [values(), vec![vec![]; 9000], vec![vec![7; 1 << 20]; 3]].concat(); // more than it has room for
-    let last = client.submit_all(&values).expect("it runs");
-    assert_eq!(last.number(), values.len() as u64);
-    client.wait(last, PATIENCE).expect("they are decided");
+    for value in &values {
+        client.submit(value).expect("it runs");
+    }
+    client.finish().expect("they are decided");
 
     let mut learner = Learner::open(&config, 1, Position::START).expect("it starts");
     let mut next = 0;

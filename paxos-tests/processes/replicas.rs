@@ -276,3 +276,36 @@ fn a_read_without_a_deadline_waits_for_room() {
         assert_eq!(read.join().expect("no panic"), Ok(length));
     });
 }
+
+#[test]
+fn calls_and_reads_go_on_while_the_cluster_moves() {
+    let (old, new) = (Cluster::quick(), Cluster::quick());
+    let (old_servers, _new_servers) = (old.servers(), new.servers());
+    let config = Config::load(old.conf()).expect("it is right");
+    let replica = Replica::open(&config, 1, old.conf().with_file_name("replica"), Text::<true>::default())
+        .expect("it starts");
+    let mut count = 0;
+    // Nothing more is submitted until all have returned, so a read that waits for the wrong entry stays stuck.
+    let mut round = || {
+        thread::scope(|scope| {
+            for _ in 0..3 {
+                scope.spawn(|| assert_eq!(replica.read(PATIENCE, |text| text.0.len() >= count), Ok(true)));
+            }
+            assert_eq!(replica.call(b"x", PATIENCE), Ok((count + 1).to_string().into_bytes()));
+        });
+        count += 1;
+    };
+    round();
+    let mut migrate = old.run(&["migrate"], old.conf(), &[&new.conf().to_string_lossy()], Stdio::null());
+    thread::scope(|scope| {
+        let migrating = scope.spawn(|| {
+            migrate.succeeds();
+        });
+        while !migrating.is_finished() {
+            round();
+        }
+    });
+    round();
+    drop(old_servers);
+    round();
+}

@@ -1,8 +1,8 @@
 //! What programs get from [`embed`](crate::embed), beside what pipes get and what the network takes.
 //!
-//! A run has three parts. Values pass from a client to a learner within this process, and then a replica
-//! submits one command after another. The same values pass through the pipes of `paxos client` and `paxos
-//! learner`. Last, raw packets take as many hops as a command.
+//! Values pass from a client to a learner within this process, and the same values pass through the pipes of
+//! `paxos client` and `paxos learner`. Then a replica submits one command after another, first for a state
+//! machine that may block, then for one that does not. Last, raw packets take as many hops as a command.
 
 use super::cluster::BenchCluster;
 use super::latency::Latency;
@@ -21,15 +21,12 @@ const PATIENCE: Duration = Duration::from_secs(20);
 const FIRST_CALLS: u64 = 100;
 /// How many values pass between two looks at the clock.
 const LOOK: u64 = 1000;
-/// Values for each call of [`Client::submit_all`]. It divides [`LOOK`].
-const AT_ONCE: usize = 100;
 
 /// Runs once. Each part takes `time`. The pipes come first or last, since what comes later finds memory that
 /// is in use already.
 pub fn run(setting: &Setting, time: Duration, pipes_first: bool) -> Result<Vec<Measure>, String> {
     let earlier = pipes_first.then(|| run::run(setting)).transpose()?;
-    let one_by_one = with_servers(setting, |config| throughput(config, setting.size, 1, time))?;
-    let per_s = with_servers(setting, |config| throughput(config, setting.size, AT_ONCE, time))?;
+    let per_s = with_servers(setting, |config| throughput(config, setting.size, time))?;
     let pipes = earlier.map_or_else(|| run::run(setting), Ok)?;
     let calls = |is_nonblocking| {
         with_servers(setting, |config| calls(config, Echo { is_nonblocking }, setting.size, time))
@@ -43,7 +40,6 @@ pub fn run(setting: &Setting, time: Duration, pipes_first: bool) -> Result<Vec<M
         Measure::new("library_values_per_s", "values/s in a program", per_s),
         Measure::new("values_per_s", "values/s through pipes", piped),
         Measure::new("library_to_pipes", "program ÷ pipes", per_s / piped),
-        Measure::new("one_by_one_to_pipes", "the same, submitted one by one", one_by_one / piped),
         Measure::new("call_p50_us", "call of a replica, p50, µs", call),
         Measure::new("call_p99_us", "call of a replica, p99, µs", calls.quantile_us(0.99)),
         Measure::new("raw_round_p50_us", "raw three hops, back to back, p50, µs", raw),
@@ -67,7 +63,7 @@ fn with_servers<T>(
 }
 
 /// Values per second from a client to a learner.
-fn throughput(config: &Config, size: usize, at_once: usize, time: Duration) -> Result<f64, Error> {
+fn throughput(config: &Config, size: usize, time: Duration) -> Result<f64, Error> {
     let client = Client::open(config, 1)?;
     let mut learner = Learner::open(config, 1, Position::START)?;
     client.wait(client.submit(b"the first")?, PATIENCE)?;
@@ -75,13 +71,10 @@ fn throughput(config: &Config, size: usize, at_once: usize, time: Duration) -> R
     let begun = Instant::now();
     thread::scope(|scope| {
         let submitting = scope.spawn(|| {
-            let (values, mut count) = (vec![vec![b'v'; size]; at_once], 0_u64);
+            let (value, mut count) = (vec![b'v'; size], 0_u64);
             while count % LOOK != 0 || begun.elapsed() < time {
-                match &values[..] {
-                    [value] => client.submit(value)?,
-                    values => client.submit_all(values)?,
-                };
-                count += at_once as u64;
+                client.submit(&value)?;
+                count += 1;
             }
             client.submit(b"")?; // the last
             Ok(count)

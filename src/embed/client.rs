@@ -121,27 +121,6 @@ impl Client {
         self.submit_with(value, Duration::MAX, |_| {})
     }
 
-    /// Submits values in their order, and returns the ticket of the last one. For short values that is faster than a
-    /// call of [`Client::submit`] for each. Values of other threads may come between them. Without values it returns a
-    /// ticket that is decided already.
-    ///
-    /// # Errors
-    /// [`Error::TooLong`] when a value has more than 1 MiB: then none is submitted. Otherwise the client has ended.
-    pub fn submit_all(&self, values: &[impl AsRef<[u8]>]) -> Result<Ticket, Error> {
-        if values.iter().any(|value| value.as_ref().len() > VALUE_MAX) {
-            return Err(Error::TooLong);
-        }
-        let (mut values, mut last) = (values.iter().map(AsRef::as_ref).peekable(), Ticket(0));
-        while let Some(next) = values.peek() {
-            self.enter(next.len(), Duration::MAX, |role| {
-                while let Some(value) = values.next_if(|value| role.has_room_for(value.len())) {
-                    last = offer(role, value);
-                }
-            })?;
-        }
-        Ok(last)
-    }
-
     /// Submits a value if that is possible at once.
     ///
     /// # Errors
@@ -161,9 +140,11 @@ impl Client {
             return Err(Error::TooLong);
         }
         self.enter(value.len(), patience, |role| {
-            let ticket = offer(role, value);
-            numbered(ticket.0);
-            ticket
+            let taken = role.offer_value(value);
+            assert!(taken > value.len(), "there was room for it");
+            let number = role.progress().offered;
+            numbered(number);
+            Ticket(number)
         })
     }
 
@@ -304,14 +285,6 @@ impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Client").finish_non_exhaustive()
     }
-}
-
-/// Hands in a value for which there is room.
-#[inline]
-fn offer(role: &mut protocol::client::Client, value: &[u8]) -> Ticket {
-    let taken = role.offer_value(value);
-    assert!(taken > value.len(), "there was room for it");
-    Ticket(role.progress().offered)
 }
 
 /// Waits for this change while `holds` does, but no longer than `patience`.
