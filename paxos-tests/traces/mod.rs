@@ -1,6 +1,6 @@
 //! Simulated runs as captures, whole and poor.
 
-use paxos::sim::{self, Explorer, Run, Script, Story, Trace, Watch};
+use paxos::sim::{self, Explorer, Script, SimulatedRun, Story, Trace, Watch};
 use std::cell::RefCell;
 use std::io::{self, Write};
 use std::rc::Rc;
@@ -9,7 +9,7 @@ use wire::pcapng::{self, Direction, Passage};
 #[cfg(not(planted))]
 use wire::tool::capture::CapturedDatagram;
 use wire::tool::capture::{self, Capture};
-use wire::tool::check::{Order, Report, check};
+use wire::tool::check::{CheckReport, Order, check};
 use wire::tool::dump::{CaptureInput, Host};
 
 /// A capture that stays in memory.
@@ -28,22 +28,22 @@ impl Write for Memory {
 }
 
 /// What the adversary of a seed does, and the capture of it.
-pub fn explored(explorer: &mut Explorer, seed: u64, watch: Watch) -> (Run, Vec<u8>) {
+pub fn explored(explorer: &mut Explorer, seed: u64, watch: Watch) -> (SimulatedRun, Vec<u8>) {
     captured(watch, |watch| explorer.explore(seed, Story::Untold, watch).run)
 }
 
 /// A run, and the capture of it.
 #[cfg(planted)]
-pub fn traced(seed: u64, script: &Script, watch: Watch) -> (Run, Vec<u8>) {
+pub fn traced(seed: u64, script: &Script, watch: Watch) -> (SimulatedRun, Vec<u8>) {
     traced_aloud(seed, script, watch, Story::Untold)
 }
 
 /// The same, told to somebody.
-pub fn traced_aloud(seed: u64, script: &Script, watch: Watch, story: Story) -> (Run, Vec<u8>) {
+pub fn traced_aloud(seed: u64, script: &Script, watch: Watch, story: Story) -> (SimulatedRun, Vec<u8>) {
     captured(watch, |watch| sim::run_watched(seed, script, story, watch))
 }
 
-fn captured(watch: Watch, run: impl FnOnce(Watch) -> Run) -> (Run, Vec<u8>) {
+fn captured(watch: Watch, run: impl FnOnce(Watch) -> SimulatedRun) -> (SimulatedRun, Vec<u8>) {
     let memory = Memory::default();
     let trace = Some(Trace::new(memory.clone()));
     let mut run = run(Watch { trace, ..watch });
@@ -66,7 +66,7 @@ impl Host for Silent {
 }
 
 /// What a check says of these captures.
-pub fn checked(captures: Vec<Vec<u8>>, order: Order) -> Report {
+pub fn checked(captures: Vec<Vec<u8>>, order: Order) -> CheckReport {
     let input = |bytes: &Vec<u8>| {
         let stream = Box::new(Capture::new(io::Cursor::new(bytes.clone())));
         CaptureInput { name: "trace".into(), stream }

@@ -4,7 +4,7 @@ use super::error::CommandError;
 use super::roles::{self, RoleArgs};
 use super::{check, load};
 use crate::conf::{self, Conf, Group, data_directory, size_text};
-use crate::engine::reactor::{Host, NextTurn, Reactor};
+use crate::engine::reactor::{NextTurn, Reactor, ReactorOwner};
 use crate::engine::{heap, storage};
 use crate::journal::Owner;
 use crate::protocol::acceptor::Acceptor;
@@ -56,7 +56,7 @@ pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
         let ms = start.elapsed().as_millis();
         log::info!(target: "paxos", "reserved {} of memory in {ms} ms", size_text(conf.reserve));
     }
-    let (mut reactor, setup) = Reactor::open(Role::Acceptor, id, &conf, journal, Host::Program)?;
+    let (mut reactor, setup) = Reactor::open(Role::Acceptor, id, &conf, journal, ReactorOwner::Program)?;
     let mut acceptor = Acceptor::remembering(setup, memory);
     roles::exit_code(roles::run(&args.role, &mut reactor, &mut acceptor, |_, _| NextTurn::Whenever)?)
 }

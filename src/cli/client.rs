@@ -7,7 +7,7 @@ mod values;
 use super::error::CommandError;
 use super::load;
 use super::roles::{self, RoleArgs};
-use crate::engine::reactor::{self, End, Host, NextTurn, Reactor};
+use crate::engine::reactor::{self, End, NextTurn, Reactor, ReactorOwner};
 use crate::protocol::client::Client;
 use crate::protocol::{Nanos, Stop};
 use crate::text::counted;
@@ -47,7 +47,7 @@ pub fn run(args: &ClientArgs) -> Result<ExitCode, CommandError> {
     }
     let conf = load(&args.role.conf)?;
     let acked = args.acked.as_deref().map(AckedFile::open).transpose()?;
-    let (mut reactor, setup) = Reactor::open(Role::Client, args.role.id, &conf, None, Host::Program)?;
+    let (mut reactor, setup) = Reactor::open(Role::Client, args.role.id, &conf, None, ReactorOwner::Program)?;
     reactor::widen_pipe(std::io::stdin());
     let mut driver = ClientDriver {
         values: StdinValues::open(args.rate.or(conf.rate), args.resume, &reactor),

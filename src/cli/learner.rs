@@ -4,7 +4,7 @@ use super::error::{CommandError, ExitStatus};
 use super::roles::{self, RoleArgs};
 use super::{load, seconds};
 use crate::engine::clock;
-use crate::engine::reactor::{End, Host, NextTurn, Reactor};
+use crate::engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use crate::protocol::Nanos;
 use crate::protocol::learner::{Lack, Learner};
 use crate::protocol::safety::deliver::ValueFormat;
@@ -69,7 +69,8 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         FormatArg::Value => ValueFormat::Value,
         FormatArg::Json => ValueFormat::Json,
     };
-    let (mut reactor, setup) = Reactor::open(Role::Learner, args.role.id, &conf, None, Host::Program)?;
+    let (mut reactor, setup) =
+        Reactor::open(Role::Learner, args.role.id, &conf, None, ReactorOwner::Program)?;
     reactor.print_to_stdout().map_err(|error| format!("paxos: no stdout: {error}"))?;
     let patience = setup.suspect;
     let mut learner = Learner::new(setup, format, args.after.map(Position::next).or(args.from));

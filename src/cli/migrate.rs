@@ -30,7 +30,7 @@ const LOOK: Duration = Duration::from_millis(5);
 pub fn run(args: &MigrateArgs) -> Result<ExitCode, CommandError> {
     let (old, new) = (load(&args.old)?, load(&args.new)?);
     let successor = successor(&old, &new)?;
-    let (mut here, mut there) = (Cluster::open(old)?, Cluster::open(new)?);
+    let (mut here, mut there) = (MigrationSide::open(old)?, MigrationSide::open(new)?);
     let (left, goal) = (here.phase()?, there.phase()?);
     let moves_there = left == LogPhase::Ended { successor: successor.clone() };
     let sessions = there.learner.role().sessions();
@@ -99,14 +99,14 @@ fn successor(old: &Conf, new: &Conf) -> Result<String, CommandError> {
 }
 
 /// One of the two clusters.
-struct Cluster {
+struct MigrationSide {
     path: PathBuf,
     client: Client,
     learner: Learner,
 }
 
-impl Cluster {
-    fn open(conf: Conf) -> Result<Cluster, String> {
+impl MigrationSide {
+    fn open(conf: Conf) -> Result<MigrationSide, String> {
         let path = conf.path.clone();
         let config = Config::of(conf);
         let failed = |error: Error| failed(&path, &error.to_string());
@@ -114,7 +114,7 @@ impl Cluster {
         // It prints nothing, so it needs only the latest checkpoint, and what comes behind it.
         let end = Position { instance: u64::MAX, ..Position::START };
         let learner = Learner::open(&config, MIGRATION, end).map_err(failed)?;
-        Ok(Cluster { client, learner, path })
+        Ok(MigrationSide { client, learner, path })
     }
 
     fn failed(&self, sentence: &str) -> String {

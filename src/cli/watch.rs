@@ -5,7 +5,7 @@ use super::{load, print_findings, terminal_width};
 use crate::conf;
 use crate::interrupt;
 use crate::watch::judge::judge;
-use crate::watch::listen::Listener;
+use crate::watch::listen::StatusListener;
 use crate::watch::{exporter, json, table, top};
 use clap::Args;
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -38,7 +38,7 @@ pub struct ExporterArgs {
 
 pub fn status(args: &StatusArgs) -> Result<ExitCode, CommandError> {
     let conf = load(&args.conf)?;
-    let mut listener = Listener::open(&conf)?;
+    let mut listener = StatusListener::open(&conf)?;
     listener.listen_for(args.wait.unwrap_or(listener.cluster.warm_up()))?;
     let (cluster, now) = (&listener.cluster, listener.now());
     let findings = judge(cluster, now);
@@ -53,7 +53,7 @@ pub fn status(args: &StatusArgs) -> Result<ExitCode, CommandError> {
 }
 
 pub fn top(path: &Path) -> Result<ExitCode, CommandError> {
-    let mut listener = Listener::open(&load(path)?)?;
+    let mut listener = StatusListener::open(&load(path)?)?;
     interrupt::catch(&[SIGINT, SIGTERM])?;
     top::run(&mut listener)?;
     Ok(ExitCode::SUCCESS)
@@ -61,7 +61,7 @@ pub fn top(path: &Path) -> Result<ExitCode, CommandError> {
 
 pub fn exporter(args: &ExporterArgs) -> Result<ExitCode, CommandError> {
     let conf = load(&args.conf)?;
-    let mut listener = Listener::open(&conf)?;
+    let mut listener = StatusListener::open(&conf)?;
     let server = exporter::bind(args.listen)?;
     interrupt::catch(&[SIGINT, SIGTERM])?;
     let address = server.local_addr().map_err(|error| format!("{}: {error}", args.listen))?;

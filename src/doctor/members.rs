@@ -40,7 +40,7 @@ pub struct MemberRecord {
     pub cluster: Option<u32>,
     /// The last error of the system about packets to it, while there was no answer.
     pub error: Option<Unreached>,
-    questions: Vec<Question>,
+    questions: Vec<MemberProbe>,
 }
 
 /// Who answers for a listed process.
@@ -60,7 +60,7 @@ pub enum Unreached {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Question {
+struct MemberProbe {
     number: u64,
     at: Nanos,
     /// Of the IP packet, bytes. `None`: as short as possible.
@@ -91,8 +91,8 @@ impl MemberRecord {
     }
 
     /// The questions between the first and the last answer, in which somebody was there to answer.
-    fn settled(&self) -> &[Question] {
-        let is_answered = |question: &Question| question.round_trip.is_some();
+    fn settled(&self) -> &[MemberProbe] {
+        let is_answered = |question: &MemberProbe| question.round_trip.is_some();
         match (self.questions.iter().position(is_answered), self.questions.iter().rposition(is_answered)) {
             (Some(first), Some(last)) => &self.questions[first..=last],
             _ => &[],
@@ -188,7 +188,7 @@ impl MemberSurvey {
             self.random = self.random.wrapping_add(1);
             let question = Hello::question(member.role, member.id, self.random, false);
             let number = question.answered.get();
-            member.questions.push(Question { number, at: now, length, round_trip: None });
+            member.questions.push(MemberProbe { number, at: now, length, round_trip: None });
             out.send_flagged(To::Peer(address), flags::ASK, &question, &[&padding]);
         }
     }
@@ -205,7 +205,7 @@ impl MemberSurvey {
         }
         let asked = |member: &&mut MemberRecord| (member.role, member.id) == (role, id);
         let Some(member) = self.members.iter_mut().find(asked) else { return };
-        let is_answered = |question: &&mut Question| question.number == hello.answered.get();
+        let is_answered = |question: &&mut MemberProbe| question.number == hello.answered.get();
         let Some(question) = member.questions.iter_mut().rev().find(is_answered) else { return };
         question.round_trip.get_or_insert(now.saturating_sub(question.at));
         if member.answers.is_none() {

@@ -1,7 +1,7 @@
 //! The client inside a program.
 
 use super::{Config, Error, ended, spawn, system_fails};
-use crate::engine::reactor::{End, Host, NextTurn, Reactor};
+use crate::engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use crate::limits::{ACK_DELAY, VALUE_MAX};
 use crate::protocol;
 use polling::{Events, Poller};
@@ -21,7 +21,7 @@ use wire::{MIGRATION, Role};
 /// lost and whichever leader dies. Dropping a client ends it at once: values that are not decided yet
 /// may or may not be. [`Client::finish`] waits for them.
 pub struct Client {
-    shared: Arc<Shared>,
+    shared: Arc<ClientShared>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -42,9 +42,9 @@ impl From<u64> for Ticket {
     }
 }
 
-struct Shared {
+struct ClientShared {
     poller: Arc<Poller>,
-    state: Mutex<State>,
+    state: Mutex<ClientState>,
     /// More is decided, or the client has ended.
     changed: Condvar,
     /// There is much room, or the client has ended. Whoever was woken for each packet that is decided
@@ -55,7 +55,7 @@ struct Shared {
 /// Whoever holds the lock may take a turn of the reactor. The client's thread does so when packets
 /// come and timers are due. A program that submits a value while little is on the way does so itself,
 /// which saves the value a wake-up.
-struct State {
+struct ClientState {
     reactor: Reactor,
     role: protocol::client::Client,
     /// What a turn is told of that no event has caused.
@@ -84,12 +84,12 @@ impl Client {
     }
 
     pub(crate) fn start(config: &Config, id: u16) -> Result<Client, Error> {
-        let opened = Reactor::open(Role::Client, id, &config.0, None, Host::Embedder);
+        let opened = Reactor::open(Role::Client, id, &config.0, None, ReactorOwner::Embedder);
         let (mut reactor, setup) = opened.map_err(Error::Ended)?;
         let mut role = protocol::client::Client::new(setup);
         reactor.start(&mut role);
         let poller = reactor.poller();
-        let state = State {
+        let state = ClientState {
             reactor,
             role,
             no_events: Events::new(),
@@ -99,7 +99,7 @@ impl Client {
             wakers: BTreeMap::new(),
             ended: None,
         };
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ClientShared {
             poller,
             state: Mutex::new(state),
             changed: Condvar::new(),
@@ -166,7 +166,7 @@ impl Client {
         patience: Duration,
         work: impl FnOnce(&mut protocol::client::Client) -> T,
     ) -> Result<T, Error> {
-        let is_full = |state: &State| state.ended.is_none() && !state.role.has_room_for(length);
+        let is_full = |state: &ClientState| state.ended.is_none() && !state.role.has_room_for(length);
         let mut state = self.shared.lock();
         if is_full(&state) {
             state = wait(&self.shared.has_room, state, patience, is_full);
@@ -195,7 +195,7 @@ impl Client {
     /// ended.
     pub fn resume_after(&self, patience: Duration) -> Result<u64, Error> {
         self.enter(0, patience, |role| role.begin_session())?;
-        let is_unknown = |state: &State| state.ended.is_none() && state.role.former().is_none();
+        let is_unknown = |state: &ClientState| state.ended.is_none() && state.role.former().is_none();
         let state = wait(&self.shared.changed, self.shared.lock(), patience, is_unknown);
         match (state.role.former(), &state.ended) {
             (Some(former), _) => Ok(former),
@@ -231,7 +231,7 @@ impl Client {
     /// [`Error::TimedOut`] when that takes longer than `patience`. Otherwise the client has ended, and
     /// nobody can say whether the value is decided.
     pub fn wait(&self, ticket: Ticket, patience: Duration) -> Result<(), Error> {
-        let is_undecided = |state: &State| state.outcome(ticket).is_none();
+        let is_undecided = |state: &ClientState| state.outcome(ticket).is_none();
         let state = wait(&self.shared.changed, self.shared.lock(), patience, is_undecided);
         state.outcome(ticket).unwrap_or(Err(Error::TimedOut))
     }
@@ -290,10 +290,10 @@ impl fmt::Debug for Client {
 /// Waits for this change while `holds` does, but no longer than `patience`.
 fn wait<'a>(
     change: &Condvar,
-    mut state: MutexGuard<'a, State>,
+    mut state: MutexGuard<'a, ClientState>,
     patience: Duration,
-    holds: impl Fn(&State) -> bool,
-) -> MutexGuard<'a, State> {
+    holds: impl Fn(&ClientState) -> bool,
+) -> MutexGuard<'a, ClientState> {
     state.sleepers += 1;
     let waited = change.wait_timeout_while(state, patience, |state| holds(state));
     let mut state = waited.unwrap_or_else(PoisonError::into_inner).0;
@@ -301,8 +301,8 @@ fn wait<'a>(
     state
 }
 
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, State> {
+impl ClientShared {
+    fn lock(&self) -> MutexGuard<'_, ClientState> {
         self.state.lock().unwrap_or_else(|poisoned| {
             let mut state = poisoned.into_inner();
             state.ended.get_or_insert_with(|| Error::Ended("a thread has panicked in it".into()));
@@ -329,7 +329,7 @@ impl Shared {
     }
 
     /// Takes a turn in the thread of the program.
-    fn turn(&self, state: &mut State) {
+    fn turn(&self, state: &mut ClientState) {
         let before = state.role.decided_until();
         state.turn(None);
         if state.ended.is_some() {
@@ -340,7 +340,7 @@ impl Shared {
     }
 
     /// Tells all who wait that more is decided, or that the client has ended.
-    fn tell(&self, state: &mut State) {
+    fn tell(&self, state: &mut ClientState) {
         if state.sleepers > 0 {
             self.changed.notify_all();
             if state.role.is_half_free() || state.ended.is_some() {
@@ -355,7 +355,7 @@ impl Shared {
     }
 }
 
-impl State {
+impl ClientState {
     fn turn(&mut self, events: Option<&Events>) {
         if self.ended.is_some() {
             return;

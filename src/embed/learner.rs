@@ -1,7 +1,7 @@
 //! The learner inside a program.
 
 use super::{Config, Error, ended, system_fails};
-use crate::engine::reactor::{End, Host, NextTurn, Reactor};
+use crate::engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use crate::protocol;
 use crate::protocol::safety::deliver::ValueFormat;
 use crate::protocol::safety::sessions::Session;
@@ -66,7 +66,7 @@ impl Learner {
     }
 
     fn start(config: &Config, id: u16, from: Option<Position>) -> Result<Learner, Error> {
-        let opened = Reactor::open(Role::Learner, id, &config.0, None, Host::Embedder);
+        let opened = Reactor::open(Role::Learner, id, &config.0, None, ReactorOwner::Embedder);
         let (mut reactor, setup) = opened.map_err(Error::Ended)?;
         let mut role = protocol::learner::Learner::new(setup, ValueFormat::List, from);
         reactor.start(&mut role);

@@ -27,7 +27,7 @@ const LOOK_EVERY: Nanos = 1_000 * MS;
 
 /// The sockets of a process and what is needed to open them again.
 pub struct Endpoints {
-    place: Place,
+    place: SocketBinding,
     version: IpVersion,
     /// The groups that have a socket of their own, in the order in which the process reads them.
     groups: Vec<(Role, GroupSocket)>,
@@ -86,7 +86,7 @@ struct Own {
 
 /// Where the sockets are.
 #[derive(Debug)]
-enum Place {
+enum SocketBinding {
     /// On an interface that the configuration names.
     Interface(InterfaceSelector),
     /// At the address that the configuration gives to this process.
@@ -95,27 +95,27 @@ enum Place {
     Towards(Vec<Member>),
 }
 
-impl Place {
+impl SocketBinding {
     /// Of a process that the configuration may list.
-    fn of(conf: &Conf, role: Role, id: u16) -> Place {
+    fn of(conf: &Conf, role: Role, id: u16) -> SocketBinding {
         let members = || conf.groups.iter().flat_map(Group::members).cloned();
         let own = if role == Role::Observer { &[] } else { conf.group(role).members() };
         if let Some(member) = own.iter().find(|member| member.id == id) {
             let key = if role == Role::Acceptor { "acceptors" } else { "proposers" };
             let others = members().filter(|other| other.host != member.host).collect();
-            return Place::Listed { key, member: member.clone(), others };
+            return SocketBinding::Listed { key, member: member.clone(), others };
         }
         match conf.uses_interface() {
-            true => Place::Interface(conf.interface.clone()),
-            false => Place::Towards(members().collect()),
+            true => SocketBinding::Interface(conf.interface.clone()),
+            false => SocketBinding::Towards(members().collect()),
         }
     }
 
     fn find(&self, version: IpVersion) -> sockets::Result<Interface> {
         match self {
-            Place::Interface(selector) => interface::find(selector, version),
-            Place::Towards(members) => towards(members, version),
-            Place::Listed { key, member, others } => {
+            SocketBinding::Interface(selector) => interface::find(selector, version),
+            SocketBinding::Towards(members) => towards(members, version),
+            SocketBinding::Listed { key, member, others } => {
                 let ip = lookup::address(member, version).ok().map(|address| address.ip());
                 // Some hosts give their own name an address that only they can reach.
                 let is_useless = |ip: IpAddr| member.ip().is_none() && ip.is_loopback() && !others.is_empty();
@@ -169,9 +169,9 @@ fn towards(members: &[Member], version: IpVersion) -> sockets::Result<Interface>
 impl Endpoints {
     /// Opens the sockets of a process, which listens to these groups.
     pub fn open(conf: &Conf, role: Role, id: u16, listens_to: &[Role]) -> sockets::Result<Endpoints> {
-        let place = Place::of(conf, role, id);
+        let place = SocketBinding::of(conf, role, id);
         let port = match (&place, conf.group(role).port()) {
-            (Place::Listed { member, .. }, _) => Port::Only(member.port),
+            (SocketBinding::Listed { member, .. }, _) => Port::Only(member.port),
             (_, 0) => Port::Any,
             (_, port) => Port::Preferred(port),
         };
@@ -186,12 +186,12 @@ impl Endpoints {
         let group = conf.group(role).multicast();
         let own = group.is_none().then_some(Own { port: Port::Any, ttl: conf.ttl });
         let groups = group.map(|address| (role, GroupSocket::Multicast(address)));
-        Endpoints::build(conf, Place::of(conf, Role::Observer, 0), groups.into_iter().collect(), own)
+        Endpoints::build(conf, SocketBinding::of(conf, Role::Observer, 0), groups.into_iter().collect(), own)
     }
 
     fn build(
         conf: &Conf,
-        place: Place,
+        place: SocketBinding,
         groups: Vec<(Role, GroupSocket)>,
         own: Option<Own>,
     ) -> sockets::Result<Endpoints> {

@@ -12,7 +12,7 @@ mod receive;
 mod report;
 mod send;
 
-pub use build::Host;
+pub use build::ReactorOwner;
 pub use end::{End, NextTurn, ReactorError};
 
 use super::alarm::Alarm;

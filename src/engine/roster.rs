@@ -29,7 +29,7 @@ pub struct Roster {
     listeners: [Vec<SocketAddr>; 4],
     listed: Vec<ListedMember>,
     /// Ascending by role and id.
-    heard: Vec<HeardProcess>,
+    heard: Vec<RosterEntry>,
     /// The place in `heard` of the last packet's sender, which often sends the next one, too.
     last: usize,
     lookup: Option<Lookup>,
@@ -55,7 +55,7 @@ struct ListedMember {
 }
 
 #[derive(Clone, Copy)]
-struct HeardProcess {
+struct RosterEntry {
     sender: ProcessId,
     address: SocketAddr,
     at: Nanos,
@@ -148,7 +148,7 @@ impl Roster {
         if self.next.is_none() || !is_proposal(bytes) {
             return from;
         }
-        let is_sender = |known: &&HeardProcess| is_from(known.sender, bytes);
+        let is_sender = |known: &&RosterEntry| is_from(known.sender, bytes);
         let known = self.heard.get(self.last).filter(is_sender).or_else(|| self.heard.iter().find(is_sender));
         match known {
             Some(known) if known.address == from => from,
@@ -224,13 +224,13 @@ impl Roster {
                     return;
                 }
                 let moved = known.address != address;
-                *known = HeardProcess { sender, address, at: now };
+                *known = RosterEntry { sender, address, at: now };
                 if moved {
                     self.list();
                 }
             }
             Err(at) if self.heard.len() < ROSTER_MAX => {
-                self.heard.insert(at, HeardProcess { sender, address, at: now });
+                self.heard.insert(at, RosterEntry { sender, address, at: now });
                 if self.me.role == Role::Proposer && matches!(sender.role, Role::Observer | Role::Learner) {
                     self.next = Some(now); // it wants to know at once who else is there
                 }
@@ -306,7 +306,7 @@ impl Roster {
         }
     }
 
-    fn tell<'a>(&self, whom: SocketAddr, of: impl Iterator<Item = &'a HeardProcess>, out: &mut Outbox) {
+    fn tell<'a>(&self, whom: SocketAddr, of: impl Iterator<Item = &'a RosterEntry>, out: &mut Outbox) {
         let known = (self.heard.len() as u32).into();
         let mut all = of.map(|known| Listener::new(known.sender, known.address)).peekable();
         while all.peek().is_some() {
@@ -354,7 +354,7 @@ impl Roster {
 }
 
 /// Where a process is in a list that ascends by role and id, or where it belongs.
-fn place(heard: &[HeardProcess], role: Role, id: u16) -> Result<usize, usize> {
+fn place(heard: &[RosterEntry], role: Role, id: u16) -> Result<usize, usize> {
     heard.binary_search_by_key(&(role, id), |known| (known.sender.role, known.sender.id))
 }
 

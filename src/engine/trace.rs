@@ -10,7 +10,7 @@ mod writer;
 
 use crate::limits::{TRACE_BLOCK_MIN, TRACE_FLUSH};
 use crate::protocol::Nanos;
-use block::Block;
+use block::TraceBlock;
 use std::fmt::{self, Write as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -51,7 +51,7 @@ pub struct PacketTrace {
     blocks: Blocks,
     /// The block that is being filled. None while all blocks wait to be written, or after the trace
     /// has ended.
-    block: Option<Block>,
+    block: Option<TraceBlock>,
     snap: usize,
     started: Instant,
     /// The system's time at `started`, ns since 1970. It is read only once, so that times in the

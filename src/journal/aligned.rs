@@ -8,14 +8,14 @@ pub const ALIGNMENT: usize = 4096;
 
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C, align(4096))]
-struct Page([u8; ALIGNMENT]);
+struct AlignedPage([u8; ALIGNMENT]);
 
-const ZEROS: Page = Page([0; ALIGNMENT]);
+const ZEROS: AlignedPage = AlignedPage([0; ALIGNMENT]);
 
 /// A vector of bytes that begins at a multiple of [`ALIGNMENT`].
 #[derive(Clone, Debug, Default)]
 pub struct Aligned {
-    blocks: Vec<Page>,
+    blocks: Vec<AlignedPage>,
     length: usize,
 }
 

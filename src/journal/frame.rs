@@ -1,7 +1,7 @@
 //! A frame holds the records of one turn.
 
 use super::aligned::Aligned;
-use super::index::{Block, Contents};
+use super::index::{Contents, IndexBlock};
 use super::record::{
     DECIDED, LogCheckpoint, LogMembership, LogRecord, PlaceBody, RecordHeader, RecordKind, TRIMS, padded,
     parse,
@@ -168,7 +168,7 @@ impl Frame {
     }
 
     /// What a segment holds.
-    pub(super) fn index(&mut self, segment: u64, blocks: &[Block]) {
+    pub(super) fn index(&mut self, segment: u64, blocks: &[IndexBlock]) {
         self.push(RecordKind::Index, 0, segment, Ballot::ZERO, blocks.as_bytes());
     }
 

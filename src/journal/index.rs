@@ -88,7 +88,7 @@ impl Contents {
 /// Frames of a segment that follow each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
 #[repr(C)]
-pub struct Block {
+pub struct IndexBlock {
     /// In bytes, from the beginning of the segment.
     pub offset: U32,
     /// In bytes.
@@ -96,7 +96,7 @@ pub struct Block {
     pub contents: Contents,
 }
 
-impl Block {
+impl IndexBlock {
     fn end(&self) -> u64 {
         u64::from(self.offset.get()) + u64::from(self.length.get())
     }
@@ -105,7 +105,7 @@ impl Block {
 #[derive(Clone, Debug, Default)]
 struct SegmentIndex {
     contents: Contents,
-    blocks: Vec<Block>,
+    blocks: Vec<IndexBlock>,
 }
 
 /// The blocks of all segments.
@@ -132,18 +132,18 @@ impl LogIndex {
         let segment = self.segments.entry(place.segment).or_default();
         segment.contents.join(contents);
         let open =
-            |last: &&mut Block| u64::from(last.length.get()) < self.block && last.end() == place.offset;
+            |last: &&mut IndexBlock| u64::from(last.length.get()) < self.block && last.end() == place.offset;
         if let Some(last) = segment.blocks.last_mut().filter(open) {
             last.length += U32::new(length as u32);
             last.contents.join(contents);
         } else {
             let (offset, length) = ((place.offset as u32).into(), (length as u32).into());
-            segment.blocks.push(Block { offset, length, contents: *contents });
+            segment.blocks.push(IndexBlock { offset, length, contents: *contents });
         }
     }
 
     /// Takes the whole index of a segment.
-    pub fn take(&mut self, segment: u64, blocks: &[Block]) {
+    pub fn take(&mut self, segment: u64, blocks: &[IndexBlock]) {
         let mut contents = Contents::default();
         blocks.iter().for_each(|block| contents.join(&block.contents));
         self.segments.insert(segment, SegmentIndex { contents, blocks: blocks.to_vec() });
@@ -167,12 +167,12 @@ impl LogIndex {
     }
 
     /// The blocks of a segment.
-    pub fn of(&self, segment: u64) -> &[Block] {
+    pub fn of(&self, segment: u64) -> &[IndexBlock] {
         self.segments.get(&segment).map_or(&[], |segment| &segment.blocks)
     }
 
     /// The blocks that may hold one of these instances, each with its segment.
-    pub fn blocks(&self, range: Range) -> impl Iterator<Item = (u64, &Block)> {
+    pub fn blocks(&self, range: Range) -> impl Iterator<Item = (u64, &IndexBlock)> {
         let segments = self.segments.iter().filter(move |(_, segment)| segment.contents.meets(range));
         segments.flat_map(move |(number, segment)| {
             let blocks = segment.blocks.iter().filter(move |block| block.contents.meets(range));

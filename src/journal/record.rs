@@ -1,7 +1,7 @@
 //! A record holds one thing that an acceptor must not forget.
 
 use super::LogPosition;
-use super::index::Block;
+use super::index::IndexBlock;
 use core::fmt;
 use wire::{Ballot, BallotField, Batch, LIVES_MAX, Life};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
@@ -159,7 +159,7 @@ pub enum LogRecord<'a> {
     /// of a segment says that, see [`super::summary`].
     Settled { until: u64, place: LogPosition },
     /// What a segment holds. Only the summary of the next one says that.
-    Index { segment: u64, blocks: &'a [Block] },
+    Index { segment: u64, blocks: &'a [IndexBlock] },
 }
 
 impl LogMembership {
@@ -260,7 +260,7 @@ pub(super) fn parse(bytes: &[u8], epoch: u64, chain: u64) -> Option<Parsed<'_>> 
             LogRecord::Settled { until: instance, place }
         }
         RecordKind::Index => {
-            let blocks = <[Block]>::ref_from_bytes(body).ok().filter(|_| whole)?;
+            let blocks = <[IndexBlock]>::ref_from_bytes(body).ok().filter(|_| whole)?;
             LogRecord::Index { segment: instance, blocks }
         }
     };

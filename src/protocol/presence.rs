@@ -46,18 +46,18 @@ pub struct Presence {
     /// Observers get packets, so they must answer, too.
     asks_observers: bool,
     /// At the places that [`places`] names.
-    known: Box<[Option<Start>]>,
+    known: Box<[Option<KnownStart>]>,
     /// The place of the last packet's sender, which often sends the next one, too.
     last: usize,
     /// Counts packets. The start with the lowest `heard` was silent for longest.
     packets: u64,
-    waiting: heapless::Vec<Waiting, WAITING>,
+    waiting: heapless::Vec<PendingStart, WAITING>,
     /// When the next question is due.
     due: Nanos,
 }
 
 /// A start of a process.
-struct Start {
+struct KnownStart {
     sender: ProcessId,
     cluster: u32,
     heard: u64,
@@ -84,7 +84,7 @@ impl Asked {
 
 /// A start that has not answered yet.
 #[derive(Clone, Copy)]
-struct Waiting {
+struct PendingStart {
     /// Its place.
     at: usize,
     from: SocketAddr,
@@ -139,8 +139,13 @@ impl Presence {
             self.known[*at].as_ref().map_or((false, 0), |known| (known.answer.is_some(), known.heard))
         };
         let at = places(sender.role, sender.id).min_by_key(worth).expect("a set has places");
-        self.known[at] =
-            Some(Start { sender, cluster, heard: self.packets, answer: None, asked: [Asked::default(); 2] });
+        self.known[at] = Some(KnownStart {
+            sender,
+            cluster,
+            heard: self.packets,
+            answer: None,
+            asked: [Asked::default(); 2],
+        });
         self.waiting.retain(|waiting| waiting.at != at);
         at
     }
@@ -240,7 +245,7 @@ impl Presence {
     fn ask(&mut self, now: Nanos, at: usize, from: SocketAddr, elsewhere: bool) {
         let known = self.known[at].as_mut().expect("the caller has found it");
         let asked = &mut known.asked[usize::from(elsewhere)];
-        let waits = |waiting: &Waiting| (waiting.at, waiting.from) == (at, from);
+        let waits = |waiting: &PendingStart| (waiting.at, waiting.from) == (at, from);
         if now < asked.next() || self.waiting.iter().any(waits) {
             return;
         }
@@ -252,7 +257,7 @@ impl Presence {
         if self.waiting.is_full() {
             self.waiting.remove(0); // or recordings of a crowd would keep others from being asked
         }
-        let pushed = self.waiting.push(Waiting { at, from, elsewhere, until });
+        let pushed = self.waiting.push(PendingStart { at, from, elsewhere, until });
         assert!(pushed.is_ok(), "there was room");
         self.due = now;
     }

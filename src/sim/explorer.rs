@@ -9,7 +9,7 @@ use super::adversary::Adversary;
 use super::chance::Chance;
 use super::failure;
 use super::script::Script;
-use super::{Explored, Run, Story, Watch, World};
+use super::{Explored, SimulatedRun, Story, Watch, World};
 
 use std::collections::BTreeSet;
 
@@ -91,6 +91,11 @@ impl Explorer {
         }
         let old = self.branches.len().saturating_sub(BRANCHES);
         self.branches.drain(..old);
-        Explored { seed: world_seed, script, run: Run { world, result }, coverage: adversary.coverage }
+        Explored {
+            seed: world_seed,
+            script,
+            run: SimulatedRun { world, result },
+            coverage: adversary.coverage,
+        }
     }
 }

@@ -47,7 +47,7 @@ pub use trace::Trace;
 pub use world::World;
 
 /// What a script came to.
-pub struct Run {
+pub struct SimulatedRun {
     /// The world as it was left, with its story and its counts.
     pub world: World,
     /// How it failed, if it did.
@@ -55,7 +55,7 @@ pub struct Run {
 }
 
 /// Runs a script in a new world. A panic is a failure as any other.
-pub fn run(seed: u64, script: &Script, story: Story) -> Run {
+pub fn run(seed: u64, script: &Script, story: Story) -> SimulatedRun {
     run_watched(seed, script, story, Watch::default())
 }
 
@@ -65,7 +65,7 @@ pub struct Explored {
     pub seed: u64,
     /// What happened.
     pub script: Script,
-    pub run: Run,
+    pub run: SimulatedRun,
     pub coverage: SweepCoverage,
 }
 
@@ -79,9 +79,9 @@ pub struct Watch {
 }
 
 /// As [`run`].
-pub fn run_watched(seed: u64, script: &Script, story: Story, watch: Watch) -> Run {
+pub fn run_watched(seed: u64, script: &Script, story: Story, watch: Watch) -> SimulatedRun {
     let mut world = World::new(seed, story);
     world.watch(watch);
     let result = failure::catch(|| world.run(script));
-    Run { world, result }
+    SimulatedRun { world, result }
 }

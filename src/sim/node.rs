@@ -3,7 +3,7 @@
 use super::chance::Chance;
 use super::check::evidence::Evidence;
 use super::check::logs::Bond;
-use super::clock::Clock;
+use super::clock::DriftingClock;
 use super::disk::Disk;
 use super::failure::{Failure, hold};
 use super::packets::{PacketId, Packets};
@@ -149,7 +149,7 @@ pub struct Node {
     pub out: Outbox,
     /// Of an acceptor that keeps a log on a disk.
     pub journal: Option<Journal<Disk>>,
-    pub clock: Clock,
+    pub clock: DriftingClock,
     sockets: [Socket; SOCKETS],
     layout: Layout,
     /// Packets that a turn reads from a socket at most.
@@ -190,7 +190,7 @@ pub struct Node {
 pub struct Birth {
     pub setup: Setup,
     pub place: usize,
-    pub clock: Clock,
+    pub clock: DriftingClock,
     pub now: Nanos,
     /// Of each socket's receive buffer, bytes.
     pub space: u32,

@@ -6,7 +6,7 @@
 //! of its own, so it waits for no other one.
 
 use super::judge::judge;
-use super::listen::Listener;
+use super::listen::StatusListener;
 use super::metrics;
 use crate::interrupt::is_interrupted;
 use std::collections::VecDeque;
@@ -35,7 +35,7 @@ pub fn bind(address: SocketAddr) -> Result<TcpListener, String> {
 }
 
 /// Serves until a signal ends it.
-pub fn run(listener: &mut Listener, server: &TcpListener) -> Result<(), String> {
+pub fn run(listener: &mut StatusListener, server: &TcpListener) -> Result<(), String> {
     let mut connections = VecDeque::new();
     while !is_interrupted() {
         listener.listen(PAUSE, Some(server.as_fd()))?;

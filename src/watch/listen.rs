@@ -142,13 +142,13 @@ impl GroupReceiver {
 }
 
 /// Listens to the status of all processes.
-pub struct Listener {
+pub struct StatusListener {
     receiver: GroupReceiver,
     pub cluster: ClusterView,
 }
 
-impl Listener {
-    pub fn open(conf: &Conf) -> Result<Listener, String> {
+impl StatusListener {
+    pub fn open(conf: &Conf) -> Result<StatusListener, String> {
         if conf.status.is_none() {
             return Err(format!(
                 "{}: with `status off` no process reports its status; write `status 1s` and restart the processes",
@@ -158,7 +158,7 @@ impl Listener {
         let receiver = GroupReceiver::open(conf, Clock::start())?;
         let mut cluster = ClusterView::new(conf, conf.layout().cluster, receiver.clock.now());
         cluster.hosts = HostNames::load();
-        Ok(Listener { receiver, cluster })
+        Ok(StatusListener { receiver, cluster })
     }
 
     pub fn now(&self) -> Nanos {

@@ -5,7 +5,7 @@
 
 use super::cluster::{ClusterView, ListedProcess};
 use super::judge::judge;
-use super::listen::Listener;
+use super::listen::StatusListener;
 use super::process::ObservedProcess;
 use super::table::{needs_attention, process_lines};
 use crate::finding::{self, Finding, Severity, with_advice};
@@ -59,7 +59,7 @@ pub struct Dashboard {
 }
 
 /// Runs until the user presses `q`, or a signal ends it.
-pub fn run(listener: &mut Listener) -> Result<(), String> {
+pub fn run(listener: &mut StatusListener) -> Result<(), String> {
     if !std::io::stdout().is_terminal() {
         return Err("paxos top needs a terminal on stdout; use `paxos status` in scripts".into());
     }

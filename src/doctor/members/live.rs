@@ -33,7 +33,7 @@ struct MemberSocket {
     asks: Option<usize>,
 }
 
-struct Examination {
+struct MemberExamination {
     survey: MemberSurvey,
     lookup: Lookup,
     look_again: Nanos,
@@ -67,7 +67,7 @@ pub fn examine(conf: &Conf, options: &ExamineOptions) -> Result<(Facts, MemberSu
     let headers = usize::from(conf.mtu) - layout.packet + layout.trailer;
     let survey = MemberSurvey::new(records.collect(), conf.mtu, headers, clock::random());
     let members = members.into_iter().map(|(_, member)| member).collect();
-    let mut examination = Examination {
+    let mut examination = MemberExamination {
         survey,
         lookup: Lookup::start(members, conf.ip_version()).map_err(failed)?,
         look_again: 0,
@@ -89,7 +89,7 @@ pub fn examine(conf: &Conf, options: &ExamineOptions) -> Result<(Facts, MemberSu
     Ok((facts, examination.survey))
 }
 
-impl Examination {
+impl MemberExamination {
     fn run(&mut self, options: &ExamineOptions) -> io::Result<()> {
         let time = clock::nanos(options.time);
         let mut answering = 0;

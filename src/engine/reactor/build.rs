@@ -32,7 +32,7 @@ use wire::{ProcessId, Role};
 
 /// Who runs a reactor.
 #[derive(Debug)]
-pub enum Host {
+pub enum ReactorOwner {
     /// A program of its own. It ends with SIGTERM and SIGINT, reads its keys again with SIGHUP, and
     /// reports to its service manager.
     Program,
@@ -48,10 +48,10 @@ impl Reactor {
         id: u16,
         conf: &Conf,
         journal: Option<Journal<Files>>,
-        host: Host,
+        host: ReactorOwner,
     ) -> Result<(Reactor, Setup), String> {
         let poller = Arc::new(Poller::new().map_err(|error| system("wait for packets", error))?);
-        let is_program = matches!(host, Host::Program);
+        let is_program = matches!(host, ReactorOwner::Program);
         let (mut supervisor, mut signals) = (None, None);
         if is_program {
             supervisor = Supervisor::of_environment().unwrap_or_else(|sentence| {

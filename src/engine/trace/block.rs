@@ -7,20 +7,20 @@ use wire::pcapng::{self, FILLER_MIN};
 pub const SECTOR: usize = 4096;
 
 /// Room for records. It never grows, so it never moves.
-pub struct Block {
+pub struct TraceBlock {
     /// The bytes before `start` are only padding for alignment.
     bytes: Vec<u8>,
     start: usize,
     room: usize,
 }
 
-impl Block {
+impl TraceBlock {
     /// A block with room for this many bytes. Unused room takes no memory.
-    pub fn new(room: usize) -> Block {
+    pub fn new(room: usize) -> TraceBlock {
         let mut bytes: Vec<u8> = Vec::with_capacity(SECTOR + room + 2 * SECTOR);
         let start = bytes.as_ptr().align_offset(SECTOR).min(SECTOR);
         bytes.resize(start, 0);
-        Block { bytes, start, room }
+        TraceBlock { bytes, start, room }
     }
 
     /// The records. Callers may add as many bytes as are [`left`](Block::left).
@@ -71,7 +71,7 @@ mod tests {
     #[test]
     fn a_filled_block_is_whole_sectors_and_has_not_moved() {
         for length in (0..2 * SECTOR).step_by(4).chain([8 * SECTOR - 4, 8 * SECTOR]) {
-            let mut block = Block::new(8 * SECTOR);
+            let mut block = TraceBlock::new(8 * SECTOR);
             let place = block.bytes().as_ptr();
             assert_eq!(place.align_offset(SECTOR), 0);
             block.records().extend(std::iter::repeat_n(7, length));

@@ -7,7 +7,7 @@
 //! cache.
 
 use super::TraceOptions;
-use super::block::{Block, complete_sector, gap};
+use super::block::{TraceBlock, complete_sector, gap};
 use crate::engine::direct_file::DirectFile;
 use crate::engine::files::create_private;
 use crate::limits::{TRACE_BLOCK, TRACE_BLOCK_MIN, TRACE_MEMORY};
@@ -26,19 +26,19 @@ const DIRECT_MIN: usize = 64 << 10;
 /// The blocks that a process and its writer exchange, as the process sees them.
 pub struct Blocks {
     /// Empty blocks. The last one is reused first, because it is still in the processor's cache.
-    empty: Vec<Block>,
+    empty: Vec<TraceBlock>,
     /// How many blocks are with the writer, and not yet written.
     writing: usize,
     /// To the writer. The flag says that the disk is falling behind.
-    full: SyncSender<(Block, bool)>,
-    written: Receiver<Block>,
+    full: SyncSender<(TraceBlock, bool)>,
+    written: Receiver<TraceBlock>,
     /// The writer has stopped, because a write failed.
     pub over: bool,
 }
 
 impl Blocks {
     /// An empty block, unless the writer has all of them or has stopped.
-    pub fn take(&mut self) -> Option<Block> {
+    pub fn take(&mut self) -> Option<TraceBlock> {
         loop {
             match self.written.try_recv() {
                 Ok(block) => self.put_back(block),
@@ -52,7 +52,7 @@ impl Blocks {
     }
 
     /// Hands a block to the writer.
-    pub fn give(&mut self, block: Block) {
+    pub fn give(&mut self, block: TraceBlock) {
         if block.is_empty() {
             return self.empty.push(block);
         }
@@ -72,7 +72,7 @@ impl Blocks {
         }
     }
 
-    fn put_back(&mut self, mut block: Block) {
+    fn put_back(&mut self, mut block: TraceBlock) {
         block.clear();
         self.empty.push(block);
         self.writing -= 1;
@@ -128,7 +128,7 @@ impl Writer {
         // A file holds at least a few blocks.
         let room = (self.length_max / 4).clamp(TRACE_BLOCK_MIN, TRACE_BLOCK);
         // Unused blocks take no memory. While the disk keeps up, one or two are in use.
-        let empty: Vec<_> = (0..TRACE_MEMORY / room).map(|_| Block::new(room)).collect();
+        let empty: Vec<_> = (0..TRACE_MEMORY / room).map(|_| TraceBlock::new(room)).collect();
         let (full, blocks) = sync_channel(empty.len());
         let (done, written) = sync_channel(empty.len());
         let thread = std::thread::Builder::new().name("trace".into()).spawn(move || self.run(blocks, &done));
@@ -136,7 +136,7 @@ impl Writer {
         Ok(Blocks { empty, writing: 0, full, written, over: false })
     }
 
-    fn run(mut self, blocks: Receiver<(Block, bool)>, done: &SyncSender<Block>) {
+    fn run(mut self, blocks: Receiver<(TraceBlock, bool)>, done: &SyncSender<TraceBlock>) {
         yield_to_others();
         let mut result = self.write_header();
         while result.is_ok()
@@ -157,7 +157,7 @@ impl Writer {
     }
 
     /// `behind`: the disk is falling behind, so the block goes through the cache.
-    fn write(&mut self, block: &mut Block, behind: bool) -> io::Result<()> {
+    fn write(&mut self, block: &mut TraceBlock, behind: bool) -> io::Result<()> {
         let direct = self.direct.is_some() && !behind && block.len() >= DIRECT_MIN;
         let before = if direct { gap(self.length) } else { 0 };
         if direct {

@@ -8,7 +8,7 @@ const B1: Ballot = Ballot::new(1, 1, 1);
 const B2: Ballot = Ballot::new(2, 2, 2);
 const SPACE: u32 = 160_000;
 const SUSPECT: Nanos = 5_000 * MS;
-/// 1,000 bytes at what they cost.
+/// What a packet of 1,000 bytes takes in a receive buffer.
 const COST: u64 = 1000 + PACKET_COST;
 
 fn outbox() -> Outbox {

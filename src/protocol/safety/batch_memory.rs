@@ -12,7 +12,7 @@ const TOUCH: usize = 128 << 10;
 /// Blocks that are free may be a quarter of those in use, and this many more. The system gets the
 /// others back, one with each new block: all at once would stall the acceptor.
 const FREE: usize = 64;
-/// Bytes of a block that is there before it is needed.
+/// Bytes of each block that is reserved in advance.
 const RESERVED: usize = 64 << 20;
 
 /// Makes the system provide the memory for zeroed bytes that will be written soon. The function may

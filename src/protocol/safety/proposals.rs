@@ -10,6 +10,7 @@
 //! does not know decided.
 
 mod checkpoints;
+mod entries;
 
 use super::ballots::{Ballots, Stage};
 use super::batch_copy::BatchCopy;
@@ -19,15 +20,12 @@ use super::log_state::LogState;
 use super::phase1::Phase1;
 use super::quorum::{Acceptors, Lives, lives};
 use super::ranges::first_ranges;
-use super::sessions::{EntryVerdict, Session, Sessions, tail};
+use super::sessions::{EntryVerdict, Session, Sessions};
 use super::window::{InstanceWindow, SlotLayout, VoteNews};
 use crate::planted::{Bug, planted};
 use crate::protocol::Setup;
 use core::net::SocketAddr;
-use wire::{
-    BATCH_AT, Ballot, Batch, Body, Entry, EntryHeader, Packet, Phase2a, RANGES_MAX, Range, Watermark,
-};
-use zerocopy::IntoBytes;
+use wire::{BATCH_AT, Ballot, Batch, Body, Entry, Packet, Phase2a, RANGES_MAX, Range, Watermark};
 
 /// Where submitted entries go.
 pub trait EntryLog {
@@ -475,33 +473,5 @@ impl Proposals {
         self.state.instance(batch, self.window.tail(instance), each);
         self.begin_checkpoint();
         true
-    }
-}
-
-impl EntryLog for Proposals {
-    fn session(&self, client: u16) -> &Session {
-        self.state.sessions.get(client)
-    }
-
-    /// Appends an entry to the batch that is being filled.
-    fn append(&mut self, entry: Entry<'_>) -> bool {
-        if !self.takes_new() {
-            return false;
-        }
-        let (header, tail) = (EntryHeader::of(&entry), tail(&entry));
-        for _ in 0..2 {
-            if !self.open {
-                if self.proposed_until - self.window.frontier() >= self.pipeline {
-                    return false;
-                }
-                self.window.open(self.proposed_until, self.ballots.own());
-                self.open = true;
-            }
-            if self.window.append(self.proposed_until, [header.as_bytes(), entry.piece], tail) {
-                return true;
-            }
-            self.close_batch();
-        }
-        unreachable!("an entry of a packet fits an empty batch");
     }
 }

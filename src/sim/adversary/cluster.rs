@@ -5,7 +5,7 @@ use crate::sim::chance::Chance;
 
 /// What a run has to begin with.
 #[derive(Clone)]
-pub(super) struct Cluster {
+pub(super) struct ClusterShape {
     pub acceptors: u64,
     pub proposers: u64,
     pub learners: u64,
@@ -34,16 +34,16 @@ pub(super) struct Cluster {
     pub is_long: bool,
 }
 
-impl Cluster {
+impl ClusterShape {
     /// Draws a cluster in which faults of this area can do harm. `None`: one for drills.
-    pub fn new(chance: &mut Chance, focus: Option<Area>) -> Cluster {
+    pub fn new(chance: &mut Chance, focus: Option<Area>) -> ClusterShape {
         let acceptors = match focus {
             Some(Area::Memory) => chance.pick(&[3, 3, 3, 4, 5, 5, 5]),
             Some(Area::Disks | Area::Sessions) => chance.pick(&[1, 3, 3, 3, 3]),
             _ => chance.pick(&[1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7]),
         };
         let storms = focus.is_some();
-        Cluster {
+        ClusterShape {
             acceptors,
             proposers: chance.pick(&[1, 2, 2, 2, 2, 3, 3, 4]),
             learners: chance.pick(&[1, 1, 1, 1, 1, 2, 2, 2, 2, 5]),
@@ -68,7 +68,8 @@ impl Cluster {
 impl Adversary {
     /// Starts the cluster.
     pub(super) fn begin(&mut self) {
-        let Cluster { acceptors, proposers, learners, durable, beyond, suspect, packet, .. } = self.cluster;
+        let ClusterShape { acceptors, proposers, learners, durable, beyond, suspect, packet, .. } =
+            self.cluster;
         self.say(if beyond { "beyond what is claimed" } else { "within what is claimed" });
         if self.cluster.unicast {
             self.say("there is no multicast");

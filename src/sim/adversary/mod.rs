@@ -17,7 +17,7 @@ mod siege;
 use super::chance::Chance;
 use super::coverage::SweepCoverage;
 use super::world::World;
-use cluster::Cluster;
+use cluster::ClusterShape;
 pub(super) use faults::FAULTS;
 use faults::{Area, KINDS, TAKEOVERS};
 use std::collections::VecDeque;
@@ -46,7 +46,7 @@ enum Episode {
 #[derive(Clone)]
 pub struct Adversary {
     chance: Chance,
-    cluster: Cluster,
+    cluster: ClusterShape,
     /// By kind of fault: its weight; 0 if this run has none of it.
     faults: Vec<u64>,
     /// The longest waits between two faults, microseconds.
@@ -71,7 +71,7 @@ impl Adversary {
         let focus = chance
             .percent(70)
             .then(|| chance.pick(&[Leaders, Leaders, Memory, Memory, Disks, Sessions, CatchUp, Network]));
-        let cluster = Cluster::new(&mut chance, focus);
+        let cluster = ClusterShape::new(&mut chance, focus);
         let mut adversary = Adversary::of(cluster, focus, chance);
         adversary.say("waits end after 1500 events");
         adversary.begin();
@@ -89,7 +89,7 @@ impl Adversary {
         Adversary { coverage, ..Adversary::of(self.cluster.clone(), self.focus, chance) }
     }
 
-    fn of(cluster: Cluster, focus: Option<Area>, mut chance: Chance) -> Adversary {
+    fn of(cluster: ClusterShape, focus: Option<Area>, mut chance: Chance) -> Adversary {
         let share = chance.pick(&[5, 15, 40]);
         let weigh = |(_, area, _): &(_, Area, _)| match Some(*area) == focus {
             true => chance.pick(&[0, 2, 6, 12]),

@@ -37,7 +37,7 @@ impl Bond {
     }
 }
 
-/// Whether a process holds something of its log, so that it can be of no other.
+/// Whether a process holds a part of its log. Then it must not follow another log.
 pub fn holds(node: &Node) -> bool {
     match &node.actor {
         Actor::Acceptor(acceptor) => acceptor.store().top() > 0,

@@ -12,7 +12,7 @@ use crate::protocol::{Nanos, Setup, listens_to};
 use crate::sim::budget::Budget;
 use crate::sim::chance::Chance;
 use crate::sim::check::Checker;
-use crate::sim::clock::Clock;
+use crate::sim::clock::DriftingClock;
 use crate::sim::failure::Failure;
 use crate::sim::network::Who;
 use crate::sim::node::{self, Actor, Birth, LearnerView, Node};
@@ -116,7 +116,7 @@ impl World {
             (None, Memory::default())
         };
         let place = self.place(role, id);
-        let clock = Clock::new(self.now, self.conditions.drift, &mut self.chance);
+        let clock = DriftingClock::new(self.now, self.conditions.drift, &mut self.chance);
         let read_max = if self.conditions.alone { TURN_ENOUGH } else { TURN_PACKETS };
         let roster = self.roster(me);
         let birth = Birth {

@@ -21,7 +21,7 @@ pub(in crate::sim) struct Storage {
     pub segment_len: u64,
     /// Whether disks must be remembered as they were.
     pub remembers: bool,
-    /// By acceptor: those of acceptors that do not run.
+    /// The disks of the acceptors that are down, by id.
     disks: BTreeMap<u16, Disk>,
     /// By acceptor: its disk at its last start.
     older: BTreeMap<u16, Disk>,

@@ -11,7 +11,7 @@ use crate::{Ballot, JoinAnswer, LIVES_MAX, Packet, Phase1b, Phase2b, Range, Rang
 use zerocopy::byteorder::big_endian::U64;
 
 impl Judge {
-    /// An acceptor names the ballot that it has promised, and the life that it speaks from, if it says so.
+    /// Judges the promise that a packet of an acceptor names. Some packets also name its life.
     pub(super) fn promises(
         &mut self,
         at: usize,

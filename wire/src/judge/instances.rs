@@ -15,7 +15,7 @@ const FAR: u32 = 64;
 
 /// Entries of one session that follow each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Entries {
+pub struct EntrySpan {
     pub client: u16,
     pub incarnation: u64,
     pub first: u64,
@@ -50,7 +50,7 @@ pub struct Proposal {
     pub early: bool,
     /// Where it was seen first: its 2a, a repair, or a vote for it.
     pub place: Place,
-    pub entries: Vec<Entries>,
+    pub entries: Vec<EntrySpan>,
     pub votes: heapless::Vec<Vote, VOTES>,
 }
 
@@ -274,7 +274,7 @@ impl Instance {
         }
         (proposal.digest, proposal.place) = (Some(digest), place);
         for entry in batch.entries() {
-            let next = Entries {
+            let next = EntrySpan {
                 client: entry.client,
                 incarnation: entry.incarnation,
                 first: entry.number,

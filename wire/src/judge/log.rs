@@ -7,7 +7,7 @@ use super::instances::{Alarm, Instance, Instances, Stance, Vote};
 use super::members::Members;
 use super::place::Place;
 use super::rule::Rule;
-use super::sessions::Sessions;
+use super::sessions::JudgedSessions;
 use crate::{Ballot, Batch, LIVES_MAX, MIGRATION, Range, RangeRecord, Run};
 use std::collections::VecDeque;
 
@@ -32,7 +32,7 @@ pub struct Log {
     voted: Vec<Voted>,
     /// Instances below are decided, as the capture shows, or are given up.
     pub frontier: u64,
-    pub sessions: Sessions,
+    pub sessions: JudgedSessions,
     pub doubts: Doubts,
     /// Where nothing can be told at once: how far all was said to be decided, and where, both rising.
     pub pending: VecDeque<(u64, Place)>,
@@ -69,7 +69,7 @@ impl Log {
             stances: Vec::new(),
             voted: Vec::new(),
             frontier: base,
-            sessions: Sessions::default(),
+            sessions: JudgedSessions::default(),
             doubts: Doubts::default(),
             pending: VecDeque::new(),
             began: base,

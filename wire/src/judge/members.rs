@@ -34,7 +34,7 @@ pub struct Speaker {
     pub let_in: bool,
 }
 
-/// A life that tells what it accepted, though its helpers' answers make it blind.
+/// An acceptor has reported what it accepted, although its helpers' answers show that it may have forgotten some.
 #[derive(Clone, Debug)]
 pub struct Seeing {
     pub acceptor: u16,

@@ -1,13 +1,13 @@
 //! The clients' sessions as the decided instances make them: how many entries of each are decided.
 
-use super::instances::Entries;
+use super::instances::EntrySpan;
 use super::place::Place;
 use std::collections::BTreeMap;
 
 /// Sessions and the number of the entry that each expects next, at the frontier of a log. There is one for
 /// each client id, of which there are 65,536.
 #[derive(Default)]
-pub struct Sessions {
+pub struct JudgedSessions {
     table: BTreeMap<u16, (u64, u64)>,
     /// The first instance of which the capture does not show what was decided: nothing is known from there on.
     pub lost: Option<u64>,
@@ -32,9 +32,9 @@ pub enum Verdict {
     Replaced,
 }
 
-impl Sessions {
+impl JudgedSessions {
     /// An instance is decided with these entries: each counts once, in its session's order.
-    pub fn apply(&mut self, entries: &[Entries]) {
+    pub fn apply(&mut self, entries: &[EntrySpan]) {
         if self.lost.is_some() {
             return;
         }
@@ -85,13 +85,13 @@ impl Sessions {
 mod tests {
     use super::*;
 
-    fn entries(incarnation: u64, first: u64, count: u64) -> Entries {
-        Entries { client: 1, incarnation, first, count }
+    fn entries(incarnation: u64, first: u64, count: u64) -> EntrySpan {
+        EntrySpan { client: 1, incarnation, first, count }
     }
 
     #[test]
     fn entries_count_once_in_order_and_a_later_start_takes_over_with_its_first_entry() {
-        let mut sessions = Sessions::default();
+        let mut sessions = JudgedSessions::default();
         sessions.apply(&[entries(5, 0, 3), entries(5, 4, 1), entries(5, 1, 2)]);
         assert_eq!(sessions.judge(1, 5, 3), Verdict::Right);
         assert_eq!(sessions.judge(1, 5, 4), Verdict::TooMuch, "entry 3 is missing");
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn behind_what_is_not_known_nothing_is_judged_to_be_too_much() {
-        let mut sessions = Sessions::default();
+        let mut sessions = JudgedSessions::default();
         sessions.apply(&[entries(5, 0, 3)]);
         sessions.lose(1);
         sessions.apply(&[entries(5, 3, 3)]);

@@ -24,7 +24,7 @@ mod report;
 mod tests;
 
 pub use crate::judge::Rule;
-pub use report::{Report, Violation};
+pub use report::{CheckReport, Violation};
 
 use crate::Packet;
 use crate::judge::{Judge, Place};
@@ -45,14 +45,14 @@ pub enum Order {
 }
 
 /// Checks all inputs. Afterwards [`look_up`] finds the lines of the packets that prove a violation.
-pub fn check(inputs: Vec<CaptureInput>, order: Order, host: &mut dyn Host) -> Report {
+pub fn check(inputs: Vec<CaptureInput>, order: Order, host: &mut dyn Host) -> CheckReport {
     let mut checker = CaptureChecker::new(inputs.len(), order);
     Merge::new(inputs).each(host, |at, datagram| checker.datagram(at, datagram));
     checker.finish()
 }
 
 /// Reads an input once more, to find the lines of the packets that prove a violation.
-pub fn look_up(report: &mut Report, input: usize, mut stream: impl DatagramStream) {
+pub fn look_up(report: &mut CheckReport, input: usize, mut stream: impl DatagramStream) {
     let wanted = report.wanted(input);
     let mut next = wanted.iter().peekable();
     let mut spare = Vec::new();
@@ -73,7 +73,7 @@ pub fn look_up(report: &mut Report, input: usize, mut stream: impl DatagramStrea
 struct CaptureChecker {
     order: Order,
     judge: Judge,
-    report: Report,
+    report: CheckReport,
     ordinal: u64,
 }
 
@@ -85,7 +85,7 @@ impl CaptureChecker {
             Order::AsHappened => true,
             Order::Unknown => false,
         };
-        CaptureChecker { order, judge: Judge::new(ordered), report: Report::default(), ordinal: 0 }
+        CaptureChecker { order, judge: Judge::new(ordered), report: CheckReport::default(), ordinal: 0 }
     }
 
     /// Checks the next datagram of an input.

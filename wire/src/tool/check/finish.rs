@@ -1,7 +1,7 @@
 //! The end of a check. It decides which doubts are broken rules, and which the captures cannot settle.
 
 use super::CaptureChecker;
-use super::report::{Report, Unjudged};
+use super::report::{CheckReport, Unjudged};
 use crate::Role;
 use crate::judge::doubts::{Doubt, Doubts};
 use crate::judge::log::Log;
@@ -48,7 +48,7 @@ fn add(reasons: &mut Vec<Reason>, rule: Rule, what: String, instances: Option<(u
 
 impl CaptureChecker {
     /// Settles all doubts, and returns the report.
-    pub fn finish(mut self) -> Report {
+    pub fn finish(mut self) -> CheckReport {
         let mut logs = core::mem::take(&mut self.judge.logs);
         for log in &mut logs {
             self.finish_log(log);

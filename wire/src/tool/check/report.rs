@@ -35,9 +35,9 @@ pub(super) struct Unjudged {
     pub text: String,
 }
 
-/// What a check found. [`Report::text`] and [`Report::json`] print it.
+/// What a check found. [`CheckReport::text`] and [`CheckReport::json`] print it.
 #[derive(Debug, Default)]
-pub struct Report {
+pub struct CheckReport {
     /// Packets that passed all checks of their format.
     pub packets: u64,
     /// Packets of proposers and acceptors that an earlier frame had shown.
@@ -60,7 +60,7 @@ pub struct Report {
     pub(super) counts: Vec<(Rule, Count)>,
 }
 
-impl Report {
+impl CheckReport {
     /// Whether no rule was found to be broken.
     pub fn is_fine(&self) -> bool {
         self.violations.is_empty()

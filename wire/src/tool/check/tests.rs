@@ -180,7 +180,7 @@ impl Bench {
     }
 
     /// Everybody goes on, long afterwards.
-    fn report(mut self) -> Report {
+    fn report(mut self) -> CheckReport {
         self.frame += 20_000;
         let senders: Vec<(u8, u16, u64)> = self.sequences.keys().copied().collect();
         for (role, id, incarnation) in senders.repeat(3) {

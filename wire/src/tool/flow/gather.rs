@@ -286,7 +286,7 @@ impl Gather {
 
 /// What is known of the arrival of an event at a receiver.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Evidence {
+pub enum ArrivalEvidence {
     /// The receiver's trace shows it at this time, ns.
     Seen(i128),
     /// The receiver listens to the destination, but no trace shows whether the event arrived.
@@ -298,7 +298,7 @@ pub enum Evidence {
 impl Gathered {
     /// The receivers of an event, as indices of processes. `None` if nothing shows who listens to
     /// its destination.
-    pub fn receivers(&self, event: &DrawnEvent) -> Option<Vec<(usize, Evidence)>> {
+    pub fn receivers(&self, event: &DrawnEvent) -> Option<Vec<(usize, ArrivalEvidence)>> {
         let destinations = || [event.destination].into_iter().chain(event.copies.iter().copied());
         let audiences: Vec<Audience> = destinations().map(|to| self.addresses.audience(to)).collect();
         let during = |from: i128, to: i128| from < event.first_ns && event.last_ns < to;
@@ -321,12 +321,14 @@ impl Gathered {
                 continue;
             }
             let way = match receipt {
-                Some(receipt) if receipt.count < event.count => Evidence::Lost(event.count - receipt.count),
-                Some(receipt) => Evidence::Seen(receipt.time_ns),
-                None if traced(process.id) => Evidence::Lost(event.count),
+                Some(receipt) if receipt.count < event.count => {
+                    ArrivalEvidence::Lost(event.count - receipt.count)
+                }
+                Some(receipt) => ArrivalEvidence::Seen(receipt.time_ns),
+                None if traced(process.id) => ArrivalEvidence::Lost(event.count),
                 None if process.born_ns.is_some_and(|born| event.last_ns < born) => continue,
                 None if process.absent_ns.iter().any(|(from, to)| during(*from, *to)) => continue,
-                None => Evidence::Inferred,
+                None => ArrivalEvidence::Inferred,
             };
             all.push((at, way));
         }

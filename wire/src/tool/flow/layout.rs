@@ -4,7 +4,7 @@
 //! moved apart. A long silence is shortened and marked.
 
 use super::event::DrawnEvent;
-use super::gather::{Evidence, Gathered};
+use super::gather::{ArrivalEvidence, Gathered};
 use crate::Role;
 use crate::tool::text::RelativeTime;
 
@@ -61,7 +61,7 @@ pub struct Row {
 pub struct Arrow {
     pub column: usize,
     pub y: f64,
-    pub way: Evidence,
+    pub way: ArrivalEvidence,
 }
 
 /// A label of the axis.
@@ -148,14 +148,14 @@ fn columns(gathered: &Gathered) -> Vec<f64> {
     columns
 }
 
-type Ways = Option<Vec<(usize, Evidence)>>;
+type Ways = Option<Vec<(usize, ArrivalEvidence)>>;
 
 /// The times of all sent events, with their indices, and of all known arrivals.
 fn points(events: &[DrawnEvent], ways: &[Ways]) -> Vec<(i128, Option<usize>)> {
     let mut points: Vec<_> =
         events.iter().enumerate().map(|(at, event)| (event.first_ns, Some(at))).collect();
     for (_, way) in ways.iter().flatten().flatten() {
-        if let Evidence::Seen(time_ns) = way {
+        if let ArrivalEvidence::Seen(time_ns) = way {
             points.push((*time_ns, None));
         }
     }
@@ -261,7 +261,7 @@ fn arrows(gathered: &Gathered, ways: Vec<Ways>, axis: &Axis, columns: &[f64], ro
         let row = &mut rows[at];
         row.unknown = ways.is_none();
         let ways = ways.unwrap_or_default();
-        let seen = |way: &Evidence| matches!(way, Evidence::Seen(time_ns) if *time_ns > event.first_ns);
+        let seen = |way: &ArrivalEvidence| matches!(way, ArrivalEvidence::Seen(time_ns) if *time_ns > event.first_ns);
         let distance = |column: usize| (columns[column] - columns[row.column]).abs().max(1.0);
         let slope = |left: bool| {
             let side = ways.iter().filter(|(column, way)| !seen(way) && (*column < row.column) == left);
@@ -271,7 +271,7 @@ fn arrows(gathered: &Gathered, ways: Vec<Ways>, axis: &Axis, columns: &[f64], ro
         let slopes = [slope(false), slope(true)];
         for (column, way) in ways {
             let y = match way {
-                Evidence::Seen(time_ns) if seen(&way) => axis.y(time_ns).max(row.y),
+                ArrivalEvidence::Seen(time_ns) if seen(&way) => axis.y(time_ns).max(row.y),
                 _ => row.y + distance(column) * slopes[usize::from(column < row.column)],
             };
             row.arrows.push(Arrow { column, y, way });

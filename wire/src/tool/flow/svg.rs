@@ -2,7 +2,7 @@
 
 use super::escape::Escaped;
 use super::event::{DrawnEvent, Outcome, shortened};
-use super::gather::{Evidence, Gathered, Participant};
+use super::gather::{ArrivalEvidence, Gathered, Participant};
 use super::layout::{Arrow, CHARACTER, Diagram, LABEL_STEP, Row, layout, seconds, short};
 use crate::tool::text::TextBuffer;
 use crate::{Kind, Role};
@@ -111,10 +111,10 @@ fn receivers(all: &Gathered, row: &Row) -> String {
     let receiver = |arrow: &Arrow| {
         let process = all.processes[arrow.column].id;
         match arrow.way {
-            Evidence::Seen(time_ns) => format!("{process} at {}", seconds(time_ns)),
-            Evidence::Inferred => process.to_string(),
-            Evidence::Lost(1) => format!("{process} lost"),
-            Evidence::Lost(count) => format!("{process} {count} lost"),
+            ArrivalEvidence::Seen(time_ns) => format!("{process} at {}", seconds(time_ns)),
+            ArrivalEvidence::Inferred => process.to_string(),
+            ArrivalEvidence::Lost(1) => format!("{process} lost"),
+            ArrivalEvidence::Lost(count) => format!("{process} {count} lost"),
         }
     };
     let receivers: Vec<String> = row.arrows.iter().map(receiver).collect();
@@ -124,11 +124,11 @@ fn receivers(all: &Gathered, row: &Row) -> String {
 fn ways(to: &mut TextBuffer, layout: &Diagram, row: &Row, several: bool) {
     let (x, y) = (layout.columns[row.column], row.y);
     let more = if several { " many" } else { "" };
-    let of = |kind: fn(&Evidence) -> bool| {
+    let of = |kind: fn(&ArrivalEvidence) -> bool| {
         row.arrows.iter().filter(move |arrow| kind(&arrow.way)).collect::<Vec<_>>()
     };
     let end = |arrow: &Arrow| (layout.columns[arrow.column], arrow.y);
-    let guessed = of(|way| matches!(way, Evidence::Inferred));
+    let guessed = of(|way| matches!(way, ArrivalEvidence::Inferred));
     if !guessed.is_empty() {
         write!(to, r#"<path class="a guess{more}" d=""#);
         // On each side, one line reaches to the farthest receiver.
@@ -143,7 +143,7 @@ fn ways(to: &mut TextBuffer, layout: &Diagram, row: &Row, several: bool) {
         }
         to.0.push_str("\"/>");
     }
-    let seen = of(|way| matches!(way, Evidence::Seen(_)));
+    let seen = of(|way| matches!(way, ArrivalEvidence::Seen(_)));
     if !seen.is_empty() {
         write!(to, r#"<path class="a{more}" d=""#);
         for arrow in seen {
@@ -152,7 +152,7 @@ fn ways(to: &mut TextBuffer, layout: &Diagram, row: &Row, several: bool) {
         }
         to.0.push_str("\"/>");
     }
-    for arrow in of(|way| matches!(way, Evidence::Lost(_))) {
+    for arrow in of(|way| matches!(way, ArrivalEvidence::Lost(_))) {
         let (end_x, end_y) = end(arrow);
         let at = (end_x - 14.0 * (end_x - x).signum(), end_y - 1.0);
         write!(to, r#"<path class="a lost" d="M{x:.0} {y:.1}L{:.1} {:.1}"#, at.0, at.1);

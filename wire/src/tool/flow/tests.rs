@@ -1,7 +1,7 @@
 //! What is drawn of small runs made by hand.
 
 use super::event::Outcome;
-use super::gather::{Evidence, Gather, Gathered};
+use super::gather::{ArrivalEvidence, Gather, Gathered};
 use super::*;
 use crate::Role;
 use crate::pcapng;
@@ -29,7 +29,7 @@ fn drawn(files: &[Vec<u8>], format: PictureFormat, title: &str) -> String {
 const A2: SenderId = SenderId { role: Role::Acceptor, id: 2 };
 
 /// The ways of the events that have this label.
-fn ways(all: &Gathered, label: &str) -> Vec<(String, Evidence)> {
+fn ways(all: &Gathered, label: &str) -> Vec<(String, ArrivalEvidence)> {
     let events = all.events.iter().filter(|event| event.label() == label);
     let receivers = events.flat_map(|event| all.receivers(event).unwrap_or_default());
     receivers.map(|(at, way)| (all.processes[at].id.to_string(), way)).collect()
@@ -112,10 +112,10 @@ fn the_trace_of_a_receiver_shows_when_it_came_and_what_was_lost() {
     let trace = run.pcap(5, usize::MAX, |at| at != lost);
     let all = gathered(&[run.whole(), trace], vec![None, Some(A2)], 1000);
     let way = |label| ways(&all, label).into_iter().find(|(who, _)| who == "A2").map(|(_, way)| way);
-    assert_eq!(way("2a i0"), Some(Evidence::Seen(1_015_000)));
-    assert_eq!(way("2a i1"), Some(Evidence::Lost(1)));
+    assert_eq!(way("2a i0"), Some(ArrivalEvidence::Seen(1_015_000)));
+    assert_eq!(way("2a i1"), Some(ArrivalEvidence::Lost(1)));
     let others = ways(&all, "2a i1").into_iter().filter(|(who, _)| who != "A2");
-    assert!(others.into_iter().all(|(_, way)| way == Evidence::Inferred));
+    assert!(others.into_iter().all(|(_, way)| way == ArrivalEvidence::Inferred));
     let mut text = TextBuffer::default();
     svg::picture(&mut text, &all, "losses", true);
     assert!(text.0.contains("class=\"a lost\"") && text.0.contains("A2 lost"), "{}", text.0);
@@ -146,7 +146,7 @@ fn a_trace_says_whose_it_is_and_what_happened_and_that_is_drawn() {
     let all = gathered(&[run.whole(), trace.clone()], vec![None, None], 1000);
     assert_eq!(
         ways(&all, "2a i0").into_iter().find(|(who, _)| who == "A2"),
-        Some(("A2".into(), Evidence::Seen(1_015_000)))
+        Some(("A2".into(), ArrivalEvidence::Seen(1_015_000)))
     );
     let mut text = TextBuffer::default();
     svg::picture(&mut text, &all, "a trace", true);

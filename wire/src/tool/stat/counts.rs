@@ -84,11 +84,11 @@ struct SenderCounts {
     anywhere: SequenceWindow,
     /// By file.
     places: Vec<Option<SequenceWindow>>,
-    destinations: BTreeMap<SocketAddr, Destination>,
+    destinations: BTreeMap<SocketAddr, DestinationCounts>,
 }
 
 /// The packets of one sender to one address.
-struct Destination {
+struct DestinationCounts {
     /// Distinct packets in all files together.
     sent: u64,
     /// By file.
@@ -187,7 +187,7 @@ impl SenderCounts {
             Some(destination) => destination,
             None if known == DESTINATIONS_MAX => return,
             None => {
-                let new = Destination { sent: 0, seen: vec![Coverage::default(); files] };
+                let new = DestinationCounts { sent: 0, seen: vec![Coverage::default(); files] };
                 self.destinations.entry(destination).or_insert(new)
             }
         };

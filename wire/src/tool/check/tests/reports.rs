@@ -22,8 +22,9 @@ fn what_is_told_names_the_packets_that_prove_it() {
 
 #[test]
 fn a_check_that_had_nothing_to_judge_says_so() {
-    let told =
-        |report: &Report| report.unjudged.iter().map(|unjudged| unjudged.text.clone()).collect::<Vec<_>>();
+    let told = |report: &CheckReport| {
+        report.unjudged.iter().map(|unjudged| unjudged.text.clone()).collect::<Vec<_>>()
+    };
     let report = CaptureChecker::new(1, Order::Guess).finish();
     assert_eq!(told(&report), ["anything: no whole packet of ours is in the captures"]);
 
