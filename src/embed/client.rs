@@ -343,7 +343,7 @@ impl ClientShared {
     fn tell(&self, state: &mut ClientState) {
         if state.sleepers > 0 {
             self.changed.notify_all();
-            if state.role.is_half_free() || state.ended.is_some() {
+            if state.role.has_much_room() || state.ended.is_some() {
                 self.has_room.notify_all();
             }
         }

@@ -252,9 +252,9 @@ impl Client {
         free > 1 && (free as usize - 1) * (self.room - 2 * END) > length
     }
 
-    /// Whether at least half of the packets are free that it can keep.
-    pub fn is_half_free(&self) -> bool {
-        self.closed_until - self.decided_until <= self.slots.len() as u64 / 2
+    /// Whether an eighth of the packets that it can keep is free. To wait for more would let the cluster run dry.
+    pub fn has_much_room(&self) -> bool {
+        8 * (self.closed_until - self.decided_until) <= 7 * self.slots.len() as u64
     }
 
     /// Begins this session in the log, if it has not begun. That ends the earlier ones of this client
