@@ -158,12 +158,12 @@ fn a_replica_goes_on_behind_its_snapshot() {
 /// Acceptors keep little.
 const FORGETFUL: &str = "heartbeat 100ms\nsuspect 1s\nkeep 16MiB\n";
 
-/// Submits 480 commands of 128 KiB. Then a new replica cannot get the state from the log. Longer commands
+/// Submits commands of 128 KiB. Then a new replica cannot get the state from the log. Longer commands
 /// would make checkpoints long, and so too rare.
-fn outgrow_the_log(replica: &Replica<impl StateMachine>, config: &Config) {
+fn outgrow_the_log(replica: &Replica<impl StateMachine>, config: &Config, commands: u16) {
     replica.read(PATIENCE, |_| ()).expect("it runs");
     thread::sleep(Duration::from_secs(1)); // a new leader lets nobody trim
-    for number in 0..480_u16 {
+    for number in 0..commands {
         replica.call(&vec![number as u8; 128 << 10], PATIENCE).expect("a reply");
     }
     let mut learner = Learner::open(config, 9, Position::START).expect("it starts");
@@ -194,9 +194,9 @@ fn a_replica_that_starts_too_late_gets_the_state_of_another_one() {
             Replica::open(&config, id, directory, Text::<true>::default()).expect("it starts")
         };
         let first = open(1);
-        outgrow_the_log(&first, &config);
+        outgrow_the_log(&first, &config, 480);
         let late = open(2);
-        assert_eq!(late.read(PATIENCE, |text| text.0.len()), Ok(60 << 20));
+        assert_eq!(late.call(b"", PATIENCE), Ok((60 << 20).to_string().into_bytes()));
         late.call(b"the end", PATIENCE).expect("a reply");
         let states = [&first, &late].map(|replica| replica.read(PATIENCE, Text::clone).expect("it runs"));
         assert!(states[0] == states[1]);
@@ -246,19 +246,25 @@ fn a_late_replica_shows_no_half_state_and_answers_calls_after_one_that_it_skippe
             .expect("it starts")
     };
     let first = open(1);
-    outgrow_the_log(&first, &config);
-    let late = open(2);
-    let verdict = begun.recv_timeout(PATIENCE).expect("it asks the other one");
+    let late = &open(2);
+    late.read(PATIENCE, |_| ()).expect("it runs");
     thread::scope(|scope| {
-        let skipped = scope.spawn(|| late.call(b"x", Duration::MAX));
-        let seen = scope.spawn(|| late.read_local(|state| state.count));
-        while first.read(PATIENCE, |state| state.count).expect("it runs") < 481 {}
+        // It applies nothing while it is read. Acceptors keep four times as much for it.
+        let skipped = late.read_local(|_| {
+            outgrow_the_log(&first, &config, 880);
+            let skipped = scope.spawn(|| late.call(b"x", PATIENCE));
+            while first.read(PATIENCE, |state| state.count).expect("it runs") < 881 {}
+            skipped
+        });
+        let verdict = begun.recv_timeout(PATIENCE).expect("it asks the other one");
+        let (seen, asked) = (scope.spawn(|| late.read_local(|state| state.count)), Instant::now());
         verdict.send(false).expect("it waits");
         begun.recv_timeout(PATIENCE).expect("it tries again").send(true).expect("it waits");
-        assert_eq!(seen.join().expect("no panic"), Ok(481));
-        assert_eq!(skipped.join().expect("no panic"), Err(Error::TimedOut));
+        assert_eq!(seen.join().expect("no panic"), Ok(881));
+        assert_eq!(skipped.expect("it runs").join().expect("no panic"), Err(Error::TimedOut));
+        assert!(asked.elapsed() < PATIENCE / 2, "the caller is told at once");
     });
-    assert_eq!(late.call(b"x", PATIENCE), Ok(482_u64.to_be_bytes().into()));
+    assert_eq!(late.call(b"x", PATIENCE), Ok(882_u64.to_be_bytes().into()));
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod worker;
 
 use super::snapshot::SnapshotDirectory;
 use super::{Client, Config, Error, Learner, Position, Value, spawn};
+use crate::limits::VALUE_MAX;
 use crate::protocol;
 use polling::Poller;
 use snapshots::Snapshots;
@@ -68,6 +69,11 @@ const LOOK: Duration = Duration::from_millis(100);
 /// How long a wait may take now that must end at this time; [`LOOK`] if it need not end.
 fn left(deadline: Option<Instant>) -> Duration {
     deadline.map_or(LOOK, |deadline| deadline.saturating_duration_since(Instant::now()))
+}
+
+/// The time until the deadline, if there is one.
+fn all_left(deadline: Option<Instant>) -> Duration {
+    deadline.map_or(Duration::MAX, |_| left(deadline))
 }
 
 /// A state machine that applies all commands of the cluster, and submits some.
@@ -176,19 +182,24 @@ impl<M: StateMachine> Replica<M> {
         Ok(Replica { shared, client, worker, poller, thread: Some(thread) })
     }
 
-    /// Submits a command, and returns the reply of this replica's `apply`.
+    /// Submits a command, and returns the reply of this replica's `apply`. A new replica first catches up.
     ///
     /// # Errors
     /// [`Error::TooLong`] when the command has more than 1 MiB. [`Error::TimedOut`] when there is no
     /// reply within `patience`: the command may still be applied. That error comes sooner if this replica
-    /// was late, and has loaded a state that holds the command already. Otherwise the replica has ended.
+    /// falls behind the trimmed log, and loads a state that holds the command already. Otherwise
+    /// the replica has ended.
     pub fn call(&self, command: &[u8], patience: Duration) -> Result<Vec<u8>, Error> {
         let deadline = Instant::now().checked_add(patience);
+        if self.shared.progress().entries == 0 && command.len() <= VALUE_MAX {
+            // It may have to load another replica's state. If that held this command, nobody would reply.
+            self.catch_up(deadline)?;
+        }
         let (reply, told) = sync_channel(1);
         if self.shared.is_nonblocking && self.worker.try_lock().is_ok() {
             self.client.expect_more();
         }
-        let ticket = self.client.submit_with(command, patience, |number| {
+        let ticket = self.client.submit_with(command, all_left(deadline), |number| {
             let mut progress = self.shared.progress();
             if progress.ended.is_none() {
                 progress.calls.push_back((number, reply));
@@ -234,12 +245,18 @@ impl<M: StateMachine> Replica<M> {
     /// As [`Replica::call`].
     pub fn read<T>(&self, patience: Duration, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
         let deadline = Instant::now().checked_add(patience);
+        self.catch_up(deadline)?;
+        self.read_local(look)
+    }
+
+    /// Waits until everything is applied that was decided before this call.
+    fn catch_up(&self, deadline: Option<Instant>) -> Result<(), Error> {
         // Its own entry gets into the order behind everything that was decided before. If the client goes over to
         // another cluster meanwhile, its entries get other numbers, so it needs another one.
         let mark = || {
             let enter =
                 |role: &mut protocol::client::Client| (role.mark().expect("there is room"), role.moves());
-            self.client.enter(0, deadline.map_or(Duration::MAX, |_| left(deadline)), enter)
+            self.client.enter(0, all_left(deadline), enter)
         };
         let (mut number, mut moves) = mark()?;
         loop {
@@ -265,7 +282,7 @@ impl<M: StateMachine> Replica<M> {
             if self.client.moves() != moves {
                 (number, moves) = mark()?;
             } else if is_applied {
-                break;
+                return Ok(());
             }
             if let Some(error) = ended.or_else(|| self.client.error()) {
                 return Err(error);
@@ -274,7 +291,6 @@ impl<M: StateMachine> Replica<M> {
                 return Err(Error::TimedOut);
             }
         }
-        self.read_local(look)
     }
 
     /// Looks at the state as this replica has it now. Other replicas may be ahead. Like every read, it waits
