@@ -1,4 +1,4 @@
-//! The main bounds of buffers, tables, windows and queues, with the arithmetic behind it.
+//! The main bounds of buffers, tables, windows and queues, with their arithmetic.
 //!
 //! Sizes are in bytes and times in nanoseconds, unless the name says otherwise. "A packet" has
 //! 1,472 bytes, as at the default MTU.
