@@ -170,6 +170,7 @@ clean_up() {
     done
     for ns in "${namespaces[@]}"; do ip netns delete "$ns"; done
     if declare -F on_exit >/dev/null; then on_exit "$code"; fi
+    jobs -pr | xargs -r kill 2>/dev/null # what the script has started without a group
     exit "$code"
 }
 
