@@ -49,7 +49,7 @@ pub fn run(setting: &Setting, time: Duration, pipes_first: bool) -> Result<Vec<M
 }
 
 /// Measures something with new acceptors and proposers.
-fn with_servers<T>(
+pub(super) fn with_servers<T>(
     setting: &Setting,
     measure: impl FnOnce(&Config) -> Result<T, Error>,
 ) -> Result<T, String> {

@@ -1,6 +1,6 @@
 //! A new replica gets a large state from another one, while commands keep coming.
 
-use super::cluster::BenchCluster;
+use super::library::with_servers;
 use super::measure::Measure;
 use super::setting::Setting;
 use crate::embed::{Client, Config, Error, Replica, Snapshot, StateMachine, Value};
@@ -60,17 +60,16 @@ impl StateMachine for Pages {
 
 /// Runs once, with a state of so many bytes and so many commands per second.
 pub fn run(setting: &Setting, bytes: usize, rate: u64) -> Result<Vec<Measure>, String> {
-    let (mut cluster, _) = BenchCluster::start(&Setting { clients: 0, learners: 0, ..setting.clone() })?;
     let directory = tempfile::tempdir().map_err(|error| error.to_string())?;
-    let config = Config::of(cluster.conf.clone());
     let pauses = Arc::new(Pauses::default());
-    let open = |id: u16, pages, pauses| {
+    let open = |config: &Config, id: u16, pages, pauses| {
         let machine = Pages { pages, applied: Instant::now(), pauses };
-        Replica::open(&config, id, directory.path().join(id.to_string()), machine)
+        Replica::open(config, id, directory.path().join(id.to_string()), machine)
     };
     let (count, size, suspect) = (bytes.div_ceil(PAGE).max(1), setting.size, setting.suspect);
-    let measure = || {
-        let first = open(1, (0..count).map(|at| vec![at as u8; PAGE].into()).collect(), Arc::clone(&pauses))?;
+    let measure = |config: &Config| {
+        let first =
+            open(config, 1, (0..count).map(|at| vec![at as u8; PAGE].into()).collect(), Arc::clone(&pauses))?;
         first.read(PATIENCE, |_| ())?;
         let is_done = AtomicBool::new(false);
         let (second, time) = thread::scope(|scope| {
@@ -80,7 +79,7 @@ pub fn run(setting: &Setting, bytes: usize, rate: u64) -> Result<Vec<Measure>, S
             pauses.any.store(0, Relaxed); // the wait for the first command is no pause
             thread::sleep(suspect + 2 * keeps); // until the acceptors have trimmed the log
             let begun = Instant::now();
-            let second = open(2, vec![vec![0; PAGE].into(); count], Arc::default());
+            let second = open(config, 2, vec![vec![0; PAGE].into(); count], Arc::default());
             let second = second.and_then(|second| second.read(PATIENCE, |_| ()).map(|()| second));
             is_done.store(true, Relaxed);
             let time = begun.elapsed();
@@ -93,8 +92,7 @@ pub fn run(setting: &Setting, bytes: usize, rate: u64) -> Result<Vec<Measure>, S
         }
         Ok(time)
     };
-    let time = measure().map_err(|error| format!("the replicas: {error}"))?;
-    cluster.end()?;
+    let time = with_servers(setting, measure)?;
     let ms = |us: u64| us as f64 / 1e3;
     Ok(vec![
         Measure::new("up_to_date_ms", "new replica is up to date after, ms", time.as_secs_f64() * 1e3),

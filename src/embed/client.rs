@@ -177,7 +177,7 @@ impl Client {
         if is_full(&state) {
             return Err(Error::TimedOut);
         }
-        // Otherwise an ack will come and cause a turn. What `work` hands in is not on the way yet.
+        // If much is in flight, its ack will cause a turn. Ask before `work`, whose entries are not sent yet.
         let sends_at_once = state.role.sends_at_once();
         let result = work(&mut state.role);
         if sends_at_once {

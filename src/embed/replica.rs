@@ -71,8 +71,8 @@ fn left(deadline: Option<Instant>) -> Duration {
     deadline.map_or(LOOK, |deadline| deadline.saturating_duration_since(Instant::now()))
 }
 
-/// The time until the deadline, if there is one.
-fn all_left(deadline: Option<Instant>) -> Duration {
+/// The time until the deadline; [`Duration::MAX`] if there is none.
+fn timeout_for(deadline: Option<Instant>) -> Duration {
     deadline.map_or(Duration::MAX, |_| left(deadline))
 }
 
@@ -121,7 +121,8 @@ struct Progress {
 }
 
 impl Progress {
-    /// Tells the callers of earlier commands that no reply will come: another replica's state has brought their effect.
+    /// Tells the callers of earlier commands that no reply will come. Those commands were already applied in
+    /// the state that came from another replica.
     fn drop_calls_below(&mut self, number: u64) {
         while self.calls.front().is_some_and(|(first, _)| *first < number) {
             self.calls.pop_front();
@@ -187,8 +188,8 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// [`Error::TooLong`] when the command has more than 1 MiB. [`Error::TimedOut`] when there is no
     /// reply within `patience`: the command may still be applied. That error comes sooner if this replica
-    /// falls behind the trimmed log, and loads a state that holds the command already. Otherwise
-    /// the replica has ended.
+    /// falls behind the trimmed log, and loads a state that holds the command already. After any
+    /// other error the replica has ended.
     pub fn call(&self, command: &[u8], patience: Duration) -> Result<Vec<u8>, Error> {
         let deadline = Instant::now().checked_add(patience);
         if self.shared.progress().entries == 0 && command.len() <= VALUE_MAX {
@@ -199,7 +200,7 @@ impl<M: StateMachine> Replica<M> {
         if self.shared.is_nonblocking && self.worker.try_lock().is_ok() {
             self.client.expect_more();
         }
-        let ticket = self.client.submit_with(command, all_left(deadline), |number| {
+        let ticket = self.client.submit_with(command, timeout_for(deadline), |number| {
             let mut progress = self.shared.progress();
             if progress.ended.is_none() {
                 progress.calls.push_back((number, reply));
@@ -256,7 +257,7 @@ impl<M: StateMachine> Replica<M> {
         let mark = || {
             let enter =
                 |role: &mut protocol::client::Client| (role.mark().expect("there is room"), role.moves());
-            self.client.enter(0, all_left(deadline), enter)
+            self.client.enter(0, timeout_for(deadline), enter)
         };
         let (mut number, mut moves) = mark()?;
         loop {

@@ -113,7 +113,7 @@ fn serve(
         let stream = match stream {
             Ok(stream) => Arc::new(stream),
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => return, // it was shut down
-            // Descriptors may be short for a while.
+            // The process may have run out of descriptors for a while.
             Err(_) => {
                 thread::sleep(Duration::from_millis(100));
                 continue;

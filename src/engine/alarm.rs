@@ -11,8 +11,8 @@ const SECOND: Nanos = 1_000_000_000;
 
 /// A descriptor that becomes readable at a deadline, or earlier.
 ///
-/// Nearly every turn puts a deadline off. To move the kernel's timer each time would take longer than the
-/// turn, above all in a virtual machine. So the alarm is put off only when it is about to ring. If no turn
+/// Nearly every turn puts a deadline off. Moving the kernel's timer each time is expensive,
+/// above all in a virtual machine. So the alarm is put off only when it is about to ring. If no turn
 /// comes until then, it rings early, which costs an empty turn.
 pub struct Alarm {
     timer: OwnedFd,

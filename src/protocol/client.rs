@@ -271,7 +271,7 @@ impl Client {
         (self.decided_until > 0).then_some(self.former)
     }
 
-    /// Appends a piece and its `end` to the open entry. So many values end in them.
+    /// Appends a piece and its `end` to the open entry. `values`: how many values end in these bytes.
     fn append<const N: usize>(&mut self, piece: &[u8], end: &[u8; N], values: usize) {
         let (at, stride) = (self.slot(self.closed_until), self.stride());
         let slot = &mut self.slots[at];

@@ -1,6 +1,6 @@
 //! Running a replica's learner, and applying what it delivers.
 //!
-//! The replica's thread does that. But a reply that has to wake its caller comes a fifth later. So after a lone
+//! The replica's thread does that. But then each reply must wake its caller, which takes time. So after a lone
 //! command for a [nonblocking](StateMachine::is_nonblocking) state machine the thread lends the [`Worker`] to the
 //! next caller. Only the worker's lock decides who applies: a wrong guess costs time, never the order.
 
@@ -123,17 +123,25 @@ impl<M: StateMachine> Worker<M> {
         })
     }
 
-    /// Works until a caller may go on with it. Then it returns true.
+    /// Applies commands until the replica ends. Returns true earlier if callers may take over.
     fn run(&mut self) -> Result<bool, Error> {
         while !self.shared.progress().closed {
             if self.has_moved() {
                 self.serve()?;
             }
             match self.learner.turn(Some(LOOK)) {
-                Err(Error::Trimmed { .. }) if self.fetch()? => {}
+                Err(trimmed @ Error::Trimmed { .. }) => {
+                    if !self.fetch()? {
+                        return Err(trimmed);
+                    }
+                }
                 Err(error) => return Err(error),
-                Ok(()) if self.apply() && self.shared.is_nonblocking => return Ok(true),
-                Ok(()) => {}
+                Ok(()) => {
+                    let is_quiet = self.apply();
+                    if is_quiet && self.shared.is_nonblocking {
+                        return Ok(true);
+                    }
+                }
             }
         }
         Err(Error::Ended("it was closed".into()))

@@ -48,10 +48,10 @@ impl Reactor {
         id: u16,
         conf: &Conf,
         journal: Option<Journal<Files>>,
-        host: ReactorOwner,
+        owner: ReactorOwner,
     ) -> Result<(Reactor, Setup), String> {
         let poller = Arc::new(Poller::new().map_err(|error| system("wait for packets", error))?);
-        let is_program = matches!(host, ReactorOwner::Program);
+        let is_program = matches!(owner, ReactorOwner::Program);
         let (mut supervisor, mut signals) = (None, None);
         if is_program {
             supervisor = Supervisor::of_environment().unwrap_or_else(|sentence| {

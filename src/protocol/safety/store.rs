@@ -260,7 +260,7 @@ impl Store {
         &mut chunk[(instance % CHUNK) as usize]
     }
 
-    /// Nearly every packet is about the last chunk, which a search of the tree finds most slowly.
+    /// The last chunk, if it has this instance. That saves nearly every packet a search of the tree.
     fn last_chunk_with(&self, instance: u64) -> Option<&[StoredBatch]> {
         let (number, chunk) = self.chunks.last_key_value()?;
         (*number == instance / CHUNK).then_some(chunk)

@@ -124,7 +124,7 @@ impl ValueList {
         self.values.len() >= FULL || self.joined.len() >= OUTPUT_TURN
     }
 
-    /// Whether a value is left behind the cursor.
+    /// Whether a value is left at the cursor.
     #[inline]
     pub fn has_next(&self, cursor: &ValueCursor) -> bool {
         cursor.value < self.values.len()
@@ -136,7 +136,7 @@ impl ValueList {
         self.joined.clear();
     }
 
-    /// The value behind the cursor, which moves on. `held` is the memory that holds the batches.
+    /// Returns the value at the cursor, and advances it. `held` is the memory that holds the batches.
     #[inline]
     pub fn next<'a>(&'a self, cursor: &mut ValueCursor, held: &'a [u8]) -> Option<(ValueOrigin, &'a [u8])> {
         let ValuePlace { begin, length } = *self.values.get(cursor.value)?;
