@@ -2,7 +2,7 @@
 # planted.sh [SECONDS] [BUG...]: let the simulator look for planted bugs, and print the table of docs/planted.md.
 # planted.sh --sample COUNT:     look for a few of them with the debug build. Each commit gets others; CI does this.
 #
-# The first form builds a program with the bugs of src/planted.rs and of planted.patch. It gives each bug, or each one that
+# The first form builds a program with the bugs of src/core/planted.rs and of planted.patch. It gives each bug, or each one that
 # is named, SECONDS on one core (default: 60). It fails if a bug is not found, or if something is found without a bug.
 set -euo pipefail
 root=$(dirname "$(dirname "$(readlink -f "$0")")")
@@ -34,7 +34,7 @@ if [[ ${1-} == --sample ]]; then
     patch -s -p1 --dry-run <paxos-tests/planted.patch # it must keep up with the code
     paxos=${PAXOS_BIN:-target/debug/paxos} limit=120
     # A debug build is slow, so it gets the bugs that the table lists with less than a second.
-    mapfile -t quick < <(grep '| 0\.[0-9] |' docs/planted.md | cut -d '`' -f 2 | grep -Fxf <(names src/planted.rs))
+    mapfile -t quick < <(grep '| 0\.[0-9] |' docs/planted.md | cut -d '`' -f 2 | grep -Fxf <(names src/core/planted.rs))
     turn=$(git log -1 --format=%ct 2>/dev/null || date +%s)
     bugs=()
     for ((at = 0; at < $2; at++)); do bugs+=("${quick[(turn + at) % ${#quick[@]}]}"); done
@@ -49,7 +49,7 @@ else
         cargo build --release --quiet --manifest-path "$work/source/Cargo.toml" --target-dir "$work"
     paxos=$work/release/paxos
     bugs=("${@:2}")
-    if ((${#bugs[@]} == 0)); then mapfile -t bugs < <(names "$work/source/src/planted.rs"); fi
+    if ((${#bugs[@]} == 0)); then mapfile -t bugs < <(names "$work/source/src/core/planted.rs"); fi
     look_for
     if [[ $failure ]]; then
         echo "nothing is planted, and yet: $failure" >&2

@@ -1,69 +1,10 @@
 //! Total-order broadcast for a LAN: Multi-Paxos over UDP/IP multicast.
 //!
-//! ```text
-//! socket ─► batch ─► Packet ─► role.packet ─┐              (one clock read per turn)
-//! due timers of the Outbox ──► role.timer  ─┤► Outbox ─► send ─► sockets
-//! stdin  ─► values ──────────► client.offer ┘        └─► deliver ─► stdout
-//! ```
+//! A [`Client`] submits values, and every [`Learner`] receives the same values in the same order. A
+//! [`Replica`] applies them to your [`StateMachine`]. All three join the cluster that a [`Config`]
+//! describes. [`embed`] has an example.
 //!
-//! [`protocol`] holds the roles: functions of (state, packet, now) to (state, outbox), without
-//! sockets, clocks, threads or files. [`engine`] connects them to the outside world: sockets,
-//! timers, stdin and stdout. [`sim`] runs the same roles in simulated time. The packets come from
-//! the crate `wire`. [`mod@bench`] measures real processes, [`watch`] shows the state of a running
-//! cluster, and [`doctor`] examines the network before one runs.
-//!
-//! Other programs use [`embed`], whose types stand here as well. Everything else may change with
-//! every version, and is not there without the feature `cli`.
-
-#![cfg_attr(not(feature = "cli"), allow(dead_code, unused_imports))]
-
-// The command line, the tests and the benchmarks reach these modules. Without the feature `cli` they are
-// private.
-#[cfg(feature = "cli")]
-pub mod conf;
-#[cfg(not(feature = "cli"))]
-mod conf;
-#[cfg(feature = "cli")]
-pub mod engine;
-#[cfg(not(feature = "cli"))]
-mod engine;
-#[cfg(feature = "cli")]
-pub mod journal;
-#[cfg(not(feature = "cli"))]
-mod journal;
-#[cfg(feature = "cli")]
-pub mod limits;
-#[cfg(not(feature = "cli"))]
-mod limits;
-#[cfg(feature = "cli")]
-pub mod planted;
-#[cfg(not(feature = "cli"))]
-mod planted;
-#[cfg(feature = "cli")]
-pub mod protocol;
-#[cfg(not(feature = "cli"))]
-mod protocol;
-#[cfg(feature = "cli")]
-pub mod text;
-#[cfg(not(feature = "cli"))]
-mod text;
-
-#[cfg(feature = "cli")]
-pub mod bench;
-#[cfg(feature = "cli")]
-pub mod cli;
-#[cfg(feature = "cli")]
-pub mod doctor;
-#[cfg(feature = "cli")]
-pub mod finding;
-#[cfg(feature = "cli")]
-pub mod interrupt;
-#[cfg(feature = "cli")]
-pub mod keygen;
-#[cfg(feature = "cli")]
-pub mod sim;
-#[cfg(feature = "cli")]
-pub mod watch;
+//! The default feature `cli` adds the program `paxos`. A library user can turn it off.
 
 #[warn(missing_docs)]
 pub mod embed;
@@ -71,3 +12,40 @@ pub mod embed;
 pub use embed::{
     Client, Config, Error, Learner, NoPosition, Position, Replica, Snapshot, StateMachine, Ticket, Value,
 };
+
+// The rest serves the command line, the tests and the benchmarks.
+
+#[doc(hidden)]
+pub use paxos_core::{journal, limits, planted, protocol};
+#[doc(hidden)]
+pub use paxos_engine::{conf, text};
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub use paxos_sim as sim;
+
+#[doc(hidden)]
+pub mod engine {
+    pub use paxos_engine::{disk::*, net::*, stdio::*, *};
+}
+
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod bench;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod cli;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod doctor;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod finding;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod interrupt;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod keygen;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod watch;

@@ -1,5 +1,5 @@
 //! A proposer: the shipped [`Phase1`], and the rule of `lead` in
-//! `src/protocol/safety/proposals.rs`.
+//! `src/core/protocol/safety/proposals.rs`.
 //!
 //! It has no state: the packets that were sent determine what it may do. It may have read any of
 //! them, in any order, and no timer holds it back. So the model tries every way to read a set of

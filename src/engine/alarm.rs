@@ -1,6 +1,6 @@
 //! The timer that ends a reactor's wait.
 
-use crate::protocol::Nanos;
+use paxos_core::protocol::Nanos;
 use rustix::time::{
     Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
 };
@@ -48,11 +48,12 @@ impl AsFd for Alarm {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::interrupt::wait;
+    use rustix::event::{PollFd, PollFlags, poll};
     use std::time::Duration;
 
     fn rings_within(alarm: &Alarm, ms: u64) -> bool {
-        wait([alarm.as_fd()], Some(Duration::from_millis(ms))).unwrap()
+        let timeout = Timespec::try_from(Duration::from_millis(ms)).unwrap();
+        poll(&mut [PollFd::new(alarm, PollFlags::IN)], Some(&timeout)).unwrap() > 0
     }
 
     #[test]

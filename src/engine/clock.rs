@@ -1,6 +1,6 @@
 //! Time, random numbers, and the number that identifies a start of a process.
 
-use crate::protocol::Nanos;
+use paxos_core::protocol::Nanos;
 use rustix::rand::{GetRandomFlags, getrandom};
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io;

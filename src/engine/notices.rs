@@ -1,7 +1,7 @@
 //! Logs what a role reports: each notice at its level, and never a flood of them.
 
-use crate::protocol::{Nanos, Notice};
 use log::Level;
+use paxos_core::protocol::{Nanos, Notice};
 
 /// How many lines may be written at once, and how many more each second.
 const LINES_AT_ONCE: u64 = 30;
@@ -71,7 +71,7 @@ impl NoticeLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::MembershipOrigin;
+    use paxos_core::protocol::MembershipOrigin;
     use wire::Role;
 
     #[test]

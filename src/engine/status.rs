@@ -6,9 +6,9 @@
 use super::clock::nanos;
 use super::stats::Stats;
 use crate::conf::Conf;
-use crate::limits::SYNC_US_MAX;
-use crate::protocol::Nanos;
 use hdrhistogram::Histogram;
+use paxos_core::limits::SYNC_US_MAX;
+use paxos_core::protocol::Nanos;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;

@@ -5,8 +5,8 @@
 //! does not take at once are dropped. Nothing here allocates after the start.
 
 use super::stats::Stats;
-use crate::limits::SUPERVISOR_MESSAGE as MESSAGE;
-use crate::protocol::{Nanos, Notice};
+use paxos_core::limits::SUPERVISOR_MESSAGE as MESSAGE;
+use paxos_core::protocol::{Nanos, Notice};
 use std::env;
 use std::ffi::OsStr;
 use std::fmt::{self, Display, Write};
@@ -180,7 +180,7 @@ mod tests {
 
     #[test]
     fn without_a_watchdog_only_the_line_is_told_and_a_longer_one_is_cut() {
-        let name = format!("paxos-test-{}-{}", std::process::id(), crate::engine::clock::random());
+        let name = format!("paxos-test-{}-{}", std::process::id(), crate::clock::random());
         let manager = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
         let mut supervisor = Supervisor::at(OsStr::new(&format!("@{name}")), None).unwrap();
         supervisor.alive(0, "é".repeat(MESSAGE));

@@ -8,9 +8,9 @@
 mod block;
 mod writer;
 
-use crate::limits::{TRACE_BLOCK_MIN, TRACE_FLUSH};
-use crate::protocol::Nanos;
 use block::TraceBlock;
+use paxos_core::limits::{TRACE_BLOCK_MIN, TRACE_FLUSH};
+use paxos_core::protocol::Nanos;
 use std::fmt::{self, Write as _};
 use std::net::SocketAddr;
 use std::path::PathBuf;

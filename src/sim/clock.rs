@@ -1,7 +1,7 @@
 //! A process's own clock: it begins at 0 when the process starts, and is as wrong as the scenario wants it.
 
 use super::chance::Chance;
-use crate::protocol::Nanos;
+use paxos_core::protocol::Nanos;
 
 /// Fraction bits of a rate.
 const BITS: u32 = 20;

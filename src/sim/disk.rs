@@ -1,8 +1,8 @@
 //! A disk that does what real ones do at their worst.
 
 use super::chance::Chance;
-use crate::journal::{Medium, SECTOR, SegmentSource};
-use crate::protocol::Nanos;
+use paxos_core::journal::{Medium, SECTOR, SegmentSource};
+use paxos_core::protocol::Nanos;
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 

@@ -100,8 +100,8 @@ impl fmt::Display for Failure {
 macro_rules! hold {
     ($claim:expr, $rule:ident, $($words:tt)+) => {
         if !$claim {
-            return Err($crate::sim::failure::Failure::Violation {
-                rule: $crate::sim::failure::Rule::$rule,
+            return Err($crate::failure::Failure::Violation {
+                rule: $crate::failure::Rule::$rule,
                 text: format!($($words)+),
             });
         }

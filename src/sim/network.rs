@@ -1,7 +1,7 @@
 //! What happens to a packet between its sender and each of its receivers.
 
 use super::chance::Chance;
-use crate::protocol::Nanos;
+use paxos_core::protocol::Nanos;
 use wire::{Kind, ProcessId, Role};
 
 /// One process, or all of a role.

@@ -1,8 +1,8 @@
 //! What is to happen, in the order of time.
 
 use super::packets::PacketId;
-use crate::protocol::Nanos;
 use core::cmp::{Ordering, Reverse};
+use paxos_core::protocol::Nanos;
 use std::collections::{BinaryHeap, VecDeque};
 
 /// What happens to a process.

@@ -67,10 +67,10 @@ mod parse;
 use super::failure::Failure;
 use super::network::{Cut, Who};
 use super::stream::Shape;
-use crate::protocol::Nanos;
-use crate::protocol::safety::deliver::ValueFormat;
-use crate::protocol::safety::value_list::Position;
 use core::fmt;
+use paxos_core::protocol::Nanos;
+use paxos_core::protocol::safety::deliver::ValueFormat;
+use paxos_core::protocol::safety::value_list::Position;
 use wire::{Kind, Role};
 
 /// One process.

@@ -1,7 +1,7 @@
 //! What happened, a line each, in the words of the packets' printer.
 
-use crate::protocol::Nanos;
 use core::fmt;
+use paxos_core::protocol::Nanos;
 use std::collections::VecDeque;
 
 /// Who is told what happens.

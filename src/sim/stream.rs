@@ -1,7 +1,7 @@
 //! What clients submit: values that tell who submitted them, and in which place.
 
 use super::chance::Chance;
-use crate::protocol::Nanos;
+use paxos_core::protocol::Nanos;
 use std::io::Write;
 
 /// The values of one start of a client.

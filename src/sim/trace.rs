@@ -3,7 +3,7 @@
 //! It is what a capture on the one host of all processes would show: what the network loses afterwards is in it,
 //! and what it brings back from the past comes again. The time is that of the world, since 1970.
 
-use crate::protocol::{Nanos, To};
+use paxos_core::protocol::{Nanos, To};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use wire::Role;

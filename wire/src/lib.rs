@@ -18,8 +18,8 @@
 //! ```
 //!
 //! The codec holds no socket, no clock and no role. The feature `tool`, which is on by default,
-//! adds the program `wire`, which reads, prints and checks captures. The feature `manual` writes
-//! man pages, also those of `paxos`.
+//! adds the program `wire`, which reads, prints and checks captures. The feature `judge` checks
+//! packets against the rules of the protocol, and `manual` writes man pages, also those of `paxos`.
 
 #![warn(missing_docs)]
 
@@ -27,6 +27,7 @@ pub mod address;
 mod ballot;
 mod batch;
 mod header;
+#[cfg(feature = "judge")]
 #[cfg_attr(not(feature = "tool"), allow(dead_code, reason = "a check of captures asks for more"))]
 pub mod judge;
 mod key;

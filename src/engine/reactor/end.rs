@@ -1,6 +1,6 @@
 //! How the reactor goes on or ends: in order, or with a failure that the user must hear about.
 
-use crate::protocol::{Nanos, Stop};
+use paxos_core::protocol::{Nanos, Stop};
 use std::fmt;
 use std::io;
 use std::path::PathBuf;

@@ -3,7 +3,7 @@
 use super::end::ReactorError;
 use super::{Reactor, unwatch};
 use crate::conf::Conf;
-use crate::protocol::{Nanos, Process};
+use paxos_core::protocol::{Nanos, Process};
 use std::mem;
 use std::sync::Arc;
 use wire::status::state::ENDING;
@@ -42,7 +42,7 @@ impl Reactor {
         Ok(())
     }
 
-    fn take_over(&mut self, mut old: Reactor, stats: crate::engine::stats::Stats, now: Nanos) {
+    fn take_over(&mut self, mut old: Reactor, stats: crate::stats::Stats, now: Nanos) {
         (self.clock, self.stats) = (old.clock, stats);
         self.hearing.begin(now);
         (self.signals, self.supervisor) = (old.signals.take(), old.supervisor.take());

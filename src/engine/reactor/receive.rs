@@ -1,12 +1,12 @@
 //! Reading packets and handing them to the role.
 
 use super::{Reactor, space};
-use crate::engine::authenticator::Authenticator;
-use crate::engine::batch::{DATAGRAM_MAX, PacketRun, ReadLimit};
-use crate::engine::roster::is_from;
-use crate::limits::TURN_ENOUGH;
-use crate::protocol::presence::Presence;
-use crate::protocol::{Nanos, Process, flow};
+use crate::net::authenticator::Authenticator;
+use crate::net::batch::{DATAGRAM_MAX, PacketRun, ReadLimit};
+use crate::net::roster::is_from;
+use paxos_core::limits::TURN_ENOUGH;
+use paxos_core::protocol::presence::Presence;
+use paxos_core::protocol::{Nanos, Process, flow};
 use std::fmt;
 use std::io;
 use wire::{Packet, Refusal};

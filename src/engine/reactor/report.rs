@@ -3,14 +3,14 @@
 use super::build::chatty;
 use super::end::{End, ReactorError};
 use super::{Reactor, buffer};
-use crate::engine::batch::SendMode;
-use crate::engine::hearing::Change;
-use crate::engine::sockets;
-use crate::engine::stats::Stats;
-use crate::engine::stdout::Written;
-use crate::engine::supervisor::StatusLine;
-use crate::engine::trace;
-use crate::protocol::{Nanos, Process, To};
+use crate::net::batch::SendMode;
+use crate::net::hearing::Change;
+use crate::net::sockets;
+use crate::stats::Stats;
+use crate::stdio::stdout::Written;
+use crate::supervisor::StatusLine;
+use crate::trace;
+use paxos_core::protocol::{Nanos, Process, To};
 use wire::Role;
 use wire::status::state::ENDING;
 

@@ -2,10 +2,10 @@
 
 use super::Reactor;
 use super::end::ReactorError;
-use crate::engine::batch::PacketRun;
-use crate::engine::stdout::{self, Written};
-use crate::journal::Frame;
-use crate::protocol::{Nanos, Process};
+use crate::net::batch::PacketRun;
+use crate::stdio::stdout::{self, Written};
+use paxos_core::journal::Frame;
+use paxos_core::protocol::{Nanos, Process};
 use std::fmt;
 use wire::Packet;
 

@@ -161,7 +161,7 @@ fn what_the_disk_does_not_keep_up_with_is_left_out_and_counted() {
     });
     let (from, to) = addresses();
     let mut trace = PacketTrace::open(&options(&path), ME).expect("it can be written");
-    let all = crate::limits::TRACE_MEMORY / 1000 + 1000;
+    let all = paxos_core::limits::TRACE_MEMORY / 1000 + 1000;
     for number in 0..all {
         trace.received(from, to, &bytes(number, 1000), None);
     }

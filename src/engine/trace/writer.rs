@@ -8,9 +8,9 @@
 
 use super::TraceOptions;
 use super::block::{TraceBlock, complete_sector, gap};
-use crate::engine::direct_file::DirectFile;
-use crate::engine::files::create_private;
-use crate::limits::{TRACE_BLOCK, TRACE_BLOCK_MIN, TRACE_MEMORY};
+use crate::disk::direct_file::DirectFile;
+use crate::disk::files::create_private;
+use paxos_core::limits::{TRACE_BLOCK, TRACE_BLOCK_MIN, TRACE_MEMORY};
 use rustix::fs::{FlockOperation, flock};
 use std::ffi::OsString;
 use std::fs::{self, File};

@@ -1,7 +1,7 @@
 //! The cluster of a run, and the clients that keep it at work.
 
 use super::{Adversary, Area};
-use crate::sim::chance::Chance;
+use crate::chance::Chance;
 
 /// What a run has to begin with.
 #[derive(Clone)]

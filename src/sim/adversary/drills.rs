@@ -4,7 +4,7 @@
 //! them. A drill bounds the time, the packets and the campaigns by what its one mishap explains.
 
 use super::Adversary;
-use crate::sim::world::World;
+use crate::world::World;
 
 /// Something that goes wrong, and what it may cost.
 struct Mishap {

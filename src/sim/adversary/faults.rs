@@ -6,15 +6,15 @@ mod takeovers;
 
 use super::Adversary;
 use super::siege::again_and_again;
-use crate::sim::world::World;
+use crate::world::World;
 use wire::Role;
 
 /// Says what goes wrong next.
-pub(in crate::sim) type Move = fn(&mut Adversary, &World);
+pub(crate) type Move = fn(&mut Adversary, &World);
 
 /// The part of the protocol that a fault mostly tries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::sim) enum Area {
+pub(crate) enum Area {
     Leaders,
     Memory,
     Disks,
@@ -24,7 +24,7 @@ pub(in crate::sim) enum Area {
 }
 
 /// All kinds, with their names. Each run has some of them, and always the last one.
-pub(in crate::sim) const FAULTS: [(&str, Area, Move); 47] = [
+pub(crate) const FAULTS: [(&str, Area, Move); 47] = [
     ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
     ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
     ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),

@@ -1,8 +1,8 @@
 //! Faults that stay, while the others must go on.
 
 use super::Adversary;
-use crate::sim::chance::Chance;
-use crate::sim::world::World;
+use crate::chance::Chance;
+use crate::world::World;
 use core::ops::RangeInclusive;
 
 /// What ails a proposer `P` for good.

@@ -5,10 +5,10 @@
 
 use super::evidence::Evidence;
 use super::{Checked, CheckedLog};
-use crate::protocol::MembershipOrigin;
-use crate::protocol::acceptor::Acceptor;
-use crate::protocol::safety::checkpoint::CheckpointPlace;
-use crate::sim::failure::hold;
+use crate::failure::hold;
+use paxos_core::protocol::MembershipOrigin;
+use paxos_core::protocol::acceptor::Acceptor;
+use paxos_core::protocol::safety::checkpoint::CheckpointPlace;
 use wire::{Ballot, Phase2b, ProcessId, Range, RangeRecord};
 
 /// What one acceptor has done in one log.

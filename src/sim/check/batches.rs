@@ -2,8 +2,8 @@
 
 use super::Checked;
 use super::bounds::{self, Pace};
-use crate::protocol::Nanos;
-use crate::sim::failure::hold;
+use crate::failure::hold;
+use paxos_core::protocol::Nanos;
 use std::collections::BTreeMap;
 use wire::{Ballot, Batch, Packet, Phase2a};
 
@@ -111,7 +111,7 @@ impl Batches {
 mod tests {
     use super::super::forge::{ballot, batch, broken, proposal, proposer, seen};
     use super::*;
-    use crate::sim::failure::Rule;
+    use crate::failure::Rule;
     use wire::Body;
 
     fn proposes(batches: &mut Batches, round: u64, instance: u64, text: &str) -> Checked {

@@ -1,9 +1,9 @@
 //! Nothing grows without bound, whatever comes (invariant 8).
 
 use super::Checked;
-use crate::limits::{AHEAD_MAX, MS};
-use crate::protocol::Nanos;
-use crate::sim::failure::hold;
+use crate::failure::hold;
+use paxos_core::limits::{AHEAD_MAX, MS};
+use paxos_core::protocol::Nanos;
 use wire::{Packet, Phase2a, ProcessId};
 
 /// A leader proposes no further beyond its watermark than an acceptor accepts.
@@ -58,7 +58,7 @@ pub fn store(who: ProcessId, top: u64, frontier: u64) -> Checked {
 mod tests {
     use super::super::forge::{self, acceptor, broken, proposer, seen};
     use super::*;
-    use crate::sim::failure::Rule;
+    use crate::failure::Rule;
     use wire::Body;
 
     #[test]

@@ -2,7 +2,7 @@
 //! (invariant 7). What processes say is the judge's matter.
 
 use super::Checked;
-use crate::sim::failure::hold;
+use crate::failure::hold;
 use wire::ProcessId;
 
 /// A process takes all instances below `until` for decided. `frontier`: those below it are chosen.
@@ -47,8 +47,8 @@ mod tests {
         acceptor, ballot, batch, broken, packet, packet_of, process, proposal, proposer, told, vote,
     };
     use super::*;
-    use crate::sim::failure::Rule;
-    use crate::sim::stream::{Shape, Stream};
+    use crate::failure::Rule;
+    use crate::stream::{Shape, Stream};
     use wire::{Ack, AckRecord, Range, Repair, Role, Watermark, flags};
     use zerocopy::{FromZeros, IntoBytes};
 

@@ -1,14 +1,14 @@
 //! What every learner must print, and what it prints (invariants 1 and 7).
 
 use super::Checked;
-use crate::limits::VALUE_MAX;
-use crate::protocol::safety::checkpoint::{CheckpointPlace, Piece};
-use crate::protocol::safety::log_state::{LogState, UnfinishedValues};
-use crate::protocol::safety::sessions::{Session, Sessions};
-use crate::protocol::safety::value_list::{Position, ValueOrigin};
-use crate::sim::chance::mix;
-use crate::sim::failure::hold;
-use crate::sim::stream::Stream;
+use crate::chance::mix;
+use crate::failure::hold;
+use crate::stream::Stream;
+use paxos_core::limits::VALUE_MAX;
+use paxos_core::protocol::safety::checkpoint::{CheckpointPlace, Piece};
+use paxos_core::protocol::safety::log_state::{LogState, UnfinishedValues};
+use paxos_core::protocol::safety::sessions::{Session, Sessions};
+use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use std::collections::BTreeMap;
 use wire::{Batch, Entry, MIGRATION, ProcessId};
 
@@ -322,8 +322,8 @@ mod tests {
     use super::super::Checker;
     use super::super::forge::{acceptor, ballot, batch_of, broken, packet, proposer, told, vote};
     use super::*;
-    use crate::sim::failure::Rule;
-    use crate::sim::stream::Shape;
+    use crate::failure::Rule;
+    use crate::stream::Shape;
     use wire::{Phase2a, Range};
 
     fn stream(incarnation: u64, start: u64, offered: u64) -> Stream {

@@ -1,12 +1,12 @@
 //! No 1b or 2b leaves before what it says is durable (invariant 4), as the bytes on the disk have it.
 
 use super::Checked;
-use crate::journal::LogRecord;
-use crate::journal::frame::FrameHeader;
-use crate::protocol::safety::membership::Membership;
-use crate::protocol::safety::memory::Memory;
-use crate::protocol::safety::quorum::lives;
-use crate::sim::failure::hold;
+use crate::failure::hold;
+use paxos_core::journal::LogRecord;
+use paxos_core::journal::frame::FrameHeader;
+use paxos_core::protocol::safety::membership::Membership;
+use paxos_core::protocol::safety::memory::Memory;
+use paxos_core::protocol::safety::quorum::lives;
 use std::collections::BTreeMap;
 use wire::{Ballot, Body, Packet, ProcessId, Range, RangeRecord};
 
@@ -185,8 +185,8 @@ impl Shadow {
 mod tests {
     use super::super::forge::{acceptor, ballot, batch, broken, promise, seen, vote};
     use super::*;
-    use crate::journal::{Frame, LogMembership};
-    use crate::sim::failure::Rule;
+    use crate::failure::Rule;
+    use paxos_core::journal::{Frame, LogMembership};
     use wire::{Batch, Run};
 
     /// A disk that holds life 1, a promise of 3.1, and instances 4 and 5 accepted in it.

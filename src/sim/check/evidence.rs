@@ -5,9 +5,9 @@
 
 use super::Checked;
 use super::batches::Batches;
-use crate::protocol::acceptor::Acceptor;
-use crate::protocol::safety::quorum::lives;
-use crate::sim::failure::hold;
+use crate::failure::hold;
+use paxos_core::protocol::acceptor::Acceptor;
+use paxos_core::protocol::safety::quorum::lives;
 use wire::{Ballot, Body, Packet, ProcessId, Range, flags};
 use zerocopy::byteorder::big_endian::U64;
 
@@ -196,7 +196,7 @@ fn add<T: PartialEq>(set: &mut Vec<T>, item: T) {
 mod tests {
     use super::super::forge::{self, acceptor, ballot, broken, promise, proposal, proposer};
     use super::*;
-    use crate::sim::Rule;
+    use crate::Rule;
     use wire::Run;
 
     /// Checks a new batch for instance 0 in ballot 2, after these promises.

@@ -1,8 +1,8 @@
 //! Packets that no honest process sends, for the tests of the checkers.
 
 use super::{Checked, Checker};
-use crate::sim::failure::{Failure, Rule};
-use crate::sim::stream::Stream;
+use crate::failure::{Failure, Rule};
+use crate::stream::Stream;
 use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use wire::{
     Ballot, EntryHeader, FixedBody, Layout, Packet, Phase1b, Phase2a, Phase2b, ProcessId, Range, RangeRecord,

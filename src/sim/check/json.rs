@@ -1,6 +1,6 @@
 //! Reads what a learner prints with `--format json`, as a consumer would.
 
-use crate::protocol::safety::value_list::ValueOrigin;
+use paxos_core::protocol::safety::value_list::ValueOrigin;
 use serde_json::Value;
 
 /// The origin and the bytes of the value in one line. `None`: the line is malformed.

@@ -2,8 +2,8 @@
 //! (invariant 1). A proposer, or an acceptor without a disk, may forget the one before it follows the other.
 
 use super::Checked;
-use crate::sim::failure::hold;
-use crate::sim::node::{Actor, Node};
+use crate::failure::hold;
+use crate::node::{Actor, Node};
 use wire::{ProcessId, Role};
 
 /// The log that a process is bound to; 0: none yet.
@@ -51,7 +51,7 @@ pub fn holds(node: &Node) -> bool {
 mod tests {
     use super::super::forge::{acceptor, broken};
     use super::*;
-    use crate::sim::failure::Rule;
+    use crate::failure::Rule;
 
     #[test]
     fn who_holds_something_of_one_log_and_goes_over_to_another_is_a_violation() {

@@ -2,7 +2,7 @@
 //! acceptor says.
 
 use super::Checked;
-use crate::sim::failure::hold;
+use crate::failure::hold;
 use wire::{Ballot, ProcessId};
 
 /// What an acceptor promised last, and the memory that it speaks from.
@@ -46,7 +46,7 @@ impl Promises {
 mod tests {
     use super::super::forge::{acceptor, ballot, broken};
     use super::*;
-    use crate::sim::failure::Rule;
+    use crate::failure::Rule;
 
     #[test]
     fn a_promise_that_falls_is_a_violation_until_a_new_life() {

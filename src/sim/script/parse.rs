@@ -3,12 +3,12 @@
 use super::{
     Counter, Crash, DiskFate, DiskTrouble, Expectation, Fault, Habit, Input, Moment, One, Sentence, Turn,
 };
-use crate::limits::PIPELINE;
-use crate::protocol::Nanos;
-use crate::protocol::safety::deliver::ValueFormat;
-use crate::protocol::safety::value_list::Position;
-use crate::sim::network::{Cut, Who};
-use crate::sim::stream::Shape;
+use crate::network::{Cut, Who};
+use crate::stream::Shape;
+use paxos_core::limits::PIPELINE;
+use paxos_core::protocol::Nanos;
+use paxos_core::protocol::safety::deliver::ValueFormat;
+use paxos_core::protocol::safety::value_list::Position;
 use wire::{Kind, PACKET_MAX, PACKET_MIN, Role};
 
 /// What is not understood, in a sentence.
@@ -109,7 +109,7 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
             Sentence::Submit { first: client, last: client, input: input(rest)? }
         }
         [count, "durable", "acceptors" | "acceptor"] => {
-            let count = at_most(crate::limits::ACCEPTORS_MAX as u64, number(count)?)? as u16;
+            let count = at_most(paxos_core::limits::ACCEPTORS_MAX as u64, number(count)?)? as u16;
             Sentence::Acceptors { count: at_least_one(count)?, absent: Vec::new(), durable: true }
         }
         [count, "acceptors" | "acceptor", rest @ ..] => {
@@ -118,7 +118,7 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
                 ["without", absent @ ..] => absent.iter().map(|word| id(word)).collect::<Understood<_>>()?,
                 _ => return Err(unknown(words)),
             };
-            let count = at_most(crate::limits::ACCEPTORS_MAX as u64, number(count)?)? as u16;
+            let count = at_most(paxos_core::limits::ACCEPTORS_MAX as u64, number(count)?)? as u16;
             Sentence::Acceptors { count: at_least_one(count)?, absent, durable: false }
         }
         _ => match weather(words)? {
@@ -235,7 +235,7 @@ fn input(words: &[&str]) -> Understood<Input> {
             }
             ["value" | "values", rest @ ..] => rest,
             ["of", bytes, "bytes", rest @ ..] => {
-                let bytes = at_most(crate::limits::VALUE_MAX as u64, number(bytes)?)? as usize;
+                let bytes = at_most(paxos_core::limits::VALUE_MAX as u64, number(bytes)?)? as usize;
                 input.shape = Shape::Named { bytes };
                 rest
             }

@@ -2,17 +2,17 @@
 
 use super::World;
 use super::turn::Origin;
-use crate::protocol::round_limit::LEAP;
-use crate::protocol::{To, listens_to};
-use crate::sim::chance::mix;
-use crate::sim::check::durable::Shadow;
-use crate::sim::check::evidence::Evidence;
-use crate::sim::failure::{Failure, hold};
-use crate::sim::network::{Hop, damage};
-use crate::sim::node;
-use crate::sim::packets::PacketId;
-use crate::sim::queue::What;
+use crate::chance::mix;
+use crate::check::durable::Shadow;
+use crate::check::evidence::Evidence;
+use crate::failure::{Failure, hold};
+use crate::network::{Hop, damage};
+use crate::node;
+use crate::packets::PacketId;
+use crate::queue::What;
 use core::net::SocketAddr;
+use paxos_core::protocol::round_limit::LEAP;
+use paxos_core::protocol::{To, listens_to};
 use wire::{Ballot, Body, FixedBody, Kind, Layout, PACKET_MAX, Packet, Phase1a, Phase2a, Role, Stamp};
 
 /// How far ahead nobody honest proposes.
@@ -85,7 +85,7 @@ impl World {
     }
 
     /// Lets the acceptors hear, in the name of whoever led last, of an instance that lies far ahead of all.
-    pub(in crate::sim) fn propose_far_ahead(&mut self) {
+    pub(crate) fn propose_far_ahead(&mut self) {
         let decided = self.chance.percent(50);
         self.forge(100, |ballot, body| {
             let instance = body.instance.get() + FAR;
@@ -95,7 +95,7 @@ impl World {
 
     /// Lets each acceptor hear, in the name of whoever led last, of some of several ballots. Each of them
     /// lies as far above the one before as anybody believes.
-    pub(in crate::sim) fn campaign_far_above(&mut self) {
+    pub(crate) fn campaign_far_above(&mut self) {
         for leaps in 1..8 {
             self.forge(50, |ballot, _| {
                 let higher =
@@ -246,7 +246,7 @@ impl World {
     }
 
     /// What was held arrives now.
-    pub(in crate::sim) fn release(&mut self) {
+    pub(crate) fn release(&mut self) {
         self.network.holds.clear();
         for (start, arrives) in core::mem::take(&mut self.held) {
             self.queue.push(self.now, start, arrives);

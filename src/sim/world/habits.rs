@@ -1,10 +1,10 @@
 //! What happens to a process again and again: it restarts, or sleeps.
 
 use super::World;
-use crate::protocol::Nanos;
-use crate::sim::failure::Failure;
-use crate::sim::network::Who;
-use crate::sim::script::{DiskFate, Fault, Habit};
+use crate::failure::Failure;
+use crate::network::Who;
+use crate::script::{DiskFate, Fault, Habit};
+use paxos_core::protocol::Nanos;
 use wire::ProcessId;
 
 /// A habit, and when it shows next.
@@ -25,7 +25,7 @@ impl Recurring {
 
 impl World {
     /// The first time is now.
-    pub(in crate::sim) fn begin_habit(&mut self, habit: Habit) {
+    pub(crate) fn begin_habit(&mut self, habit: Habit) {
         self.habits.push(Recurring { habit, next: self.now, started: false });
     }
 

@@ -2,16 +2,16 @@
 
 use super::World;
 use super::migration::Migration;
-use crate::protocol::safety::ballots::Stage;
-use crate::sim::chance::mix;
-use crate::sim::network::Who;
-use crate::sim::node::{Actor, Node};
+use crate::chance::mix;
+use crate::network::Who;
+use crate::node::{Actor, Node};
+use paxos_core::protocol::safety::ballots::Stage;
 use wire::{Ballot, ProcessId, Role};
 
 impl World {
     /// Whether everything came to its end: every client that still runs is done, and every learner printed
     /// all.
-    pub(in crate::sim) fn complete(&self) -> bool {
+    pub(crate) fn complete(&self) -> bool {
         if self.migration.is_some() {
             return false;
         }
@@ -27,7 +27,7 @@ impl World {
     }
 
     /// Whether every acceptor and proposer that is not cut off has all of the log.
-    pub(in crate::sim) fn has_caught_up(&self) -> bool {
+    pub(crate) fn has_caught_up(&self) -> bool {
         self.alive().filter(|node| !self.network.cut_off(node.me)).all(|node| match &node.actor {
             Actor::Acceptor(acceptor) => {
                 acceptor.complete_until() == self.frontier()
@@ -41,24 +41,24 @@ impl World {
     }
 
     /// Whether an acceptor remembers all that it ever said, and nobody doubts that. It need not run.
-    pub(in crate::sim) fn is_dependable(&self, id: u16) -> bool {
+    pub(crate) fn is_dependable(&self, id: u16) -> bool {
         let at = self.acceptors.iter().position(|other| *other == id);
         at.is_some_and(|at| !self.budget.is_lost(at)) && !self.is_in_doubt(id) && !self.was_damaged(id)
     }
 
     /// Whether the order is on its way to another cluster.
-    pub(in crate::sim) fn is_moving(&self) -> bool {
+    pub(crate) fn is_moving(&self) -> bool {
         self.migration.is_some()
     }
 
     /// Whether this process runs, or any of this role.
-    pub(in crate::sim) fn is_running(&self, role: Role, id: Option<u16>) -> bool {
+    pub(crate) fn is_running(&self, role: Role, id: Option<u16>) -> bool {
         let who = Who { role, id };
         self.alive().any(|node| who.is(node.me))
     }
 
     /// A proposer that is in phase 1.
-    pub(in crate::sim) fn candidate(&self) -> Option<u16> {
+    pub(crate) fn candidate(&self) -> Option<u16> {
         self.alive().find_map(|node| match &node.actor {
             Actor::Proposer(proposer) if proposer.proposals().stage() == Stage::Preparing => Some(node.me.id),
             _ => None,
@@ -66,7 +66,7 @@ impl World {
     }
 
     /// Whether some proposer runs twice.
-    pub(in crate::sim) fn has_twins(&self) -> bool {
+    pub(crate) fn has_twins(&self) -> bool {
         let ids = || self.alive().map(|node| node.me).filter(|me| me.role == Role::Proposer).map(|me| me.id);
         ids().any(|id| ids().filter(|other| *other == id).count() > 1)
     }
@@ -74,7 +74,7 @@ impl World {
     /// Whether a majority of the acceptors remembers even when this one loses its memory. One that is to crash
     /// is lost already, and so is one whose disk is or was not mounted. While the acceptors are members of
     /// different new logs, some of them will have to begin again.
-    pub(in crate::sim) fn may_lose(&self, acceptor: u16) -> bool {
+    pub(crate) fn may_lose(&self, acceptor: u16) -> bool {
         let mut logs = self.alive().filter_map(|node| match &node.actor {
             Actor::Acceptor(acceptor) if acceptor.is_member() => Some(acceptor.log_id()),
             _ => None,
@@ -97,7 +97,7 @@ impl World {
     }
 
     /// The acceptors that run, those first that know least of what was accepted.
-    pub(in crate::sim) fn acceptors_by_knowledge(&self) -> Vec<u64> {
+    pub(crate) fn acceptors_by_knowledge(&self) -> Vec<u64> {
         let known = |node: &Node| match &node.actor {
             Actor::Acceptor(acceptor) => {
                 let sees = acceptor.is_member() && acceptor.blind_until() == 0;
@@ -118,12 +118,12 @@ impl World {
     }
 
     /// How often an acceptor that had lost its memory became whole again.
-    pub(in crate::sim) fn rejoined(&self) -> u64 {
+    pub(crate) fn rejoined(&self) -> u64 {
         self.budget.regained
     }
 
     /// The state of the cluster as a number. It leaves out which process of a role stands how, and amounts are rough.
-    pub(in crate::sim) fn state(&self) -> u64 {
+    pub(crate) fn state(&self) -> u64 {
         let lag = |known: u64| u64::from((1 + self.frontier().saturating_sub(known)).ilog2().min(6));
         let promised = |node: &Node| match &node.actor {
             Actor::Acceptor(acceptor) => acceptor.promised(),
@@ -195,7 +195,7 @@ impl World {
 
     /// Whether every acceptor that runs is a member of one log, and knows what it accepted; what it has found on
     /// its disk counts from its first turn on.
-    pub(in crate::sim) fn whole(&self) -> bool {
+    pub(crate) fn whole(&self) -> bool {
         let mut log = None;
         self.alive().all(|node| match &node.actor {
             Actor::Acceptor(acceptor) => {

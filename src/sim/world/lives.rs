@@ -2,24 +2,24 @@
 
 use super::World;
 use super::migration::Migration;
-use crate::conf::Conf;
-use crate::engine::roster::Roster;
-use crate::limits::{PACKET_COST, TURN_ENOUGH, TURN_PACKETS};
-use crate::planted::{Bug, planted};
-use crate::protocol::safety::memory::Memory;
-use crate::protocol::safety::value_list::Position;
-use crate::protocol::{Nanos, Setup, listens_to};
-use crate::sim::budget::Budget;
-use crate::sim::chance::Chance;
-use crate::sim::check::Checker;
-use crate::sim::clock::DriftingClock;
-use crate::sim::failure::Failure;
-use crate::sim::network::Who;
-use crate::sim::node::{self, Actor, Birth, LearnerView, Node};
-use crate::sim::script::{DiskFate, Input};
-use crate::sim::stream::{Feed, Stream};
+use crate::budget::Budget;
+use crate::chance::Chance;
+use crate::check::Checker;
+use crate::clock::DriftingClock;
+use crate::failure::Failure;
+use crate::network::Who;
+use crate::node::{self, Actor, Birth, LearnerView, Node};
+use crate::script::{DiskFate, Input};
+use crate::stream::{Feed, Stream};
 use core::net::SocketAddr;
 use core::time::Duration;
+use paxos_core::limits::{PACKET_COST, TURN_ENOUGH, TURN_PACKETS};
+use paxos_core::planted::{Bug, planted};
+use paxos_core::protocol::safety::memory::Memory;
+use paxos_core::protocol::safety::value_list::Position;
+use paxos_core::protocol::{Nanos, Setup, listens_to};
+use paxos_engine::conf::Conf;
+use paxos_engine::net::roster::Roster;
 use wire::sealing::Opener;
 use wire::{Layout, MIGRATION, ProcessId, Role, TRAILER_LEN};
 
@@ -28,7 +28,7 @@ const SPACE: u32 = 212_992;
 
 impl World {
     /// The configured set of acceptors; nobody starts yet.
-    pub(in crate::sim) fn acceptors(&mut self, ids: Vec<u16>) -> Result<(), Failure> {
+    pub(crate) fn acceptors(&mut self, ids: Vec<u16>) -> Result<(), Failure> {
         if !self.acceptors.is_empty() {
             return Err(Failure::Script("there is one set of acceptors".into()));
         }
@@ -40,7 +40,7 @@ impl World {
 
     /// Nothing reaches a whole group from now on. Proposers and acceptors have the addresses that the
     /// configuration lists.
-    pub(in crate::sim) fn leave_multicast(&mut self) -> Result<(), Failure> {
+    pub(crate) fn leave_multicast(&mut self) -> Result<(), Failure> {
         if !self.nodes.is_empty() {
             return Err(Failure::Script("say first that there is no multicast".into()));
         }
@@ -50,7 +50,7 @@ impl World {
     }
 
     /// All processes seal their packets.
-    pub(in crate::sim) fn use_key(&mut self) -> Result<(), Failure> {
+    pub(crate) fn use_key(&mut self) -> Result<(), Failure> {
         if !self.nodes.is_empty() {
             return Err(Failure::Script("say first that packets are sealed".into()));
         }
@@ -92,7 +92,7 @@ impl World {
         Some(roster)
     }
 
-    pub(in crate::sim) fn start(&mut self, role: Role, id: u16, feed: Option<Feed>) -> Result<(), Failure> {
+    pub(crate) fn start(&mut self, role: Role, id: u16, feed: Option<Feed>) -> Result<(), Failure> {
         if self.acceptors.is_empty() {
             return Err(Failure::Script("first say which acceptors there are".into()));
         }
@@ -178,7 +178,7 @@ impl World {
         })
     }
 
-    pub(in crate::sim) fn submit(&mut self, client: u16, input: Input) -> Result<(), Failure> {
+    pub(crate) fn submit(&mut self, client: u16, input: Input) -> Result<(), Failure> {
         if matches!(self.migration, Some(Migration::Reserving { .. })) {
             self.newcomers.retain(|(other, _)| *other != client);
             self.newcomers.push((client, input)); // a log that clients have used cannot be reserved any more
@@ -203,7 +203,7 @@ impl World {
 
     /// Restarts a process that has crashed, or starts another one with the same id. A client
     /// submits its values from the beginning.
-    pub(in crate::sim) fn restart(&mut self, role: Role, id: u16, disk: DiskFate) -> Result<(), Failure> {
+    pub(crate) fn restart(&mut self, role: Role, id: u16, disk: DiskFate) -> Result<(), Failure> {
         if role != Role::Client {
             if disk != DiskFate::Same {
                 self.fate(ProcessId { role, id, incarnation: 0 }, disk)?;
@@ -220,7 +220,7 @@ impl World {
     }
 
     /// Crashes processes. With `power` they also lose what they have not synced. `paxos migrate` runs on.
-    pub(in crate::sim) fn crash(&mut self, who: Who, power: bool) -> Result<(), Failure> {
+    pub(crate) fn crash(&mut self, who: Who, power: bool) -> Result<(), Failure> {
         for start in 0..self.nodes.len() {
             if self.nodes[start].as_ref().is_some_and(|node| who.is(node.me) && node.me.id != MIGRATION) {
                 self.bury(start, power)?;
@@ -288,7 +288,7 @@ impl World {
 
     /// Gives processes another address. What is sent to the former one reaches nobody. Listed ones keep
     /// theirs.
-    pub(in crate::sim) fn relocate(&mut self, who: Who) {
+    pub(crate) fn relocate(&mut self, who: Who) {
         for start in 0..self.nodes.len() {
             if let Some(node) = &self.nodes[start]
                 && who.is(node.me)
@@ -303,7 +303,7 @@ impl World {
         }
     }
 
-    pub(in crate::sim) fn pause(&mut self, who: Who, time: Nanos) {
+    pub(crate) fn pause(&mut self, who: Who, time: Nanos) {
         for index in 0..self.nodes.len() {
             if let Some(node) = &mut self.nodes[index]
                 && who.is(node.me)
@@ -316,7 +316,7 @@ impl World {
     }
 
     /// Ends all pauses.
-    pub(in crate::sim) fn wake_all(&mut self) {
+    pub(crate) fn wake_all(&mut self) {
         for index in 0..self.nodes.len() {
             if let Some(node) = &mut self.nodes[index]
                 && node.paused_until > self.now

@@ -4,12 +4,12 @@
 //! that run go over by themselves.
 
 use super::World;
-use crate::protocol::Nanos;
-use crate::protocol::safety::succession::Command;
-use crate::sim::budget::Budget;
-use crate::sim::failure::Failure;
-use crate::sim::node::Actor;
-use crate::sim::stream::{Feed, Shape, Stream};
+use crate::budget::Budget;
+use crate::failure::Failure;
+use crate::node::Actor;
+use crate::stream::{Feed, Shape, Stream};
+use paxos_core::protocol::Nanos;
+use paxos_core::protocol::safety::succession::Command;
 use wire::{MIGRATION, Role};
 
 /// How long the old cluster waits for those who have not gone over yet.
@@ -19,7 +19,7 @@ const LENGTHS: [usize; 3] = [1252, 1472, 1900];
 
 /// How far a migration is.
 #[derive(Clone, Debug)]
-pub(in crate::sim) enum Migration {
+pub(crate) enum Migration {
     /// The old log is to end.
     Ending,
     /// It has ended, at this time. The new one will begin with this value.
@@ -32,7 +32,7 @@ pub(in crate::sim) enum Migration {
 
 impl World {
     /// Begins a migration, unless one is on its way.
-    pub(in crate::sim) fn migrate(&mut self) -> Result<(), Failure> {
+    pub(crate) fn migrate(&mut self) -> Result<(), Failure> {
         if self.migration.is_none() && !self.acceptors.is_empty() {
             self.migration = Some(Migration::Ending);
             self.start(Role::Learner, MIGRATION, None)?;

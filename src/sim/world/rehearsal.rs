@@ -4,19 +4,19 @@
 //! damaged at any moment, so a run tries recovery many times more often.
 
 use super::World;
-use crate::journal::{Journal, Owner};
-use crate::limits::READ_INSTANCES;
-use crate::protocol::acceptor::Acceptor;
-use crate::protocol::safety::memory::Memory;
-use crate::sim::check::{Checked, CheckedLog};
-use crate::sim::disk::Disk;
-use crate::sim::failure::hold;
-use crate::sim::network::Who;
+use crate::check::{Checked, CheckedLog};
+use crate::disk::Disk;
+use crate::failure::hold;
+use crate::network::Who;
+use paxos_core::journal::{Journal, Owner};
+use paxos_core::limits::READ_INSTANCES;
+use paxos_core::protocol::acceptor::Acceptor;
+use paxos_core::protocol::safety::memory::Memory;
 use wire::{ProcessId, Range};
 
 impl World {
     /// Flips this many bits in a copy of each disk, and checks what an acceptor recovers from it.
-    pub(in crate::sim) fn rehearse(&mut self, who: Who, bits: u64) -> Checked {
+    pub(crate) fn rehearse(&mut self, who: Who, bits: u64) -> Checked {
         for start in 0..self.nodes.len() {
             if self.nodes[start].as_ref().is_some_and(|node| who.is(node.me)) && !self.checker.is_suspended()
             {

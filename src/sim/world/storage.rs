@@ -1,21 +1,21 @@
 //! The disks of the acceptors: between two starts they are here.
 
 use super::World;
-use crate::journal::{Journal, Owner};
-use crate::limits::MS;
-use crate::protocol::Nanos;
-use crate::protocol::safety::memory::Memory;
-use crate::protocol::safety::quorum::Acceptors;
-use crate::sim::check::durable::Shadow;
-use crate::sim::disk::Disk;
-use crate::sim::failure::{Failure, hold};
-use crate::sim::network::Who;
-use crate::sim::script::{DiskFate, DiskTrouble};
+use crate::check::durable::Shadow;
+use crate::disk::Disk;
+use crate::failure::{Failure, hold};
+use crate::network::Who;
+use crate::script::{DiskFate, DiskTrouble};
+use paxos_core::journal::{Journal, Owner};
+use paxos_core::limits::MS;
+use paxos_core::protocol::Nanos;
+use paxos_core::protocol::safety::memory::Memory;
+use paxos_core::protocol::safety::quorum::Acceptors;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::ProcessId;
 
 /// All disks.
-pub(in crate::sim) struct Storage {
+pub(crate) struct Storage {
     /// Whether acceptors keep logs on disks.
     pub durable: bool,
     pub segment_len: u64,
@@ -198,13 +198,13 @@ impl World {
     }
 
     /// Whether this acceptor's disk is not mounted.
-    pub(in crate::sim) fn is_disk_away(&self, id: u16) -> bool {
+    pub(crate) fn is_disk_away(&self, id: u16) -> bool {
         self.storage.aside.contains_key(&id)
     }
 
     /// Whether others doubt the memory of this acceptor, or may soon, because it ran without its
     /// disk.
-    pub(in crate::sim) fn is_in_doubt(&self, id: u16) -> bool {
+    pub(crate) fn is_in_doubt(&self, id: u16) -> bool {
         let (shadows, mounted) = (&self.storage.shadows, self.storage.mounted.get(&id));
         let doubted = || {
             let (at, own) = (self.acceptors.iter().position(|other| *other == id)?, shadows.get(&id)?);
@@ -217,7 +217,7 @@ impl World {
 
     /// Whether this acceptor may start without its disk for a moment, although others are in doubt.
     /// Each of these must have enough witnesses that are in doubt, too.
-    pub(in crate::sim) fn may_doubt(&self, id: u16) -> bool {
+    pub(crate) fn may_doubt(&self, id: u16) -> bool {
         let shadows = &self.storage.shadows;
         let in_doubt = |id: &u16| self.is_in_doubt(*id);
         let witnesses = Acceptors::new(&self.acceptors).witnesses();
@@ -250,7 +250,7 @@ impl World {
         !whole && replaced && !storage.intact.contains(&id)
     }
 
-    pub(in crate::sim) fn trouble(&mut self, who: Who, trouble: DiskTrouble) {
+    pub(crate) fn trouble(&mut self, who: Who, trouble: DiskTrouble) {
         if let DiskTrouble::Slow(time) = trouble {
             self.storage.slow.push((who, time));
         }
@@ -266,7 +266,7 @@ impl World {
     }
 
     /// The disks of these acceptors work from now on.
-    pub(in crate::sim) fn mend_disks(&mut self, who: Who) {
+    pub(crate) fn mend_disks(&mut self, who: Who) {
         self.storage.slow.push((who, 0));
         for node in self.nodes.iter_mut().flatten().filter(|node| who.is(node.me)) {
             if let Some(journal) = &mut node.journal {

@@ -1,20 +1,20 @@
 //! Time, and what processes do in it.
 
 use super::{Ended, World};
-use crate::journal::Frame;
-use crate::limits::MS;
-use crate::protocol::safety::value_list::Position;
-use crate::protocol::{Nanos, Notice, Stop};
-use crate::sim::check::logs::holds;
-use crate::sim::failure::{Failure, hold};
-use crate::sim::network::Who;
-use crate::sim::node::{Actor, Node};
-use crate::sim::packets::PacketId;
-use crate::sim::queue::{Event, What};
-use crate::sim::script::{Crash, Moment};
-use crate::sim::stream::Stream;
+use crate::check::logs::holds;
+use crate::failure::{Failure, hold};
+use crate::network::Who;
+use crate::node::{Actor, Node};
+use crate::packets::PacketId;
+use crate::queue::{Event, What};
+use crate::script::{Crash, Moment};
+use crate::stream::Stream;
 use core::cell::RefCell;
 use core::net::SocketAddr;
+use paxos_core::journal::Frame;
+use paxos_core::limits::MS;
+use paxos_core::protocol::safety::value_list::Position;
+use paxos_core::protocol::{Nanos, Notice, Stop};
 use std::io::ErrorKind;
 use wire::{Kind, MIGRATION, Packet, ProcessId, Range};
 
@@ -45,7 +45,7 @@ impl World {
     }
 
     /// Lets time pass until then, or until `enough`. Returns whether it was enough.
-    pub(in crate::sim) fn until(
+    pub(crate) fn until(
         &mut self,
         end: Nanos,
         mut enough: impl FnMut(&World) -> bool,
@@ -76,7 +76,7 @@ impl World {
     }
 
     /// Looks into every process.
-    pub(in crate::sim) fn audit(&mut self) -> Result<(), Failure> {
+    pub(crate) fn audit(&mut self) -> Result<(), Failure> {
         let checked = self.alive().try_for_each(|node| {
             if let (Actor::Acceptor(acceptor), Some(shadow)) =
                 (&node.actor, self.storage.shadows.get(&node.me.id))
@@ -90,13 +90,13 @@ impl World {
     }
 
     /// Lets this much time pass, or less if more than [`World::wait_limit`] happens in it.
-    pub(in crate::sim) fn wait(&mut self, time: Nanos) -> Result<(), Failure> {
+    pub(crate) fn wait(&mut self, time: Nanos) -> Result<(), Failure> {
         let limit = self.counts.events.saturating_add(self.wait_limit);
         self.until(self.now + time, |world| world.counts.events >= limit).map(|_| ())
     }
 
     /// Lets time pass until a packet of this kind was sent, or so long.
-    pub(in crate::sim) fn wait_for(&mut self, kind: Kind, time: Nanos) -> Result<(), Failure> {
+    pub(crate) fn wait_for(&mut self, kind: Kind, time: Nanos) -> Result<(), Failure> {
         let end = self.now + time;
         let limit = self.counts.events.saturating_add(self.wait_limit);
         self.awaited = Some(kind);
@@ -223,7 +223,7 @@ impl World {
     }
 
     /// Ends processes as SIGTERM does.
-    pub(in crate::sim) fn end(&mut self, who: Who) -> Result<(), Failure> {
+    pub(crate) fn end(&mut self, who: Who) -> Result<(), Failure> {
         for start in 0..self.nodes.len() {
             if let Some(mut node) = self.nodes[start].take_if(|node| who.is(node.me)) {
                 node.out.farewell();
@@ -236,7 +236,7 @@ impl World {
         Ok(())
     }
 
-    /// In the order of [`crate::protocol::Outbox::persist_then_send`], which is that of the engine.
+    /// In the order of [`paxos_core::protocol::Outbox::persist_then_send`], which is that of the engine.
     fn persist_and_send(
         &mut self,
         start: usize,

@@ -5,7 +5,7 @@
 //! lost; but it must never tell a record that was not written, nor leave one out in the middle.
 
 mod history;
-#[path = "../../../../src/journal/tests/memory_disk.rs"]
+#[path = "../../../../src/core/journal/tests/memory_disk.rs"]
 mod memory_disk;
 mod rig;
 

@@ -1,7 +1,7 @@
 //! Faults of clients and learners.
 
 use super::Adversary;
-use crate::sim::world::World;
+use crate::world::World;
 
 impl Adversary {
     /// A client, most often the latest one, which is probably at work.
@@ -83,7 +83,7 @@ impl Adversary {
     }
 
     /// Draws the format and the first position of the learners that start next.
-    pub(in crate::sim::adversary) fn draw_view(&mut self, world: &World) {
+    pub(in crate::adversary) fn draw_view(&mut self, world: &World) {
         let format = self.chance.pick(&["lines", "lines", "json"]);
         self.say(format!("learners print {format}"));
         if self.chance.percent(40) {

@@ -1,7 +1,7 @@
 //! Faults of the acceptors' memories and disks.
 
 use super::Adversary;
-use crate::sim::world::World;
+use crate::world::World;
 
 impl Adversary {
     /// Whether this acceptor may lose its memory, too.
@@ -135,7 +135,7 @@ impl Adversary {
         }
     }
 
-    pub(in crate::sim::adversary) fn restart_is_rehearsed(&mut self, _: &World) {
+    pub(in crate::adversary) fn restart_is_rehearsed(&mut self, _: &World) {
         if self.cluster.durable {
             let id = self.acceptor();
             for bits in [0, 1, self.chance.pick(&[1, 2, 4, 30, 300])] {

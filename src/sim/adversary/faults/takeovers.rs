@@ -1,7 +1,7 @@
 //! Faults that leave a new leader a difficult history.
 
 use super::Adversary;
-use crate::sim::world::World;
+use crate::world::World;
 
 impl Adversary {
     /// Only a majority of the acceptors is left, and each time another one. What one leader had

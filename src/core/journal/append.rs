@@ -1,0 +1,154 @@
+//! Writes a log: one frame, one write, one sync.
+
+use alloc::string::String;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+
+use super::index::LogIndex;
+use super::medium::Medium;
+use super::reading::OldBatches;
+use super::segment::SegmentHeader;
+use super::summary::{Summary, summary_max};
+use super::{Frame, LogPosition, Owner, SECTOR};
+use crate::limits::SEGMENT_RESERVE;
+use crate::planted::{Bug, planted};
+use crate::pure_std::io;
+use zerocopy::IntoBytes;
+
+/// An acceptor's log, open for writing. [`Journal::open`] makes one.
+#[derive(Debug)]
+pub struct Journal<M> {
+    pub medium: M,
+    pub(super) owner: Owner,
+    /// The number that this use of the directory drew.
+    pub epoch: u64,
+    pub(super) segment: u64,
+    /// The length of the segment, in bytes.
+    pub(super) length: u64,
+    /// The offset of the next frame in the segment.
+    pub(super) at: u64,
+    /// The number of the next frame.
+    pub(super) number: u64,
+    /// The check that seeds those of the next frame.
+    pub(super) chain: u64,
+    pub(super) index: LogIndex,
+    /// What was committed amounts to this, apart from batches.
+    pub(super) summary: Summary,
+    /// What was read last, and space for the blocks that it was read from.
+    pub(super) old: OldBatches,
+    pub(super) block: Vec<u8>,
+    /// The first error. After it nobody knows what the disk holds.
+    pub(super) failed: Option<(io::ErrorKind, String)>,
+}
+
+impl<M: Medium> Journal<M> {
+    /// Writes a frame and makes it durable. Afterwards the packets that depend on it may leave.
+    ///
+    /// # Errors
+    /// The first error is final. The journal cannot know how much of the frame the disk holds, so
+    /// it takes no later one. [`io::ErrorKind::StorageFull`] means that the frame does not fit, and
+    /// that there is no space for a new segment. [`Journal::room`] tells that in advance.
+    pub fn commit(&mut self, frame: &mut Frame) -> io::Result<()> {
+        if let Some((kind, text)) = &self.failed {
+            return Err(io::Error::new(*kind, text.clone()));
+        }
+        let result = self.append(frame);
+        if let Err(error) = &result {
+            self.failed = Some((error.kind(), error.to_string()));
+        }
+        result
+    }
+
+    pub(super) fn append(&mut self, frame: &mut Frame) -> io::Result<()> {
+        let length = frame.length() as u64;
+        if length > self.length - self.at {
+            self.next_segment()?;
+            assert!(length <= self.length - self.at, "a turn brings less than a segment holds");
+        }
+        let place = LogPosition { segment: self.segment, offset: self.at };
+        self.index.add(place, length, frame.contents());
+        // What a segment says of promises and the membership, the frame says again.
+        let needed = frame.trims().map(|until| {
+            let lost = u64::from(planted(Bug::NeededDeleted));
+            self.index.first_with(until + lost).map_or(self.segment, |place| place.segment)
+        });
+        if let Some(needed) = needed {
+            frame.needs(needed);
+        }
+        self.summary.join(frame.summary());
+        let (bytes, chain) = frame.finish(self.epoch, self.number, self.chain);
+        self.medium.write(self.segment, self.at, bytes)?;
+        if planted(Bug::FsyncRetried) {
+            let _ = self.medium.sync(self.segment);
+        }
+        self.medium.sync(self.segment)?;
+        self.at += length;
+        self.number += 1;
+        self.chain = chain;
+        if let Some(needed) = needed
+            && self.index.trim(needed)
+        {
+            self.medium.delete(needed);
+        }
+        Ok(())
+    }
+
+    /// Continues in the next segment.
+    fn next_segment(&mut self) -> io::Result<()> {
+        let next = self.segment + 1;
+        if !self.medium.create(next)? {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        self.begin(next)
+    }
+
+    /// Begins to write to a segment that exists. Its header is durable before any frame in it, so a
+    /// frame without a header is a sign of damage.
+    pub(super) fn begin(&mut self, segment: u64) -> io::Result<()> {
+        let length = self.medium.segment_len();
+        let mut summary = self.summary.frame(segment, &self.index);
+        summary = summary.filter(|frame| frame.length() as u64 <= summary_max(length));
+        let taken = summary.as_ref().map_or(0, |frame| frame.length() as u64);
+        let (place, next) = ((segment, length), (self.number, self.chain));
+        let header = SegmentHeader::new(self.owner, self.epoch, place, next, taken);
+        self.medium.write(segment, 0, header.as_bytes())?;
+        self.medium.sync(segment)?;
+        if let Some(frame) = &mut summary {
+            self.medium.write(segment, SECTOR as u64, frame.finish(self.epoch, 0, 0).0)?;
+            self.medium.sync(segment)?;
+        }
+        (self.segment, self.length, self.at) = (segment, length, SECTOR as u64 + taken);
+        self.index.begin(segment);
+        self.medium.prepare(segment + 1);
+        Ok(())
+    }
+
+    /// Returns how long a frame with accepted records may be, in bytes. [`Journal::commit`] takes
+    /// any frame up to that length, and leaves enough space for promises. The result is 0 while the
+    /// disk is full.
+    pub fn room(&mut self) -> u64 {
+        if self.failed.is_some() {
+            return 0;
+        }
+        let fresh = match self.medium.prepare(self.segment + 1) {
+            true => self.medium.segment_len() - SECTOR as u64 - summary_max(self.medium.segment_len()),
+            false => 0,
+        };
+        fresh.max(self.length - self.at).saturating_sub(reserve(self.medium.segment_len()))
+    }
+
+    /// Bytes of the log until now, also of what was deleted.
+    pub fn volume(&self) -> u64 {
+        self.segment * self.medium.segment_len() + self.at
+    }
+
+    /// Ends the journal. Everything committed is durable.
+    pub fn into_medium(self) -> M {
+        self.medium
+    }
+}
+
+/// The part of a segment that accepted records leave to promises, in bytes.
+fn reserve(segment: u64) -> u64 {
+    (segment / SEGMENT_RESERVE).next_multiple_of(SECTOR as u64)
+}

@@ -1,0 +1,61 @@
+//! The storage that a journal needs: files, or a simulated disk.
+
+use alloc::vec::Vec;
+
+use crate::pure_std::io;
+
+/// Segments to read. Code that only reads a log gets this, and so cannot write.
+pub trait SegmentSource {
+    /// Lists the numbers of all segments, ascending.
+    fn segments(&mut self) -> io::Result<Vec<u64>>;
+
+    /// Reads all bytes of a segment.
+    fn read(&mut self, segment: u64) -> io::Result<Vec<u8>>;
+}
+
+/// A directory of segments. The engine keeps them in files. The simulator has a disk that forgets
+/// what was not synced, tears writes and flips bits.
+pub trait Medium: SegmentSource {
+    /// The length of new segments in bytes, a multiple of [`super::SECTOR`].
+    fn segment_len(&self) -> u64;
+
+    /// Returns whether [`Medium::create`] of this segment would succeed at once. If not, begins to
+    /// make space in the background. The caller asks in every turn, so this must be cheap.
+    fn prepare(&mut self, segment: u64) -> bool;
+
+    /// Makes a segment unless it exists, and extends one that is too short. Its name and length are
+    /// durable when this returns, and so are its bytes, all zeros. Recovery relies on that: whatever
+    /// is not zero was written. Returns `false` when there is no space now.
+    ///
+    /// # Errors
+    /// When the disk fails in another way.
+    fn create(&mut self, segment: u64) -> io::Result<bool>;
+
+    /// Fills `bytes` with what a segment holds from `offset` on.
+    ///
+    /// # Errors
+    /// When the disk fails, or the segment ends before.
+    fn read_at(&mut self, segment: u64, offset: u64, bytes: &mut [u8]) -> io::Result<()>;
+
+    /// Writes to a segment.
+    ///
+    /// # Errors
+    /// When the disk fails. The caller does not try again.
+    fn write(&mut self, segment: u64, offset: u64, bytes: &[u8]) -> io::Result<()>;
+
+    /// Makes everything durable that this process, or an earlier one, wrote to a segment.
+    ///
+    /// # Errors
+    /// When the disk fails. The caller never tries again: the kernel may have dropped what it
+    /// failed to write.
+    fn sync(&mut self, segment: u64) -> io::Result<()>;
+
+    /// Begins to delete all segments below this number, which nobody needs any more. The lowest goes
+    /// first, durably, so that those that are left when the power fails follow each other.
+    fn delete(&mut self, below: u64);
+
+    /// Moves all segments below this number out of the way, durably. A person may look at them, or
+    /// remove them. The lowest goes first, so that an interrupted move leaves no log that looks
+    /// whole.
+    fn set_aside(&mut self, below: u64) -> io::Result<()>;
+}

@@ -1,0 +1,108 @@
+//! The acceptor's log as bytes: records, frames, segments, recovery. No file, no clock, no role.
+//!
+//! In each turn an acceptor collects what it must not forget in one [`Frame`]. A frame is a
+//! sequence of records. The journal writes it with one write, and makes it durable with one
+//! `fdatasync`, before any packet of that turn leaves. Frames follow each other in segments of a
+//! fixed size.
+//!
+//! ```text
+//! segment: │ header, 512 B: owner, epoch, first frame │ summary │ frame 17 │ frame 18 │ zeros …
+//! frame:   │ header, 64 B: epoch, number, chain, length │ record │ record │ … │ padding up to 512 │
+//! record:  │ header, 48 B: check, body check, kind, instance, ballot │ body │ zeros up to 8 │
+//! ```
+//!
+//! # Old batches
+//!
+//! An acceptor holds only the newest batches in memory, and reads the others from its log when
+//! somebody asks for them ([`Journal::read`]). An [index] tells where they are. Each segment
+//! begins with a [summary] of the log before it. So a restart reads the last summary and
+//! what follows it, and takes no longer when the log is long.
+//!
+//! # Damage, or a power cut?
+//!
+//! Each frame begins at a multiple of [`SECTOR`], so the journal never writes a durable byte again.
+//! It writes a frame only once the one before is durable. That tells two cases apart:
+//!
+//! - **Damage.** A frame cannot be read, and a later frame is whole. The first one was durable
+//!   once.
+//! - **A torn tail.** A frame cannot be read, and nothing follows it. The power went while it was
+//!   being written. No packet that depends on it has left, so recovery cuts it off.
+//!
+//! This costs a sector for a value that comes alone. A third would do if the journal wrote the last
+//! sector again, with one record more. But a disk that loses power in the middle of a sector may
+//! leave one that cannot be read. Then records would be lost on which packets depend.
+//!
+//! The last frame needs a successor too. So the acceptor writes an empty frame when it has been
+//! idle for a moment. Until then the sectors tell: a new segment is all zeros, and a disk writes a
+//! sector whole or not at all. The header of a frame says how many of its sectors are zeros. So a
+//! torn frame has more of them, and a damaged one has not. One flipped byte is never taken for a
+//! power cut.
+//!
+//! The header of a segment is durable before its first frame is written. So it proves all earlier
+//! frames in the same way. If the header is damaged, whatever stands behind it proves that there
+//! were frames.
+//!
+//! # Lost memory
+//!
+//! When the header of a segment, a frame or a record is damaged, nobody can tell what the acceptor
+//! said. Its memory is *lost*. The journal guesses nothing: it sets the segments aside, and the
+//! acceptor begins a new life. [`scan`] reads a log, and [`Journal`] writes it.
+//!
+//! # Checks
+//!
+//! The checks form a chain that begins with the epoch of the directory. So segments of an earlier
+//! use of it never fit. A record's header has a check of its own. When only the body is damaged,
+//! the acceptor still knows which instance it accepted in which ballot [FAST18 §3.3].
+
+pub mod aligned;
+mod append;
+pub mod frame;
+pub mod index;
+pub mod medium;
+mod reading;
+pub mod record;
+mod recovery;
+mod report;
+mod scan;
+mod segment;
+pub mod summary;
+
+pub use append::Journal;
+pub use frame::{Frame, FrameHeader};
+pub use medium::{Medium, SegmentSource};
+pub use reading::OldBatches;
+pub use record::{LogCheckpoint, LogMembership, LogRecord};
+pub use report::{Damage, LogFault, LogPosition, Loss, OpenError, ScanReport};
+pub use scan::{LogEnd, scan};
+
+use core::fmt;
+
+/// A disk writes this many bytes whole or not at all. Frames begin at multiples of it.
+pub const SECTOR: usize = 512;
+
+/// The acceptor that a log belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Owner {
+    /// The check of the configuration that all processes share: see `Conf::agreed`.
+    pub cluster: u32,
+    pub acceptor: u16,
+}
+
+impl fmt::Display for Owner {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "acceptor {} of cluster {:08x}", self.acceptor, self.cluster)
+    }
+}
+
+/// Receives the records of a log while it is opened.
+pub trait Recall {
+    /// Takes the next record.
+    fn recall(&mut self, record: LogRecord<'_>);
+    /// Forgets all records: some are lost, and nobody can tell which.
+    fn forget(&mut self);
+    /// The log is open, and has taken so many bytes in all: see [`Journal::volume`].
+    fn opened(&mut self, _volume: u64) {}
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

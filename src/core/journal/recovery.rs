@@ -1,0 +1,261 @@
+//! Opens a log: recalls its records, cuts off a torn tail, and begins a new log when records are
+//! lost.
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::append::Journal;
+use super::frame::{FRAME_LEN, FrameHeader};
+use super::index::LogIndex;
+use super::medium::{Medium, SegmentSource};
+use super::reading::OldBatches;
+use super::report::{OpenError, ScanReport};
+use super::scan::{LogEnd, scan_from};
+use super::segment::SegmentHeader;
+use super::summary::Summary;
+use super::{Frame, LogPosition, LogRecord, Owner, Recall, SECTOR};
+use crate::pure_std::io::{self, ErrorKind};
+
+impl<M: Medium> Journal<M> {
+    /// Opens the log of a medium, or begins one. `memory` receives every record in order, beginning
+    /// with the latest summary that allows that: see [`super::summary`]. What is older than
+    /// [`LogRecord::Settled`] stays on the medium, where [`Journal::read`] finds it.
+    ///
+    /// All bytes after the last whole frame are zeros when this returns, so a torn tail never comes
+    /// back. When records are [lost](ScanReport::lost), `memory` must forget everything. The
+    /// segments are set aside, and an empty log begins. The acceptor then has no memory, and must
+    /// not act as if it had.
+    ///
+    /// `fresh_epoch` names this use of the directory if the log is new. It seeds the checks, so it
+    /// must never repeat, and nobody must be able to guess it.
+    ///
+    /// # Errors
+    /// When the log has another owner or version, when there is no space for a new one, or when the
+    /// medium fails. A log of another owner or version stays untouched.
+    pub fn open(
+        medium: M,
+        owner: Owner,
+        fresh_epoch: u64,
+        memory: &mut impl Recall,
+    ) -> Result<(Journal<M>, ScanReport), OpenError> {
+        let mut journal = Journal {
+            medium,
+            owner,
+            epoch: fresh_epoch,
+            segment: 0,
+            length: 0,
+            at: 0,
+            number: 1,
+            chain: 0,
+            index: LogIndex::new(0),
+            summary: Summary::default(),
+            old: OldBatches::default(),
+            block: Vec::new(),
+            failed: None,
+        };
+        let numbers = journal.medium.segments()?;
+        let summary = &mut journal.summary;
+        let mut recall = |record: LogRecord<'_>| {
+            summary.take(&record);
+            memory.recall(record);
+        };
+        let from = latest_summary(&mut journal.medium, &numbers, owner, &mut recall)?.unwrap_or_default();
+        let mut source = EndOfLog { medium: &mut journal.medium, from };
+        let (report, end) = scan_from(&mut source, Some(owner), from, &mut |_, record| {
+            recall(record);
+            Ok(())
+        })?;
+        match end {
+            Some(end) if !report.lost() => {
+                journal.resume(end)?;
+                let read_whole = from.segment + u64::from(from.offset > 0);
+                journal.index_older(numbers.into_iter().filter(|number| *number < read_whole))?;
+            }
+            _ => journal.begin_anew(report.lost(), memory)?,
+        }
+        memory.opened(journal.volume());
+        Ok((journal, report))
+    }
+
+    /// Learns what these segments hold: from the summary of the next one, or else from the segment
+    /// itself.
+    fn index_older(&mut self, numbers: impl Iterator<Item = u64>) -> io::Result<()> {
+        for number in numbers {
+            let index = &mut self.index;
+            let mut found = false;
+            if let Some(next) = read_summary(&mut self.medium, number + 1, self.owner)?
+                && next.epoch == self.epoch
+            {
+                next.records(|record| {
+                    if let LogRecord::Index { segment, blocks } = record {
+                        index.take(segment, blocks);
+                        found = true;
+                    }
+                });
+            }
+            if !found {
+                index.read(number, &self.medium.read(number)?, self.epoch);
+            }
+        }
+        Ok(())
+    }
+
+    fn resume(&mut self, end: LogEnd) -> io::Result<()> {
+        let LogEnd { place, length, epoch, number, chain, remains, doubtful, index } = end;
+        self.index = index;
+        // The bytes after a doubtful frame prove it. They stay until another frame does.
+        let from = if doubtful { remains.start.max(place.offset + SECTOR as u64) } else { remains.start };
+        if from < remains.end {
+            let zeros = vec![0; (remains.end - from) as usize];
+            self.medium.write(place.segment, from, &zeros)?;
+        }
+        // A process that was killed may have written the last frame without a sync. The acceptor
+        // acts on it from now on, so it must be durable. All frames before it are.
+        self.medium.sync(place.segment)?;
+        (self.segment, self.at, self.length) = (place.segment, place.offset, length);
+        (self.epoch, self.number, self.chain) = (epoch, number, chain);
+        if doubtful {
+            let mut mark = Frame::with_capacity(0);
+            mark.mark();
+            self.append(&mut mark)?;
+        }
+        self.medium.prepare(self.segment + 1);
+        Ok(())
+    }
+
+    fn begin_anew(&mut self, lost: bool, memory: &mut impl Recall) -> Result<(), OpenError> {
+        let there = self.medium.segments()?;
+        let first = match lost {
+            // Never use a number twice, so that no old segment can pass for a new one.
+            true => there.last().map_or(1, |last| last + 1),
+            false => there.first().copied().unwrap_or(1),
+        };
+        // Make space first. Without it the old log stays where it is, and the next start finds it
+        // lost again.
+        if !self.medium.create(first)? {
+            return Err(OpenError::NoSpace);
+        }
+        self.index = LogIndex::new(self.medium.segment_len());
+        self.summary.clear();
+        if lost {
+            memory.forget();
+            self.medium.set_aside(first)?;
+        }
+        self.begin(first)?;
+        Ok(())
+    }
+}
+
+/// Hands out the records of the latest summary with which recovery can begin. Returns the place from
+/// which on it must read the log then.
+fn latest_summary(
+    medium: &mut impl Medium,
+    numbers: &[u64],
+    owner: Owner,
+    recall: &mut impl FnMut(LogRecord<'_>),
+) -> io::Result<Option<LogPosition>> {
+    for number in numbers.iter().rev() {
+        let Some(summary) = read_summary(medium, *number, owner)? else { continue };
+        let mut from = None;
+        summary.records(|record| {
+            if let LogRecord::Settled { place, .. } = record {
+                from = Some(place);
+            }
+        });
+        // A segment of another log may have got between these. The scan says so, if it sees both.
+        let before = read_header(medium, number.saturating_sub(1))?;
+        let follows = before
+            .is_none_or(|before| before.epoch.get() == summary.epoch && before.first.get() <= summary.first);
+        let is_there = |from: &LogPosition| (from.segment..*number).all(|n| numbers.contains(&n));
+        if let Some(mut from) = from.filter(|from| follows && is_there(from)) {
+            let mut frame = [0; FRAME_LEN];
+            medium.read_at(from.segment, from.offset, &mut frame)?;
+            if FrameHeader::begins(&frame, summary.epoch).is_none() {
+                from.offset = 0; // it is damaged: the scan will say what that costs
+            }
+            summary.records(recall);
+            return Ok(Some(from));
+        }
+    }
+    Ok(None)
+}
+
+/// The log from a place on, without what a start need not read. Without a summary the place is the
+/// beginning, and all is read.
+struct EndOfLog<'a, M> {
+    medium: &'a mut M,
+    from: LogPosition,
+}
+
+/// A segment that was ever used has something in its first bytes.
+const BEGINNING: u64 = 64 << 10;
+
+impl<M: Medium> SegmentSource for EndOfLog<'_, M> {
+    fn segments(&mut self) -> io::Result<Vec<u64>> {
+        let mut numbers = self.medium.segments()?;
+        numbers.retain(|number| *number >= self.from.segment);
+        Ok(numbers)
+    }
+
+    /// Zeros stand for what lies before the place, but for the header. A segment that was not used yet
+    /// is cut short.
+    fn read(&mut self, segment: u64) -> io::Result<Vec<u8>> {
+        if self.from == LogPosition::default() {
+            return self.medium.read(segment);
+        }
+        let mut bytes = vec![0; BEGINNING.min(self.medium.segment_len()) as usize];
+        if self.medium.read_at(segment, 0, &mut bytes).is_err() {
+            return self.medium.read(segment); // it is shorter than it should be
+        }
+        if super::frame::consists_of(0, &bytes) {
+            return Ok(bytes);
+        }
+        let header = SegmentHeader::read(&bytes, segment).ok().flatten();
+        let skipped = if segment == self.from.segment { self.from.offset } else { 0 };
+        match header.filter(|header| skipped > header.frames_at() as u64) {
+            Some(header) => {
+                let mut whole = vec![0; header.length.get() as usize];
+                whole[..SECTOR].copy_from_slice(&bytes[..SECTOR]);
+                self.medium.read_at(segment, skipped, &mut whole[skipped as usize..])?;
+                Ok(whole)
+            }
+            None => self.medium.read(segment),
+        }
+    }
+}
+
+/// The summary with which a segment begins.
+struct SegmentSummary {
+    epoch: u64,
+    /// The number of the segment's first frame.
+    first: u64,
+    frame: Vec<u8>,
+}
+
+impl SegmentSummary {
+    fn records(&self, mut each: impl FnMut(LogRecord<'_>)) {
+        let header = FrameHeader::find(&self.frame, self.epoch).expect("it was looked at before");
+        let _ = header.records(&self.frame, |_, record| each(record)); // whole, as it was before
+    }
+}
+
+/// Reads the header of a segment. `None`: it is missing or not whole. The scan will say what is wrong.
+fn read_header(medium: &mut impl Medium, segment: u64) -> io::Result<Option<SegmentHeader>> {
+    let mut bytes = [0; SECTOR];
+    match medium.read_at(segment, 0, &mut bytes) {
+        Ok(()) => Ok(SegmentHeader::read(&bytes, segment).ok().flatten()),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Reads the summary of a segment. `None`: there is no whole one of this owner.
+fn read_summary(medium: &mut impl Medium, segment: u64, owner: Owner) -> io::Result<Option<SegmentSummary>> {
+    let Some(header) = read_header(medium, segment)?.filter(|header| header.owner() == owner) else {
+        return Ok(None);
+    };
+    let mut bytes = vec![0; header.frames_at()];
+    medium.read_at(segment, 0, &mut bytes)?;
+    let (epoch, first) = (header.epoch.get(), header.first.get());
+    Ok(header.summary(&bytes).map(|frame| SegmentSummary { epoch, first, frame: frame.to_vec() }))
+}

@@ -1,0 +1,486 @@
+//! Reads a log from its first record to its end.
+//!
+//! What does it mean when no whole frame stands where the next one should begin?
+//!
+//! - The log continues in the next segment, if the header of that segment says so.
+//! - The frame is damaged, if something proves that it was durable once. A later frame proves that,
+//!   and so does a later segment that was used. The frame itself can prove it, too: none of its
+//!   sectors is still zeros, as all sectors were at first.
+//! - Otherwise the log ends here.
+
+use alloc::vec::Vec;
+
+use super::frame::{Condition, FrameHeader, begun};
+use super::index::{Contents, LogIndex};
+use super::medium::SegmentSource;
+use super::report::{Damage, LogFault, LogPosition, Loss, OpenError, ScanReport};
+use super::segment::{OtherVersion, SegmentHeader};
+use super::{LogRecord, Owner, SECTOR};
+use crate::planted::{Bug, planted};
+use crate::pure_std::io;
+use alloc::collections::BTreeMap;
+use core::ops::Range;
+
+/// The end of a log, where the next frame goes.
+#[derive(Clone, Debug)]
+pub struct LogEnd {
+    pub place: LogPosition,
+    /// The length of the segment in bytes.
+    pub length: u64,
+    pub epoch: u64,
+    /// The number of the next frame.
+    pub number: u64,
+    /// The check that seeds those of the next frame.
+    pub chain: u64,
+    /// The bytes after the end, from the first to the last that is not zero.
+    pub remains: Range<u64>,
+    /// The last frame has a damaged body. Only the bytes after that frame tell it from a torn one.
+    pub doubtful: bool,
+    /// Of the segments that were read.
+    pub index: LogIndex,
+}
+
+/// Reads a log, and calls `each` for every record in order. Returns a report and the end of the
+/// log. The end is `None` when the log is new, or when its end cannot be read.
+///
+/// The scan continues after lost records, for people who look at a log. A caller that *acts* on the
+/// records must check [`ScanReport::lost`] first.
+///
+/// # Errors
+/// When the source or `each` fails, or when the log has another version or another owner than
+/// `expected`. `None` accepts any owner.
+pub fn scan(
+    source: &mut impl SegmentSource,
+    expected: Option<Owner>,
+    each: &mut dyn FnMut(LogPosition, LogRecord<'_>) -> io::Result<()>,
+) -> Result<(ScanReport, Option<LogEnd>), OpenError> {
+    scan_from(source, expected, LogPosition::default(), each)
+}
+
+/// Like [`scan`], from this place on, where a frame begins. The log before it may be gone.
+pub fn scan_from(
+    source: &mut impl SegmentSource,
+    expected: Option<Owner>,
+    from: LogPosition,
+    each: &mut dyn FnMut(LogPosition, LogRecord<'_>) -> io::Result<()>,
+) -> Result<(ScanReport, Option<LogEnd>), OpenError> {
+    let numbers = source.segments()?;
+    let mut scan = Scan {
+        source,
+        numbers,
+        expected,
+        report: ScanReport::default(),
+        damaged: BTreeMap::new(),
+        begins: None,
+        from,
+        needed: from.segment,
+        index: LogIndex::new(0),
+        each,
+    };
+    let end = scan.run()?;
+    // Only a record in the log itself can tell that segments before its beginning were not needed.
+    if let Some(place) = scan.begins
+        && place.segment > scan.needed
+    {
+        scan.find(place, LogFault::Lost(Loss::Missing));
+    }
+    Ok((scan.report, end))
+}
+
+/// A segment that was read.
+struct Segment {
+    number: u64,
+    bytes: Vec<u8>,
+    /// `None`: the segment was not used yet, or its header is damaged.
+    header: Option<SegmentHeader>,
+}
+
+/// The position where the next frame should begin.
+struct Cursor {
+    segment: Segment,
+    at: usize,
+    /// The number of that frame.
+    number: u64,
+    chain: u64,
+    /// Whether the frame before has a damaged body.
+    doubtful: bool,
+}
+
+/// The bytes at the position where a frame should begin.
+enum Candidate {
+    Frame(Condition, usize),
+    /// A frame in which the header of a record is damaged, at this offset.
+    Record(usize),
+    Nothing,
+}
+
+/// Something of the log that stands after a position where no whole frame does.
+struct Continuation {
+    /// `None`: it is in the same segment.
+    segment: Option<Segment>,
+    /// Where the next frame begins, and the number and the chain that it has.
+    at: usize,
+    number: u64,
+    chain: u64,
+}
+
+struct Scan<'a, S> {
+    source: &'a mut S,
+    numbers: Vec<u64>,
+    expected: Option<Owner>,
+    report: ScanReport,
+    /// By instance: the places of its damaged bodies in `report.damage`.
+    damaged: BTreeMap<u64, Vec<usize>>,
+    /// Where the log begins, if that is not its first frame.
+    begins: Option<LogPosition>,
+    from: LogPosition,
+    /// Segments below may be gone.
+    needed: u64,
+    index: LogIndex,
+    each: &'a mut dyn FnMut(LogPosition, LogRecord<'_>) -> io::Result<()>,
+}
+
+impl<S: SegmentSource> Scan<'_, S> {
+    fn run(&mut self) -> Result<Option<LogEnd>, OpenError> {
+        let Some(mut cursor) = self.first()? else { return Ok(None) };
+        loop {
+            let look = cursor.look(self.report.epoch);
+            if let Candidate::Frame(condition, length) = look
+                && condition.bodies == 0
+            {
+                self.deliver(&mut cursor, condition, length)?;
+                continue;
+            }
+            let mut next = self.next(&cursor)?;
+            if let Some(next) = next.take_if(|next| next.follows(&cursor)) {
+                self.unused(&cursor.segment, cursor.at);
+                cursor = self.go_on(cursor, next);
+                continue;
+            }
+            // Anything later proves that the bytes here were durable once.
+            if next.is_none() && !cursor.written(&look, self.report.epoch) {
+                return self.end(cursor).map(Some);
+            }
+            if let Candidate::Frame(condition, length) = look {
+                self.deliver(&mut cursor, condition, length)?;
+                continue;
+            }
+            self.lose(&cursor, look, next.as_ref().and_then(|next| next.segment.as_ref()));
+            let Some(next) = next else { return Ok(None) };
+            cursor = self.go_on(cursor, next);
+        }
+    }
+
+    /// Finds the beginning of the log. `None`: there is none.
+    fn first(&mut self) -> Result<Option<Cursor>, OpenError> {
+        let mut unreadable = None;
+        let mut before = Vec::new();
+        for number in self.numbers.clone() {
+            let segment = self.load(number)?;
+            let Some(header) = segment.header else {
+                if !segment.remains(0).is_empty() {
+                    unreadable.get_or_insert(LogPosition { segment: number, offset: 0 });
+                }
+                before.push(number);
+                continue;
+            };
+            let place = LogPosition { segment: number, offset: 0 };
+            if !before.is_empty() {
+                let place = unreadable.unwrap_or(LogPosition { segment: before[0], offset: 0 });
+                self.find(place, LogFault::Lost(Loss::SegmentHeader));
+            } else if header.first.get() != 1 {
+                self.begins = Some(place);
+            }
+            self.report.owner = Some(header.owner());
+            self.report.epoch = header.epoch.get();
+            self.enter(&segment);
+            let (mut at, mut number, mut chain) =
+                (header.frames_at(), header.first.get(), header.chain.get());
+            let from = self.from.offset as usize;
+            if from > at
+                && let Some(frame) = FrameHeader::begins(&segment.bytes[from..], self.report.epoch)
+            {
+                (at, number, chain) = (from, frame.number.get(), frame.chain.get());
+            }
+            return Ok(Some(Cursor { segment, at, number, chain, doubtful: false }));
+        }
+        if let Some(place) = unreadable {
+            self.find(place, LogFault::Lost(Loss::SegmentHeader));
+        }
+        Ok(None)
+    }
+
+    fn load(&mut self, number: u64) -> Result<Segment, OpenError> {
+        let mut bytes = self.source.read(number)?;
+        let header = SegmentHeader::read(&bytes, number)
+            .map_err(|OtherVersion(found)| OpenError::Version { found })?;
+        if let (Some(header), Some(expected)) = (&header, self.expected)
+            && header.owner() != expected
+        {
+            return Err(OpenError::Foreign { found: header.owner(), expected });
+        }
+        if let Some(header) = &header {
+            bytes.truncate(usize::try_from(header.length.get()).unwrap_or(usize::MAX));
+        }
+        Ok(Segment { number, bytes, header })
+    }
+
+    fn go_on(&mut self, cursor: Cursor, next: Continuation) -> Cursor {
+        let Continuation { segment, at, number, chain } = next;
+        let Some(segment) = segment else { return Cursor { at, number, chain, ..cursor } };
+        self.enter(&segment);
+        Cursor { segment, at, number, chain, doubtful: false }
+    }
+
+    /// Begins to read a segment.
+    fn enter(&mut self, segment: &Segment) {
+        if self.report.segments == 0 {
+            self.index = LogIndex::new(segment.bytes.len() as u64);
+        }
+        self.index.begin(segment.number);
+        self.report.segments += 1;
+        if let Some(header) = &segment.header
+            && header.length.get() > segment.bytes.len() as u64
+        {
+            let place = LogPosition { segment: segment.number, offset: segment.bytes.len() as u64 };
+            self.find(place, LogFault::Lost(Loss::Shorter { length: header.length.get() }));
+        }
+    }
+
+    /// Hands out the records of a frame, and moves past it.
+    fn deliver(&mut self, cursor: &mut Cursor, condition: Condition, length: usize) -> io::Result<()> {
+        let place = cursor.place();
+        if !condition.padded {
+            self.find(place, LogFault::Padding);
+        }
+        // The summary was durable before the first frame.
+        if cursor.segment.header.is_some_and(|header| {
+            cursor.at == header.frames_at()
+                && cursor.at > SECTOR
+                && header.summary(&cursor.segment.bytes).is_none()
+        }) {
+            self.find(LogPosition { offset: SECTOR as u64, ..place }, LogFault::Summary);
+        }
+        let mut contents = Contents::default();
+        let bytes = &cursor.segment.bytes[cursor.at..];
+        let header = FrameHeader::find(bytes, self.report.epoch).expect("it was looked at before");
+        let mut taken = Ok(());
+        let result = header.records(bytes, |at, record| {
+            if taken.is_err() {
+                return;
+            }
+            let place = LogPosition { offset: place.offset + at as u64, ..place };
+            self.report.records += 1;
+            self.note(place, &record);
+            contents.note(&record);
+            taken = (self.each)(place, record);
+        });
+        taken?;
+        assert_eq!(result, Ok(condition), "the same bytes say the same twice");
+        self.index.add(place, length as u64, &contents);
+        self.report.frames += 1;
+        self.report.bytes += length as u64;
+        cursor.at += length;
+        cursor.number += 1;
+        cursor.chain = condition.chain;
+        cursor.doubtful = condition.bodies > 0;
+        Ok(())
+    }
+
+    /// Notes damaged bodies, and the later records that repair them.
+    fn note(&mut self, place: LogPosition, record: &LogRecord<'_>) {
+        match *record {
+            LogRecord::Damaged { instance, ballot, decided } => {
+                self.damaged.entry(instance).or_default().push(self.report.damage.len());
+                self.find(place, LogFault::Body { instance, ballot, decided, repaired: false });
+            }
+            LogRecord::Trimmed { segment, .. } => self.needed = self.needed.max(segment),
+            LogRecord::Accepted { instance, .. } if !self.damaged.is_empty() => {
+                for index in self.damaged.remove(&instance).into_iter().flatten() {
+                    if let LogFault::Body { repaired, .. } = &mut self.report.damage[index].what {
+                        *repaired = true;
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Finds the first part of the log after `cursor`, where no whole frame stands.
+    fn next(&mut self, cursor: &Cursor) -> Result<Option<Continuation>, OpenError> {
+        let epoch = self.report.epoch;
+        if planted(Bug::DamageCutOff) {
+            return Ok(None);
+        }
+        if let Some(next) = cursor.segment.frame_behind(cursor.at + SECTOR, epoch, cursor.number + 1) {
+            return Ok(Some(next));
+        }
+        for number in self.after(cursor.segment.number) {
+            let segment = self.load(number)?;
+            match segment.header {
+                Some(header) if header.epoch.get() != epoch => {
+                    let place = LogPosition { segment: number, offset: 0 };
+                    self.find(place, LogFault::Lost(Loss::OtherEpoch));
+                }
+                Some(header) if header.first.get() >= cursor.number => {
+                    let (number, chain) = (header.first.get(), header.chain.get());
+                    let at = header.frames_at();
+                    return Ok(Some(Continuation { segment: Some(segment), at, number, chain }));
+                }
+                // The header is damaged, or the segment was not used yet. A header is durable
+                // before the first frame, so anything behind it proves damage, even if no frame is
+                // whole.
+                _ => {
+                    let end = segment.bytes.len();
+                    let unreadable =
+                        || Continuation { segment: None, at: end, number: cursor.number, chain: 0 };
+                    let next = segment.frame_behind(SECTOR, epoch, cursor.number);
+                    if let Some(next) = next.or_else(|| segment.is_written(SECTOR).then(unreadable)) {
+                        let segment = Some(Segment { header: None, ..segment });
+                        return Ok(Some(Continuation { segment, ..next }));
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn after(&self, segment: u64) -> Vec<u64> {
+        self.numbers.iter().copied().filter(|number| *number > segment).collect()
+    }
+
+    /// Reports what is lost between `cursor` and the next segment that can be read, if it reaches so
+    /// far.
+    fn lose(&mut self, cursor: &Cursor, look: Candidate, next: Option<&Segment>) {
+        let next = next.unwrap_or(&cursor.segment);
+        let (here, there) = (cursor.segment.number, next.number);
+        let beginning = LogPosition { segment: there, offset: 0 };
+        let (place, loss) = match look {
+            Candidate::Record(at) => {
+                let offset = (cursor.at + at) as u64;
+                (LogPosition { offset, ..cursor.place() }, Loss::Record)
+            }
+            _ if there > here + 1 && !self.numbers.contains(&(here + 1)) => (beginning, Loss::Missing),
+            _ if there > here && next.header.is_none() => (beginning, Loss::SegmentHeader),
+            _ => (cursor.place(), Loss::Frame { number: cursor.number }),
+        };
+        self.find(place, LogFault::Lost(loss));
+    }
+
+    fn end(&mut self, cursor: Cursor) -> Result<LogEnd, OpenError> {
+        let remains = cursor.segment.remains(cursor.at);
+        if !remains.is_empty() {
+            let bytes = remains.end - cursor.at as u64;
+            self.find(cursor.place(), LogFault::TornTail { bytes });
+        }
+        for number in self.after(cursor.segment.number) {
+            let segment = self.load(number)?;
+            self.unused(&segment, 0);
+        }
+        Ok(LogEnd {
+            place: cursor.place(),
+            length: cursor.segment.bytes.len() as u64,
+            epoch: self.report.epoch,
+            number: cursor.number,
+            chain: cursor.chain,
+            remains,
+            doubtful: cursor.doubtful,
+            index: core::mem::replace(&mut self.index, LogIndex::new(0)),
+        })
+    }
+
+    /// Reports bytes from `at` on that are not zero, as they should be.
+    fn unused(&mut self, segment: &Segment, at: usize) {
+        let remains = segment.remains(at);
+        if !remains.is_empty() {
+            let place = LogPosition { segment: segment.number, offset: remains.start };
+            self.find(place, LogFault::Unused { bytes: remains.end - remains.start });
+        }
+    }
+
+    fn find(&mut self, place: LogPosition, what: LogFault) {
+        let damage = Damage { place, what };
+        // The scan passes the same place once for each damaged body before it.
+        if matches!(damage.what, LogFault::Lost(_)) && self.report.damage.contains(&damage) {
+            return;
+        }
+        self.report.damage.push(damage);
+    }
+}
+
+impl Continuation {
+    /// Whether this is the next segment, and nothing is missing in between.
+    fn follows(&self, cursor: &Cursor) -> bool {
+        let next =
+            |segment: &Segment| segment.header.is_some() && segment.number == cursor.segment.number + 1;
+        self.segment.as_ref().is_some_and(next) && (self.number, self.chain) == (cursor.number, cursor.chain)
+    }
+}
+
+impl Cursor {
+    fn place(&self) -> LogPosition {
+        LogPosition { segment: self.segment.number, offset: self.at as u64 }
+    }
+
+    /// Returns whether the frame here was written whole, though nothing after it proves that. Every
+    /// sector was zeros at first, so it shows whether it was written.
+    fn written(&self, look: &Candidate, epoch: u64) -> bool {
+        let bytes = self.segment.bytes.get(self.at..).unwrap_or_default();
+        !planted(Bug::DamageCutOff)
+            && match look {
+                Candidate::Nothing => begun(&bytes[..bytes.len().min(SECTOR)]),
+                Candidate::Frame(..) | Candidate::Record(_) => {
+                    !FrameHeader::find(bytes, epoch).expect("it was looked at before").torn(bytes)
+                }
+            }
+    }
+
+    fn look(&self, epoch: u64) -> Candidate {
+        let bytes = self.segment.bytes.get(self.at..).unwrap_or_default();
+        let Some(header) = FrameHeader::find(bytes, epoch) else { return Candidate::Nothing };
+        if (header.number.get(), header.chain.get()) != (self.number, self.chain) {
+            return Candidate::Nothing;
+        }
+        match header.records(bytes, |_, _| ()) {
+            Ok(condition) => Candidate::Frame(condition, header.length.get() as usize),
+            Err(at) => Candidate::Record(at),
+        }
+    }
+}
+
+impl Segment {
+    /// Finds the first frame from `at` on whose number is at least `number`.
+    fn frame_behind(&self, at: usize, epoch: u64, number: u64) -> Option<Continuation> {
+        (at..self.bytes.len()).step_by(SECTOR).find_map(|at| {
+            let header = FrameHeader::find(&self.bytes[at..], epoch)?;
+            let (found, chain) = (header.number.get(), header.chain.get());
+            (found >= number).then_some(Continuation { segment: None, at, number: found, chain })
+        })
+    }
+
+    /// The range from the first to the last byte that is not zero, from `at` on.
+    fn remains(&self, at: usize) -> Range<u64> {
+        // Compare whole sectors first. A segment is mostly zeros, and that is the fastest way to
+        // skip them.
+        let used = |at: &usize| self.sector(*at) != &ZEROS[..self.sector(*at).len()];
+        let mut sectors = (at..self.bytes.len()).step_by(SECTOR);
+        let Some(first) = sectors.clone().find(used) else { return 0..0 };
+        let last = sectors.rfind(used).unwrap_or(first);
+        let start = self.sector(first).iter().position(|byte| *byte != 0).unwrap_or(0);
+        let end = self.sector(last).iter().rposition(|byte| *byte != 0).unwrap_or(0) + 1;
+        (first + start) as u64..(last + end) as u64
+    }
+
+    /// Returns whether the journal wrote anything from `at` on.
+    fn is_written(&self, at: usize) -> bool {
+        let mut sectors = (at..self.remains(at).end as usize).step_by(SECTOR);
+        sectors.any(|at| begun(self.sector(at))) && !planted(Bug::SpoiledUnused)
+    }
+
+    /// At most one sector of bytes from `at` on.
+    fn sector(&self, at: usize) -> &[u8] {
+        &self.bytes[at..self.bytes.len().min(at + SECTOR)]
+    }
+}
+
+const ZEROS: [u8; SECTOR] = [0; SECTOR];

@@ -1,0 +1,120 @@
+//! What a log amounts to apart from its batches. Each segment begins with that, so that a restart
+//! need not read all the segments before.
+//!
+//! The summary is a frame with the number 0, behind the header of the segment. It repeats what the
+//! frames before it say, and adds where recovery may begin, and which instances the last segment
+//! holds. Nothing depends on it: if it is damaged, recovery begins with an earlier one, or reads the
+//! whole log.
+
+use super::index::LogIndex;
+use super::record::{LogCheckpoint, LogMembership, LogRecord};
+use super::{Frame, LogPosition, SECTOR};
+use crate::limits::{CHECKPOINTS_KEPT, SEGMENT_SUMMARY};
+use crate::planted::{Bug, planted};
+use alloc::collections::VecDeque;
+use wire::Ballot;
+
+/// How long the summary of a segment of this length may be, in bytes. In a short segment there is no
+/// room for one.
+pub const fn summary_max(segment: u64) -> u64 {
+    segment / SEGMENT_SUMMARY / SECTOR as u64 * SECTOR as u64
+}
+
+/// Everything that records say, apart from batches.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Summary {
+    pub promised: Ballot,
+    /// `None`: nothing was ever written of it.
+    pub membership: Option<LogMembership>,
+    /// Every instance below is decided.
+    pub decided_until: u64,
+    /// The instance below which the log is trimmed, and the first segment that is needed.
+    trimmed: (u64, u64),
+    /// Those to which the acceptor may trim its log, ascending.
+    pub checkpoints: VecDeque<LogCheckpoint>,
+    pub latest_checkpoint: Option<LogCheckpoint>,
+}
+
+impl Summary {
+    /// Takes the next record.
+    pub fn take(&mut self, record: &LogRecord<'_>) {
+        match record {
+            LogRecord::Promised { ballot }
+            | LogRecord::Accepted { ballot, .. }
+            | LogRecord::Damaged { ballot, .. } => self.promised = self.promised.max(*ballot),
+            LogRecord::Decided { until } => self.decided_until = self.decided_until.max(*until),
+            LogRecord::Membership(membership) => self.membership = Some(membership.clone()),
+            LogRecord::Trimmed { until, segment } => self.trim(*until, *segment),
+            LogRecord::Checkpoint(checkpoint) => self.checkpoint(*checkpoint),
+            LogRecord::Settled { .. } | LogRecord::Index { .. } => {}
+        }
+    }
+
+    /// Takes what later records amount to.
+    pub fn join(&mut self, later: &Summary) {
+        self.promised = self.promised.max(later.promised);
+        self.decided_until = self.decided_until.max(later.decided_until);
+        if later.membership.is_some() {
+            self.membership.clone_from(&later.membership);
+        }
+        let checkpoints = later.checkpoints.iter().chain(&later.latest_checkpoint);
+        checkpoints.for_each(|checkpoint| self.checkpoint(*checkpoint));
+        self.trim(later.trimmed.0, later.trimmed.1);
+    }
+
+    fn trim(&mut self, until: u64, segment: u64) {
+        self.trimmed = self.trimmed.max((until, segment));
+        self.decided_until = self.decided_until.max(until);
+        while self.checkpoints.front().is_some_and(|checkpoint| checkpoint.at < self.trimmed.0) {
+            self.checkpoints.pop_front();
+        }
+    }
+
+    fn checkpoint(&mut self, checkpoint: LogCheckpoint) {
+        if self.latest_checkpoint.is_some_and(|latest| latest.at >= checkpoint.at) {
+            return;
+        }
+        self.latest_checkpoint = Some(checkpoint);
+        if checkpoint.trims {
+            self.checkpoints.push_back(checkpoint);
+        }
+        if self.checkpoints.len() > CHECKPOINTS_KEPT {
+            self.checkpoints.pop_front(); // the acceptor does not go back to it any more
+        }
+    }
+
+    /// Forgets everything.
+    pub fn clear(&mut self) {
+        let mut checkpoints = core::mem::take(&mut self.checkpoints);
+        checkpoints.clear(); // its memory is used again
+        *self = Summary { checkpoints, ..Summary::default() };
+    }
+
+    /// Makes the frame with which `segment` begins. `None`: nothing is known yet.
+    pub fn frame(&self, segment: u64, index: &LogIndex) -> Option<Frame> {
+        let membership = self.membership.as_ref()?;
+        let mut frame = Frame::with_capacity(0);
+        if !planted(Bug::PromiseLeftOut) {
+            frame.promised(self.promised);
+        }
+        if !planted(Bug::MembershipDeleted) {
+            frame.standing(membership);
+        }
+        frame.decided(self.decided_until);
+        if self.trimmed.0 > 0 {
+            frame.trimmed(self.trimmed.0);
+            frame.needs(self.trimmed.1);
+        }
+        let checkpoints = self.checkpoints.iter().chain(&self.latest_checkpoint);
+        checkpoints.for_each(|checkpoint| frame.checkpoint(checkpoint));
+        let undecided = index.first_with(self.decided_until).filter(|_| !planted(Bug::UndecidedLeftOut));
+        frame.settled(self.decided_until, undecided.unwrap_or(LogPosition { segment, offset: 0 }));
+        let before = segment.saturating_sub(1);
+        let blocks = index.of(before);
+        // There are more only where damage has left many gaps. Then the segment itself must be read.
+        if size_of_val(blocks) <= u16::MAX.into() {
+            frame.index(before, blocks);
+        }
+        Some(frame)
+    }
+}

@@ -1,0 +1,479 @@
+//! The client: keeps what it submitted until that is decided, and submits it again to every new
+//! leader.
+//!
+//! The client's input is a stream of values. The client cuts the stream into entries: wherever a
+//! packet is full, and at the end of a turn when little is on the way. An entry never changes once
+//! it was sent, so it is harmless to submit it twice.
+//!
+//! Of two sessions of one client id the one with the larger number is the later one. The numbers
+//! come from the clock, which may once have been years ahead. So a client first asks which session
+//! is the latest, and takes a larger number. From its first entry on it keeps that number: some of
+//! its entries may be in the order already, and must not get there twice.
+
+mod acks;
+mod moving;
+mod sending;
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::notice::Stop;
+use super::outbox::{Outbox, To};
+use super::rto::{PROBE_PACKETS, Rto};
+use super::safety::copy::copy;
+use super::safety::identity::IdentityCheck;
+use super::{Nanos, Process, Setup};
+use crate::limits::{CLIENT_BYTES, MS, NAGLE_INSTANCES};
+use core::net::SocketAddr;
+use wire::status::state;
+use wire::{AckRecord, Ballot, HEADER_LEN, LISTED, Packet, ProcessStatus, Role, Submit, flags};
+use zerocopy::FromZeros;
+
+const HEARTBEAT: usize = 0;
+const RETRANSMIT: usize = 1;
+const SETTLE: usize = 2;
+
+/// How long a new client waits for an earlier one with its id to answer. Only then does it submit
+/// anything, which would replace the earlier session. A round trip on a LAN, generously.
+const SETTLE_TIME: Nanos = 10 * MS;
+
+/// How many entries may be on the way to a leader that has not said yet how much it can take.
+const FIRST_CREDIT: u64 = 2;
+/// After this many timeouts in vain the client no longer addresses the leader directly.
+const DIRECT_FAILURES: u32 = 3;
+
+/// Bytes that each end takes in the list of an entry.
+const END: usize = size_of::<u16>();
+/// Bytes of a packet before its entry.
+const FRONT: usize = HEADER_LEN + size_of::<Submit>();
+
+/// One entry, kept until it is decided.
+#[derive(Clone, Copy, Debug, Default)]
+struct SentEntry {
+    length: usize,
+    /// How it tells where values end: see [`wire::EntryHeader::ends`].
+    ends: u16,
+    /// Values that end in it.
+    values: u64,
+    sent: Nanos,
+    sends: u16,
+    /// The sequence number of the packet in which it was sent last.
+    sequence: u64,
+}
+
+/// What a person wants to know of a client.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ClientProgress {
+    /// Values handed in.
+    pub offered: u64,
+    /// Of these, decided.
+    pub decided: u64,
+}
+
+/// The acceptors that a proposer hears. Bit i: the i-th of the configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AcceptorsHeard {
+    pub heard: u16,
+    /// Those of them that have no memory yet, so that they cannot vote.
+    pub blank: u16,
+}
+
+pub struct Client {
+    setup: Setup,
+    identity: IdentityCheck,
+    /// The number of this client's session.
+    session: u64,
+    /// A leader has told the latest session of this client id. From then on `session` does not
+    /// change, and the client submits values.
+    knows_latest: bool,
+    room: usize,
+    slots: Box<[SentEntry]>,
+    /// By slot: a packet, with the entry in its place.
+    bytes: Box<[u8]>,
+    /// Where values end in the open entry, as far as they were handed in one by one.
+    ends: Vec<u16>,
+    /// The open entry lists that, because a value in it has a newline.
+    lists: bool,
+    /// Every entry below is decided.
+    decided_until: u64,
+    /// Entries below were sent to the present leader.
+    sent_until: u64,
+    /// Entries below are closed: they do not change any more. The entry after them may be open.
+    closed_until: u64,
+    /// Values of earlier sessions that are in the order. Known once an entry of this one is decided.
+    former: u64,
+    /// What the present leader said last.
+    ack: AckRecord,
+    ack_sequence: (u64, u64),
+    /// The log in which the values are decided, and when a leader in it was heard last.
+    log_id: u32,
+    log_heard: Nanos,
+    leader: Option<Ballot>,
+    /// Where the leader is. The client sends entries straight there, which spares the other
+    /// proposers. If the leader is not known, or does not answer, it sends them to the group of all
+    /// proposers.
+    direct: Option<SocketAddr>,
+    direct_failures: u32,
+    /// When a proposer was heard last that leads or wants to, and which acceptors it hears.
+    heard: Option<(Nanos, AcceptorsHeard)>,
+    /// No earlier client with this id has answered in time.
+    settled: bool,
+    ended: bool,
+    /// The configuration of the cluster in which the order goes on, when it ends here.
+    successor: Option<String>,
+    /// How often it has gone over to another cluster.
+    moves: u32,
+    progress: ClientProgress,
+    rto: Rto,
+    /// Something got through since the retransmission timer was set.
+    progressed: bool,
+    timer_set: bool,
+}
+
+impl Client {
+    pub fn new(setup: Setup) -> Client {
+        Client::with_window(setup, 1)
+    }
+
+    /// With room for at least so many entries.
+    fn with_window(setup: Setup, least: usize) -> Client {
+        let room = setup.layout.entry_room();
+        let most = (setup.sizes.pipeline as usize / 2).min(CLIENT_BYTES / room);
+        let window = (1 << most.ilog2()).max(least.next_power_of_two());
+        Client {
+            identity: IdentityCheck::new(&setup),
+            session: setup.me.incarnation,
+            knows_latest: false,
+            room,
+            slots: vec![SentEntry::default(); window].into_boxed_slice(),
+            bytes: vec![0; window * (FRONT + room + setup.layout.trailer)].into_boxed_slice(),
+            ends: Vec::with_capacity(room),
+            lists: false,
+            decided_until: 0,
+            sent_until: 0,
+            closed_until: 0,
+            former: 0,
+            ack: AckRecord::new_zeroed(),
+            ack_sequence: (0, 0),
+            log_id: 0,
+            log_heard: 0,
+            leader: None,
+            direct: None,
+            direct_failures: 0,
+            heard: None,
+            settled: false,
+            ended: false,
+            successor: None,
+            moves: 0,
+            progress: ClientProgress::default(),
+            rto: Rto::new(2 * MS, 100 * MS),
+            progressed: false,
+            timer_set: false,
+            setup,
+        }
+    }
+
+    /// Takes as much of `bytes` as there is room for, and returns how much. Each newline ends a value.
+    /// A value may be handed in piece by piece.
+    pub fn offer(&mut self, bytes: &[u8]) -> usize {
+        if self.lists {
+            self.close_entry();
+        }
+        let mut taken = 0;
+        while taken < bytes.len() && !self.is_full() {
+            let room = self.room - self.slots[self.slot(self.closed_until)].length;
+            let piece = &bytes[taken..bytes.len().min(taken + room)];
+            self.append(piece, b"", memchr::memchr_iter(b'\n', piece).count());
+            taken += piece.len();
+            if piece.len() == room {
+                self.close_entry();
+            }
+        }
+        taken
+    }
+
+    /// Takes as much of a value as there is room for, and returns how much. Its end counts as one more
+    /// byte. Until that is taken too, the next call must hand in the rest. The value may have any bytes.
+    pub fn offer_value(&mut self, value: &[u8]) -> usize {
+        self.take(value, true)
+    }
+
+    /// Takes a piece of a value. It `ends` there, or else the next call hands in more of it.
+    fn take(&mut self, value: &[u8], ends: bool) -> usize {
+        let has_newline = memchr::memchr(b'\n', value).is_some();
+        let mut taken = 0;
+        while taken < value.len() + usize::from(ends) && !self.is_full() {
+            let slot = &self.slots[self.slot(self.closed_until)];
+            let lists = has_newline || self.lists;
+            let list = if lists { END * (self.ends.len() + 1) } else { 0 };
+            // An entry of lines can become one with a list only if every end is known.
+            let room = (slot.values == self.ends.len() as u64 || !lists)
+                .then(|| self.room.checked_sub(slot.length + list))
+                .flatten();
+            let Some(room) = room else {
+                self.close_entry();
+                continue;
+            };
+            self.lists = lists;
+            let rest = &value[taken..];
+            if !ends && rest.len() <= room {
+                self.append(rest, b"", 0);
+                return value.len();
+            }
+            if rest.len() < room {
+                self.ends.push((slot.length + rest.len() + 1) as u16);
+                self.append(rest, b"\n", 1);
+                return value.len() + 1;
+            }
+            self.append(&rest[..room], b"", 0);
+            taken += room;
+            self.close_entry();
+        }
+        taken
+    }
+
+    /// Makes sure that an entry will be decided that has not left yet, and returns its number. What was
+    /// decided before this call comes before it in the order. `None`: there is no room for one now.
+    pub fn mark(&mut self) -> Option<u64> {
+        if self.open() {
+            return Some(self.closed_until);
+        }
+        let last = self.closed_until.checked_sub(1).filter(|last| *last >= self.decided_until);
+        let unsent = last.filter(|last| self.slots[self.slot(*last)].sends == 0);
+        if unsent.is_none() && !self.is_full() {
+            self.lists = true;
+            self.close_entry();
+            return Some(self.closed_until - 1);
+        }
+        unsent
+    }
+
+    /// Whether a value of this length can be taken as a whole.
+    pub fn has_room_for(&self, length: usize) -> bool {
+        let free = self.slots.len() as u64 - (self.closed_until - self.decided_until);
+        // One may be open, and almost full. A value that ends in an entry takes a list of one end.
+        free > 1 && (free as usize - 1) * (self.room - 2 * END) > length
+    }
+
+    /// Whether an eighth of the packets that it can keep is free. To wait for more would let the cluster run dry.
+    pub fn has_much_room(&self) -> bool {
+        8 * (self.closed_until - self.decided_until) <= 7 * self.slots.len() as u64
+    }
+
+    /// Begins this session in the log, if it has not begun. That ends the earlier ones of this client
+    /// id.
+    pub fn begin_session(&mut self) {
+        if self.closed_until == 0 {
+            self.mark();
+        }
+    }
+
+    /// How many values of the earlier sessions of this client id are in the order. `None`: this one has
+    /// not begun, so there may be more.
+    pub fn former(&self) -> Option<u64> {
+        (self.decided_until > 0).then_some(self.former)
+    }
+
+    /// Appends a piece and its `end` to the open entry. `values`: how many values end in these bytes.
+    fn append<const N: usize>(&mut self, piece: &[u8], end: &[u8; N], values: usize) {
+        let (at, stride) = (self.slot(self.closed_until), self.stride());
+        let slot = &mut self.slots[at];
+        let (place, behind) = self.bytes[at * stride + FRONT + slot.length..].split_at_mut(piece.len());
+        copy(place, piece);
+        behind[..N].copy_from_slice(end);
+        slot.length += piece.len() + N;
+        slot.values += values as u64;
+        self.progress.offered += values as u64;
+    }
+
+    /// Whether so little is on the way that the next turn sends what was offered, even if it does not
+    /// fill a packet.
+    pub fn sends_at_once(&self) -> bool {
+        self.closed_until - self.decided_until < NAGLE_INSTANCES
+    }
+
+    /// Nothing more will be offered.
+    pub fn end(&mut self) {
+        self.ended = true;
+    }
+
+    /// The number of the session in which the client submits its values.
+    pub fn session(&self) -> u64 {
+        self.session
+    }
+
+    /// The same, once it is certain. Before that nothing is submitted.
+    pub fn certain_session(&self) -> Option<u64> {
+        self.knows_latest.then_some(self.session)
+    }
+
+    pub fn progress(&self) -> ClientProgress {
+        self.progress
+    }
+
+    /// Every entry below is decided.
+    pub fn decided_until(&self) -> u64 {
+        self.decided_until
+    }
+
+    /// The ballot of the leader that was heard; and when any proposer was heard last, with the
+    /// acceptors that it hears.
+    pub fn heard(&self) -> (Option<Ballot>, Option<(Nanos, AcceptorsHeard)>) {
+        (self.leader, self.heard)
+    }
+
+    fn slot(&self, number: u64) -> usize {
+        number as usize & (self.slots.len() - 1) // a power of two
+    }
+
+    /// Bytes of a full packet, so that full ones adjoin.
+    fn stride(&self) -> usize {
+        FRONT + self.room + self.setup.layout.trailer
+    }
+
+    /// Whether every slot holds a closed entry.
+    fn is_full(&self) -> bool {
+        self.closed_until - self.decided_until == self.slots.len() as u64
+    }
+
+    fn close_entry(&mut self) {
+        let (at, stride) = (self.slot(self.closed_until), self.stride());
+        let slot = &mut self.slots[at];
+        slot.ends = slot.values as u16; // no packet has more
+        if core::mem::take(&mut self.lists) {
+            slot.ends |= LISTED;
+            for end in &self.ends {
+                self.bytes[at * stride + FRONT + slot.length..][..END].copy_from_slice(&end.to_be_bytes());
+                slot.length += END;
+            }
+        }
+        self.ends.clear();
+        self.closed_until += 1;
+        if !self.is_full() {
+            let at = self.slot(self.closed_until);
+            self.slots[at] = SentEntry::default();
+        }
+    }
+
+    fn open(&self) -> bool {
+        !self.is_full() && self.slots[self.slot(self.closed_until)].length > 0
+    }
+}
+
+impl Process for Client {
+    fn start(&mut self, now: Nanos, out: &mut Outbox) {
+        self.identity.hello(0, out);
+        out.arm(HEARTBEAT, now + self.setup.heartbeat);
+        out.arm(SETTLE, now + SETTLE_TIME);
+    }
+
+    fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        if self.identity.admit(now, from, packet, out) {
+            self.acked(now, from, packet, out);
+            self.hears_successor(packet, out);
+        } else if packet.sender.role == Role::Proposer && packet.has(flags::ASK) {
+            // It asks whether this client runs, and has taken nothing from it yet.
+            self.timer_set &= self.knows_latest;
+        }
+    }
+
+    fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {
+        match timer {
+            SETTLE => self.settled = true,
+            HEARTBEAT => {
+                self.identity.hello(0, out);
+                out.arm(HEARTBEAT, now + self.setup.heartbeat);
+            }
+            _ => {
+                self.timer_set = false;
+                if !self.knows_latest {
+                    return self.rto.expired();
+                }
+                if core::mem::take(&mut self.progressed) {
+                    self.rto.progress();
+                    if self.direct.is_some() && self.direct_failures < DIRECT_FAILURES {
+                        self.direct_failures = 0;
+                    }
+                    return;
+                }
+                self.rto.expired();
+                self.direct_failures += u32::from(self.direct.take().is_some());
+                let waiting = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
+                let mut probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
+                if probe.is_empty() && self.sent_until > self.decided_until {
+                    // Everything has come, but the client does not hear that it is decided. It asks
+                    // by sending the first entry again.
+                    let _ = probe.push(self.decided_until);
+                }
+                for number in probe.iter().cycle().take(PROBE_PACKETS) {
+                    self.send(now, *number, out);
+                }
+            }
+        }
+    }
+
+    fn successor(&self) -> Option<&str> {
+        self.successor.as_deref()
+    }
+
+    fn go_over(&mut self, setup: Setup) {
+        *self = self.in_successor(setup);
+    }
+
+    fn send_buffer(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    fn turn(&mut self, now: Nanos, out: &mut Outbox) {
+        if self.open() && (self.ended || self.sends_at_once()) {
+            self.close_entry();
+        }
+        if !self.knows_latest {
+            if !core::mem::replace(&mut self.timer_set, true) {
+                let body = Submit::new(self.session, 0);
+                out.send(To::Group(Role::Proposer), &body, &[]);
+                out.arm(RETRANSMIT, now + self.rto.timeout());
+            }
+        } else if self.settled {
+            self.timer_set &= self.sent_until > self.decided_until; // the next entry gets the whole timeout
+
+            self.send_missed(now, out);
+            self.send_new(now, out);
+        }
+        if self.ended && self.decided_until == self.closed_until && !self.open() {
+            out.stop(Stop::Done);
+        }
+        if !self.knows_latest {
+            return;
+        }
+        if self.sent_until == self.decided_until {
+            out.disarm(RETRANSMIT);
+            self.timer_set = false;
+        } else if !self.timer_set {
+            self.timer_set = true;
+            out.arm(RETRANSMIT, now + self.rto.timeout());
+        }
+    }
+
+    fn status(&self, _now: Nanos, status: &mut ProcessStatus) {
+        status.ballot = self.leader.unwrap_or(Ballot::ZERO).into();
+        status.decided_until = self.decided_until.into();
+        status.known_until = (self.closed_until + u64::from(self.open())).into();
+        let in_flight = self.sent_until - self.decided_until;
+        status.in_flight = u32::try_from(in_flight).expect("no more than the window has").into();
+        status.credit = self.ack.credit;
+        status.values = self.progress.decided.into();
+        status.mark(state::DETOUR, self.direct_failures >= DIRECT_FAILURES);
+    }
+
+    fn receive_space(&mut self, _space: u32, _drops: u32) {}
+
+    fn decided_until(&self) -> u64 {
+        self.decided_until
+    }
+}
+
+#[cfg(test)]
+mod tests;

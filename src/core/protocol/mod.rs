@@ -1,0 +1,161 @@
+//! The roles of Multi-Paxos, pure.
+//!
+//! A role is a function of (state, input, now) to (state, outbox). It cannot fail, block, look at a
+//! clock, or draw a random number that its seed does not determine.
+//!
+//! **Where safety is.** The rules of the protocol that total order depends on are in [`safety`].
+//! The other files decide *when* something is sent, asked for, or tried. Wrong timing can only
+//! stall the cluster. [`safety`] lists what else these files must get right.
+//!
+//! **How a value gets through:**
+//!
+//! 1. [`client`] cuts its input into entries and submits them to the leader.
+//! 2. The leader, in [`proposer`], puts the entries in order ([`submit_queue`]) and proposes
+//!    batches of them.
+//! 3. Each [`acceptor`] accepts the batches and votes for them.
+//! 4. Each [`learner`] counts the votes, and prints the values once a majority has accepted them.
+
+pub mod acceptor;
+pub mod catch_up;
+pub mod client;
+pub mod election;
+pub mod flow;
+pub mod learner;
+pub mod notice;
+pub mod outbox;
+pub mod presence;
+pub mod proposer;
+pub mod random;
+pub mod round_limit;
+pub mod rto;
+pub mod safety;
+pub mod senders;
+pub mod submit_queue;
+
+pub use notice::{MembershipOrigin, Notice, Stop};
+pub use outbox::{Outbox, To};
+
+use alloc::vec::Vec;
+
+use crate::journal::OldBatches;
+use crate::limits::{CACHE, CHECKPOINT_INTERVAL, PIPELINE};
+use core::net::SocketAddr;
+use wire::{Layout, Packet, ProcessId, ProcessStatus, Role};
+
+/// Monotonic time, nanoseconds since some moment of this process.
+pub type Nanos = u64;
+
+/// How many timers a process has: eight of its role, and [`presence::TIMER`].
+pub const TIMERS: usize = 9;
+
+/// One process of one role, as the engine drives it.
+pub trait Process {
+    /// Called once, before anything else.
+    fn start(&mut self, now: Nanos, out: &mut Outbox);
+    /// A packet of another process came. Its form was checked.
+    fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox);
+    /// A timer that this role armed is due.
+    fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox);
+    /// The end of a turn: everything that came in this turn has been handed in. Called again at
+    /// once after [`Outbox::again`].
+    fn turn(&mut self, now: Nanos, out: &mut Outbox);
+    /// The role's own memory, from which the engine sends packets and prints values without a copy.
+    /// See [`Outbox::send_in_place`] and [`safety::output::LineOutput`].
+    fn send_buffer(&self) -> &[u8] {
+        &[]
+    }
+    /// The free space and the drops of this process's receive buffers, for flow control.
+    fn receive_space(&mut self, space: u32, drops: u32);
+    /// The host has another address now, at which direct replies reach this process.
+    fn address_changed(&mut self, _address: SocketAddr) {}
+    /// How long packets to this group may lie unread while few come, because the role can do
+    /// nothing with them yet, or nobody waits for it. Only a hint.
+    fn read_delay(&self, _group: Role) -> Nanos {
+        0
+    }
+    /// Whether the first of several packets that come together is enough, because nearly all
+    /// packets in this group are this process's own. The others are lost then, as a network may
+    /// lose them.
+    fn first_packet_suffices(&self, _group: Role) -> bool {
+        false
+    }
+    /// How far the log is decided, as far as this process has heard. For people only: an acceptor
+    /// tells what others claim, and a client counts its own entries.
+    fn decided_until(&self) -> u64;
+    /// How many bytes the journal has left for what the role accepts in this turn, see
+    /// [`crate::journal::Frame::fits`], and how many it has taken in all. The engine calls it before
+    /// it hands in the turn's packets, if the process has a journal.
+    fn journal_space(&mut self, _room: u64, _volume: u64) {}
+    /// What the journal holds of the instances that the role asked for in this turn, see
+    /// [`Outbox::read_journal`].
+    fn old_batches(&mut self, _old: &OldBatches, _out: &mut Outbox) {}
+    /// After [`Stop::Moved`]: the configuration of the cluster in which the order goes on.
+    fn successor(&self) -> Option<&str> {
+        None
+    }
+    /// Goes on in that cluster, where this process has a new start.
+    fn go_over(&mut self, _setup: Setup) {}
+    /// Fills in what the role knows about itself.
+    fn status(&self, _now: Nanos, _status: &mut ProcessStatus) {}
+}
+
+/// The groups that a role listens to, in the order in which it reads them: values before the votes
+/// on them.
+pub const fn listens_to(role: Role) -> &'static [Role] {
+    match role {
+        Role::Client => &[Role::Client],
+        Role::Proposer => &[Role::Acceptor, Role::Learner, Role::Proposer],
+        Role::Acceptor => &[Role::Acceptor],
+        Role::Learner => &[Role::Acceptor, Role::Learner],
+        Role::Observer => &Role::GROUPS,
+    }
+}
+
+/// What every role is told at its start.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    pub me: ProcessId,
+    pub layout: Layout,
+    /// Where direct replies reach this process.
+    pub address: SocketAddr,
+    /// The ids of the acceptors, ascending.
+    pub acceptors: Vec<u16>,
+    /// Time between heartbeats.
+    pub heartbeat: Nanos,
+    /// Silence after which a process counts as dead.
+    pub suspect: Nanos,
+    /// For the generator of jitter.
+    pub seed: u64,
+    pub sizes: LogSizes,
+}
+
+/// How much of the log processes keep.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogSizes {
+    /// A leader writes a checkpoint when it has applied a multiple of this many instances. The same
+    /// for all processes.
+    pub interval: u64,
+    /// An acceptor keeps at least this many bytes of what is decided; [`u64::MAX`]: everything.
+    pub keep: u64,
+    /// An acceptor with a disk holds about this many bytes of its log in memory.
+    pub cache: usize,
+    /// Undecided instances that a leader may have proposed, a power of two. The same for all processes, which
+    /// hold a few times as many. The simulator has fewer, so that short runs fill every window.
+    pub pipeline: u64,
+}
+
+impl LogSizes {
+    /// Instances that a proposer remembers, decided or not.
+    pub fn proposer_window(&self) -> usize {
+        4 * self.pipeline as usize
+    }
+}
+
+impl Default for LogSizes {
+    fn default() -> LogSizes {
+        LogSizes { interval: CHECKPOINT_INTERVAL, keep: u64::MAX, cache: CACHE, pipeline: PIPELINE }
+    }
+}
+
+#[cfg(test)]
+mod tests;

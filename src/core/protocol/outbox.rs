@@ -1,0 +1,421 @@
+//! The only way out of a role: packets, timers, delivered values, notices, the wish to stop.
+
+use alloc::vec::Vec;
+
+use super::notice::{Notice, Stop};
+use super::safety::output::LineOutput;
+use super::{Nanos, TIMERS};
+use crate::journal::Frame;
+use crate::limits::{OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES};
+use core::net::SocketAddr;
+use wire::sealing::{Destination, SEQUENCE_MAX, Sealer};
+use wire::{FixedBody, HEADER_LEN, Hello, Layout, ProcessId, Range, Role, Stamp};
+
+/// Where a packet goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum To {
+    /// All who listen to the group of a role.
+    Group(Role),
+    /// One process.
+    Peer(SocketAddr),
+}
+
+/// One packet in the outbox.
+#[derive(Clone, Copy, Debug)]
+pub struct Queued {
+    pub to: To,
+    at: u32,
+    length: u16,
+    /// The packet is in the role's own memory, see [`super::Process::send_buffer`].
+    held: bool,
+}
+
+impl Queued {
+    fn range(&self) -> core::ops::Range<usize> {
+        self.at as usize..self.at as usize + usize::from(self.length)
+    }
+}
+
+/// What a turn of a role wants done. Its memory is fixed. A packet that does not fit is lost, as a
+/// datagram may always be, and counted.
+pub struct Outbox {
+    layout: Layout,
+    me: ProcessId,
+    /// What seals the packets. `None`: they are not sealed.
+    sealer: Option<Sealer>,
+    /// The log that every packet names.
+    log_id: u32,
+    sequence: u64,
+    /// The records that must be durable before the packets leave. `None`: the process keeps no log.
+    journal: Option<Frame>,
+    /// It grows within its first capacity, so that a start clears nothing that it never uses.
+    bytes: Vec<u8>,
+    used: usize,
+    packets: Vec<Queued>,
+    /// Packets that did not fit.
+    pub overflowed: u64,
+    /// Packets that repeat what was sent before, or ask for what is missing. For the statistics
+    /// only.
+    pub repeats: u64,
+    /// Packets of another log, which were ignored. For the statistics only.
+    pub elsewhere: u64,
+    /// When each timer of the role is due, if it is armed.
+    timers: [Option<Nanos>; TIMERS],
+    output: LineOutput,
+    notices: heapless::Vec<Notice, 16>,
+    again: bool,
+    /// Instances to read from the journal.
+    reads: Option<Range>,
+    stop: Option<Stop>,
+}
+
+impl Outbox {
+    pub fn new(layout: Layout, me: ProcessId) -> Outbox {
+        Outbox {
+            layout,
+            me,
+            sealer: None,
+            log_id: 0,
+            sequence: 0,
+            journal: None,
+            bytes: Vec::with_capacity(OUTBOX_BYTES),
+            used: 0,
+            packets: Vec::with_capacity(OUTBOX_PACKETS),
+            overflowed: 0,
+            repeats: 0,
+            elsewhere: 0,
+            timers: [None; TIMERS],
+            output: LineOutput::default(),
+            notices: heapless::Vec::new(),
+            again: false,
+            reads: None,
+            stop: None,
+        }
+    }
+
+    /// The outbox of a process that keeps a log on a disk.
+    pub fn durable(mut self) -> Outbox {
+        self.journal = Some(Frame::default());
+        self
+    }
+
+    /// Seals every packet from now on.
+    pub fn seal_with(&mut self, sealer: Sealer) {
+        self.sealer = Some(sealer);
+    }
+
+    /// The layout of every packet.
+    pub fn layout(&self) -> Layout {
+        self.layout
+    }
+
+    /// What seals the packets.
+    pub fn sealer(&self) -> Option<&Sealer> {
+        self.sealer.as_ref()
+    }
+
+    /// Whether this process keeps a log on a disk.
+    pub fn is_durable(&self) -> bool {
+        self.journal.is_some()
+    }
+
+    /// The records that must be durable before this turn's packets leave. `None`: the process keeps
+    /// no log.
+    pub fn journal(&mut self) -> Option<&mut Frame> {
+        self.journal.as_mut()
+    }
+
+    /// Every packet names this log from now on.
+    pub fn set_log_id(&mut self, log_id: u32) {
+        self.log_id = log_id;
+    }
+
+    /// The log that every packet names; 0 while there is none.
+    pub fn log_id(&self) -> u32 {
+        self.log_id
+    }
+
+    /// The sequence number of the next packet.
+    pub fn sequence(&self) -> u64 {
+        self.sequence
+    }
+
+    /// Queues a packet: `body`, and the pieces of its tail.
+    pub fn send<B: FixedBody>(&mut self, to: To, body: &B, tail: &[&[u8]]) {
+        self.send_flagged(to, 0, body, tail);
+    }
+
+    /// Like [`Outbox::send`], with [`wire::flags`].
+    pub fn send_flagged<B: FixedBody>(&mut self, to: To, flags: u8, body: &B, tail: &[&[u8]]) {
+        if self.room() == 0 {
+            self.overflowed += 1;
+            return;
+        }
+        // No number may be used twice. Receivers would take the packets for old ones, and a seal
+        // must be unique.
+        if self.sequence == SEQUENCE_MAX {
+            self.overflowed += 1;
+            return self.stop(Stop::Numbers);
+        }
+        let stamp = Stamp { sequence: self.sequence, log: self.log_id, flags };
+        self.bytes.resize(self.bytes.len().max(self.used + self.layout.packet), 0);
+        let room = &mut self.bytes[self.used..];
+        let length = match &self.sealer {
+            None => wire::encode(room, self.layout, self.me, stamp, body, tail),
+            Some(sealer) => sealer.seal(room, self.layout, self.me, stamp, to.into(), body, tail),
+        };
+        self.sequence += 1;
+        self.packets.push(Queued { to, at: self.used as u32, length: length as u16, held: false });
+        self.used += length;
+    }
+
+    /// Queues a packet without copying its long tail. `packet` is at `at` in the role's own memory,
+    /// see [`super::Process::send_buffer`]. It has room for header and body, then the tail, then
+    /// room for the trailer. It must not change before the end of the turn, so it can be queued
+    /// only once in a turn.
+    pub fn send_in_place<B: FixedBody>(&mut self, to: To, body: &B, packet: &mut [u8], at: usize) {
+        let tail = &packet[HEADER_LEN + size_of::<B>()..packet.len() - self.layout.trailer];
+        let encrypts = self.sealer().is_some_and(Sealer::encrypts);
+        if encrypts || self.room() == 0 || self.sequence == SEQUENCE_MAX {
+            return self.send(to, body, &[tail]); // the role's memory must stay in the clear
+        }
+        let stamp = Stamp { sequence: self.sequence, log: self.log_id, flags: 0 };
+        match &self.sealer {
+            None => wire::encode_in_place(packet, self.layout, self.me, stamp, body),
+            Some(sealer) => sealer.seal_in_place(packet, self.layout, self.me, stamp, to.into(), body),
+        }
+        self.sequence += 1;
+        self.packets.push(Queued { to, at: at as u32, length: packet.len() as u16, held: true });
+    }
+
+    /// Tells the group of this role that the process ends, so that nobody waits for it. It does so
+    /// twice, since nobody answers.
+    pub fn farewell(&mut self) {
+        for _ in 0..2 {
+            self.send(To::Group(self.me.role), &Hello::farewell(self.me), &[]);
+        }
+    }
+
+    /// How many more packets of full length fit.
+    pub fn room(&self) -> usize {
+        ((OUTBOX_BYTES - self.used) / self.layout.packet).min(OUTBOX_PACKETS - self.packets.len())
+    }
+
+    /// Arms a timer of this role, or moves it.
+    pub fn arm(&mut self, timer: usize, at: Nanos) {
+        self.timers[timer] = Some(at);
+    }
+
+    pub fn disarm(&mut self, timer: usize) {
+        self.timers[timer] = None;
+    }
+
+    /// What goes to stdout.
+    pub fn output(&mut self) -> &mut LineOutput {
+        &mut self.output
+    }
+
+    pub fn notice(&mut self, notice: Notice) {
+        // If there are too many in one turn, the rest tells a person nothing new.
+        let _ = self.notices.push(notice);
+    }
+
+    /// Asks for another turn at once: this one left work undone.
+    pub fn again(&mut self) {
+        self.again = true;
+    }
+
+    /// Asks for what the journal holds of these instances, [`READ_INSTANCES`] at most, all of them
+    /// decided. It comes at the end of this turn, see [`super::Process::old_batches`]. A turn can ask
+    /// once.
+    pub fn read_journal(&mut self, instances: Range) {
+        assert!(instances.len() <= READ_INSTANCES);
+        self.reads = Some(instances);
+    }
+
+    pub fn stop(&mut self, stop: Stop) {
+        self.stop.get_or_insert(stop);
+    }
+
+    // What follows is for the engine, the simulator and tests.
+
+    /// The queued packets, in order, as runs. The packets of a run adjoin, go to one destination,
+    /// and are equally long, but the last may be shorter. `held` is the role's own memory.
+    pub fn runs<'a>(&'a self, held: &'a [u8]) -> impl Iterator<Item = (To, &'a [u8], usize)> + 'a {
+        let mut at = 0;
+        core::iter::from_fn(move || {
+            let first = *self.packets.get(at)?;
+            let mut range = first.range();
+            at += 1;
+            let mut whole = true;
+            while let Some(next) = self.packets.get(at)
+                && whole
+                && next.to == first.to
+                && next.length <= first.length
+                && (next.held, next.range().start) == (first.held, range.end)
+            {
+                whole = next.length == first.length;
+                range.end = next.range().end;
+                at += 1;
+            }
+            Some((first.to, &self.memory(first, held)[range], first.length.into()))
+        })
+    }
+
+    /// The queued packets, one by one. `held` is the role's own memory.
+    pub fn queued<'a>(&'a self, held: &'a [u8]) -> impl Iterator<Item = (To, &'a [u8])> + 'a {
+        self.packets.iter().map(|packet| (packet.to, &self.memory(*packet, held)[packet.range()]))
+    }
+
+    /// How many packets are queued.
+    pub fn len(&self) -> usize {
+        self.packets.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.packets.is_empty()
+    }
+
+    fn memory<'a>(&'a self, packet: Queued, held: &'a [u8]) -> &'a [u8] {
+        if packet.held { held } else { &self.bytes }
+    }
+
+    /// When the next timer is due.
+    pub fn next_timer(&self) -> Option<Nanos> {
+        self.timers.into_iter().flatten().min()
+    }
+
+    /// Disarms the timers that are due, and returns them in the order of their times. A timer that
+    /// is armed again meanwhile fires in the next turn at the earliest.
+    pub fn take_due_timers(&mut self, now: Nanos) -> impl Iterator<Item = usize> + use<> {
+        let mut due: heapless::Vec<(Nanos, usize), TIMERS> = heapless::Vec::new();
+        for (timer, at) in self.timers.iter_mut().enumerate() {
+            due.extend(at.take_if(|at| *at <= now).map(|at| (at, timer)));
+        }
+        due.sort_unstable();
+        due.into_iter().map(|(_, timer)| timer)
+    }
+
+    pub fn take_notices(&mut self) -> heapless::Vec<Notice, 16> {
+        core::mem::take(&mut self.notices)
+    }
+
+    pub fn take_again(&mut self) -> bool {
+        core::mem::take(&mut self.again)
+    }
+
+    pub fn take_reads(&mut self) -> Option<Range> {
+        self.reads.take()
+    }
+
+    pub fn stopping(&self) -> Option<Stop> {
+        self.stop
+    }
+
+    /// Forgets the packets, which were sent.
+    pub fn sent(&mut self) {
+        self.packets.clear();
+        self.used = 0;
+    }
+}
+
+impl From<To> for Destination {
+    fn from(to: To) -> Destination {
+        match to {
+            To::Group(role) => Destination::group(role),
+            To::Peer(address) => Destination::process(address),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::{Body, Hello, Key, Packet, Submit, TRAILER_LEN};
+
+    fn outbox() -> Outbox {
+        let me = ProcessId { role: Role::Client, id: 1, incarnation: 9 };
+        Outbox::new(Layout { packet: 1472, cluster: 5, trailer: 0 }, me)
+    }
+
+    #[test]
+    fn packets_of_one_length_and_destination_form_a_run_that_a_shorter_one_ends() {
+        let mut out = outbox();
+        let group = To::Group(Role::Proposer);
+        for length in [100, 100, 40, 40, 100] {
+            out.send(group, &Submit::new(9, 0), &[&vec![b'x'; length]]);
+        }
+        out.send(To::Group(Role::Client), &Hello { answered: 0.into() }, &[]);
+        let runs: Vec<_> = out.runs(&[]).map(|(to, bytes, segment)| (to, bytes.len(), segment)).collect();
+        let expected = [
+            (group, 156 + 156 + 96, 156),
+            (group, 96, 96),
+            (group, 156, 156),
+            (To::Group(Role::Client), 48, 48),
+        ];
+        assert_eq!(runs, expected);
+        let sequences: Vec<u64> =
+            out.queued(&[]).map(|(_, bytes)| Packet::parse(bytes).unwrap().header.sequence()).collect();
+        assert_eq!(sequences, [0, 1, 2, 3, 4, 5]);
+        out.sent();
+        assert_eq!(out.runs(&[]).count(), 0);
+    }
+
+    #[test]
+    fn packets_that_stand_in_the_memory_of_the_role_form_runs_where_they_adjoin() {
+        let mut out = outbox();
+        let (group, front) = (To::Group(Role::Proposer), 56);
+        let mut held = vec![b'x'; 4 * 100];
+        for (at, length) in [(0, 100), (100, 100), (300, 80)] {
+            let packet = &mut held[at..at + length];
+            out.send_in_place(group, &Submit::new(9, at as u64), packet, at);
+        }
+        out.send(group, &Submit::new(9, 1), &[&[b'x'; 44]]);
+        let runs: Vec<_> = out.runs(&held).map(|(_, bytes, segment)| (bytes.len(), segment)).collect();
+        assert_eq!(runs, [(200, 100), (80, 80), (100, 100)]);
+        for (sequence, (_, bytes)) in out.queued(&held).enumerate() {
+            let packet = Packet::parse(bytes).unwrap();
+            assert_eq!(packet.header.sequence(), sequence as u64);
+            assert!(bytes[front..].iter().all(|byte| *byte == b'x'));
+        }
+    }
+
+    #[test]
+    fn what_a_key_proves_leaves_from_the_memory_of_the_role_and_what_it_encrypts_does_not() {
+        for encrypts in [false, true] {
+            let layout = Layout { packet: 1472, cluster: 5, trailer: TRAILER_LEN };
+            let me = ProcessId { role: Role::Client, id: 1, incarnation: 9 };
+            let mut out = Outbox::new(layout, me);
+            let key = Key::new(1, core::array::from_fn(|at| at as u8));
+            out.seal_with(Sealer::new(&key, layout.cluster, me, encrypts));
+            let mut held = vec![b'x'; 200];
+            let (first, second) = held.split_at_mut(100);
+            for (at, packet) in [(0, first), (100, second)] {
+                out.send_in_place(To::Group(Role::Proposer), &Submit::new(9, 3), packet, at);
+            }
+            let runs: Vec<_> =
+                out.runs(&held).map(|(_, bytes, segment)| (bytes.as_ptr(), bytes.len(), segment)).collect();
+            let from = if encrypts { out.bytes.as_ptr() } else { held.as_ptr() };
+            assert_eq!(runs, [(from, 200, 100)]);
+            assert_eq!(held[56..84], [b'x'; 28], "what is held stays in the clear");
+            for (_, bytes) in out.queued(&held) {
+                let mut copy = bytes.to_vec();
+                let packet = out.sealer().unwrap().read(&mut copy).unwrap();
+                let Body::Submit(_, piece) = packet.body else { panic!("{packet}") };
+                assert_eq!(piece, [b'x'; 28]);
+            }
+        }
+    }
+
+    #[test]
+    fn what_does_not_fit_is_lost_and_counted() {
+        let mut out = outbox();
+        let piece = vec![0; 1400];
+        while out.room() > 0 {
+            out.send(To::Group(Role::Proposer), &Submit::new(9, 0), &[&piece]);
+        }
+        assert_eq!(out.overflowed, 0);
+        out.send(To::Group(Role::Proposer), &Submit::new(9, 0), &[&piece]);
+        assert_eq!(out.overflowed, 1);
+    }
+}

@@ -1,0 +1,342 @@
+//! Who runs now, and at which address.
+//!
+//! A recording of a dead process looks like the process itself, and so does one of a living process
+//! that is played from another address. Only an answer tells them apart. So this process asks each
+//! start of another one with a random [number](Hello::question), and believes that start once a
+//! packet brings the number back. Nothing is believed that was sent before.
+//!
+//! An answer counts for packets from the same address, and until the sender leaves a later question
+//! without an answer for half the suspicion time. Learners wait longer, since they elect nobody. While a
+//! sender is heard it is asked again and again. So nobody can keep a process alive for long with packets
+//! that this one has missed. The clocks of the hosts do not matter.
+
+use alloc::boxed::Box;
+
+use super::senders::places;
+use super::{Nanos, Outbox, TIMERS, To};
+use crate::limits::{MS, SENDERS};
+use crate::planted::{Bug, planted};
+use crate::pure_std::DefaultHasher;
+use core::hash::{Hash, Hasher};
+use core::net::SocketAddr;
+use wire::{Body, Hello, Packet, ProcessId, Refusal, Role, flags};
+
+/// A number is asked for this long, and its answer counts at most twice as long.
+const NUMBER_TIME: Nanos = 500 * MS;
+/// A question without an answer is asked again after this time, and then after twice the time before, up to
+/// eight times this.
+const AGAIN: Nanos = 20 * MS;
+const DOUBLINGS: u32 = 3;
+/// How often a start is asked that says no more, half of the times through its group. Its address may be
+/// forged: two questions and an answer are three packets for one, as many as QUIC allows (RFC 9000, 8.1).
+const REPEATS: u32 = 4;
+/// The same where it has answered before. Even if half of all packets are lost, only one start in 300 leaves
+/// all these questions without an answer.
+const REPEATS_OF_KNOWN: u32 = 20;
+/// How many starts at a time are asked again though they say nothing. Others are asked again when they
+/// speak.
+const WAITING: usize = 16;
+/// The timer that [`Presence::ask_all`] arms. No role uses it.
+pub const TIMER: usize = TIMERS - 1;
+
+/// The starts of other processes that this one has heard.
+pub struct Presence {
+    me: ProcessId,
+    /// Nobody else can predict the numbers that this process asks for.
+    secret: u64,
+    /// A sender is asked again when its answer is as old as this. It then has as long to answer.
+    patience: Nanos,
+    /// Observers get packets, so they must answer, too.
+    asks_observers: bool,
+    /// At the places that [`places`] names.
+    known: Box<[Option<KnownStart>]>,
+    /// The place of the last packet's sender, which often sends the next one, too.
+    last: usize,
+    /// Counts packets. The start with the lowest `heard` was silent for longest.
+    packets: u64,
+    waiting: heapless::Vec<PendingStart, WAITING>,
+    /// When the next question is due.
+    due: Nanos,
+}
+
+/// A start of a process.
+struct KnownStart {
+    sender: ProcessId,
+    cluster: u32,
+    heard: u64,
+    answer: Option<Answer>,
+    /// What it was asked at the address of its answer, and elsewhere.
+    asked: [Asked; 2],
+}
+
+/// Questions since the last answer.
+#[derive(Clone, Copy, Default)]
+struct Asked {
+    /// 0: there was none.
+    first: Nanos,
+    last: Nanos,
+    times: u32,
+}
+
+impl Asked {
+    /// When the next one is due.
+    fn next(&self) -> Nanos {
+        self.times.checked_sub(1).map_or(0, |doublings| self.last + (AGAIN << doublings.min(DOUBLINGS)))
+    }
+}
+
+/// A start that has not answered yet.
+#[derive(Clone, Copy)]
+struct PendingStart {
+    /// Its place.
+    at: usize,
+    from: SocketAddr,
+    /// It has not answered from there yet.
+    elsewhere: bool,
+    /// After so many questions it no longer waits.
+    until: u32,
+}
+
+#[derive(Clone, Copy)]
+struct Answer {
+    at: Nanos,
+    from: SocketAddr,
+    /// When the first one came from there, and the sequence number of its packet.
+    first: (Nanos, u64),
+}
+
+impl Presence {
+    /// Allocates everything it will ever use. `suspect`: the suspicion time. `secret`: a random
+    /// number.
+    pub fn new(me: ProcessId, suspect: Nanos, secret: u64) -> Presence {
+        Presence {
+            me,
+            secret,
+            patience: if me.role == Role::Learner { 2 * suspect } else { suspect / 2 },
+            asks_observers: false,
+            known: (0..SENDERS).map(|_| None).collect(),
+            last: 0,
+            packets: 0,
+            waiting: heapless::Vec::new(),
+            due: Nanos::MAX,
+        }
+    }
+
+    /// Asks observers from now on. In a unicast group they get copies of packets: see
+    /// the roster.
+    pub fn ask_observers(&mut self) {
+        self.asks_observers = true;
+    }
+
+    /// The place of a start.
+    pub fn find(&self, sender: ProcessId, cluster: u32) -> Option<usize> {
+        let is = |at: &usize| {
+            self.known[*at].as_ref().is_some_and(|known| (known.sender, known.cluster) == (sender, cluster))
+        };
+        Some(self.last).filter(is).or_else(|| places(sender.role, sender.id).find(is))
+    }
+
+    /// Gives a start the place of one that has not answered, or of the one that was silent for longest.
+    pub fn enter(&mut self, sender: ProcessId, cluster: u32) -> usize {
+        let worth = |at: &usize| {
+            self.known[*at].as_ref().map_or((false, 0), |known| (known.answer.is_some(), known.heard))
+        };
+        let at = places(sender.role, sender.id).min_by_key(worth).expect("a set has places");
+        self.known[at] = Some(KnownStart {
+            sender,
+            cluster,
+            heard: self.packets,
+            answer: None,
+            asked: [Asked::default(); 2],
+        });
+        self.waiting.retain(|waiting| waiting.at != at);
+        at
+    }
+
+    /// Whether this start has answered from this address.
+    pub fn has_answered(&self, sender: ProcessId, cluster: u32, from: SocketAddr) -> bool {
+        let known = self.find(sender, cluster).and_then(|at| self.known[at].as_ref());
+        known.and_then(|known| known.answer).is_some_and(|answer| answer.from == from)
+    }
+
+    /// Whether nothing depends on the packet, so that its sender need not be asked.
+    pub fn is_exempt(&self, packet: &Packet<'_>) -> bool {
+        let role = packet.sender.role;
+        match packet.body {
+            // Only people look at it. Those who look have a guard of their own.
+            Body::ProcessStatus(_) => self.me.role != Role::Observer,
+            // No role acts on its packets, except that it answers questions.
+            _ if role == Role::Observer => !self.asks_observers,
+            // Clients do not need each other.
+            _ => (role, self.me.role) == (Role::Client, Role::Client),
+        }
+    }
+
+    /// Whether to accept a packet from this address.
+    ///
+    /// # Errors
+    /// Those of [`Presence::check`].
+    pub fn hear(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>) -> Result<(), Refusal> {
+        if self.is_exempt(packet) {
+            return Ok(());
+        }
+        let (sender, cluster) = (packet.sender, packet.header.cluster.get());
+        let at = self.find(sender, cluster).unwrap_or_else(|| self.enter(sender, cluster));
+        self.check(now, at, from, packet)
+    }
+
+    /// The same for a packet that is not exempt. Its sender has this place.
+    ///
+    /// # Errors
+    /// [`Refusal::Unanswered`] if the sender has not answered from this address, or does not answer any
+    /// more. [`Refusal::Replayed`] if the packet was sent before the sender answered; or `Unanswered` without
+    /// a question, if that was a moment ago. There may be a [question](Presence::question) to send in any case.
+    pub fn check(
+        &mut self,
+        now: Nanos,
+        at: usize,
+        from: SocketAddr,
+        packet: &Packet<'_>,
+    ) -> Result<(), Refusal> {
+        let (sender, sequence) = (packet.sender, packet.header.sequence());
+        let hello = match packet.body {
+            Body::Hello(hello, ..) if hello.asked().is_some() => Some(hello),
+            _ => None,
+        };
+        let asks = hello.is_some() && packet.has(flags::ASK);
+        let answers = hello.filter(|_| !asks).is_some_and(|hello| {
+            let number = |age| self.number(now.saturating_sub(age), sender, hello.wants_group());
+            [0, NUMBER_TIME].into_iter().any(|age| number(age) == hello.answered.get())
+        });
+        self.packets += 1;
+        let known = self.known[at].as_mut().expect("the caller has found or entered it");
+        let is_known = known.answer.is_some_and(|answer| answer.from == from);
+        let answers = answers && (is_known || known.answer.is_none() || !planted(Bug::MovedUnheard));
+        if answers {
+            let first = known.answer.filter(|_| is_known).map_or((now, sequence), |answer| answer.first);
+            known.answer = Some(Answer { at: now, from, first });
+            known.asked = [Asked::default(); 2];
+            self.waiting.retain(|waiting| waiting.at != at);
+        } else if let Some(Answer { first: (since, first), .. }) = known.answer
+            && sequence < first
+        {
+            // Sockets are read one after the other, so the last packets before the answer may come behind it.
+            let is_late = now.saturating_sub(since) >= NUMBER_TIME;
+            return Err(if is_late {
+                Refusal::Replayed { sequence }
+            } else {
+                Refusal::Unanswered { questions: 0 }
+            });
+        }
+        let asked = known.asked[usize::from(!is_known)];
+        let believed =
+            answers || is_known && (asked.first == 0 || now.saturating_sub(asked.first) < self.patience);
+        if !believed || known.answer.is_some_and(|answer| now - answer.at >= self.patience) {
+            self.ask(now, at, from, !is_known);
+        }
+        let known = self.known[at].as_mut().expect("it was there");
+        // Whoever asks is answered. It may be as new to this process as this process is to it.
+        if !believed && !asks {
+            // The first question goes out in this turn.
+            return Err(Refusal::Unanswered { questions: known.asked[usize::from(!is_known)].times.max(1) });
+        }
+        (known.heard, self.last) = (self.packets, at);
+        Ok(())
+    }
+
+    /// Notes that the start at this place is to be asked at this address, if it is time to.
+    fn ask(&mut self, now: Nanos, at: usize, from: SocketAddr, elsewhere: bool) {
+        let known = self.known[at].as_mut().expect("the caller has found it");
+        let asked = &mut known.asked[usize::from(elsewhere)];
+        let waits = |waiting: &PendingStart| (waiting.at, waiting.from) == (at, from);
+        if now < asked.next() || self.waiting.iter().any(waits) {
+            return;
+        }
+        if asked.first == 0 {
+            asked.first = now.max(1);
+        }
+        let repeats = if elsewhere { REPEATS } else { REPEATS_OF_KNOWN };
+        let until = repeats.max(asked.times + 1);
+        if self.waiting.is_full() {
+            self.waiting.remove(0); // or recordings of a crowd would keep others from being asked
+        }
+        let pushed = self.waiting.push(PendingStart { at, from, elsewhere, until });
+        assert!(pushed.is_ok(), "there was room");
+        self.due = now;
+    }
+
+    /// Takes a question that is due, and where it goes: first to the process directly, then in turn
+    /// through its group, in case one of the ways is blocked. A few times it comes again by itself.
+    pub fn question(&mut self, now: Nanos) -> Option<(To, Hello)> {
+        if now < self.due {
+            return None;
+        }
+        self.due = Nanos::MAX;
+        let mut question = None;
+        let mut at = 0;
+        while let Some(waiting) = self.waiting.get(at).copied() {
+            let known = self.known[waiting.at].as_mut().expect("whoever waits has a place");
+            let asked = &mut known.asked[usize::from(waiting.elsewhere)];
+            if question.is_none() && asked.times < waiting.until && now >= asked.next() {
+                question = Some((known.sender, waiting.from, asked.times % 2 == 1));
+                (asked.last, asked.times) = (now, asked.times + 1);
+            }
+            if asked.times >= waiting.until {
+                self.waiting.remove(at);
+                continue;
+            }
+            self.due = self.due.min(asked.next());
+            at += 1;
+        }
+        let (sender, from, through_group) = question?;
+        let to = if through_group { To::Group(sender.role.group()) } else { To::Peer(from) };
+        // An observer of a multicast group reads nothing else.
+        let by_group = through_group || self.me.role == Role::Observer;
+        Some((to, Hello { answered: self.number(now, sender, by_group).into() }))
+    }
+
+    /// Sends the questions that are due. Call this after each packet, and when [`TIMER`] fires.
+    pub fn ask_all(&mut self, now: Nanos, out: &mut Outbox) {
+        if now < self.due {
+            return;
+        }
+        while let Some((to, question)) = self.question(now) {
+            out.send_flagged(to, flags::ASK, &question, &[]);
+        }
+        if self.due < Nanos::MAX {
+            out.arm(TIMER, self.due);
+        }
+    }
+
+    /// The number that this start is asked for at this time.
+    fn number(&self, now: Nanos, sender: ProcessId, through_group: bool) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        (self.secret, now / NUMBER_TIME, sender.role as u8, sender.id, sender.incarnation).hash(&mut hasher);
+        Hello::question(sender.role, sender.id, hasher.finish(), through_group).answered.get()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::tests::{TestPacket, address, setup};
+    use wire::Stamp;
+
+    #[test]
+    fn whoever_does_not_answer_is_asked_where_packets_can_go() {
+        for role in Role::ALL {
+            let mut presence = Presence::new(setup(Role::Acceptor, 1, 9).me, 1_000, 7);
+            presence.ask_observers();
+            let sender = ProcessId { role, id: 2, incarnation: 5 };
+            let hello = TestPacket::new(sender, Stamp::default(), &Hello { answered: 0.into() }, &[]);
+            let refused = presence.hear(0, address(role, 2), &hello.parse());
+            assert!(refused.is_err());
+            let asked: Vec<To> =
+                (0..1_000).filter_map(|ms| presence.question(ms * 1_000_000)).map(|(to, _)| to).collect();
+            let directly = asked.iter().filter(|to| **to == To::Peer(address(role, 2))).count();
+            assert_eq!((directly, asked.len()), (2, 4), "{role}");
+            let groups = Role::GROUPS.map(To::Group);
+            assert!(asked.iter().all(|to| matches!(to, To::Peer(_)) || groups.contains(to)), "{asked:?}");
+        }
+    }
+}

@@ -1,0 +1,258 @@
+//! The bytes of accepted batches, in blocks that grow with the log.
+
+use alloc::boxed::Box;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::copy::copy;
+use alloc::collections::VecDeque;
+
+/// Bytes per block. The first block is small, and each is twice as long as the one before. So an
+/// idle acceptor takes little memory, and a busy one soon allocates once in a thousand packets.
+const BLOCK: core::ops::RangeInclusive<usize> = 4 << 10..=1 << 20;
+/// How many bytes of a block get memory from the system at once. That stalls the acceptor for some
+/// 40 µs. 32 shorter stalls would take half as long again.
+const TOUCH: usize = 128 << 10;
+/// Blocks that are free may be a quarter of those in use, and this many more. The system gets the
+/// others back, one with each new block: all at once would stall the acceptor.
+const FREE: usize = 64;
+/// Bytes of each block that is reserved in advance.
+const RESERVED: usize = 64 << 20;
+
+/// Makes the system provide the memory for zeroed bytes that will be written soon. The function may
+/// do nothing. Then the system provides 4 KiB at a time, when they are first written.
+pub type Touch = fn(&mut [u8]);
+
+/// Where a batch is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct BatchPlace {
+    block: u32,
+    offset: u32,
+    length: u16,
+}
+
+impl BatchPlace {
+    /// That of a batch without entries.
+    pub const EMPTY: BatchPlace = BatchPlace { block: 0, offset: 0, length: 0 };
+}
+
+pub struct BatchMemory {
+    blocks: VecDeque<Block>,
+    /// How many blocks were freed, all of them before `blocks`. It wraps, as [`BatchPlace::block`]
+    /// does.
+    freed: u32,
+    /// Blocks for later, with memory behind all of them.
+    reserved: Vec<Box<[u8]>>,
+    /// Bytes of all blocks in use.
+    pub allocated: usize,
+    /// Bytes of all batches that were ever stored.
+    pub appended: u64,
+    /// Bytes of the last block that are taken.
+    used: usize,
+    /// Bytes of the last block that have memory behind them.
+    touched: usize,
+    /// How it gets memory from the system.
+    pub touch: Touch,
+}
+
+struct Block {
+    bytes: Box<[u8]>,
+    /// The highest instance with a batch in it.
+    newest: u64,
+}
+
+impl BatchMemory {
+    pub fn new(touch: Touch) -> BatchMemory {
+        BatchMemory {
+            blocks: VecDeque::new(),
+            freed: 0,
+            reserved: Vec::new(),
+            allocated: 0,
+            appended: 0,
+            used: 0,
+            touched: 0,
+            touch,
+        }
+    }
+
+    /// Gets this many bytes from the system now.
+    pub fn reserve(&mut self, bytes: usize) {
+        // The last block is the shortest. It is used last: if a batch did not fit it, the others
+        // behind it would wait.
+        for begin in (0..bytes).step_by(RESERVED).rev() {
+            let mut block = vec![0; RESERVED.min(bytes - begin)].into_boxed_slice();
+            (self.touch)(&mut block);
+            self.reserved.push(block);
+        }
+    }
+
+    pub fn bytes(&self, place: BatchPlace) -> &[u8] {
+        if place.length == 0 {
+            return &[];
+        }
+        let block = &self.blocks[place.block.wrapping_sub(self.freed) as usize];
+        &block.bytes[place.offset as usize..][..place.length.into()]
+    }
+
+    /// The highest instance with a batch in the oldest block, if there are several.
+    pub fn oldest(&self) -> Option<u64> {
+        self.blocks.front().filter(|_| self.blocks.len() > 1).map(|block| block.newest)
+    }
+
+    /// Forgets the batches of all instances below. Blocks without others are used again, so that an
+    /// acceptor that trims its log needs no more memory from the system.
+    pub fn trim(&mut self, instance: u64) {
+        while self.blocks.len() > 1 && self.blocks[0].newest < instance {
+            let block = self.blocks.pop_front().expect("there are several");
+            self.freed = self.freed.wrapping_add(1);
+            self.allocated -= block.bytes.len();
+            self.reserved.push(block.bytes);
+        }
+    }
+
+    /// Stores the batch of an instance. `None` if it does not fit the last block and there `may` be no
+    /// other one.
+    pub fn append(&mut self, instance: u64, bytes: &[u8], may_grow: bool) -> Option<BatchPlace> {
+        let last = self.blocks.back().map_or(0, |block| block.bytes.len());
+        if self.blocks.is_empty() || self.used + bytes.len() > last {
+            if !may_grow {
+                return None;
+            }
+            let (block, touched) = match self.reserved.pop_if(|block| block.len() >= bytes.len()) {
+                Some(block) => (block, usize::MAX),
+                None => {
+                    let length = (2 * last).clamp(*BLOCK.start(), *BLOCK.end()).max(bytes.len());
+                    (vec![0; length].into_boxed_slice(), 0)
+                }
+            };
+            if self.reserved.len() > self.blocks.len() / 4 + FREE
+                && let Some(free) = self.reserved.iter().position(|block| block.len() <= *BLOCK.end())
+            {
+                self.reserved.swap_remove(free);
+            }
+            (self.allocated, self.used, self.touched) = (self.allocated + block.len(), 0, touched);
+            self.blocks.push_back(Block { bytes: block, newest: instance });
+        }
+        let (at, offset) = (self.blocks.len() - 1, self.used);
+        let Block { bytes: space, newest } = &mut self.blocks[at];
+        *newest = instance.max(*newest);
+        self.used += bytes.len();
+        self.appended += bytes.len() as u64;
+        while self.touched < self.used {
+            let next = space.len().min(self.touched + TOUCH);
+            (self.touch)(&mut space[self.touched..next]);
+            self.touched = next;
+        }
+        copy(&mut space[offset..self.used], bytes);
+        let block = self.freed.wrapping_add(at as u32);
+        Some(BatchPlace { block, offset: offset as u32, length: bytes.len() as u16 })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn append(memory: &mut BatchMemory, bytes: &[u8]) -> BatchPlace {
+        memory.append(0, bytes, true).expect("it may grow")
+    }
+
+    fn lengths(memory: &BatchMemory) -> Vec<usize> {
+        memory.blocks.iter().map(|block| block.bytes.len()).collect()
+    }
+
+    #[test]
+    fn what_was_reserved_is_used_before_more_is_asked_for() {
+        let mut memory = BatchMemory::new(|bytes| bytes[0] = 0);
+        memory.reserve(10_000);
+        memory.reserve(0);
+        assert_eq!((memory.reserved.len(), memory.allocated), (1, 0));
+        let batch = [b'x'; 4_000];
+        let places = [(); 3].map(|()| append(&mut memory, &batch));
+        assert_eq!((lengths(&memory), memory.allocated), (vec![10_000, 20_000], 30_000));
+        assert!(places.iter().all(|place| memory.bytes(*place) == batch));
+        memory.reserve(10);
+        for _ in 0..6 {
+            append(&mut memory, &batch);
+        }
+        assert_eq!(memory.reserved.len(), 1, "what does not fit a batch is left");
+    }
+
+    #[test]
+    fn a_rest_that_fits_no_batch_does_not_stand_before_what_else_was_reserved() {
+        let mut memory = BatchMemory::new(|_| {});
+        memory.reserve(RESERVED + 10);
+        append(&mut memory, &[b'x'; 40]);
+        assert_eq!((memory.blocks[0].bytes.len(), memory.reserved.len()), (RESERVED, 1));
+    }
+
+    #[test]
+    fn an_empty_batch_may_come_first_and_blocks_grow_as_more_comes() {
+        let mut memory = BatchMemory::new(|_| {});
+        let empty = append(&mut memory, &[]);
+        assert!(memory.bytes(empty).is_empty());
+        let batch = [b'x'; 1432];
+        let places: Vec<BatchPlace> = (1..2000).map(|_| append(&mut memory, &batch)).collect();
+        assert!(places.iter().all(|place| memory.bytes(*place) == batch));
+        let lengths = lengths(&memory);
+        assert_eq!(lengths[..4], [4 << 10, 8 << 10, 16 << 10, 32 << 10]);
+        assert!(lengths.iter().all(|length| *length <= 1 << 20));
+        assert_eq!(memory.allocated, lengths.iter().sum::<usize>());
+    }
+
+    #[test]
+    fn memory_is_asked_for_a_piece_at_a_time_before_it_is_written() {
+        let mut memory = BatchMemory::new(|bytes| {
+            let clean = bytes.iter().all(|byte| *byte == 0);
+            assert!(bytes.len() <= TOUCH && clean, "touched after it was written");
+            bytes.fill(b'?');
+        });
+        for _ in 0..2000 {
+            append(&mut memory, &[b'x'; 1432]);
+        }
+        let last = &memory.blocks.back().unwrap().bytes;
+        let untouched = last.iter().rev().take_while(|byte| **byte == 0).count();
+        assert_eq!(last.len() - untouched, memory.touched);
+        assert!(memory.touched >= memory.used && memory.touched < memory.used + TOUCH && untouched > 0);
+    }
+
+    #[test]
+    fn what_was_needed_for_a_while_goes_back_to_the_system() {
+        let mut memory = BatchMemory::new(|_| {});
+        let batch = [b'x'; 8000];
+        let mut next = 0;
+        let mut append = |memory: &mut BatchMemory, count: u64| {
+            for instance in next..next + count {
+                memory.append(instance, &batch, true).expect("it may grow");
+            }
+            next += count;
+            next
+        };
+        let end = append(&mut memory, 80_000);
+        let most = memory.blocks.len();
+        memory.trim(end - 10_000);
+        assert!(memory.reserved.len() > most * 3 / 4, "not all at once");
+        let end = append(&mut memory, 60_000);
+        memory.trim(end - 10_000);
+        append(&mut memory, 60_000);
+        assert!(memory.blocks.len() + memory.reserved.len() < most, "{} free", memory.reserved.len());
+    }
+
+    #[test]
+    fn blocks_of_trimmed_instances_are_used_again() {
+        let mut memory = BatchMemory::new(|_| {});
+        let mut places = Vec::new();
+        for instance in 0..6000 {
+            let bytes = (instance as u16).to_be_bytes().repeat(500);
+            places.push(memory.append(instance, &bytes, true).expect("it may grow"));
+            if instance > 3000 {
+                memory.trim(instance - 3000);
+            }
+            for kept in [instance.saturating_sub(3000), instance] {
+                assert_eq!(memory.bytes(places[kept as usize])[..2], (kept as u16).to_be_bytes());
+            }
+        }
+        assert!(memory.allocated <= 5 << 20 && memory.reserved.len() <= 2, "{} bytes", memory.allocated);
+        assert_eq!(memory.appended, 6_000_000);
+    }
+}

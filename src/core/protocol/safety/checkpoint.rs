@@ -1,0 +1,367 @@
+//! Checkpoints: the state of the log below an instance, written into the log itself.
+//!
+//! A process that starts late does not need the old values. It needs what they amount to, see
+//! [`LogState`]. The leader writes a copy of that into the log, in pieces, while clients go on
+//! submitting [Ongaro14 §5.4]. Each piece is a batch of its own, with one entry that belongs to no
+//! session. So checkpoints are accepted, decided and repaired as all batches are. If the leader dies
+//! before the last piece, the checkpoint counts for nothing.
+//!
+//! Acceptors forget the log below a checkpoint once everything of it is decided.
+
+use alloc::vec::Vec;
+
+use super::log_state::LogState;
+use crate::journal::LogCheckpoint;
+use crate::journal::summary::Summary;
+use crate::limits::{CHECKPOINT_SPACING, CHECKPOINTS_KEPT, KEPT_FOR_LEARNERS, MS, STORE_MAX};
+
+use crate::protocol::Nanos;
+use wire::{Ballot, Batch, CHECKPOINT, Checkpoint, ENTRY_OVERHEAD, EntryHeader, ProcessStatus};
+use zerocopy::byteorder::big_endian::{U32, U64};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+
+/// Stands before the bytes of each piece.
+#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+struct PieceHeader {
+    /// The checkpoint is of the log below this instance.
+    at: U64,
+    /// How many pieces it has.
+    pieces: U32,
+    /// No learner that the leader knew needed an instance below.
+    needed_from: U64,
+}
+
+/// A piece of a checkpoint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Piece<'a> {
+    /// The checkpoint is of the log below this instance.
+    pub at: u64,
+    /// Its place among the pieces, from 0.
+    pub number: u64,
+    /// How many there are.
+    pub pieces: u64,
+    /// No learner that the leader knew needed an instance below.
+    pub needed_from: u64,
+    pub bytes: &'a [u8],
+}
+
+impl<'a> Piece<'a> {
+    /// The piece that a batch holds, if it holds one. The bytes must be those of a [`Batch`].
+    pub fn of(batch: &'a [u8]) -> Option<Piece<'a>> {
+        let (entry, bytes) = EntryHeader::ref_from_prefix(batch).ok()?;
+        if entry.incarnation.get() != CHECKPOINT {
+            return None;
+        }
+        let (header, bytes) = PieceHeader::ref_from_prefix(bytes).ok()?;
+        let (at, pieces) = (header.at.get(), header.pieces.get().into());
+        let needed_from = header.needed_from.get();
+        Some(Piece { at, number: entry.number(), pieces, needed_from, bytes })
+    }
+}
+
+/// Where a checkpoint is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct CheckpointPlace {
+    /// It is of the log below this instance.
+    pub at: u64,
+    /// The first instance with a piece of it.
+    pub first: u64,
+    /// One past the last instance with a piece of it.
+    pub until: u64,
+}
+
+impl CheckpointPlace {
+    /// The latest one that an acceptor tells of.
+    pub fn latest(body: &Checkpoint) -> CheckpointPlace {
+        let (first, until) = (body.latest_first.get(), body.latest_until.get());
+        CheckpointPlace { at: body.latest.get(), first, until }
+    }
+
+    /// The oldest one that an acceptor tells of: what it keeps of the log begins there. `None` if it
+    /// keeps all.
+    pub fn oldest(body: &Checkpoint) -> Option<CheckpointPlace> {
+        let (first, until) = (body.oldest_first.get(), body.oldest_until.get());
+        Some(CheckpointPlace { at: body.kept_from.get(), first, until }).filter(|place| place.at > 0)
+    }
+
+    /// Whether the acceptor that sent this has trimmed some of the pieces.
+    pub fn is_gone(self, body: &Checkpoint) -> bool {
+        self.first < body.kept_from.get()
+    }
+}
+
+/// Follows the log, and finds its complete checkpoints.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CheckpointFinder {
+    begun: CheckpointPlace,
+    /// The number of the next piece. 0: none has begun.
+    next: u64,
+}
+
+impl CheckpointFinder {
+    /// Takes the piece that the next instance decided. Returns where the checkpoint is that it
+    /// completes, if it completes one.
+    pub fn piece(&mut self, instance: u64, piece: &Piece<'_>) -> Option<CheckpointPlace> {
+        if piece.number == 0 {
+            *self = CheckpointFinder {
+                begun: CheckpointPlace { at: piece.at, first: instance, until: instance },
+                next: 0,
+            };
+        } else if (piece.at, piece.number) != (self.begun.at, self.next) || self.next == 0 {
+            self.next = 0; // of a leader that died, or the beginning was not seen
+            return None;
+        }
+        self.next += 1;
+        self.begun.until = instance + 1;
+        (self.next == piece.pieces).then_some(self.begun)
+    }
+}
+
+/// A checkpoint to which an acceptor may trim its log.
+#[derive(Clone, Copy, Debug)]
+struct TrimPoint {
+    place: CheckpointPlace,
+    /// The volume of the log when the checkpoint was complete.
+    volume: u64,
+    /// When that was.
+    at: Nanos,
+}
+
+/// Knows the checkpoints in an acceptor's log, and decides how far the acceptor trims the log.
+pub struct CheckpointIndex {
+    /// The present time.
+    pub now: Nanos,
+    /// The acceptor keeps at least this many bytes of what is decided.
+    keep: u64,
+    /// What a learner that lags can make it keep at most, unless `keep` is more.
+    pub limit: u64,
+    finder: CheckpointFinder,
+    /// Checkpoints to which the acceptor may trim its log, the oldest first. Once the acceptor has
+    /// trimmed, what it keeps begins at the first of them.
+    places: heapless::Deque<TrimPoint, CHECKPOINTS_KEPT>,
+    latest: Option<CheckpointPlace>,
+    /// The journal has the checkpoints of the log below this instance, and those before.
+    written: u64,
+}
+
+impl CheckpointIndex {
+    pub fn new(keep: u64) -> CheckpointIndex {
+        let finder = CheckpointFinder::default();
+        CheckpointIndex {
+            now: 0,
+            keep,
+            limit: STORE_MAX as u64 / 2,
+            finder,
+            places: heapless::Deque::new(),
+            latest: None,
+            written: 0,
+        }
+    }
+
+    /// With what the journal has.
+    pub fn recalled(keep: u64, summary: &Summary) -> CheckpointIndex {
+        let mut index = CheckpointIndex::new(keep);
+        let place =
+            |found: &LogCheckpoint| CheckpointPlace { at: found.at, first: found.first, until: found.until };
+        for found in &summary.checkpoints {
+            let _ = index.places.push_back(TrimPoint { place: place(found), volume: found.volume, at: 0 }); // no more are kept
+        }
+        index.latest = summary.latest_checkpoint.as_ref().map(place);
+        index.written = index.latest.map_or(0, |latest| latest.at);
+        index
+    }
+
+    /// A checkpoint that the journal does not have yet.
+    pub fn next_unwritten(&mut self) -> Option<LogCheckpoint> {
+        let latest = self.latest.filter(|latest| latest.at > self.written)?;
+        let point = self.places.iter().find(|point| point.place.at > self.written);
+        let CheckpointPlace { at, first, until } = point.map_or(latest, |point| point.place);
+        self.written = at;
+        Some(LogCheckpoint {
+            at,
+            first,
+            until,
+            volume: point.map_or(0, |point| point.volume),
+            trims: point.is_some(),
+        })
+    }
+
+    pub fn clear(&mut self) {
+        *self = CheckpointIndex { now: self.now, limit: self.limit, ..CheckpointIndex::new(self.keep) };
+    }
+
+    /// Takes the batch of the next complete instance. Returns the checkpoint to which the acceptor
+    /// should trim its log, if the batch completes a checkpoint and enough is left. A learner that
+    /// lags holds that back, but not for ever. The acceptor keeps its log from `kept_from` on, and has
+    /// stored `volume` bytes in all.
+    pub fn instance(
+        &mut self,
+        instance: u64,
+        batch: &[u8],
+        kept_from: u64,
+        volume: u64,
+    ) -> Option<CheckpointPlace> {
+        let piece = Piece::of(batch)?;
+        let place = self.finder.piece(instance, &piece)?;
+        let known = self.latest.map_or(0, |latest| latest.at + 1).max(kept_from);
+        if place.at < known {
+            return None; // a later leader has applied the log again, and was late with it
+        }
+        self.latest = Some(place);
+        let point = TrimPoint { place, volume, at: self.now };
+        let most = self.keep.saturating_mul(KEPT_FOR_LEARNERS).min(self.keep.max(self.limit));
+        let spacing = most / (CHECKPOINTS_KEPT as u64 - 1);
+        let trims = self.places.back().is_none_or(|before| volume.saturating_sub(before.volume) >= spacing);
+        if trims {
+            if self.places.is_full() {
+                self.places.pop_front();
+            }
+            let _ = self.places.push_back(point);
+        }
+
+        let enough = |oldest: &TrimPoint| {
+            let kept = volume.saturating_sub(oldest.volume);
+            kept >= self.keep && (oldest.place.at <= piece.needed_from || kept >= most)
+        };
+        while self.places.iter().nth(1).is_some_and(enough) {
+            self.places.pop_front();
+        }
+        self.places.front().filter(|oldest| enough(oldest)).map(|oldest| oldest.place)
+    }
+
+    /// Tells what the acceptor keeps: its log from `kept_from` on. It has stored `volume` bytes in all.
+    pub fn status(&self, now: Nanos, kept_from: u64, volume: u64, status: &mut ProcessStatus) {
+        let oldest = self.places.front().filter(|oldest| oldest.place.at == kept_from);
+        let (before, at) = oldest.map_or((0, 0), |oldest| (oldest.volume, oldest.at));
+        status.kept_from = kept_from.into();
+        status.kept_ms = (now.saturating_sub(at) / MS).into();
+        status.kept_bytes = volume.saturating_sub(before).into();
+        status.keep = self.keep.into();
+    }
+
+    /// Returns what the acceptor, which keeps its log from `kept_from` on, tells a process that asks
+    /// for instances from `first` on. `None`: no checkpoint saves that process anything.
+    pub fn tell(&self, first: u64, kept_from: u64) -> Option<Checkpoint> {
+        let latest = self.latest.filter(|latest| first < latest.at)?;
+        let oldest = self.places.front().map(|oldest| oldest.place);
+        let oldest = oldest.filter(|place| place.at == kept_from).unwrap_or_default();
+        Some(Checkpoint {
+            kept_from: oldest.at.into(),
+            oldest_first: oldest.first.into(),
+            oldest_until: oldest.until.into(),
+            latest: latest.at.into(),
+            latest_first: latest.first.into(),
+            latest_until: latest.until.into(),
+        })
+    }
+}
+
+/// Writes a leader's checkpoints, one after the other.
+pub struct CheckpointWriter {
+    /// The ballot in which it leads. Another leader does not go on with it.
+    ballot: Ballot,
+    at: u64,
+    bytes: Vec<u8>,
+    /// Bytes of a piece.
+    room: usize,
+    /// The number of the next piece.
+    next: usize,
+    /// The next checkpoint is of the log below this instance, or a later one.
+    earliest: u64,
+}
+
+/// Bytes that a piece takes beside its own.
+const PIECE_OVERHEAD: usize = ENTRY_OVERHEAD + size_of::<PieceHeader>();
+/// Bytes of a checkpoint for which there is room from the start: those of a thousand sessions.
+const ROOM: usize = 32 << 10;
+
+impl CheckpointWriter {
+    /// A batch has `room` bytes.
+    pub fn new(room: usize) -> CheckpointWriter {
+        let bytes = Vec::with_capacity(ROOM);
+        CheckpointWriter {
+            ballot: Ballot::ZERO,
+            at: 0,
+            bytes,
+            room: room - PIECE_OVERHEAD,
+            next: 0,
+            earliest: 0,
+        }
+    }
+
+    /// Begins a checkpoint of the log below `at`, which amounts to `state`.
+    pub fn begin(&mut self, ballot: Ballot, at: u64, state: &LogState) {
+        (self.ballot, self.at, self.next) = (ballot, at, 0);
+        self.bytes.clear();
+        state.copy_to(&mut self.bytes);
+        self.earliest = at + self.pieces() as u64 * CHECKPOINT_SPACING.min(state.digest.interval());
+    }
+
+    /// Whether the last checkpoint is far enough from this instance.
+    pub fn may_begin(&self, at: u64) -> bool {
+        at >= self.earliest
+    }
+
+    /// Whether a piece is left that this ballot should propose.
+    pub fn writes(&self, ballot: Ballot) -> bool {
+        ballot == self.ballot && self.next < self.pieces()
+    }
+
+    fn pieces(&self) -> usize {
+        self.bytes.len().div_ceil(self.room)
+    }
+
+    /// The next piece: the headers of its batch, and the bytes behind them. No learner needs an
+    /// instance below `needed_from`.
+    ///
+    /// # Panics
+    /// When none is left.
+    pub fn piece(&mut self, needed_from: u64) -> ([u8; PIECE_OVERHEAD], &[u8]) {
+        let begin = self.next * self.room;
+        let bytes = &self.bytes[begin..self.bytes.len().min(begin + self.room)];
+        let length = size_of::<PieceHeader>() + bytes.len();
+        let header = PieceHeader {
+            at: self.at.into(),
+            pieces: (self.pieces() as u32).into(),
+            needed_from: needed_from.into(),
+        };
+        let mut headers = [0; PIECE_OVERHEAD];
+        headers[..ENTRY_OVERHEAD]
+            .copy_from_slice(EntryHeader::new(0, CHECKPOINT, self.next as u64, length).as_bytes());
+        headers[ENTRY_OVERHEAD..].copy_from_slice(header.as_bytes());
+        self.next += 1;
+        (headers, bytes)
+    }
+}
+
+/// A checkpoint that a process reads, instance by instance.
+pub struct CheckpointReader {
+    pub place: CheckpointPlace,
+    interval: u64,
+    finder: CheckpointFinder,
+    bytes: Vec<u8>,
+}
+
+impl CheckpointReader {
+    /// `interval`: at which leaders write checkpoints.
+    pub fn new(place: CheckpointPlace, interval: u64) -> CheckpointReader {
+        CheckpointReader { place, interval, finder: CheckpointFinder::default(), bytes: Vec::new() }
+    }
+
+    /// Takes what the next instance decided, from the first one with a piece on. Returns the state
+    /// when the last piece has come. `Err`: no whole checkpoint is there.
+    pub fn instance(&mut self, instance: u64, batch: Batch<'_>) -> Result<Option<LogState>, NoCheckpoint> {
+        if let Some(piece) = Piece::of(batch.as_bytes()).filter(|piece| piece.at == self.place.at) {
+            self.bytes.extend_from_slice(piece.bytes);
+            if self.finder.piece(instance, &piece) == Some(self.place) {
+                return LogState::from_bytes(&self.bytes, self.interval).ok_or(NoCheckpoint).map(Some);
+            }
+        }
+        if instance + 1 < self.place.until { Ok(None) } else { Err(NoCheckpoint) }
+    }
+}
+
+/// What was read is no checkpoint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NoCheckpoint;

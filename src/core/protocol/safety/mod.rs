@@ -1,0 +1,77 @@
+//! The rules that total order depends on.
+//!
+//! The rest of [`crate::protocol`] decides *when* something is sent, asked for, or tried. It
+//! reaches the state in here only through methods that keep the rules, whatever their timing. So
+//! apart from the promises listed below, a mistake outside can only stall the cluster. Three tests
+//! see to that. One puts dice in the place of all those decisions. One makes sure that only these
+//! files make promises, votes and decisions. One compares this list with the directory.
+//!
+//! | file | what it holds |
+//! |---|---|
+//! | [`acceptor_state`] | what an acceptor promises and accepts |
+//! | [`ballots`] | which ballots belong to a proposer, and when its own is over |
+//! | [`batch_copy`] | copies of decided batches, for processes that miss them |
+//! | [`batch_memory`] | the bytes of accepted batches |
+//! | [`checkpoint`] | where a process that starts late begins, instead of instance 0 |
+//! | [`copy`] | how batches are copied |
+//! | [`deliver`] | which lines the decided entries make |
+//! | [`digest`] | how two processes compare what they know decided |
+//! | [`identity`] | whose packets count: those of the same configuration |
+//! | [`learned_log`] | what a learner delivers, and in which order |
+//! | [`log_follower`] | which log a process follows, when the acceptors begin a new one |
+//! | [`log_state`] | what the log below an instance amounts to |
+//! | [`membership`] | which acceptors may vote, after one has lost its memory |
+//! | [`memory`] | what an acceptor knows again after a restart |
+//! | [`output`] | the bytes that a learner prints |
+//! | [`persist`] | nothing leaves before what it says is durable |
+//! | [`phase1`] | which batch a new leader must propose |
+//! | [`proposals`] | what a leader proposes: one batch per instance in its ballot |
+//! | [`quorum`] | who the acceptors are, and whose votes count |
+//! | [`ranges`] | sets of instances |
+//! | [`sessions`] | each client's entries exactly once, in their order |
+//! | [`store`] | what an acceptor has accepted: one batch per ballot and instance |
+//! | [`succession`] | how the order goes on in another cluster |
+//! | [`value_list`] | the values that a program gets from a learner |
+//! | [`window`] | when an instance is decided |
+//!
+//! Outside this directory the order depends on these promises:
+//!
+//! - [`crate::journal`] never loses a record that was synced.
+//! - `Packet::parse` lets no damaged packet through, and [`super::outbox`] sends what it was given.
+//! - No two starts of a process have the same incarnation.
+//! - The engine prints a turn's output before it hands in more packets. Until then the output lies
+//!   where the batches are held: see [`output`].
+//! - Roles hand in only packets that [`identity`] and [`log_follower`] have admitted, each with its
+//!   sender's own index among the acceptors. They start anew in a new log, and stop at a conflict.
+//! - Within one cluster a client never changes an entry that it has sent, and forgets only decided
+//!   ones: see [`super::client`].
+//! - `paxos migrate` begins the new log only after the old one has ended, and with its final state.
+
+pub mod acceptor_state;
+pub mod ballots;
+pub mod batch_copy;
+pub mod batch_memory;
+pub mod checkpoint;
+pub mod copy;
+pub mod deliver;
+pub mod digest;
+pub mod identity;
+pub mod learned_log;
+pub mod log_follower;
+pub mod log_state;
+pub mod membership;
+pub mod memory;
+pub mod output;
+pub mod persist;
+pub mod phase1;
+pub mod proposals;
+pub mod quorum;
+pub mod ranges;
+pub mod sessions;
+pub mod store;
+pub mod succession;
+pub mod value_list;
+pub mod window;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,269 @@
+//! How the order goes on in another cluster: `paxos migrate`.
+//!
+//! A cluster never changes its acceptors, because no quorum may mix two sets of them. Instead its log
+//! ends, and the log of another cluster goes on from there [RSM-Reconf]. `paxos migrate` has three
+//! values decided for that, as a client with an id of its own:
+//!
+//! 1. *Reserve*, in the new log. What clients submit there does not count any more, until the log begins.
+//! 2. *End*, in the old log, with the new configuration. What is decided behind it does not count. Clients
+//!    and learners go over to the new cluster.
+//! 3. *Begin*, in the new log, with what the old log amounts to. From here on clients are served. Each
+//!    session goes on where it stood.
+//!
+//! So whether an entry counts is still a function of the log alone, and each value is delivered once,
+//! in one of the two logs.
+
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::log_state::{LogState, UnfinishedValues};
+use super::sessions::{EntryVerdict, Sessions};
+use super::value_list::Position;
+use crate::planted::{Bug, planted};
+use wire::{Entry, Layout, MIGRATION, PACKET_MIN, Successor, TRAILER_LEN};
+use zerocopy::byteorder::big_endian::{U32, U64};
+use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+
+/// What becomes of entries that clients submit.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum LogPhase {
+    /// They count.
+    #[default]
+    Open,
+    /// They do not count yet: another log will go on here.
+    Reserved,
+    /// They do not count any more. The order goes on in the cluster with this configuration.
+    Ended { successor: String },
+    /// For a process that comes from another log, and has got everything before this position there.
+    /// It does not know yet whether that log goes on in this one. `reserved`: some log will.
+    Expected { behind: Position, reserved: bool },
+    /// That log goes on here, but this process has not got all of it.
+    Missed { own: u32 },
+    /// That log does not go on here.
+    Foreign { own: u32 },
+}
+
+/// The logs from which the order has come to a log, the latest one last, behind zeros. A process that was away
+/// for more migrations than this takes the log for a foreign one.
+pub type Ancestors = [u32; 16];
+
+/// A value of `paxos migrate`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Command<'a> {
+    Reserve,
+    End {
+        successor: &'a str,
+    },
+    /// `origin` is behind the last value of the old log. `state` is a copy of what that log amounts to.
+    Begin {
+        origin: Position,
+        state: &'a [u8],
+    },
+}
+
+/// Bytes of the configuration. The shortest packets have room for it.
+pub const SUCCESSOR_MAX: usize = SHORTEST.room_behind(size_of::<Successor>());
+const SHORTEST: Layout = Layout { packet: PACKET_MIN, cluster: 0, trailer: TRAILER_LEN };
+
+const RESERVE: u8 = 1;
+const END: u8 = 2;
+const BEGIN: u8 = 3;
+
+/// A [`Position`], in a checkpoint or a command.
+#[derive(Clone, Copy, Debug, Default, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+pub struct PositionRecord {
+    log_id: U32,
+    instance: U64,
+    index: U32,
+}
+
+impl From<Position> for PositionRecord {
+    fn from(position: Position) -> PositionRecord {
+        let Position { log_id, instance, index } = position;
+        PositionRecord { log_id: log_id.into(), instance: instance.into(), index: index.into() }
+    }
+}
+
+impl From<PositionRecord> for Position {
+    fn from(record: PositionRecord) -> Position {
+        Position { log_id: record.log_id.get(), instance: record.instance.get(), index: record.index.get() }
+    }
+}
+
+impl<'a> Command<'a> {
+    /// The value that stands for it.
+    pub fn to_value(self) -> Vec<u8> {
+        match self {
+            Command::Reserve => vec![RESERVE],
+            Command::End { successor } => [&[END], successor.as_bytes()].concat(),
+            Command::Begin { origin, state } => {
+                [&[BEGIN], PositionRecord::from(origin).as_bytes(), state].concat()
+            }
+        }
+    }
+
+    fn of(value: &'a [u8]) -> Option<Command<'a>> {
+        let (kind, rest) = value.split_first()?;
+        match *kind {
+            RESERVE => Some(Command::Reserve),
+            END => str::from_utf8(rest).ok().map(|successor| Command::End { successor }),
+            BEGIN => {
+                let (origin, state) = PositionRecord::ref_from_prefix(rest).ok()?;
+                Some(Command::Begin { origin: (*origin).into(), state })
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Applies an entry of `paxos migrate`. `unfinished` has the beginnings of values.
+pub fn apply(
+    entry: &Entry<'_>,
+    verdict: EntryVerdict,
+    sessions: &mut Sessions,
+    unfinished: &mut UnfinishedValues,
+) {
+    if matches!(verdict, EntryVerdict::Deliver { fresh: true } | EntryVerdict::Breaks) {
+        unfinished.forget(MIGRATION);
+    }
+    if !matches!(verdict, EntryVerdict::Deliver { .. }) {
+        return;
+    }
+    for value in entry.values() {
+        let mut whole = core::mem::take(unfinished.of(MIGRATION));
+        whole.extend_from_slice(value);
+        if let Some(command) = Command::of(&whole) {
+            command.apply(sessions, unfinished);
+        }
+    }
+    unfinished.of(MIGRATION).extend_from_slice(&entry.bytes()[entry.whole()..]);
+}
+
+impl Command<'_> {
+    /// Does nothing where it makes no sense. `paxos migrate` looks what has come of it.
+    fn apply(self, sessions: &mut Sessions, unfinished: &mut UnfinishedValues) {
+        match (self, &sessions.phase) {
+            (Command::Reserve, LogPhase::Open) if sessions.is_unused() => sessions.phase = LogPhase::Reserved,
+            (Command::Reserve, LogPhase::Expected { behind, .. }) if sessions.is_unused() => {
+                sessions.phase = LogPhase::Expected { behind: *behind, reserved: true };
+            }
+            (Command::End { successor }, LogPhase::Open) if successor.len() <= SUCCESSOR_MAX => {
+                sessions.phase = LogPhase::Ended { successor: successor.into() };
+            }
+            (Command::Begin { origin, state }, LogPhase::Reserved | LogPhase::Expected { .. }) => {
+                let Some(state) = LogState::from_bytes(state, 1) else { return };
+                sessions.go_on(state.sessions, origin);
+                if !planted(Bug::UnfinishedEnded) {
+                    *unfinished = state.unfinished;
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::safety::sessions::last_tail;
+    use wire::{Batch, EntryHeader, LISTED};
+
+    const OLD: u32 = 7;
+
+    /// Decides an entry of this client's session 1 in the next instance.
+    fn decide(state: &mut LogState, client: u16, number: u64, ends: u16, piece: &[u8]) -> EntryVerdict {
+        let mut header = EntryHeader::new(client, 1, number, piece.len());
+        header.ends = ends.into();
+        let bytes = [header.as_bytes(), piece].concat();
+        let batch = Batch::parse(&bytes).expect("it was just made");
+        let mut found = None;
+        state.instance(batch, last_tail(batch), |_, verdict| found = Some(verdict));
+        found.expect("the batch has an entry")
+    }
+
+    fn command(state: &mut LogState, number: u64, command: Command<'_>) -> LogPhase {
+        let value = command.to_value();
+        let piece = [&value[..], b"\n", &(value.len() as u16 + 1).to_be_bytes()].concat();
+        decide(state, MIGRATION, number, LISTED | 1, &piece);
+        state.sessions.phase.clone()
+    }
+
+    /// An old log with a value and the beginning of one, which has ended; and its end.
+    fn ended() -> (LogState, Position) {
+        let mut old = LogState::new(1);
+        decide(&mut old, 1, 0, 1, b"a\nhalf a ");
+        let successor = "new".to_owned();
+        assert_eq!(command(&mut old, 0, Command::End { successor: "new" }), LogPhase::Ended { successor });
+        let end = old.sessions.order_end(OLD);
+        assert_eq!(end, Position { log_id: OLD, instance: 0, index: 1 });
+        (old, end)
+    }
+
+    fn begin(new: &mut LogState, number: u64, old: &LogState, origin: Position) -> LogPhase {
+        command(new, number, Command::Begin { origin, state: &copy(old) })
+    }
+
+    #[test]
+    fn a_session_goes_on_in_the_next_log_in_the_middle_of_a_value() {
+        let (mut old, end) = ended();
+        assert_eq!(decide(&mut old, 1, 1, 1, b"value\n"), EntryVerdict::Closed, "the log has ended");
+        let mut new = LogState::new(1);
+        assert_eq!(command(&mut new, 0, Command::Reserve), LogPhase::Reserved);
+        assert_eq!(decide(&mut new, 1, 1, 1, b"value\n"), EntryVerdict::Closed, "it has not begun");
+        assert_eq!(begin(&mut new, 1, &old, end), LogPhase::Open);
+        assert_eq!(new.unfinished.get(1), b"half a ");
+        assert_eq!(new.sessions.order_end(OLD + 1), end, "there is no later value yet");
+        assert_eq!(decide(&mut new, 1, 0, 1, b"a\n"), EntryVerdict::Duplicate);
+        assert_eq!(decide(&mut new, 1, 1, 1, b"value\n"), EntryVerdict::Deliver { fresh: false });
+        assert_eq!(new.sessions.order_end(OLD + 1), Position { log_id: OLD + 1, instance: 4, index: 1 });
+    }
+
+    #[test]
+    fn a_log_ends_and_begins_once() {
+        let (mut old, end) = ended();
+        let successor = "new".to_owned();
+        assert_eq!(command(&mut old, 1, Command::End { successor: "other" }), LogPhase::Ended { successor });
+        let mut new = LogState::new(1);
+        command(&mut new, 0, Command::Reserve);
+        begin(&mut new, 1, &old, end);
+        decide(&mut new, 1, 1, 1, b"value\n");
+        begin(&mut new, 2, &old, end);
+        assert_eq!(decide(&mut new, 1, 1, 1, b"value\n"), EntryVerdict::Duplicate);
+    }
+
+    #[test]
+    fn a_log_with_values_of_its_own_takes_no_other_one() {
+        let (old, end) = ended();
+        let mut new = LogState::new(1);
+        decide(&mut new, 2, 0, 1, b"its own\n");
+        assert_eq!(command(&mut new, 0, Command::Reserve), LogPhase::Open);
+        begin(&mut new, 1, &old, end);
+        assert_eq!(new.sessions.get(1).next, 0);
+    }
+
+    #[test]
+    fn whoever_comes_from_another_log_learns_whether_it_missed_anything() {
+        let (old, end) = ended();
+        let phase_from = |behind, ancestor| {
+            let mut new = LogState::new(1);
+            new.sessions.phase = LogPhase::Expected { behind, reserved: false };
+            let mut old = LogState::from_bytes(&copy(&old), 1).expect("a copy");
+            old.sessions.ancestors[15] = ancestor;
+            begin(&mut new, 0, &old, end)
+        };
+        assert_eq!(phase_from(end, OLD), LogPhase::Open);
+        let before = Position { index: 0, ..end };
+        assert_eq!(phase_from(before, OLD), LogPhase::Missed { own: OLD });
+        let earlier = Position { log_id: OLD - 1, ..end };
+        assert_eq!(phase_from(earlier, OLD - 1), LogPhase::Missed { own: OLD - 1 });
+        assert_eq!(phase_from(earlier, OLD), LogPhase::Foreign { own: OLD - 1 });
+    }
+
+    fn copy(state: &LogState) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        state.copy_to(&mut bytes);
+        bytes
+    }
+}

@@ -1,0 +1,195 @@
+//! What a learner delivers to a program: values, where they are held.
+
+use alloc::vec::Vec;
+
+use crate::limits::{OUTPUT_TURN, VALUE_MAX};
+use core::fmt;
+use core::str::FromStr;
+
+/// With this many values the list is full.
+const FULL: usize = 4096;
+
+/// Delivered values. Most stay in the packets that brought them.
+#[derive(Default)]
+pub struct ValueList {
+    values: Vec<ValuePlace>,
+    runs: Vec<ValueRun>,
+    /// Values that came in several entries, put together.
+    joined: Vec<u8>,
+}
+
+/// The place of a value in the order, the same for all learners.
+///
+/// As text it is `LOG.INSTANCE.INDEX`, the log in hexadecimal. A program that stores the position of
+/// the last value that it has dealt with goes on behind it after a restart: with [`Position::next`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Position {
+    /// The log that the acceptors keep. They only begin another one if a majority has lost its memory;
+    /// then the old positions mean nothing any more. 0: any log.
+    pub log_id: u32,
+    /// The instance in which the value ends.
+    pub instance: u64,
+    /// How many values end in that instance before this one.
+    pub index: u32,
+}
+
+impl Position {
+    /// That of the first value of all.
+    pub const START: Position = Position { log_id: 0, instance: 0, index: 0 };
+
+    /// Where the value behind this one is, or a later one.
+    #[must_use]
+    pub fn next(self) -> Position {
+        Position { index: self.index.saturating_add(1), ..self } // no instance has so many
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:08x}.{}.{}", self.log_id, self.instance, self.index)
+    }
+}
+
+/// A text is no [`Position`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NoPosition;
+
+impl fmt::Display for NoPosition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a position looks like 5f3c09aa.17.3")
+    }
+}
+
+impl core::error::Error for NoPosition {}
+
+impl FromStr for Position {
+    type Err = NoPosition;
+
+    fn from_str(text: &str) -> Result<Position, NoPosition> {
+        let mut parts = text.split('.');
+        let mut part = || parts.next().ok_or(NoPosition);
+        let log_id = u32::from_str_radix(part()?, 16).map_err(|_| NoPosition)?;
+        let instance = part()?.parse().map_err(|_| NoPosition)?;
+        let index = part()?.parse().map_err(|_| NoPosition)?;
+        if parts.next().is_some() { Err(NoPosition) } else { Ok(Position { log_id, instance, index }) }
+    }
+}
+
+/// Whose value it is, and where in the order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ValueOrigin {
+    /// Where it stands.
+    pub position: Position,
+    /// The id of the client that submitted it.
+    pub client: u16,
+    /// The number of the client's session. Each start has a larger one.
+    pub session: u64,
+    /// How many values of the client come before it, those of its earlier sessions included.
+    pub sequence: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct ValuePlace {
+    begin: u32,
+    length: u32,
+}
+
+/// Values of one entry that follow each other.
+#[derive(Clone, Copy, Debug)]
+struct ValueRun {
+    first: ValueOrigin,
+    count: u32,
+    /// Whether they are in the memory that holds the batches, and not among the joined ones.
+    is_held: bool,
+}
+
+/// How far a [`ValueList`] has been read.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ValueCursor {
+    value: usize,
+    run: usize,
+    within_run: u32,
+}
+
+impl ValueList {
+    /// A list that never needs more memory, for batches of up to `batch` bytes.
+    pub fn with_room_for(batch: usize) -> ValueList {
+        ValueList {
+            values: Vec::with_capacity(FULL + batch),
+            runs: Vec::with_capacity(FULL + batch),
+            joined: Vec::with_capacity(OUTPUT_TURN + batch + VALUE_MAX),
+        }
+    }
+
+    /// Whether the program should take the values before more come.
+    pub fn is_full(&self) -> bool {
+        self.values.len() >= FULL || self.joined.len() >= OUTPUT_TURN
+    }
+
+    /// Whether a value is left at the cursor.
+    #[inline]
+    pub fn has_next(&self, cursor: &ValueCursor) -> bool {
+        cursor.value < self.values.len()
+    }
+
+    pub fn clear(&mut self) {
+        self.values.clear();
+        self.runs.clear();
+        self.joined.clear();
+    }
+
+    /// Returns the value at the cursor, and advances it. `held` is the memory that holds the batches.
+    #[inline]
+    pub fn next<'a>(&'a self, cursor: &mut ValueCursor, held: &'a [u8]) -> Option<(ValueOrigin, &'a [u8])> {
+        let ValuePlace { begin, length } = *self.values.get(cursor.value)?;
+        let ValueRun { first: mut origin, count, is_held } = self.runs[cursor.run];
+        origin.position.index += cursor.within_run;
+        origin.sequence = origin.sequence.wrapping_add(cursor.within_run.into());
+        cursor.value += 1;
+        cursor.within_run += 1;
+        if cursor.within_run == count {
+            (cursor.run, cursor.within_run) = (cursor.run + 1, 0);
+        }
+        let memory = if is_held { held } else { &self.joined };
+        Some((origin, &memory[begin as usize..][..length as usize]))
+    }
+
+    /// Adds values of one entry, each in one piece in the memory that holds the batches. Returns how many.
+    pub fn add_held(&mut self, first: ValueOrigin, values: wire::Values<'_>, held: &[u8]) -> u32 {
+        let before = self.values.len();
+        self.values.extend(values.map(|value| ValuePlace {
+            begin: (value.as_ptr().addr() - held.as_ptr().addr()) as u32,
+            length: value.len() as u32,
+        }));
+        let count = (self.values.len() - before) as u32;
+        if count > 0 {
+            self.runs.push(ValueRun { first, count, is_held: true });
+        }
+        count
+    }
+
+    /// Adds a copy of a value.
+    pub fn add_copy(&mut self, origin: ValueOrigin, value: &[u8]) {
+        self.values.push(ValuePlace { begin: self.joined.len() as u32, length: value.len() as u32 });
+        self.runs.push(ValueRun { first: origin, count: 1, is_held: false });
+        self.joined.extend_from_slice(value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_position_comes_back_from_its_text_and_other_texts_are_refused() {
+        let last = Position { log_id: u32::MAX, instance: u64::MAX, index: u32::MAX };
+        for position in [Position::START, Position { log_id: 0x5f, instance: 17, index: 3 }, last] {
+            assert_eq!(position.to_string().parse(), Ok(position));
+            assert!(position.next() >= position);
+        }
+        for text in ["", "17", "17.3", "5f.17.3.", "5g.17.3", "5f.17.-3", "5f.17.4294967296", "100000000.1.1"]
+        {
+            assert_eq!(text.parse::<Position>(), Err(NoPosition), "{text}");
+        }
+    }
+}

@@ -1,0 +1,303 @@
+//! Reads `paxos.conf`, the configuration that all processes of a cluster share.
+//!
+//! Each line has a key and its values, separated by whitespace. `#` starts a comment anywhere. Four
+//! lines are required: `clients|proposers|acceptors|learners ADDRESS PORT`, or `unicast` and a list of
+//! processes ([`Group`]). Every other key has a default. Nothing is ignored silently: the parser reports
+//! everything that it does not understand, with line, column and what to write instead
+//! ([`Diagnostics`]). [`KEYS`] describes each key.
+//!
+//! A duration is a number with `us`, `ms`, `s` or `m`. A size is a whole number of bytes, `k`
+//! (1000), `M` (1000²), `KiB` (1024) or `MiB` (1024²).
+//!
+//! `file` turns bytes into text, `parse` takes it apart, and `value` turns a word into a value. `key`
+//! has the table of the keys, and `diagnostics` collects the errors.
+
+mod diagnostics;
+mod file;
+mod group;
+mod key;
+mod parse;
+#[cfg(test)]
+mod tests;
+mod value;
+
+use crate::net::interface::IpVersion;
+use paxos_core::limits::CACHE;
+use std::fmt;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+pub use diagnostics::Diagnostics;
+pub use group::{Group, Member, UnicastGroup};
+pub use key::{ConfKey, KEYS};
+pub use paxos_core::limits::ACCEPTORS_MAX;
+pub use value::{
+    TRACE_SNAP, duration_text, heartbeat, literal_path, rate, reserve, size_text, suspect, trace_size,
+    trace_snap, wait,
+};
+use wire::{Layout, Role, TRAILER_LEN};
+
+/// The default of `heartbeat`.
+pub const HEARTBEAT_DEFAULT: Duration = Duration::from_secs(2);
+/// The default of `suspect`.
+pub const SUSPECT_DEFAULT: Duration = Duration::from_secs(5);
+/// The default of `buffer`, in bytes.
+pub const BUFFER_DEFAULT: usize = 4 * 1024 * 1024;
+/// Unless `keep` says otherwise.
+const KEEP_DEFAULT: u64 = 1 << 30;
+
+/// A valid configuration.
+///
+/// Two configurations are equal when they have the same path and the same values, whether written
+/// or default. [`Display`](fmt::Display) prints a `paxos.conf` that [`Conf::parse`] reads back as
+/// an equal configuration.
+#[derive(Clone, Debug)]
+pub struct Conf {
+    /// The file, as the user named it.
+    pub path: PathBuf,
+    /// The groups that clients, proposers, acceptors and learners listen to, in the order of
+    /// [`Role::GROUPS`]. No two of them have the same address.
+    pub groups: [Group; 4],
+    /// The acceptors of the cluster: ascending, distinct, 1 to [`ACCEPTORS_MAX`] of them. A
+    /// majority is a quorum.
+    pub acceptor_ids: Vec<u16>,
+    /// The interface where groups are joined and packets are sent.
+    pub interface: InterfaceSelector,
+    /// How many hops a packet may take, 1 to 255. With 1 it never passes a router.
+    pub ttl: u8,
+    /// Bytes of an IP datagram, 1280 to 9216. A packet has 28 fewer, because of the IPv4 and UDP
+    /// headers, or 48 fewer with IPv6.
+    pub mtu: u16,
+    /// Time between heartbeats, 1 ms to 10 minutes, in whole microseconds.
+    pub heartbeat: Duration,
+    /// How long a proposer may be silent before the others take it for dead. Longer than
+    /// `heartbeat`, up to an hour, in whole microseconds.
+    pub suspect: Duration,
+    /// How many values per second a client submits at most, at least 1. `None`: no limit.
+    pub rate: Option<u32>,
+    /// Bytes to ask for as `SO_RCVBUF` and `SO_SNDBUF`, 64 KiB to 1 GiB. The kernel may silently
+    /// give less.
+    pub buffer: usize,
+    /// How often a process sends its status, 10 ms to an hour, in whole microseconds. `None`:
+    /// never.
+    pub status: Option<Duration>,
+    /// Bytes of memory that an acceptor reserves at its start for accepted values, up to 64 GiB. 0:
+    /// it takes memory when it needs it.
+    pub reserve: usize,
+    /// Bytes of the order that an acceptor keeps at least, from 16 MiB on, and up to 32 GiB without
+    /// `data`; [`u64::MAX`]: all of it.
+    pub keep: u64,
+    /// Bytes of the order that an acceptor with `data` holds in memory, 1 MiB to 32 GiB.
+    pub cache: usize,
+    /// The directory of the acceptors' journals, as written: see [`Conf::data_of`]. `None`:
+    /// acceptors remember only in memory.
+    pub data: Option<String>,
+    /// The file with the keys that seal all packets, as written: see [`Conf::key_file`]. `None`:
+    /// packets are not sealed.
+    pub key: Option<String>,
+    /// Whether sealed packets are also encrypted. Never true without `key`.
+    pub encrypt: bool,
+    /// The keys that the file has. `acceptors` is among them if the file lists the ids.
+    written: Vec<&'static str>,
+}
+
+/// Selects the network interface of every socket.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InterfaceSelector {
+    /// Loopback: nothing leaves this host. This is the default, and `interface loopback` says it,
+    /// too.
+    Loopback,
+    /// By name, for example `eth0`. It has 1 to 15 bytes, and perhaps does not exist.
+    Named(String),
+    /// By one of its addresses, which perhaps does not exist. Never a group, 0.0.0.0 or
+    /// 255.255.255.255.
+    Address(IpAddr),
+}
+
+impl Conf {
+    /// Reads the file at `path`.
+    ///
+    /// # Errors
+    /// When the file is missing, unreadable, a directory, over 64 KiB, or not UTF-8; and as for
+    /// [`Conf::parse`].
+    pub fn load(path: &Path) -> Result<Conf, Diagnostics> {
+        let text = file::read_text(path)?;
+        let conf = Conf::parse(&text, &path.to_string_lossy())?;
+        // Keep the original path, because the one in messages has replacements for bytes that are
+        // not UTF-8.
+        Ok(Conf { path: path.to_path_buf(), ..conf })
+    }
+
+    /// Reads a configuration from `text`. Diagnostics call it `path`.
+    ///
+    /// A byte order mark and carriage returns at the ends of lines are allowed.
+    ///
+    /// # Errors
+    /// Everything that is wrong with the text, in the order of its lines. Never panics, whatever
+    /// the text.
+    pub fn parse(text: &str, path: &str) -> Result<Conf, Diagnostics> {
+        parse::parse(text, path)
+    }
+
+    /// The defaults of all keys. The groups have none, and no file has those that stand here.
+    fn defaults(path: &str) -> Conf {
+        Conf {
+            path: path.into(),
+            groups: [const { Group::Unicast(UnicastGroup { port: 0, members: Vec::new() }) }; 4],
+            acceptor_ids: vec![1, 2, 3],
+            interface: InterfaceSelector::Loopback,
+            ttl: 1,
+            mtu: 1500,
+            heartbeat: HEARTBEAT_DEFAULT,
+            suspect: SUSPECT_DEFAULT,
+            rate: None,
+            buffer: BUFFER_DEFAULT,
+            status: Some(Duration::from_secs(1)),
+            reserve: 0,
+            keep: KEEP_DEFAULT,
+            cache: CACHE,
+            data: None,
+            key: None,
+            encrypt: false,
+            written: Vec::new(),
+        }
+    }
+
+    /// Everything that all processes of a cluster must agree on: the groups, the acceptors, the
+    /// packet size, and whether packets are sealed, because that changes how much fits a packet.
+    /// The keys themselves do not belong to it, because they change, and neither do the addresses of
+    /// hosts.
+    ///
+    /// The text has one canonical form, whatever the file's order, spacing, comments and written
+    /// defaults. The cluster id is its hash. Changing the form changes every cluster's id.
+    pub fn agreed(&self) -> String {
+        let [clients, proposers, acceptors, learners] = self.groups.each_ref().map(|group| {
+            group.multicast().map_or("unicast".into(), |group| format!("{} {}", group.ip(), group.port()))
+        });
+        let (ids, mtu) = (self.acceptor_ids_text(), self.mtu);
+        let sealed = if self.key.is_some() { "sealed\n" } else { "" };
+        format!(
+            "clients {clients}\nproposers {proposers}\nacceptors {acceptors}{ids}\nlearners {learners}\nmtu {mtu}\n\
+             {sealed}"
+        )
+    }
+
+    /// The shortest text of this configuration: what the file says, without comments and spaces.
+    pub fn text(&self) -> String {
+        let written = KEYS.iter().enumerate().filter(|(at, key)| *at < 4 || self.written.contains(&key.name));
+        written.map(|(_, key)| format!("{} {}\n", key.name, (key.text)(self))).collect()
+    }
+
+    /// The directory of acceptor `id`'s journal. A relative one lies beside the configuration.
+    pub fn data_of(&self, id: u16) -> Option<PathBuf> {
+        let directory = data_directory(self.data.as_ref()?, id);
+        Some(self.path.parent().unwrap_or(Path::new("")).join(directory))
+    }
+
+    /// The file with the keys. A relative one lies beside the configuration.
+    pub fn key_file(&self) -> Option<PathBuf> {
+        Some(self.path.parent().unwrap_or(Path::new("")).join(self.key.as_ref()?))
+    }
+
+    pub fn group(&self, role: Role) -> &Group {
+        &self.groups[role as usize - 1]
+    }
+
+    /// Whether all packets to groups are sent to each listener by itself.
+    pub fn is_unicast(&self) -> bool {
+        self.groups.iter().all(|group| group.multicast().is_none())
+    }
+
+    /// Whether packets to any group are sent to each listener by itself.
+    pub fn has_unicast(&self) -> bool {
+        self.groups.iter().any(|group| group.multicast().is_none())
+    }
+
+    /// Whether `interface` says where the sockets are, and not the addresses of the listed processes.
+    pub fn uses_interface(&self) -> bool {
+        !self.is_unicast() || self.names_interface()
+    }
+
+    /// The layout of this configuration's packets: their length, and the `cluster` that their
+    /// headers name. Processes have different clusters when their groups, acceptors or mtu differ,
+    /// or when only one of them seals packets.
+    pub fn layout(&self) -> Layout {
+        Layout {
+            packet: usize::from(self.mtu) - self.headers(),
+            cluster: twox_hash::XxHash3_64::oneshot(self.agreed().as_bytes()) as u32,
+            trailer: if self.key.is_some() { TRAILER_LEN } else { 0 },
+        }
+    }
+
+    /// The version of IP that all processes speak. If the file has only names, they may have addresses of
+    /// either.
+    pub fn ip_version(&self) -> IpVersion {
+        let members = self.groups.iter().flat_map(|group| group.members()).filter_map(Member::ip);
+        let mut all = self.groups.iter().filter_map(Group::multicast).map(|group| group.ip()).chain(members);
+        all.next().map_or(IpVersion::V4, IpVersion::of)
+    }
+
+    /// Whether the file names an interface.
+    pub fn names_interface(&self) -> bool {
+        self.written.contains(&"interface")
+    }
+
+    /// Bytes of the IP and UDP headers.
+    fn headers(&self) -> usize {
+        if self.groups.iter().any(Group::may_be_ipv6) { 48 } else { 28 }
+    }
+
+    pub fn is_acceptor(&self, id: u16) -> bool {
+        self.acceptor_ids.contains(&id)
+    }
+
+    /// ` 1 2 3`
+    fn acceptor_ids_text(&self) -> String {
+        self.acceptor_ids.iter().map(|id| format!(" {id}")).collect()
+    }
+}
+
+impl PartialEq for Conf {
+    fn eq(&self, other: &Conf) -> bool {
+        self.path == other.path && KEYS.iter().all(|key| (key.text)(self) == (key.text)(other))
+    }
+}
+
+/// The directory that the value of `data` names for acceptor `id`. `%i` stands for the id.
+pub fn data_directory(data: &str, id: u16) -> PathBuf {
+    data.replace("%i", &id.to_string()).into()
+}
+
+/// The output of `paxos check CONF`: every key with aligned columns, and `# default` behind those
+/// that the file does not have. What only multicast needs is left out where there is none.
+impl fmt::Display for Conf {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let has_meaning = |name| {
+            self.written.contains(&name) || !self.is_unicast() || !["interface", "ttl"].contains(&name)
+        };
+        let keys = KEYS.iter().filter(|key| has_meaning(key.name));
+        let rows: Vec<_> =
+            keys.map(|key| (key.name, format!("{:<9}  {}", key.name, (key.text)(self)))).collect();
+        let width = rows.iter().map(|(_, row)| row.chars().count()).max().unwrap_or(0);
+        for (name, row) in rows {
+            match name {
+                _ if self.written.contains(&name) => writeln!(f, "{row}")?,
+                "acceptors" => writeln!(f, "{row:<width$}  # default ids")?,
+                _ => writeln!(f, "{row:<width$}  # default")?,
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The value of an `interface` line.
+impl fmt::Display for InterfaceSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            InterfaceSelector::Loopback => f.write_str("loopback"),
+            InterfaceSelector::Named(name) => f.write_str(name),
+            InterfaceSelector::Address(address) => write!(f, "{address}"),
+        }
+    }
+}

@@ -1,0 +1,444 @@
+//! The journal's medium: a directory of files, one for each segment.
+//!
+//! ```text
+//! DIR/lock            held by the acceptor that writes here; names it
+//! DIR/00000001.log    a segment; and so on
+//! DIR/next            the next segment in the making
+//! DIR/damaged-…/      segments that were set aside
+//! ```
+
+use super::direct_file::DirectFile;
+use super::segment_allocator::{SegmentAllocator, path};
+use paxos_core::journal::{Medium, SegmentSource};
+use rustix::fs::{Access, Advice, FlockOperation, access, fadvise, flock};
+use std::collections::BTreeSet;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind, Read, Seek, Write};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// A directory to which only this process writes.
+#[derive(Debug)]
+pub struct Files {
+    directory: PathBuf,
+    segment_len: u64,
+    /// Segments that exist with the right length.
+    existing: BTreeSet<u64>,
+    /// The segment that is written to.
+    open: Option<(u64, DirectFile)>,
+    /// The segment that old batches were read from last.
+    read: Option<(u64, File)>,
+    allocator: SegmentAllocator,
+    aside: Option<PathBuf>,
+    /// Locks the directory as long as it is open.
+    _lock: File,
+}
+
+impl Files {
+    /// Opens the directory, and creates it if necessary. `who` is the name that other processes see
+    /// while this one uses it.
+    ///
+    /// # Errors
+    /// A sentence without the directory's name, about what the system refused or who uses the
+    /// directory.
+    pub fn open(directory: &Path, segment_len: u64, who: &str) -> Result<Files, String> {
+        make(directory).map_err(|error| refused("make this directory", &error))?;
+        let lock = lock(directory, who)?;
+        let files = Segments { directory: directory.into() };
+        let found = files.list().map_err(|error| refused("read this directory", &error))?;
+        let right = |segment: &u64| {
+            fs::metadata(path(directory, *segment)).is_ok_and(|file| file.len() == segment_len)
+        };
+        Ok(Files {
+            directory: directory.into(),
+            segment_len,
+            existing: found.into_iter().filter(right).collect(),
+            open: None,
+            read: None,
+            allocator: SegmentAllocator::start(directory, segment_len)
+                .map_err(|error| refused("start a thread", &error))?,
+            aside: None,
+            _lock: lock,
+        })
+    }
+
+    pub fn directory(&self) -> &Path {
+        &self.directory
+    }
+
+    /// Where damaged segments were moved, if there were any.
+    pub fn aside(&self) -> Option<&Path> {
+        self.aside.as_deref()
+    }
+
+    fn file(&mut self, segment: u64) -> io::Result<&mut DirectFile> {
+        let open = match self.open.take() {
+            Some(open) if open.0 == segment => open,
+            _ => (segment, DirectFile::new(writable(&path(&self.directory, segment))?)),
+        };
+        Ok(&mut self.open.insert(open).1)
+    }
+
+    fn sync_directory(&self) -> io::Result<()> {
+        File::open(&self.directory)?.sync_all()
+    }
+}
+
+fn writable(path: &Path) -> io::Result<File> {
+    OpenOptions::new().read(true).write(true).open(path)
+}
+
+/// Checks whether [`Files::open`] could use or create this directory, without changing anything.
+///
+/// # Errors
+/// A sentence without the directory's name.
+pub fn usable(directory: &Path) -> Result<(), String> {
+    let there = directory.ancestors().find(|path| path.symlink_metadata().is_ok());
+    // A relative path without any part that exists lies in the working directory.
+    let there = there.unwrap_or(Path::new("."));
+    let doing = if there == directory { "write to this directory" } else { "make this directory" };
+    let refuse = |error: io::Error| refused(doing, &error);
+    if !fs::metadata(there).map_err(refuse)?.is_dir() {
+        return Err(refuse(ErrorKind::NotADirectory.into()));
+    }
+    access(there, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| refuse(error.into()))
+}
+
+/// Creates a directory and its missing parents, durably.
+fn make(directory: &Path) -> io::Result<()> {
+    if directory.is_dir() {
+        return Ok(());
+    }
+    let parent = match directory.parent() {
+        Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
+        Some(parent) => parent,
+        None => Path::new("/"),
+    };
+    make(parent)?;
+    match fs::create_dir(directory) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists && directory.is_dir() => {}
+        result => result?,
+    }
+    File::open(parent)?.sync_all()
+}
+
+/// Creates a file that holds values: others than its owner and group may not read it.
+pub fn create_private(path: &Path) -> io::Result<File> {
+    OpenOptions::new().write(true).create(true).truncate(true).mode(0o640).open(path)
+}
+
+/// Locks the directory against other processes, until the file is closed.
+fn lock(directory: &Path, who: &str) -> Result<File, String> {
+    let mut file = OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(directory.join("lock"))
+        .map_err(|error| refused("write to this directory", &error))?;
+    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => {}
+        Err(rustix::io::Errno::WOULDBLOCK) => {
+            let mut holder = String::new();
+            let _ = file.take(256).read_to_string(&mut holder); // without the text the name is just missing
+            let holder = if holder.trim().is_empty() { "it does not say which" } else { holder.trim() };
+            return Err(format!(
+                "another acceptor uses this directory ({holder}); give each acceptor one of its own (`%i` in its \
+                 name stands for the id)"
+            ));
+        }
+        Err(error) => return Err(refused("lock this directory", &error.into())),
+    }
+    let written = file
+        .set_len(0)
+        .and_then(|()| file.rewind())
+        .and_then(|()| writeln!(file, "{who}, process {}", std::process::id()));
+    match written {
+        Err(error) if error.kind() != ErrorKind::StorageFull => {
+            Err(refused("write to this directory", &error))
+        }
+        _ => Ok(file), // also on a full disk: the process may have all the space it needs
+    }
+}
+
+/// A sentence about what the system refused, and what to do.
+fn refused(doing: &str, error: &io::Error) -> String {
+    let advice = match error.kind() {
+        ErrorKind::PermissionDenied => {
+            "; allow it with chmod or chown, or name another directory with `data`"
+        }
+        ErrorKind::ReadOnlyFilesystem => "; name a directory on another file system with `data`",
+        ErrorKind::NotADirectory | ErrorKind::AlreadyExists => {
+            "; something of that name is there and is no directory: name another one with `data`"
+        }
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "; make space, or name another directory",
+        _ => "",
+    };
+    format!("cannot {doing}: {error}{advice}")
+}
+
+impl SegmentSource for Files {
+    fn segments(&mut self) -> io::Result<Vec<u64>> {
+        Segments { directory: self.directory.clone() }.list()
+    }
+
+    /// Reads from the disk, not from the page cache. The two differ when an earlier process ended
+    /// because a write failed.
+    fn read(&mut self, segment: u64) -> io::Result<Vec<u8>> {
+        let path = path(&self.directory, segment);
+        let mut file = writable(&path).map_err(|error| named(&path, error))?;
+        file.sync_data().map_err(|error| named(&path, error))?;
+        let _ = fadvise(&file, 0, None, Advice::DontNeed); // some file systems have nothing to drop
+        read_all(&mut file).map_err(|error| named(&path, error))
+    }
+}
+
+impl Medium for Files {
+    fn segment_len(&self) -> u64 {
+        self.segment_len
+    }
+
+    fn prepare(&mut self, segment: u64) -> bool {
+        if self.existing.contains(&segment) {
+            return true;
+        }
+        let made = self.allocator.want(segment);
+        if made {
+            self.existing.insert(segment);
+        }
+        made
+    }
+
+    /// Waits for the disk if the segment does not exist yet. That does not happen while the disk
+    /// keeps up.
+    fn create(&mut self, segment: u64) -> io::Result<bool> {
+        if self.existing.contains(&segment) {
+            return Ok(true);
+        }
+        match self.allocator.wait(segment) {
+            Ok(()) => {
+                self.existing.insert(segment);
+                Ok(true)
+            }
+            Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+                Ok(false)
+            }
+            Err(error) => Err(named(&path(&self.directory, segment), error)),
+        }
+    }
+
+    fn read_at(&mut self, segment: u64, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
+        let read = match self.read.take() {
+            Some(read) if read.0 == segment => read,
+            _ => (segment, File::open(path(&self.directory, segment))?),
+        };
+        self.read.insert(read).1.read_exact_at(bytes, offset)
+    }
+
+    fn write(&mut self, segment: u64, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.file(segment)?.write_all_at(bytes, offset)
+    }
+
+    fn sync(&mut self, segment: u64) -> io::Result<()> {
+        self.file(segment)?.sync_data()
+    }
+
+    /// In a thread of its own: a file system takes milliseconds for it. What is left after an error
+    /// goes with the next ones.
+    fn delete(&mut self, below: u64) {
+        let kept = self.existing.split_off(&below);
+        let doomed = core::mem::replace(&mut self.existing, kept);
+        let directory = self.directory.clone();
+        std::thread::spawn(move || {
+            for segment in doomed {
+                let gone = fs::remove_file(path(&directory, segment));
+                gone.and_then(|()| File::open(&directory)?.sync_all())?;
+            }
+            io::Result::Ok(())
+        });
+    }
+
+    fn set_aside(&mut self, below: u64) -> io::Result<()> {
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let mut aside = self.directory.join(format!("damaged-{since}"));
+        for more in 2.. {
+            match fs::create_dir(&aside) {
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                    aside = self.directory.join(format!("damaged-{since}-{more}"));
+                }
+                result => {
+                    result?;
+                    break;
+                }
+            }
+        }
+        for segment in self.segments()?.into_iter().filter(|segment| *segment < below) {
+            fs::rename(path(&self.directory, segment), path(&aside, segment))?;
+        }
+        File::open(&aside)?.sync_all()?;
+        self.sync_directory()?;
+        self.existing = self.existing.split_off(&below);
+        (self.open, self.read, self.aside) = (None, None, Some(aside));
+        Ok(())
+    }
+}
+
+/// Reads the segments of a directory without disturbing the process that writes them.
+#[derive(Debug)]
+pub struct Segments {
+    directory: PathBuf,
+}
+
+impl Segments {
+    pub fn of(directory: &Path) -> Segments {
+        Segments { directory: directory.into() }
+    }
+
+    fn list(&self) -> io::Result<Vec<u64>> {
+        let mut segments = Vec::new();
+        for entry in fs::read_dir(&self.directory)? {
+            let name = entry?.file_name();
+            let number = name.to_str().and_then(|name| name.strip_suffix(".log"));
+            if let Some(segment) = number.and_then(|number| number.parse().ok())
+                && path(Path::new(""), segment).as_os_str() == name
+            {
+                segments.push(segment);
+            }
+        }
+        segments.sort_unstable();
+        Ok(segments)
+    }
+}
+
+impl SegmentSource for Segments {
+    fn segments(&mut self) -> io::Result<Vec<u64>> {
+        self.list()
+    }
+
+    fn read(&mut self, segment: u64) -> io::Result<Vec<u8>> {
+        let path = path(&self.directory, segment);
+        File::open(&path).and_then(|mut file| read_all(&mut file)).map_err(|error| named(&path, error))
+    }
+}
+
+fn read_all(file: &mut File) -> io::Result<Vec<u8>> {
+    let length = file.metadata()?.len();
+    let mut bytes = Vec::with_capacity(usize::try_from(length).unwrap_or(0));
+    file.read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// Adds the file's name to an error.
+fn named(path: &Path, error: io::Error) -> io::Error {
+    let name = path.file_name().unwrap_or(path.as_os_str());
+    io::Error::new(error.kind(), format!("{}: {error}", Path::new(name).display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use paxos_core::journal::{Frame, Journal, LogRecord, Owner, Recall};
+    use tempfile::tempdir;
+    use wire::Ballot;
+
+    #[derive(Default)]
+    struct Promises(Vec<u64>);
+
+    impl Recall for Promises {
+        fn recall(&mut self, record: LogRecord<'_>) {
+            if let LogRecord::Promised { ballot } = record {
+                self.0.push(ballot.round());
+            }
+        }
+
+        fn forget(&mut self) {
+            self.0.clear();
+        }
+    }
+
+    const LENGTH: u64 = 4096;
+    const OWNER: Owner = Owner { cluster: 7, acceptor: 1 };
+
+    fn open(directory: &Path) -> (Journal<Files>, Vec<u64>) {
+        let files = Files::open(directory, LENGTH, "acceptor 1").unwrap();
+        let mut promises = Promises::default();
+        let (journal, _) = Journal::open(files, OWNER, 9, &mut promises).unwrap();
+        (journal, promises.0)
+    }
+
+    fn promise(journal: &mut Journal<Files>, round: u64) {
+        let mut frame = Frame::with_capacity(0);
+        frame.promised(Ballot::new(round, 1, 1));
+        journal.commit(&mut frame).unwrap();
+    }
+
+    #[test]
+    fn what_is_committed_is_there_after_another_start_over_many_files() {
+        let directory = tempdir().unwrap();
+        let directory = directory.path().join("a/b");
+        for round in 1..30 {
+            let (mut journal, promises) = open(&directory);
+            assert_eq!(promises, (1..round).collect::<Vec<_>>());
+            promise(&mut journal, round);
+        }
+        assert!(Segments::of(&directory).segments().unwrap().len() >= 4);
+    }
+
+    #[test]
+    fn a_directory_has_one_acceptor_and_the_second_hears_which() {
+        let directory = tempdir().unwrap();
+        let first = Files::open(directory.path(), LENGTH, "acceptor 5").unwrap();
+        let error = Files::open(directory.path(), LENGTH, "acceptor 6").unwrap_err();
+        let holder = format!("(acceptor 5, process {})", std::process::id());
+        assert!(
+            error.starts_with("another acceptor uses this directory") && error.contains(&holder),
+            "{error}"
+        );
+        drop(first);
+        Files::open(directory.path(), LENGTH, "acceptor 6").unwrap();
+    }
+
+    #[test]
+    fn what_is_lost_is_set_aside_whole_and_a_new_life_begins() {
+        let directory = tempdir().unwrap();
+        let (mut journal, _) = open(directory.path());
+        for round in 1..10 {
+            promise(&mut journal, round);
+        }
+        drop(journal);
+        let before = fs::read(path(directory.path(), 2)).unwrap();
+        fs::remove_file(path(directory.path(), 1)).unwrap();
+        let (mut journal, promises) = open(directory.path());
+        assert!(promises.is_empty());
+        promise(&mut journal, 77);
+        let aside = journal.medium.aside().unwrap().to_path_buf();
+        assert_eq!(fs::read(path(&aside, 2)).unwrap(), before);
+        drop(journal);
+        assert_eq!(open(directory.path()).1, [77]);
+    }
+
+    #[test]
+    fn a_name_that_is_no_segments_is_left_alone() {
+        let directory = tempdir().unwrap();
+        for name in ["1.log", "00000001.log.bak", "+0000001.log", "next", "notes.log"] {
+            fs::write(directory.path().join(name), "x").unwrap();
+        }
+        assert!(Segments::of(directory.path()).segments().unwrap().is_empty());
+        promise(&mut open(directory.path()).0, 1);
+        assert_eq!(fs::read(directory.path().join("notes.log")).unwrap(), b"x");
+    }
+
+    #[test]
+    fn a_directory_that_cannot_be_is_refused_with_a_sentence() {
+        let directory = tempdir().unwrap();
+        let file = directory.path().join("file");
+        fs::write(&file, "x").unwrap();
+        for directory in [file.clone(), file.join("below")] {
+            let error = Files::open(&directory, LENGTH, "acceptor 1").unwrap_err();
+            assert!(error.contains("is no directory: name another one with `data`"), "{error}");
+        }
+        let error = Files::open(Path::new("/proc/nothing"), LENGTH, "acceptor 1").unwrap_err();
+        assert!(error.starts_with("cannot make this directory"), "{error}");
+    }
+}

@@ -1,0 +1,232 @@
+//! A thread that creates the next segment while the present one is being filled.
+//!
+//! A segment is a file full of zeros, which are durable before the file gets its name. Overwriting
+//! zeros that were really written does not change the file system's own records, unlike writing to
+//! space that was only reserved. So 64 KiB and an `fdatasync` take 100 µs instead of 170.
+
+use super::direct_file::DirectFile;
+use super::files::create_private;
+use paxos_core::journal::aligned::Aligned;
+use rustix::fs::{FallocateFlags, fallocate};
+use rustix::io::Errno;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+/// How long to wait after a failed attempt, unless somebody needs the segment now.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// Bytes per write. Small writes let the acceptor's own writes have their share of the disk soon.
+const CHUNK: usize = 256 << 10;
+/// Bytes per sync, for the same reason on file systems that go through the page cache.
+const SYNC_EVERY: u64 = 4 << 20;
+
+/// The path of a segment.
+pub(crate) fn path(directory: &Path, segment: u64) -> PathBuf {
+    directory.join(format!("{segment:08}.log"))
+}
+
+/// The reactor's end of the thread. The thread works on one segment at a time.
+#[derive(Debug)]
+pub struct SegmentAllocator {
+    /// `None` once the thread shall end.
+    requests: Option<SyncSender<u64>>,
+    results: Receiver<(u64, io::Result<()>)>,
+    /// The thread works on a request.
+    busy: bool,
+    /// The segment that was created last.
+    made: Option<u64>,
+    /// When the last attempt failed.
+    failed: Option<Instant>,
+    stop: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl SegmentAllocator {
+    /// Starts the thread, which creates segments of `length` bytes in `directory`.
+    pub fn start(directory: &Path, length: u64) -> io::Result<SegmentAllocator> {
+        let (requests, wanted) = sync_channel(1);
+        let (done, results) = sync_channel(1);
+        let stop = Arc::new(AtomicBool::new(false));
+        let (directory, stopped) = (directory.to_path_buf(), Arc::clone(&stop));
+        let thread = std::thread::Builder::new().name("segments".into()).spawn(move || {
+            let mut logged = None;
+            for segment in wanted {
+                let result = make(&directory, segment, length, &stopped);
+                log_change(&directory, length, result.as_ref().err(), &mut logged);
+                let _ = done.send((segment, result)); // the reactor may have ended
+            }
+        })?;
+        let thread = Some(thread);
+        Ok(SegmentAllocator {
+            requests: Some(requests),
+            results,
+            busy: false,
+            made: None,
+            failed: None,
+            stop,
+            thread,
+        })
+    }
+
+    /// Returns whether the segment exists. If not, asks the thread to create it, but no sooner than
+    /// a second after a failure.
+    pub fn want(&mut self, segment: u64) -> bool {
+        if let Ok((made, result)) = self.results.try_recv() {
+            let _ = self.note(made, result); // the thread has logged it
+        }
+        if self.made != Some(segment) && self.failed.is_none_or(|at| at.elapsed() >= RETRY_AFTER) {
+            self.request(segment);
+        }
+        self.made == Some(segment)
+    }
+
+    /// Waits until the segment exists or an attempt to create it has failed.
+    ///
+    /// # Errors
+    /// That of the attempt.
+    pub fn wait(&mut self, segment: u64) -> io::Result<()> {
+        while self.made != Some(segment) {
+            self.request(segment);
+            let (made, result) = self.results.recv().map_err(io::Error::other)?;
+            self.note(made, result)?;
+        }
+        Ok(())
+    }
+
+    fn request(&mut self, segment: u64) {
+        if let Some(requests) = self.requests.as_ref().filter(|_| !self.busy) {
+            self.busy = requests.send(segment).is_ok(); // there is room, because the thread is idle
+        }
+    }
+
+    fn note(&mut self, segment: u64, result: io::Result<()>) -> io::Result<()> {
+        self.busy = false;
+        self.failed = result.is_err().then(Instant::now);
+        if result.is_ok() {
+            self.made = Some(segment);
+        }
+        result
+    }
+}
+
+impl Drop for SegmentAllocator {
+    fn drop(&mut self) {
+        self.stop.store(true, Ordering::Relaxed);
+        self.requests = None;
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join(); // if it panicked, nobody needs it any more
+        }
+    }
+}
+
+/// Logs when an error appears and disappears, not every attempt. `logged` is the kind of error that
+/// was logged last, while it lasts.
+fn log_change(directory: &Path, length: u64, error: Option<&io::Error>, logged: &mut Option<ErrorKind>) {
+    let directory = directory.display();
+    let trouble = error.map(io::Error::kind).filter(|kind| *kind != ErrorKind::Interrupted);
+    if core::mem::replace(logged, trouble) == trouble {
+        return;
+    }
+    match error {
+        Some(error) => log::warn!(
+            target: "paxos",
+            "{directory}: no next {} MiB for the log: {error}; when what is left is used up new values are refused; \
+             looking again every second",
+            length >> 20
+        ),
+        None => log::warn!(target: "paxos", "{directory}: there is space for the log again"),
+    }
+}
+
+/// Creates a segment. Its zeros are durable before it gets its name, and its name when this
+/// returns. An existing segment of the right length is kept. One of another length comes from a
+/// program with other limits and was never used, because the journal still asks for it. It is
+/// renamed.
+fn make(directory: &Path, segment: u64, length: u64, stopped: &AtomicBool) -> io::Result<()> {
+    let (draft, path) = (directory.join("next"), path(directory, segment));
+    match fs::metadata(&path) {
+        Ok(found) if found.len() == length => return Ok(()),
+        Ok(_) => fs::rename(&path, path.with_extension("unused"))?,
+        Err(error) if error.kind() == ErrorKind::NotFound => {}
+        Err(error) => return Err(error),
+    }
+    let result = fill(&draft, length, stopped)
+        .and_then(|()| fs::rename(&draft, path))
+        .and_then(|()| File::open(directory)?.sync_all());
+    if result.is_err() {
+        let _ = fs::remove_file(&draft); // the first error matters
+    }
+    result
+}
+
+fn fill(path: &Path, length: u64, stopped: &AtomicBool) -> io::Result<()> {
+    let file = create_private(path)?;
+    // Reserve the space first, so that a full disk says so at once and the file lies in one piece.
+    match fallocate(&file, FallocateFlags::empty(), 0, length) {
+        Err(Errno::OPNOTSUPP) => {} // then the writes notice a full disk
+        result => result?,
+    }
+    let mut file = DirectFile::new(file);
+    let mut zeros = Aligned::default();
+    zeros.resize(CHUNK, 0);
+    let mut at = 0;
+    while at < length {
+        if stopped.load(Ordering::Relaxed) {
+            return Err(ErrorKind::Interrupted.into());
+        }
+        let count = (length - at).min(CHUNK as u64);
+        file.write_all_at(&zeros[..count as usize], at)?;
+        at += count;
+        if at.is_multiple_of(SYNC_EVERY) {
+            file.sync_data()?;
+        }
+    }
+    file.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tempfile::tempdir;
+
+    #[test]
+    fn a_segment_is_full_of_zeros_and_there_once_it_was_waited_for() {
+        let directory = tempdir().unwrap();
+        let mut spare = SegmentAllocator::start(directory.path(), 3 << 20).unwrap();
+        spare.wait(7).unwrap();
+        assert_eq!(fs::read(path(directory.path(), 7)).unwrap(), vec![0; 3 << 20]);
+        assert!(spare.want(7) && !spare.want(8));
+        spare.wait(8).unwrap();
+        assert!(spare.want(8));
+    }
+
+    #[test]
+    fn a_segment_that_is_there_is_not_made_again() {
+        let directory = tempdir().unwrap();
+        fs::write(path(directory.path(), 3), vec![b'x'; 4096]).unwrap();
+        fs::write(path(directory.path(), 4), "too short").unwrap();
+        let mut spare = SegmentAllocator::start(directory.path(), 4096).unwrap();
+        spare.wait(3).unwrap();
+        assert_eq!(fs::read(path(directory.path(), 3)).unwrap(), vec![b'x'; 4096]);
+        spare.wait(4).unwrap();
+        assert_eq!(fs::read(path(directory.path(), 4)).unwrap(), vec![0; 4096]);
+        assert_eq!(fs::read(directory.path().join("00000004.unused")).unwrap(), b"too short");
+    }
+
+    #[test]
+    fn an_attempt_that_fails_is_told_to_who_waits_and_made_again() {
+        let directory = tempdir().unwrap();
+        let directory = directory.path().join("later");
+        let mut spare = SegmentAllocator::start(&directory, 4096).unwrap();
+        assert_eq!(spare.wait(1).unwrap_err().kind(), ErrorKind::NotFound);
+        assert!(!spare.want(1));
+        fs::create_dir(&directory).unwrap();
+        spare.wait(1).unwrap();
+        assert!(path(&directory, 1).exists() && !directory.join("next").exists());
+    }
+}

@@ -1,0 +1,111 @@
+//! Opens an acceptor's journal and logs what it found.
+
+use super::files::Files;
+use crate::clock::{Clock, random};
+use crate::text::grouped;
+use paxos_core::journal::{Journal, LogFault, OpenError, Owner, ScanReport};
+use paxos_core::limits::SEGMENT;
+use paxos_core::protocol::safety::memory::Memory;
+use std::path::Path;
+
+/// How many damaged places are logged one by one. The rest is only counted.
+const LOGGED_MAX: usize = 20;
+
+/// Why a journal was not opened.
+#[derive(Debug)]
+pub struct Unopened {
+    /// A sentence that begins with the directory.
+    pub sentence: String,
+    /// It belongs to another acceptor or another program, so trying again does not help.
+    pub for_good: bool,
+}
+
+/// Opens the journal in `directory` and restores `memory` from it.
+///
+/// # Errors
+/// When another process uses the directory, the disk fails, or the journal does not belong to this
+/// acceptor.
+pub fn open(directory: &Path, owner: Owner, memory: &mut Memory) -> Result<Journal<Files>, Unopened> {
+    let begun = Clock::start();
+    let place = directory.display();
+    let who = format!("acceptor {}", owner.acceptor);
+    let files = Files::open(directory, SEGMENT, &who)
+        .map_err(|error| Unopened { sentence: format!("{place}: {error}"), for_good: false })?;
+    // The epoch is random, so that nobody can submit a value that looks like a frame.
+    let (journal, report) = Journal::open(files, owner, random(), memory).map_err(|error| Unopened {
+        sentence: format!("{place}: {error}"),
+        for_good: matches!(error, OpenError::Foreign { .. } | OpenError::Version { .. }),
+    })?;
+    let ms = begun.now() / 1_000_000;
+    if report.is_new() {
+        log::info!(target: "paxos", "data: {place} is new, and begun in {ms} ms");
+    } else {
+        let older = match memory.only_on_disk() {
+            older if older.is_empty() => String::new(),
+            older => format!("; {} older instances stay on the disk", grouped(older.len())),
+        };
+        log::info!(target: "paxos", "data: {}, recovered in {ms} ms{older}", counts(&report));
+    }
+    log_report(&report, &journal);
+    Ok(journal)
+}
+
+fn log_report(report: &ScanReport, journal: &Journal<Files>) {
+    let place = journal.medium.directory().display();
+    for finding in report.damage.iter().take(LOGGED_MAX) {
+        match finding.what {
+            LogFault::TornTail { .. } => log::info!(target: "paxos", "data: {place}: {finding}; cut off"),
+            _ => log::warn!(target: "paxos", "data: {place}: {finding}"),
+        }
+    }
+    if let Some(more) = report.damage.len().checked_sub(LOGGED_MAX + 1) {
+        log::warn!(target: "paxos", "data: {place}: and {} more; see `paxos log verify {place}`", more + 1);
+    }
+    if report.lost() {
+        let aside = journal.medium.aside().unwrap_or(journal.medium.directory()).display();
+        log::warn!(
+            target: "paxos",
+            "data: what this acceptor promised and accepted is lost: it starts without memory, and votes again \
+             when the others have told it what it must know; the damaged log is kept in {aside}"
+        );
+    }
+}
+
+/// `12,345 records in 3 segments, 7.1 MiB`
+pub fn counts(report: &ScanReport) -> String {
+    let plural = |count| if count == 1 { "" } else { "s" };
+    format!(
+        "{} record{} in {} segment{}, {:.1} MiB",
+        grouped(report.records),
+        plural(report.records),
+        report.segments,
+        plural(report.segments),
+        report.bytes as f64 / f64::from(1 << 20)
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tempfile::tempdir;
+
+    #[test]
+    fn counts_are_told_with_their_units() {
+        let report =
+            ScanReport { segments: 1, records: 1_234_567, bytes: 7_444_890, ..ScanReport::default() };
+        assert_eq!(counts(&report), "1,234,567 records in 1 segment, 7.1 MiB");
+        assert_eq!([grouped(0), grouped(999), grouped(1000)], ["0", "999", "1,000"]);
+    }
+
+    #[test]
+    fn a_directory_of_another_acceptor_is_named_with_whose_it_is() {
+        let directory = tempdir().unwrap();
+        let owner = Owner { cluster: 7, acceptor: 1 };
+        drop(open(directory.path(), owner, &mut Memory::default()).unwrap());
+        let error =
+            open(directory.path(), Owner { acceptor: 2, ..owner }, &mut Memory::default()).unwrap_err();
+        let expected =
+            format!("{}: this is the memory of acceptor 1, not of acceptor 2", directory.path().display());
+        assert!(error.sentence.starts_with(&expected) && error.for_good, "{error:?}");
+    }
+}

@@ -1,0 +1,19 @@
+//! Everything that touches the outside world: sockets, files, clocks, timers, stdin, stdout and
+//! signals.
+//!
+//! The engine knows nothing about ballots or quorums.
+
+mod alarm;
+pub mod clock;
+pub mod conf;
+pub mod disk;
+pub mod heap;
+pub mod net;
+mod notices;
+pub mod reactor;
+pub mod stats;
+pub mod status;
+pub mod stdio;
+pub mod supervisor;
+pub mod text;
+pub mod trace;

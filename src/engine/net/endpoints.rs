@@ -1,0 +1,365 @@
+//! The sockets of a process, and the interface and address that they are bound to.
+//!
+//! A host's address can change while its processes run: a DHCP lease ends, a network card is
+//! replaced, or a floating address moves to another host. Sockets bound to the old address or card
+//! neither send nor receive. So the process opens new ones and keeps everything that it knows.
+//! While there is no interface or address there are no sockets, and packets are lost as on a
+//! network that is down.
+
+use super::interface::{self, Interface, IpVersion};
+use super::lookup;
+use super::roster::PROPOSALS;
+use super::sockets::{self, Port};
+use crate::conf::{Conf, Group, InterfaceSelector, Member};
+use paxos_core::limits::MS;
+use paxos_core::protocol::Nanos;
+use rustix::io::Errno;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use wire::{Kind, Role};
+
+/// Shortest time between two looks at the interface. A host that starts containers reports many
+/// changes at once.
+const LOOKS_APART: Nanos = 100 * MS;
+/// How often to look for a missing interface. Where the system does not report changes, also how
+/// often to check an existing one.
+const LOOK_EVERY: Nanos = 1_000 * MS;
+
+/// The sockets of a process and what is needed to open them again.
+pub struct Endpoints {
+    place: SocketBinding,
+    version: IpVersion,
+    /// The groups that have a socket of their own, in the order in which the process reads them.
+    groups: Vec<(Role, GroupSocket)>,
+    /// How to open the socket to send from. None for a process that only listens.
+    own: Option<Own>,
+    buffer: usize,
+    /// One for each group, and last the process's own. Empty while the interface or its address is
+    /// missing.
+    sockets: Vec<UdpSocket>,
+    /// The addresses of these sockets, to which incoming packets were sent.
+    addresses: Vec<SocketAddr>,
+    /// The interface that they use, or used last.
+    pub interface: Interface,
+    /// How many datagrams the closed sockets had dropped.
+    dropped: u32,
+    /// Reports changes, where the system can.
+    changes: Option<OwnedFd>,
+    looked: Nanos,
+    /// When to call [`Endpoints::are_outdated`] at the latest, even without a report.
+    pub look_at: Option<Nanos>,
+}
+
+/// What comes to the socket of a group.
+#[derive(Clone, Copy, Debug)]
+enum GroupSocket {
+    /// What is sent to this address.
+    Multicast(SocketAddr),
+    /// In a unicast group: what is sent to the process, if it is of these kinds.
+    Kinds(&'static [Kind]),
+}
+
+impl GroupSocket {
+    /// That of a group to which a process with this role listens, if it needs one.
+    fn of(conf: &Conf, role: Role, group: Role) -> Option<GroupSocket> {
+        if let Some(address) = conf.group(group).multicast() {
+            return Some(GroupSocket::Multicast(address));
+        }
+        // These may lie unread for a while, and so should not wake the process.
+        let kinds: &[Kind] = match (role, group) {
+            (Role::Learner, Role::Acceptor) => PROPOSALS,
+            (Role::Proposer, Role::Learner) => &[Kind::Phase2a, Kind::Watermark, Kind::Phase2b],
+            _ => return None,
+        };
+        // The kernel may join packets of several kinds. So a recorded packet could come to another socket than
+        // before, whose replay window does not know it.
+        conf.key_file().is_none().then_some(GroupSocket::Kinds(kinds))
+    }
+}
+
+/// The socket that a process sends from.
+#[derive(Clone, Copy, Debug)]
+struct Own {
+    port: Port,
+    ttl: u8,
+}
+
+/// Where the sockets are.
+#[derive(Debug)]
+enum SocketBinding {
+    /// On an interface that the configuration names.
+    Interface(InterfaceSelector),
+    /// At the address that the configuration gives to this process.
+    Listed { key: &'static str, member: Member, others: Vec<Member> },
+    /// At the address from which this host reaches these processes.
+    Towards(Vec<Member>),
+}
+
+impl SocketBinding {
+    /// Of a process that the configuration may list.
+    fn of(conf: &Conf, role: Role, id: u16) -> SocketBinding {
+        let members = || conf.groups.iter().flat_map(Group::members).cloned();
+        let own = if role == Role::Observer { &[] } else { conf.group(role).members() };
+        if let Some(member) = own.iter().find(|member| member.id == id) {
+            let key = if role == Role::Acceptor { "acceptors" } else { "proposers" };
+            let others = members().filter(|other| other.host != member.host).collect();
+            return SocketBinding::Listed { key, member: member.clone(), others };
+        }
+        match conf.uses_interface() {
+            true => SocketBinding::Interface(conf.interface.clone()),
+            false => SocketBinding::Towards(members().collect()),
+        }
+    }
+
+    fn find(&self, version: IpVersion) -> sockets::Result<Interface> {
+        match self {
+            SocketBinding::Interface(selector) => interface::find(selector, version),
+            SocketBinding::Towards(members) => towards(members, version),
+            SocketBinding::Listed { key, member, others } => {
+                let ip = lookup::address(member, version).ok().map(|address| address.ip());
+                // Some hosts give their own name an address that only they can reach.
+                let is_useless = |ip: IpAddr| member.ip().is_none() && ip.is_loopback() && !others.is_empty();
+                if let Some(ip) = ip.filter(|ip| !is_useless(*ip)) {
+                    if let Some(found) = interface::with_address(ip)? {
+                        return Ok(found);
+                    }
+                    if member.ip().is_some() {
+                        return Err(format!(
+                            "this host does not have the address {ip}; start the process there, or correct `{key}`"
+                        ));
+                    }
+                }
+                towards(others, version)
+            }
+        }
+    }
+}
+
+/// The interface and address from which this host reaches any of these processes.
+fn towards(members: &[Member], version: IpVersion) -> sockets::Result<Interface> {
+    let mut reason = "the configuration lists no process".to_string();
+    for member in members {
+        let found = lookup::address(member, version).and_then(|to| {
+            // This sends nothing. It makes the system choose a route, and so an address.
+            let socket = UdpSocket::bind(match IpVersion::of(to.ip()) {
+                IpVersion::V4 => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
+                IpVersion::V6 => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
+            })?;
+            socket.connect(to)?;
+            socket.local_addr()
+        });
+        match found {
+            Ok(address) => {
+                if let Some(found) = interface::with_address(address.ip())? {
+                    return Ok(found);
+                }
+            }
+            Err(error) => reason = format!("{}: {error}", member.host),
+        }
+    }
+    // In a cluster of containers nobody may have a name before somebody runs.
+    if members.iter().all(|member| member.ip().is_none())
+        && let Some(found) = interface::outward(version)?
+    {
+        return Ok(found);
+    }
+    Err(format!("no way to the other processes: {reason}"))
+}
+
+impl Endpoints {
+    /// Opens the sockets of a process, which listens to these groups.
+    pub fn open(conf: &Conf, role: Role, id: u16, listens_to: &[Role]) -> sockets::Result<Endpoints> {
+        let place = SocketBinding::of(conf, role, id);
+        let port = match (&place, conf.group(role).port()) {
+            (SocketBinding::Listed { member, .. }, _) => Port::Only(member.port),
+            (_, 0) => Port::Any,
+            (_, port) => Port::Preferred(port),
+        };
+        let groups =
+            listens_to.iter().filter_map(|group| Some((*group, GroupSocket::of(conf, role, *group)?)));
+        Endpoints::build(conf, place, groups.collect(), Some(Own { port, ttl: conf.ttl }))
+    }
+
+    /// Opens only a socket that listens to the group of this role, or, if that is a unicast group, one that
+    /// its packets can be sent to.
+    pub fn listen(conf: &Conf, role: Role) -> sockets::Result<Endpoints> {
+        let group = conf.group(role).multicast();
+        let own = group.is_none().then_some(Own { port: Port::Any, ttl: conf.ttl });
+        let groups = group.map(|address| (role, GroupSocket::Multicast(address)));
+        Endpoints::build(conf, SocketBinding::of(conf, Role::Observer, 0), groups.into_iter().collect(), own)
+    }
+
+    fn build(
+        conf: &Conf,
+        place: SocketBinding,
+        groups: Vec<(Role, GroupSocket)>,
+        own: Option<Own>,
+    ) -> sockets::Result<Endpoints> {
+        // Before anything is opened, so that no change is missed.
+        let changes = interface::changes().inspect_err(|error| {
+            log::info!(target: "paxos", "the system does not tell of changed addresses ({error}): checking every second");
+        });
+        let version = conf.ip_version();
+        let mut endpoints = Endpoints {
+            interface: place.find(version)?,
+            place,
+            version,
+            groups,
+            own,
+            buffer: conf.buffer,
+            sockets: Vec::new(),
+            addresses: Vec::new(),
+            dropped: 0,
+            look_at: changes.is_err().then_some(LOOK_EVERY),
+            changes: changes.ok(),
+            looked: 0,
+        };
+        endpoints.bind()?;
+        Ok(endpoints)
+    }
+
+    /// Opens all sockets on the interface as it is now.
+    fn bind(&mut self) -> sockets::Result<()> {
+        let via = self.place.find(self.version)?;
+        let own = self.own.map(|own| self.bind_own(own, &via)).transpose()?;
+        let (mut sockets, mut addresses) = (Vec::new(), Vec::new());
+        for (_, group) in &self.groups {
+            let (socket, address) = match (group, &own) {
+                (GroupSocket::Multicast(group), _) => (sockets::group(*group, &via, self.buffer)?, *group),
+                (GroupSocket::Kinds(kinds), Some((own, address))) => {
+                    (sockets::split_off(own, *address, kinds, self.buffer)?, *address)
+                }
+                (GroupSocket::Kinds(_), None) => unreachable!("only roles have such groups"),
+            };
+            sockets.push(socket);
+            addresses.push(address);
+        }
+        if let Some((socket, address)) = own {
+            sockets.push(socket);
+            addresses.push(address);
+        }
+        (self.sockets, self.addresses, self.interface) = (sockets, addresses, via);
+        Ok(())
+    }
+
+    /// Opens the socket to send from, and returns its address, too.
+    fn bind_own(&self, Own { port, ttl }: Own, via: &Interface) -> sockets::Result<(UdpSocket, SocketAddr)> {
+        // Firewalls let in the ports that the configuration names, so direct replies come to
+        // one of them. On loopback, where nothing is filtered, all processes of a role share
+        // the address. There the system chooses the port, so no process gets the address of
+        // another one that has just ended.
+        let port = match port {
+            Port::Preferred(_) if via.loopback => Port::Any,
+            port => port,
+        };
+        let own = sockets::unicast_at(via, port, ttl, self.buffer)?;
+        let is_multicast = |(_, group): &(Role, GroupSocket)| matches!(group, GroupSocket::Multicast(_));
+        if !self.groups.iter().any(is_multicast) && !via.loopback {
+            sockets::send_copies(&own);
+        }
+        let address =
+            own.local_addr().map_err(|error| format!("cannot ask for the address of a socket: {error}"))?;
+        if let Port::Preferred(port) = port
+            && port != address.port()
+        {
+            log::info!(
+                target: "paxos",
+                "another process has port {port} of {}: direct packets come to port {} instead, which a firewall must \
+                 let in as well",
+                via.address,
+                address.port()
+            );
+        }
+        Ok((own, address))
+    }
+
+    /// The groups that have a socket of their own, in the order of [`Endpoints::sockets`].
+    pub fn groups(&self) -> impl Iterator<Item = Role> {
+        self.groups.iter().map(|(role, _)| *role)
+    }
+
+    /// The sockets: one for each of the [groups](Endpoints::groups), and last the one to send from. Empty
+    /// while the interface is missing.
+    pub fn sockets(&self) -> &[UdpSocket] {
+        &self.sockets
+    }
+
+    /// The addresses that they are bound to.
+    pub fn addresses(&self) -> &[SocketAddr] {
+        &self.addresses
+    }
+
+    /// How many datagrams all sockets have dropped since the start, including closed ones. Wraps.
+    pub fn drops(&self) -> u32 {
+        self.sockets.iter().fold(self.dropped, |sum, socket| sum.wrapping_add(sockets::queue(socket).drops))
+    }
+
+    /// Becomes readable when [`Endpoints::changed`] should be called.
+    pub fn changes(&self) -> Option<BorrowedFd<'_>> {
+        self.changes.as_ref().map(AsFd::as_fd)
+    }
+
+    /// Reads the reports of changed interfaces and addresses. After any report the interface is
+    /// checked.
+    pub fn changed(&mut self) {
+        let (mut told, mut news) = ([0; 4096], false);
+        while let Some(changes) = &self.changes
+            // NOBUFS: there were more reports than the socket could hold.
+            && matches!(rustix::io::read(changes, &mut told), Ok(1..) | Err(Errno::NOBUFS | Errno::INTR))
+        {
+            news = true;
+        }
+        if news {
+            let soon = self.looked + LOOKS_APART;
+            self.look_at = Some(self.look_at.map_or(soon, |at| at.min(soon)));
+        }
+    }
+
+    /// Whether [`Endpoints::reopen`] is due, because the interface or its address is gone or back.
+    /// Checks only when it is time.
+    pub fn are_outdated(&mut self, now: Nanos) -> bool {
+        if self.look_at.is_none_or(|at| now < at) {
+            return false;
+        }
+        self.looked = now;
+        let open = !self.sockets.is_empty();
+        self.look_at = (!open || self.changes.is_none()).then_some(now + LOOK_EVERY);
+        if open {
+            // If the system does not say, the sockets stay open.
+            interface::is_there(&self.interface).is_ok_and(|there| !there)
+        } else {
+            self.place.find(self.version).is_ok()
+        }
+    }
+
+    /// Closes the sockets for good.
+    pub fn close(&mut self) {
+        self.sockets.clear();
+        self.addresses.clear();
+    }
+
+    /// Closes the sockets and opens them again on the interface as it is now, if it exists. Logs
+    /// what changed.
+    pub fn reopen(&mut self, now: Nanos) {
+        let (former, open) = (self.interface.address, !self.sockets.is_empty());
+        self.dropped = self.drops();
+        // First, because the new sockets need the same port.
+        self.sockets.clear();
+        self.addresses.clear();
+        match self.bind() {
+            Ok(()) => log::warn!(
+                target: "paxos",
+                "now on {} ({}), {}",
+                self.interface.name,
+                self.interface.address,
+                if self.interface.address == former { "as before".into() } else { format!("no longer {former}") }
+            ),
+            Err(error) => {
+                self.look_at = Some(now + LOOK_EVERY);
+                if open {
+                    log::warn!(target: "paxos", "{error}. Until then nothing is heard or sent");
+                }
+            }
+        }
+    }
+}

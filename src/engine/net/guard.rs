@@ -1,0 +1,114 @@
+//! Decides which sealed packets to accept: those from holders of a key that run now, each once.
+//!
+//! Before a key has proven a packet, only its header is read. The key for this proof is derived
+//! from the configured key and the sender. It is kept with the windows of that sender in a table,
+//! which only proven packets enter. So nobody without a key can fill the table. A forged packet of
+//! an unknown sender costs the derivation and the proof, 0.2 µs, which is a fraction of what the
+//! kernel needs to deliver it.
+//!
+//! A packet is accepted once. It is sealed for the address that it was sent to, so nobody can
+//! replay it to another socket. Each socket has its own window for each sender, because a sender
+//! numbers its packets over all destinations, and the sockets are read one after the other. With
+//! one window, packets in one socket would look too old after another socket was read. Within a
+//! socket the network may reorder 4,032 packets of a sender.
+//!
+//! A window knows only what has come. A process that has just started has heard nothing, so every
+//! recording would look new to it. That is why a sender must also [answer](Presence) this process.
+
+mod window;
+
+use crate::clock;
+use paxos_core::limits::SENDERS;
+use paxos_core::protocol::Nanos;
+use paxos_core::protocol::presence::Presence;
+use std::net::SocketAddr;
+use window::ReplayWindow;
+use wire::sealing::{Destination, Seal, Subkey};
+use wire::{Keys, Packet, ProcessId, Refusal};
+
+/// A process has at most this many sockets: three groups and its own.
+pub const SOCKETS: usize = 4;
+
+/// Opens the packets that arrive.
+pub struct Guard {
+    keys: Keys,
+    presence: Presence,
+    /// For each place in `presence`, the key of that start and the id of the key that it comes from.
+    subkeys: Box<[Option<(u8, Subkey)>]>,
+    /// For each place, one window for each socket. They take no memory before their first use.
+    windows: Box<[[ReplayWindow; SOCKETS]]>,
+}
+
+impl Guard {
+    /// Allocates everything it will ever use. `suspect`: how long an answer counts.
+    pub fn new(keys: Keys, me: ProcessId, suspect: Nanos) -> Guard {
+        Guard {
+            keys,
+            presence: Presence::new(me, suspect, clock::random()),
+            subkeys: (0..SENDERS).map(|_| None).collect(),
+            windows: window::zeroed(SENDERS),
+        }
+    }
+
+    /// Who has answered this process.
+    pub fn presence(&mut self) -> &mut Presence {
+        &mut self.presence
+    }
+
+    /// Uses other keys from now on. The guard remembers whom it has heard.
+    pub fn replace(&mut self, keys: Keys) {
+        self.keys = keys;
+        self.subkeys.fill(None);
+    }
+
+    /// Opens a packet in place. It came from this address to the socket with this index, which gets
+    /// packets for these destinations.
+    ///
+    /// # Errors
+    /// Why the packet is refused. Its bytes may be damaged then.
+    pub fn open<'a>(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        (socket, destinations): (usize, &[Destination]),
+        bytes: &'a mut [u8],
+    ) -> Result<Packet<'a>, Refusal> {
+        let seal = Seal::of(bytes)?;
+        if !destinations.contains(&seal.to) {
+            return Err(Refusal::Misdirected { to: seal.to });
+        }
+        let Some(key) = self.keys.get(seal.key) else { return Err(Refusal::Sealed { key: seal.key }) };
+        let known = self.presence.find(seal.sender, seal.cluster);
+        if known.is_some_and(|at| !self.windows[at][socket].is_new(seal.sequence)) {
+            return Err(Refusal::Replayed { sequence: seal.sequence });
+        }
+        let cached =
+            known.and_then(|at| self.subkeys[at].as_ref()).filter(|(made_of, _)| *made_of == seal.key);
+        let mut derived = None;
+        let subkey = match cached {
+            Some((_, subkey)) => subkey,
+            None => derived.insert(Subkey::new(key, seal.cluster, seal.sender)),
+        };
+        let packet = subkey.open(&seal, bytes)?;
+        if self.presence.is_exempt(&packet) {
+            return Ok(packet);
+        }
+        let at = known.unwrap_or_else(|| {
+            let at = self.presence.enter(seal.sender, seal.cluster);
+            self.windows[at].iter_mut().for_each(ReplayWindow::clear);
+            at
+        });
+        if let Some(subkey) = derived {
+            self.subkeys[at] = Some((seal.key, subkey));
+        }
+        let checked = self.presence.check(now, at, from, &packet);
+        // What came too early to be believed may say so once.
+        if matches!(checked, Ok(()) | Err(Refusal::Unanswered { questions: 0 })) {
+            self.windows[at][socket].mark(seal.sequence);
+        }
+        checked.map(|()| packet)
+    }
+}
+
+#[cfg(test)]
+mod tests;

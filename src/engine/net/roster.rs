@@ -1,0 +1,383 @@
+//! Who gets what is sent to a group.
+//!
+//! A multicast group has one address. In a unicast group each listener gets a copy of its own: the
+//! members that the configuration lists, and all others that were heard lately. So a learner only has to
+//! find the proposers and acceptors, and says to them that it is there.
+
+use super::lookup::Lookup;
+use super::relay::{Forwarding, RelayTree};
+use crate::conf::{Conf, Group, Member};
+use paxos_core::limits::{MS, ROSTER_MAX};
+use paxos_core::protocol::{Nanos, Outbox, To, listens_to};
+use std::net::SocketAddr;
+use wire::{Body, Header, Hello, Kind, LISTENERS_MAX, Listener, Packet, ProcessId, Role, flags};
+use zerocopy::{FromBytes, IntoBytes};
+
+/// When to look for members again whose addresses are unknown. After that it takes twice as long each
+/// time, up to a heartbeat.
+const SOON: Nanos = 50 * MS;
+
+/// How many other learners a learner is told of.
+const NEIGHBOURS: usize = 4;
+
+/// The addresses of the groups and of their listeners.
+pub struct Roster {
+    me: ProcessId,
+    /// By role: the address of its multicast group.
+    multicast: [Option<SocketAddr>; 4],
+    /// By role: the listeners of its unicast group.
+    listeners: [Vec<SocketAddr>; 4],
+    listed: Vec<ListedMember>,
+    /// Ascending by role and id.
+    heard: Vec<RosterEntry>,
+    /// The place in `heard` of the last packet's sender, which often sends the next one, too.
+    last: usize,
+    lookup: Option<Lookup>,
+    look_again: Nanos,
+    /// Who passes this process's proposals on. `None`: all copies leave from here.
+    relays: Option<RelayTree>,
+    /// What this process passes on.
+    forwarding: Forwarding,
+    heartbeat: Nanos,
+    /// A process that was silent for this long gets nothing more.
+    patience: Nanos,
+    /// When [`Roster::turn`] is due. `None`: all groups are multicast groups.
+    pub next: Option<Nanos>,
+}
+
+/// A process in the configuration.
+struct ListedMember {
+    role: Role,
+    id: u16,
+    /// `None` until its name was looked up.
+    address: Option<SocketAddr>,
+    has_name: bool,
+}
+
+#[derive(Clone, Copy)]
+struct RosterEntry {
+    sender: ProcessId,
+    address: SocketAddr,
+    at: Nanos,
+}
+
+impl Roster {
+    pub fn new(conf: &Conf, me: ProcessId) -> Result<Roster, String> {
+        let of = |role: Role| conf.group(role).members().iter().map(move |member| (role, member));
+        let members: Vec<(Role, &Member)> = Role::GROUPS.into_iter().flat_map(of).collect();
+        let listed = members.iter().map(|(role, member)| ListedMember {
+            role: *role,
+            id: member.id,
+            address: member.ip().map(|ip| SocketAddr::new(ip, member.port)),
+            has_name: member.ip().is_none(),
+        });
+        let listed: Vec<_> = listed.collect();
+        let lookup = listed.iter().any(|member| member.has_name).then(|| {
+            Lookup::start(members.iter().map(|(_, member)| (*member).clone()).collect(), conf.ip_version())
+        });
+        let lookup = lookup.transpose().map_err(|error| format!("cannot start a thread: {error}"))?;
+        let heartbeat = crate::clock::nanos(conf.heartbeat);
+        let is_unicast = conf.has_unicast();
+        let most = if is_unicast { listed.len() + ROSTER_MAX } else { 0 };
+        let mut roster = Roster {
+            me,
+            multicast: conf.groups.each_ref().map(Group::multicast),
+            listeners: [0; 4].map(|_| Vec::with_capacity(most)),
+            listed,
+            heard: Vec::with_capacity(if is_unicast { ROSTER_MAX } else { 0 }),
+            last: 0,
+            lookup,
+            look_again: SOON,
+            relays: None,
+            forwarding: Forwarding::default(),
+            heartbeat,
+            patience: crate::clock::nanos(conf.suspect).max(3 * heartbeat),
+            next: is_unicast.then_some(0),
+        };
+        roster.list();
+        Ok(roster)
+    }
+
+    /// Has others pass this process's proposals on from now on, when there are many.
+    pub fn spread_copies(&mut self) {
+        self.relays = Some(RelayTree::new());
+        self.list();
+    }
+
+    /// How many copies of each proposal leave from here.
+    pub fn copies(&self, now: Nanos) -> usize {
+        self.relays.as_ref().map_or(1, |relays| relays.copies(now).max(1))
+    }
+
+    /// The packets in the outbox are about to be sent: asks others to pass the proposals on, if it pays.
+    /// Returns how many copies leave from here. `held` is the role's own memory.
+    pub fn spread(&mut self, now: Nanos, out: &mut Outbox, held: &[u8]) -> usize {
+        if let Some(relays) = &mut self.relays {
+            let is_spread =
+                |(to, bytes, _): &(To, &[u8], usize)| *to == To::Group(Role::Acceptor) && is_proposal(bytes);
+            let bytes: usize = out.runs(held).filter(is_spread).map(|(_, bytes, _)| bytes.len()).sum();
+            let new = relays.watch_repeats(now, bytes, out);
+            relays.sends(now, new);
+            relays.ask(now, out);
+        }
+        self.copies(now)
+    }
+
+    /// Whether a leader has asked this process to pass proposals on.
+    pub fn forwards(&self, now: Nanos) -> bool {
+        self.forwarding.current(now).is_some()
+    }
+
+    /// To whom this process passes on the packets of a datagram from this address: none, unless they are
+    /// proposals and their leader has asked for that.
+    pub fn forward_to(&self, now: Nanos, from: SocketAddr, bytes: &[u8]) -> &[SocketAddr] {
+        match self.forwarding.current(now) {
+            Some((leader, to)) if is_proposal(bytes) && is_from(leader, bytes) && self.knows(from) => to,
+            _ => &[],
+        }
+    }
+
+    /// Whether another process was heard at this address lately, or should be there.
+    fn knows(&self, address: SocketAddr) -> bool {
+        self.heard.iter().any(|known| known.address == address)
+            || self.listed.iter().any(|member| member.address == Some(address))
+    }
+
+    /// Where the sender of a packet is that came from this address: perhaps somebody else has passed it on.
+    pub fn origin(&self, from: SocketAddr, bytes: &[u8]) -> SocketAddr {
+        if self.next.is_none() || !is_proposal(bytes) {
+            return from;
+        }
+        let is_sender = |known: &&RosterEntry| is_from(known.sender, bytes);
+        let known = self.heard.get(self.last).filter(is_sender).or_else(|| self.heard.iter().find(is_sender));
+        match known {
+            Some(known) if known.address == from => from,
+            Some(known) if self.knows(from) => known.address,
+            _ => from,
+        }
+    }
+
+    /// Where a run of packets goes: to the first address, and to all that follow. `copies`: how many of
+    /// the listeners get proposals from here.
+    pub fn recipients(&self, to: To, bytes: &[u8], copies: usize) -> (Option<SocketAddr>, &[SocketAddr]) {
+        let (first, others) = self.listeners(to);
+        let is_spread = to == To::Group(Role::Acceptor) && self.relays.is_some() && is_proposal(bytes);
+        (first, if is_spread { &others[..others.len().min(copies)] } else { others })
+    }
+
+    /// All to whom a packet goes: the first address, and all that follow.
+    pub fn listeners(&self, to: To) -> (Option<SocketAddr>, &[SocketAddr]) {
+        match to {
+            To::Peer(address) => (Some(address), &[]),
+            To::Group(role) => {
+                let at = role as usize - 1;
+                (self.multicast[at], &self.listeners[at])
+            }
+        }
+    }
+
+    /// A packet of another process came from this address. If it tells of others, this process says to
+    /// them that it is there.
+    pub fn hears(&mut self, now: Nanos, address: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        let sender = packet.sender;
+        match packet.body {
+            Body::Roster(_, listeners) => {
+                for one in listeners {
+                    out.send(To::Peer(one.at()), &Hello { answered: 0.into() }, &[]);
+                }
+            }
+            // Nobody can have values sent to strangers.
+            Body::Relay(relay, to) if packet.has(flags::ASK) && to.iter().all(|one| self.knows(one.at())) => {
+                self.forwarding.asked(now, (sender, address), relay, to, out);
+            }
+            Body::Relay(..) if packet.has(flags::ASK) => {}
+            Body::Relay(relay, _) => {
+                if let Some(relays) = &mut self.relays {
+                    relays.hears(now, address, relay);
+                }
+            }
+            _ => {}
+        }
+        if let Body::Hello(hello, ..) = packet.body
+            && hello.ends(sender)
+        {
+            return self.leaves(sender);
+        }
+        if let Some(known) = self.heard.get_mut(self.last)
+            && (known.sender, known.address) == (sender, address)
+        {
+            known.at = now;
+            return;
+        }
+        match place(&self.heard, sender.role, sender.id) {
+            Ok(at) => {
+                self.last = at;
+                let known = &mut self.heard[at];
+                if sender.incarnation < known.sender.incarnation {
+                    // Two processes with one id do not get each other's copies. They must meet, so that one ends.
+                    if matches!(self.me.role, Role::Proposer | Role::Acceptor)
+                        && matches!(packet.body, Body::Hello(..))
+                    {
+                        let later = *known;
+                        self.tell(address, [&later].into_iter(), out);
+                    }
+                    return;
+                }
+                let moved = known.address != address;
+                *known = RosterEntry { sender, address, at: now };
+                if moved {
+                    self.list();
+                }
+            }
+            Err(at) if self.heard.len() < ROSTER_MAX => {
+                self.heard.insert(at, RosterEntry { sender, address, at: now });
+                if self.me.role == Role::Proposer && matches!(sender.role, Role::Observer | Role::Learner) {
+                    self.next = Some(now); // it wants to know at once who else is there
+                }
+                self.last = at;
+                self.list();
+            }
+            Err(_) => {} // it gets no copies before another one is gone
+        }
+    }
+
+    /// A process has said that it ends.
+    fn leaves(&mut self, sender: ProcessId) {
+        let before = self.heard.len();
+        self.heard.retain(|known| known.sender != sender);
+        if self.heard.len() < before {
+            self.list();
+        }
+    }
+
+    /// Forgets who is silent, looks for members that are, and says to the listed ones that this process
+    /// is there, if they do not hear it otherwise.
+    pub fn turn(&mut self, now: Nanos, out: &mut Outbox) {
+        let before = self.heard.len();
+        self.heard.retain(|known| now.saturating_sub(known.at) < self.patience);
+        let mut changed = self.heard.len() < before;
+        let mut next = now + self.heartbeat;
+        if let Some(lookup) = &self.lookup {
+            while let Some((at, address)) = lookup.found() {
+                changed |= self.listed[at].address.replace(address) != Some(address);
+            }
+            let mut missing = false;
+            for (at, member) in self.listed.iter().enumerate().filter(|(_, member)| member.has_name) {
+                if place(&self.heard, member.role, member.id).is_err() {
+                    lookup.ask(at);
+                    missing |= member.address.is_none();
+                }
+            }
+            if missing {
+                next = next.min(now + self.look_again);
+                self.look_again = (2 * self.look_again).min(self.heartbeat);
+            } else {
+                self.look_again = SOON;
+            }
+        }
+        if changed {
+            self.list();
+        }
+        if matches!(self.me.role, Role::Client | Role::Learner | Role::Observer) {
+            // Proposers listen to this group, too.
+            out.send(To::Group(Role::Acceptor), &Hello { answered: 0.into() }, &[]);
+        }
+        if self.me.role == Role::Proposer {
+            self.introduce(out);
+        }
+        self.next = Some(next);
+    }
+
+    /// Tells observers where the others are. They know only the configuration, which lists no clients and
+    /// learners, and may be older than the address of an acceptor. A learner is told of some other ones:
+    /// a replica that starts late gets the state from them.
+    fn introduce(&self, out: &mut Outbox) {
+        let of = |role: Role| self.heard.iter().filter(move |known| known.sender.role == role);
+        for observer in of(Role::Observer) {
+            self.tell(
+                observer.address,
+                self.heard.iter().filter(|known| known.sender.role != Role::Observer),
+                out,
+            );
+        }
+        for (at, learner) in of(Role::Learner).enumerate() {
+            let next = of(Role::Learner).skip(at + 1).chain(of(Role::Learner).take(at));
+            self.tell(learner.address, next.take(NEIGHBOURS), out);
+        }
+    }
+
+    fn tell<'a>(&self, whom: SocketAddr, of: impl Iterator<Item = &'a RosterEntry>, out: &mut Outbox) {
+        let known = (self.heard.len() as u32).into();
+        let mut all = of.map(|known| Listener::new(known.sender, known.address)).peekable();
+        while all.peek().is_some() {
+            let some: heapless::Vec<Listener, LISTENERS_MAX> = all.by_ref().take(LISTENERS_MAX).collect();
+            out.send(To::Peer(whom), &wire::Roster { known }, &[some.as_bytes()]);
+        }
+    }
+
+    /// Writes down who listens to which group: acceptors first, since everybody waits for them, and last
+    /// those who are not heard.
+    fn list(&mut self) {
+        const ORDER: [Role; 5] =
+            [Role::Acceptor, Role::Learner, Role::Proposer, Role::Client, Role::Observer];
+        let me = (self.me.role, self.me.id);
+        let is_heard = |member: &ListedMember| place(&self.heard, member.role, member.id).is_ok();
+        for (group, listeners) in Role::GROUPS.into_iter().zip(&mut self.listeners) {
+            listeners.clear();
+            if self.multicast[group as usize - 1].is_some() {
+                continue;
+            }
+            let listens = |role: Role| match role {
+                Role::Observer => group == Role::Proposer, // the others carry the values
+                _ => listens_to(role).contains(&group),
+            };
+            for role in ORDER.into_iter().filter(|role| listens(*role)) {
+                let present = self.heard.iter().filter(|known| known.sender.role == role);
+                listeners.extend(present.map(|known| known.address));
+            }
+            for role in ORDER.into_iter().filter(|role| listens(*role)) {
+                let silent = self
+                    .listed
+                    .iter()
+                    .filter(|member| member.role == role && (role, member.id) != me && !is_heard(member));
+                listeners.extend(silent.filter_map(|member| member.address));
+            }
+        }
+        if let Some(relays) = &mut self.relays {
+            let all = &self.listeners[Role::Acceptor as usize - 1];
+            let is_heard = |address: &&SocketAddr| self.heard.iter().any(|known| known.address == **address);
+            // Who they are does not matter here.
+            let heard = all.iter().filter(is_heard).map(|address| Listener::new(self.me, *address));
+            relays.arrange(heard, all.len());
+        }
+    }
+}
+
+/// Where a process is in a list that ascends by role and id, or where it belongs.
+fn place(heard: &[RosterEntry], role: Role, id: u16) -> Result<usize, usize> {
+    heard.binary_search_by_key(&(role, id), |known| (known.sender.role, known.sender.id))
+}
+
+/// Whether the header of the first packet names this sender.
+pub fn is_from(sender: ProcessId, bytes: &[u8]) -> bool {
+    Header::ref_from_prefix(bytes).is_ok_and(|(header, _)| {
+        header.incarnation.get() == sender.incarnation
+            && header.id.get() == sender.id
+            && header.role == sender.role as u8
+    })
+}
+
+/// Whether a run of packets begins with what a leader tells all: a proposal, or its watermark. That must
+/// not overtake proposals, or the acceptors would take them for lost.
+pub fn is_proposal(bytes: &[u8]) -> bool {
+    PROPOSALS.iter().any(|kind| bytes.get(KIND_AT) == Some(&(*kind as u8)))
+}
+
+/// The kinds of these packets.
+pub const PROPOSALS: &[Kind] = &[Kind::Phase2a, Kind::Watermark];
+
+/// Where the header of a packet has its kind, which is readable in encrypted packets, too.
+const KIND_AT: usize = std::mem::offset_of!(Header, kind);
+
+#[cfg(test)]
+mod tests;
