@@ -16,7 +16,7 @@ pub use embed::{
 // The rest serves the command line, the tests and the benchmarks.
 
 #[doc(hidden)]
-pub use paxos_core::{journal, limits, planted, protocol};
+pub use paxos_core::{journal, limits, protocol};
 #[doc(hidden)]
 pub use paxos_engine::{conf, text};
 #[cfg(feature = "cli")]

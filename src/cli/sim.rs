@@ -45,16 +45,6 @@ pub struct SimArgs {
     /// Stop at the first seed that fails, and print one line about it
     #[arg(long, conflicts_with = "seed")]
     first: bool,
-    /// Plant a bug, to see how soon the checks find it
-    #[cfg(any(planted, debug_assertions))]
-    #[arg(long, value_name = "BUG", value_parser = planted_bug, hide = true)]
-    planted: Option<crate::planted::Bug>,
-}
-
-#[cfg(any(planted, debug_assertions))]
-fn planted_bug(name: &str) -> Result<crate::planted::Bug, String> {
-    let names = || crate::planted::Bug::ALL.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
-    crate::planted::Bug::named(name).ok_or_else(|| format!("no such bug; choose one of {}", names()))
 }
 
 /// A sweep ends after this many failed seeds.
@@ -68,8 +58,6 @@ const LAST_LINES: usize = 40;
 
 pub fn run(args: &SimArgs, quiet: bool) -> Result<ExitCode, String> {
     heap::keep_freed_blocks();
-    #[cfg(any(planted, debug_assertions))]
-    args.planted.iter().copied().for_each(crate::planted::plant);
     let script = args.script.as_deref().map(parse).transpose()?;
     match args.seed {
         Some(seed) => run_one(seed, script.as_ref(), quiet, args),

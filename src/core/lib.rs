@@ -9,7 +9,6 @@ extern crate alloc;
 
 pub mod journal;
 pub mod limits;
-pub mod planted;
 pub mod protocol;
 
 /// The few types that only `std` has. None of them can reach the system.

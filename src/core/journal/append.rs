@@ -11,7 +11,6 @@ use super::segment::SegmentHeader;
 use super::summary::{Summary, summary_max};
 use super::{Frame, LogPosition, Owner, SECTOR};
 use crate::limits::SEGMENT_RESERVE;
-use crate::planted::{Bug, planted};
 use crate::pure_std::io;
 use zerocopy::IntoBytes;
 
@@ -68,19 +67,15 @@ impl<M: Medium> Journal<M> {
         let place = LogPosition { segment: self.segment, offset: self.at };
         self.index.add(place, length, frame.contents());
         // What a segment says of promises and the membership, the frame says again.
-        let needed = frame.trims().map(|until| {
-            let lost = u64::from(planted(Bug::NeededDeleted));
-            self.index.first_with(until + lost).map_or(self.segment, |place| place.segment)
-        });
+        let needed = frame
+            .trims()
+            .map(|until| self.index.first_with(until).map_or(self.segment, |place| place.segment));
         if let Some(needed) = needed {
             frame.needs(needed);
         }
         self.summary.join(frame.summary());
         let (bytes, chain) = frame.finish(self.epoch, self.number, self.chain);
         self.medium.write(self.segment, self.at, bytes)?;
-        if planted(Bug::FsyncRetried) {
-            let _ = self.medium.sync(self.segment);
-        }
         self.medium.sync(self.segment)?;
         self.at += length;
         self.number += 1;

@@ -6,7 +6,6 @@ use super::frame::FrameHeader;
 use super::medium::Medium;
 use super::{Journal, LogRecord, SECTOR};
 use crate::limits::READ_INSTANCES;
-use crate::planted::{Bug, planted};
 use wire::{Ballot, Range};
 
 /// What the log holds of some instances, all of them decided.
@@ -69,9 +68,7 @@ impl OldBatches {
             LogRecord::Accepted { instance, ballot, decided, batch } => {
                 let at = self.bytes.len();
                 let Some(found) = self.of(instance) else { return };
-                let first = found.ballot.is_zero();
-                if (decided, ballot) > (found.decided, found.ballot) && (first || !planted(Bug::OutvotedRead))
-                {
+                if (decided, ballot) > (found.decided, found.ballot) {
                     let bytes = batch.as_bytes();
                     *found = Found { ballot, at, length: bytes.len(), decided, ..*found };
                     self.bytes.extend_from_slice(bytes);

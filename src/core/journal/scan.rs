@@ -16,7 +16,6 @@ use super::medium::SegmentSource;
 use super::report::{Damage, LogFault, LogPosition, Loss, OpenError, ScanReport};
 use super::segment::{OtherVersion, SegmentHeader};
 use super::{LogRecord, Owner, SECTOR};
-use crate::planted::{Bug, planted};
 use crate::pure_std::io;
 use alloc::collections::BTreeMap;
 use core::ops::Range;
@@ -309,9 +308,6 @@ impl<S: SegmentSource> Scan<'_, S> {
     /// Finds the first part of the log after `cursor`, where no whole frame stands.
     fn next(&mut self, cursor: &Cursor) -> Result<Option<Continuation>, OpenError> {
         let epoch = self.report.epoch;
-        if planted(Bug::DamageCutOff) {
-            return Ok(None);
-        }
         if let Some(next) = cursor.segment.frame_behind(cursor.at + SECTOR, epoch, cursor.number + 1) {
             return Ok(Some(next));
         }
@@ -426,13 +422,12 @@ impl Cursor {
     /// sector was zeros at first, so it shows whether it was written.
     fn written(&self, look: &Candidate, epoch: u64) -> bool {
         let bytes = self.segment.bytes.get(self.at..).unwrap_or_default();
-        !planted(Bug::DamageCutOff)
-            && match look {
-                Candidate::Nothing => begun(&bytes[..bytes.len().min(SECTOR)]),
-                Candidate::Frame(..) | Candidate::Record(_) => {
-                    !FrameHeader::find(bytes, epoch).expect("it was looked at before").torn(bytes)
-                }
+        match look {
+            Candidate::Nothing => begun(&bytes[..bytes.len().min(SECTOR)]),
+            Candidate::Frame(..) | Candidate::Record(_) => {
+                !FrameHeader::find(bytes, epoch).expect("it was looked at before").torn(bytes)
             }
+        }
     }
 
     fn look(&self, epoch: u64) -> Candidate {
@@ -474,7 +469,7 @@ impl Segment {
     /// Returns whether the journal wrote anything from `at` on.
     fn is_written(&self, at: usize) -> bool {
         let mut sectors = (at..self.remains(at).end as usize).step_by(SECTOR);
-        sectors.any(|at| begun(self.sector(at))) && !planted(Bug::SpoiledUnused)
+        sectors.any(|at| begun(self.sector(at)))
     }
 
     /// At most one sector of bytes from `at` on.

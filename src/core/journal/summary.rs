@@ -10,7 +10,6 @@ use super::index::LogIndex;
 use super::record::{LogCheckpoint, LogMembership, LogRecord};
 use super::{Frame, LogPosition, SECTOR};
 use crate::limits::{CHECKPOINTS_KEPT, SEGMENT_SUMMARY};
-use crate::planted::{Bug, planted};
 use alloc::collections::VecDeque;
 use wire::Ballot;
 
@@ -94,12 +93,8 @@ impl Summary {
     pub fn frame(&self, segment: u64, index: &LogIndex) -> Option<Frame> {
         let membership = self.membership.as_ref()?;
         let mut frame = Frame::with_capacity(0);
-        if !planted(Bug::PromiseLeftOut) {
-            frame.promised(self.promised);
-        }
-        if !planted(Bug::MembershipDeleted) {
-            frame.standing(membership);
-        }
+        frame.promised(self.promised);
+        frame.standing(membership);
         frame.decided(self.decided_until);
         if self.trimmed.0 > 0 {
             frame.trimmed(self.trimmed.0);
@@ -107,7 +102,7 @@ impl Summary {
         }
         let checkpoints = self.checkpoints.iter().chain(&self.latest_checkpoint);
         checkpoints.for_each(|checkpoint| frame.checkpoint(checkpoint));
-        let undecided = index.first_with(self.decided_until).filter(|_| !planted(Bug::UndecidedLeftOut));
+        let undecided = index.first_with(self.decided_until);
         frame.settled(self.decided_until, undecided.unwrap_or(LogPosition { segment, offset: 0 }));
         let before = segment.saturating_sub(1);
         let blocks = index.of(before);

@@ -21,7 +21,6 @@ use super::safety::store::Store;
 use super::{Nanos, Process, Setup};
 use crate::journal::OldBatches;
 use crate::limits::{MS, READ_INSTANCES};
-use crate::planted::{Bug, planted};
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
 use history::History;
@@ -360,7 +359,7 @@ impl Process for Acceptor {
             }
             HEARTBEAT => {
                 self.identity.hello(0, out);
-                (self.vote_timing.due, self.announce_due) = (!planted(Bug::NoTailRepair), true);
+                (self.vote_timing.due, self.announce_due) = (true, true);
                 self.asked_how_far = false;
                 let change = self.state.look_around(now, out);
                 self.changed(now, change, out);

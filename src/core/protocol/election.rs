@@ -13,7 +13,6 @@ use super::Nanos;
 use super::notice::Notice;
 use super::outbox::Outbox;
 use crate::limits::PEERS_MAX;
-use crate::planted::{Bug, planted};
 use wire::{Ballot, Body, Packet, ProcessId, flags};
 
 /// A time to wait that doubles with every failure, and starts over after a long time without one.
@@ -198,7 +197,7 @@ impl Election {
     /// Another proposer was seen to lead this ballot. `sequence`: of its packet that shows it, or 0 if
     /// an acceptor says so.
     pub fn leads(&mut self, now: Nanos, ballot: Ballot, sequence: u64) {
-        let is_back = self.may_lead && sequence > self.led_at && !planted(Bug::CandidateWrittenOff);
+        let is_back = self.may_lead && sequence > self.led_at;
         if ballot > self.leader || ballot == self.leader && (self.is_led() || is_back) {
             self.may_lead = false;
             self.led_at = if ballot > self.leader { sequence } else { self.led_at.max(sequence) };
@@ -249,9 +248,7 @@ impl Election {
 
     /// This proposer is not to be trusted for a while.
     fn fails(&mut self, now: Nanos, id: u16) {
-        if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == id)
-            && !planted(Bug::TrustsRelapses)
-        {
+        if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == id) {
             peer.distrust.fail(now, self.suspect);
         }
         if self.leader.proposer() == id {
@@ -277,11 +274,9 @@ impl Election {
             self.led_until = self.led_until.map(|until| until + slept);
             self.vacant = now;
         }
-        if !planted(Bug::PauseCountedTwice) {
-            // Packets that waited during a pause were heard a moment ago, and earn no more time than others.
-            self.peers.iter_mut().for_each(|peer| peer.heard = peer.heard.min(now));
-            self.led_until = self.led_until.min(Some(now + self.suspect));
-        }
+        // Packets that waited during a pause were heard a moment ago, and earn no more time than others.
+        self.peers.iter_mut().for_each(|peer| peer.heard = peer.heard.min(now));
+        self.led_until = self.led_until.min(Some(now + self.suspect));
         self.asleep = (self.asleep + slept.saturating_sub(self.period())).saturating_sub(slept / 2);
         for peer in self.peers.iter_mut().filter(|peer| !peer.gone) {
             if now.saturating_sub(peer.heard) >= self.suspect {

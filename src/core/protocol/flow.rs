@@ -18,7 +18,6 @@ use super::notice::Notice;
 use super::outbox::Outbox;
 use super::{Nanos, To};
 use crate::limits::{ACCEPTORS_MAX, CREDIT_SHARE, MS, PACKET_COST, PATIENCE, RECEIVERS_MAX};
-use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::Room;
 use wire::{Ballot, ProcessId, Report, Role};
@@ -303,7 +302,7 @@ impl FlowControl {
         let read_until = room.read_until.get().clamp(self.sent.first, self.sent.until);
         let (space, drops) = (room.space.get(), room.drops.get());
         let Some(receiver) = self.receivers.iter_mut().find(key) else {
-            let has_ended = self.ended.contains(&sender) && !planted(Bug::EndedReceiverAwaited);
+            let has_ended = self.ended.contains(&sender);
             if !has_ended && (sender.role == Role::Acceptor || self.receivers.len() < RECEIVERS_MAX) {
                 // What was sent before it came is not in its buffer. If there are too many
                 // receivers, this one is served unwatched.

@@ -15,7 +15,6 @@ use alloc::boxed::Box;
 use super::senders::places;
 use super::{Nanos, Outbox, TIMERS, To};
 use crate::limits::{MS, SENDERS};
-use crate::planted::{Bug, planted};
 use crate::pure_std::DefaultHasher;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
@@ -211,7 +210,6 @@ impl Presence {
         self.packets += 1;
         let known = self.known[at].as_mut().expect("the caller has found or entered it");
         let is_known = known.answer.is_some_and(|answer| answer.from == from);
-        let answers = answers && (is_known || known.answer.is_none() || !planted(Bug::MovedUnheard));
         if answers {
             let first = known.answer.filter(|_| is_known).map_or((now, sequence), |answer| answer.first);
             known.answer = Some(Answer { at: now, from, first });

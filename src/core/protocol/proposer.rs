@@ -35,7 +35,6 @@ use super::safety::sessions::EntryVerdict;
 use super::safety::succession::LogPhase;
 use super::{Nanos, Process, Setup};
 use crate::limits::{MS, READ_DELAY};
-use crate::planted::{Bug, planted};
 use acceptor_watch::{AcceptorWatch, HeardAcceptor};
 use candidate::CampaignState;
 use core::mem::discriminant;
@@ -157,7 +156,7 @@ impl Proposer {
     /// Whether a majority of the acceptors was heard within this time.
     fn hears_majority(&self, now: Nanos, time: Nanos) -> bool {
         // With that bug acceptors say nothing by themselves.
-        self.acceptors.count_within(now, time) >= self.acceptors.set.majority() || planted(Bug::NoTailRepair)
+        self.acceptors.count_within(now, time) >= self.acceptors.set.majority()
     }
 
     /// Whether a packet is of the log that this proposer follows. When a majority of the acceptors
@@ -362,9 +361,7 @@ impl Process for Proposer {
                 self.identity.hello(0, out);
                 self.heartbeat(To::Group(Role::Proposer), 0, out);
                 if self.leads() {
-                    if !planted(Bug::NoTailRepair) {
-                        self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
-                    }
+                    self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
                     if !self.tell_successor(To::Group(Role::Client), MIGRATION, out) {
                         self.announce(now, To::Group(Role::Client), flags::LEADING, out);
                     }

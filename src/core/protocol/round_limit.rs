@@ -7,7 +7,6 @@
 //! packets either way, and a process that was left behind catches up after as many packets as it
 //! took to leave it behind.
 
-use crate::planted::{Bug, planted};
 use wire::{Ballot, Body, Packet};
 
 /// How far a round may rise at once: as many campaigns as one a second makes in half a year.
@@ -36,7 +35,7 @@ impl RoundLimit {
             round < Ballot::ROUND_MAX && round <= self.highest.saturating_add(LEAP * (1 + self.ignored));
         if believed {
             (self.highest, self.ignored) = (round, 0);
-        } else if !planted(Bug::LeftBehind) {
+        } else {
             self.ignored = (self.ignored + 1).min(Ballot::ROUND_MAX / LEAP);
         }
         believed

@@ -10,7 +10,6 @@ use super::outbox::{Outbox, To};
 use super::safety::proposals::EntryLog;
 use super::safety::sessions::Sessions;
 use crate::limits::SESSIONS;
-use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::{Ack, AckRecord, BEYOND_BITS, Entry, Role, SessionStatus, flags, sequence_field};
 use zerocopy::{FromZeros, IntoBytes};
@@ -216,8 +215,7 @@ impl SubmitQueue {
         let credit = (whole / self.active.0).max(least).min(u32::MAX.into()) as u32;
         let mut records: heapless::Vec<AckRecord, 18> = heapless::Vec::new();
         let layout = out.layout();
-        let room = layout.room_behind(size_of::<Ack>())
-            + if planted(Bug::AckWithoutTrailer) { layout.trailer } else { 0 };
+        let room = layout.room_behind(size_of::<Ack>());
         let per_packet = records.capacity().min(room / size_of::<AckRecord>());
         let mut add = |record: AckRecord, out: &mut Outbox| {
             let _ = records.push(record);
@@ -344,10 +342,7 @@ impl SubmitQueue {
             if slot == NONE {
                 return;
             }
-            let (length, mut ends) = self.kept[usize::from(slot)];
-            if planted(Bug::EndsForgotten) {
-                ends = 0;
-            }
+            let (length, ends) = self.kept[usize::from(slot)];
             let piece = &self.pool[usize::from(slot) * self.room..][..length.into()];
             let (client, incarnation, number) = (session.client, session.incarnation, session.logged);
             if !log.append(Entry { client, incarnation, number, ends, piece }) {

@@ -18,7 +18,6 @@
 //! catch up when they are back.
 
 use paxos_core::limits::{MS, ROSTER_MAX};
-use paxos_core::planted::{Bug, planted};
 use paxos_core::protocol::{Nanos, Outbox, To};
 use std::net::SocketAddr;
 use wire::{Listener, ProcessId, Relay, flags};
@@ -89,7 +88,7 @@ impl RelayTree {
     /// broken. `bytes`: of the proposals in this turn. Returns how many of them are surely new.
     pub fn watch_repeats(&mut self, now: Nanos, bytes: usize, out: &Outbox) -> usize {
         let packets = out.repeats.saturating_sub(core::mem::replace(&mut self.repeats, out.repeats));
-        let repeated = if planted(Bug::BrokenChainKept) { 0 } else { packets as usize * out.layout().packet };
+        let repeated = packets as usize * out.layout().packet;
         if bytes > 0 && bytes <= repeated && now + LULL / 2 > self.pays_until && self.copies(now) < self.all {
             (self.pays_until, self.avoided_until) = (now, now + AVOID);
         }

@@ -14,7 +14,6 @@ use crate::stream::{Feed, Stream};
 use core::net::SocketAddr;
 use core::time::Duration;
 use paxos_core::limits::{PACKET_COST, TURN_ENOUGH, TURN_PACKETS};
-use paxos_core::planted::{Bug, planted};
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Setup, listens_to};
@@ -142,8 +141,7 @@ impl World {
 
     /// What the process is told whose place is this one.
     pub(super) fn setup(&mut self, role: Role, id: u16, start: usize) -> Setup {
-        let reused = planted(Bug::BallotReused) && role == Role::Proposer;
-        let incarnation = if reused { u64::from(id) } else { self.incarnation() };
+        let incarnation = self.incarnation();
         let address = self.new_address(role, id, start);
         self.setup_of(ProcessId { role, id, incarnation }, address)
     }

@@ -7,7 +7,6 @@ use super::super::safety::proposals::{Preparation, PromiseNews};
 use super::super::safety::ranges::RangeSet;
 use super::{CAMPAIGN, HeardAcceptor, Nanos, Proposer, RETRANSMIT};
 use crate::limits::MS;
-use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::{Body, Fetch, Packet, Phase1a, RANGES_MAX, Range, Role, flags};
 use zerocopy::IntoBytes;
@@ -79,7 +78,7 @@ impl CampaignState {
 impl Proposer {
     /// If no majority of the acceptors is heard, the leader may only seem dead.
     pub(super) fn notice_cut_off(&mut self, now: Nanos) {
-        let is_cut_off = !self.hears_majority(now, self.setup.suspect) && !planted(Bug::ReturnsAsRival);
+        let is_cut_off = !self.hears_majority(now, self.setup.suspect);
         self.candidate.was_cut_off = is_cut_off && self.election.excuse_leader();
     }
 
@@ -136,7 +135,7 @@ impl Proposer {
         let flags = if in_vain { flags::ASK } else { 0 };
         self.candidate.asks += 1;
         // Those that have answered may have another address by now.
-        let mut everybody = in_vain && !planted(Bug::AskedWhereItWas);
+        let mut everybody = in_vain;
         let phase1 = self.proposals.phase1();
         for unanswered in phase1.unanswered(self.proposals.lives()) {
             match unanswered {
@@ -156,11 +155,9 @@ impl Proposer {
     pub(super) fn ask_promises_again(&mut self, now: Nanos, out: &mut Outbox) {
         self.leader.rto.expired();
         let has_quorum = self.proposals.has_quorum();
-        let learns = has_quorum || self.proposals.should_learn() && !planted(Bug::DeadSourceAwaited);
+        let learns = has_quorum || self.proposals.should_learn();
         if learns && now.saturating_sub(self.candidate.progress) > STALE {
-            if self.proposals.phase1().source(self.frontier(), 0).is_none()
-                && !planted(Bug::DeadCheckpointAwaited)
-            {
+            if self.proposals.phase1().source(self.frontier(), 0).is_none() {
                 self.proposals.abandon_checkpoint(); // no acceptor that answers knows its pieces decided
             }
             // The acceptors that told of it may have died since: ask everybody again.
@@ -202,7 +199,7 @@ impl Proposer {
     /// Goes on with phase 1 as far as the answers allow.
     pub(super) fn continue_phase1(&mut self, now: Nanos, out: &mut Outbox) {
         let first_span = self.proposals.recover_until() == 0;
-        let may_rewind = now >= self.candidate.rewinds_at || planted(Bug::RewoundAtOnce);
+        let may_rewind = now >= self.candidate.rewinds_at;
         match self.proposals.prepared(may_rewind) {
             Preparation::Waits => {}
             Preparation::ReadsAnew => self.begin_phase1(now, out),
@@ -229,11 +226,7 @@ impl Proposer {
     /// Asks the acceptors that told of them for the batches of these instances.
     fn fetch_accepted(&mut self, missing: &[Range], out: &mut Outbox) {
         let turn = self.repairs.next_source() + 1;
-        let most = if planted(Bug::CandidateFloodsItself) {
-            RANGES_MAX
-        } else {
-            RANGES_MAX.min(self.catch_up.limit() as usize)
-        };
+        let most = RANGES_MAX.min(self.catch_up.limit() as usize);
         let wanted = || missing.iter().flat_map(|range| range.first..range.until).take(most);
         self.candidate.fetched_until = wanted().last().map_or(0, |last| last + 1);
         for acceptor in 0..self.acceptors.set.len() {

@@ -5,7 +5,6 @@ use super::super::notice::Notice;
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
 use super::{Nanos, Proposer};
-use crate::planted::{Bug, planted};
 use wire::Role;
 
 /// A leader that heard no client does not try again for so many suspicion times, unless it hears
@@ -36,8 +35,8 @@ impl Proposer {
         if !has_work {
             self.fitness.progress = now;
         }
-        let alone = !self.hears_majority(now, suspect) && now >= suspect && !planted(Bug::HalfDeafLeader);
-        let stuck = now.saturating_sub(self.fitness.progress) >= suspect && !planted(Bug::HalfDeafLeader);
+        let alone = !self.hears_majority(now, suspect) && now >= suspect;
+        let stuck = now.saturating_sub(self.fitness.progress) >= suspect;
         if alone || stuck {
             self.become_unfit(now, Notice::Unfit, out);
         } else if self.election.sleeps() {
@@ -71,9 +70,7 @@ impl Proposer {
         let is_stuck = self.stage() == Stage::Leading
             && now.saturating_sub(self.fitness.progress) >= self.setup.suspect / 4;
         let mut heard = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
-        is_stuck
-            && !planted(Bug::DecidedVoteAwaited)
-            && heard.any(|said| said.at > self.fitness.progress && said.complete_until > self.frontier())
+        is_stuck && heard.any(|said| said.at > self.fitness.progress && said.complete_until > self.frontier())
     }
 
     fn become_unfit(&mut self, now: Nanos, why: Notice, out: &mut Outbox) {

@@ -6,7 +6,6 @@ use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
 use super::askers::{Askers, Service};
 use super::{CAMPAIGN, FLOW, Nanos, Proposer, RETRANSMIT};
-use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::{Ballot, Packet, Role, flags};
 
@@ -91,18 +90,14 @@ impl Proposer {
         }
         if self.election.is_led() {
             self.candidate.was_cut_off = false;
-        } else if follows
-            && !self.hears_majority(now, self.setup.suspect)
-            && !planted(Bug::SecondReturnsAsRival)
-        {
+        } else if follows && !self.hears_majority(now, self.setup.suspect) {
             self.notice_cut_off(now); // also if another follower, cut off with this one, should lead
         }
         let service = self.follower.askers.look(now, !follows);
         if service >= Service::Slow && follows {
             self.heartbeat(To::Group(Role::Proposer), flags::WAITING, out);
         }
-        let follows_blindly = planted(Bug::DeafLeaderFollowed) || planted(Bug::HalfDeafLeader);
-        if service == Service::None && waits && !follows_blindly {
+        if service == Service::None && waits {
             self.election.depose(now, out);
             self.follower.askers.begin(now);
         }

@@ -18,7 +18,6 @@ use super::super::submit_queue::{AckLimits, SubmitQueue};
 use super::sendings::Sendings;
 use super::{FLOW, HeardAcceptor, IDLE, Nanos, Proposer, RETRANSMIT, Setup};
 use crate::limits::{ACCEPTORS_MAX, ACK_DELAY, MS, NAGLE_INSTANCES, VOTES_GATHER};
-use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, MIGRATION, Packet, Role, flags};
 
@@ -304,7 +303,7 @@ impl Proposer {
     /// Nothing new has carried the watermark for a while.
     pub(super) fn tell_idle(&mut self, out: &mut Outbox) {
         self.leader.idle_timer_set = false;
-        if !planted(Bug::NoTailRepair) && self.leads() && self.leader.sent_until == self.frontier() {
+        if self.leads() && self.leader.sent_until == self.frontier() {
             self.leader.told_watermark.1 += 1;
             self.watermark(To::Group(Role::Acceptor), 0, out);
         }

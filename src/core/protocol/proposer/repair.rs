@@ -8,7 +8,6 @@ use super::super::safety::ballots::Stage;
 use super::super::safety::ranges::RangeSet;
 use super::{HeardAcceptor, NEARLY, Nanos, Proposer};
 use crate::limits::{ACCEPTORS_MAX, CATCH_UP_MAX, MS, REPAIR_BURST};
-use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::{Ballot, Body, Fetch, Packet, RangeRecord, Role};
 use zerocopy::IntoBytes;
@@ -123,8 +122,7 @@ impl Proposer {
     pub(super) fn repair(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
         let Body::CatchUp(_, ranges) = packet.body else { return };
         // A rewind may not end before an acceptor has got an older instance from another one.
-        if self.stage() != Stage::Leading && (!self.is_between_spans() || planted(Bug::NoRepairsBetweenSpans))
-        {
+        if self.stage() != Stage::Leading && !self.is_between_spans() {
             return;
         }
         if packet.sender.role == Role::Acceptor

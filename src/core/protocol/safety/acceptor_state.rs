@@ -22,7 +22,6 @@ use super::memory::Memory;
 use super::store::{Store, StoreRefusal};
 use crate::journal::OldBatches;
 use crate::limits::REACH;
-use crate::planted::{Bug, planted};
 use crate::protocol::outbox::{Outbox, To};
 use crate::protocol::safety::ranges::RangeSet;
 use crate::protocol::{Nanos, Setup};
@@ -158,7 +157,7 @@ impl AcceptorState {
         let complete = self.complete.max(self.complete_elsewhere);
         let reach = complete.saturating_add(self.reach);
         // A watermark lies one past the last instance that it covers.
-        let last = |watermark: u64| watermark.saturating_sub((!planted(Bug::WatermarkOutOfReach)).into());
+        let last = |watermark: u64| watermark.saturating_sub(1);
         let (until, most) = match packet.body {
             Body::Phase2a(body, _) => (last(body.decided_until.get()).max(body.instance.get()), reach),
             Body::Watermark(body) => (last(body.decided_until.get()), reach),
@@ -166,7 +165,7 @@ impl AcceptorState {
             Body::Checkpoint(body) => (CheckpointPlace::oldest(body).map_or(0, |oldest| oldest.at), complete),
             _ => return true,
         };
-        if until <= most || planted(Bug::FarAheadStored) {
+        if until <= most {
             return true;
         }
         self.known = self.known.max(complete);
@@ -202,7 +201,7 @@ impl AcceptorState {
 
     /// The acceptor does not know what it accepted below this instance. 0: it knows everything.
     pub fn blind_until(&self) -> u64 {
-        let sees = self.complete >= self.membership.blind_until() || planted(Bug::NotBlind);
+        let sees = self.complete >= self.membership.blind_until();
         if sees { 0 } else { self.membership.blind_until() }
     }
 
@@ -216,7 +215,7 @@ impl AcceptorState {
         assert!(ballot >= self.promised, "a promise never falls");
         assert!(self.membership.is_member(), "only a member promises");
         if ballot > self.promised {
-            if let Some(journal) = out.journal().filter(|_| !planted(Bug::PromiseNotPersisted)) {
+            if let Some(journal) = out.journal() {
                 journal.promised(ballot);
             }
             self.promised = ballot;
@@ -247,7 +246,7 @@ impl AcceptorState {
     /// A 1a came [Lamport01 §2.2, phase 1 (b)]. Promises its ballot if that is allowed, and tells
     /// `to` what was accepted from this instance on. Returns whether it did.
     pub fn prepare(&mut self, ballot: Ballot, first: u64, to: To, out: &mut Outbox) -> bool {
-        if ballot < self.promised || planted(Bug::PromiseOnce) && ballot <= self.promised {
+        if ballot < self.promised {
             return false;
         }
         self.promise(ballot, out);
@@ -257,11 +256,7 @@ impl AcceptorState {
         }
         // What it does not hold it cannot tell. So its promise does not count before the proposer
         // knows that part of the log, from repairs or a checkpoint.
-        let unheld = if first < self.store.held_from() && !planted(Bug::TrimmedIsNothing) {
-            self.store.held_from()
-        } else {
-            0
-        };
+        let unheld = if first < self.store.held_from() { self.store.held_from() } else { 0 };
         let lives = self.membership.lives().records();
         let body = Phase1b {
             ballot: ballot.into(),
@@ -281,7 +276,7 @@ impl AcceptorState {
     /// Whether it refuses a 2a of this ballot, because it has promised a higher one [Lamport01 §2.2,
     /// phase 2 (b)].
     pub fn refuses(&self, ballot: Ballot) -> bool {
-        ballot < self.promised && !planted(Bug::AcceptBelowPromise)
+        ballot < self.promised
     }
 
     /// Accepts the batch of a 2a, unless it refuses the ballot.
@@ -416,8 +411,12 @@ impl AcceptorState {
     /// A copy of what it accepted for an instance.
     pub fn copy(&self, instance: u64) -> Option<BatchCopy<'_>> {
         let accepted = self.store.get(instance)?;
-        let decided = accepted.decided || planted(Bug::UndecidedRepairs);
-        Some(BatchCopy { instance, ballot: accepted.ballot, decided, batch: accepted.bytes })
+        Some(BatchCopy {
+            instance,
+            ballot: accepted.ballot,
+            decided: accepted.decided,
+            batch: accepted.bytes,
+        })
     }
 
     /// A copy of what an instance decided, as it was read from the disk.
@@ -455,9 +454,7 @@ impl AcceptorState {
             // Earlier frames may go, so this one repeats what they say of anything else.
             self.written_kept_from = self.store.kept_from();
             journal.promised(self.promised);
-            if !planted(Bug::MembershipDeleted) {
-                journal.standing(&self.membership.standing());
-            }
+            journal.standing(&self.membership.standing());
             journal.trimmed(self.written_kept_from);
         }
         journal.records() > 0

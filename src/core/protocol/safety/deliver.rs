@@ -6,7 +6,6 @@ use super::log_state::{LogState, UnfinishedValues, empty};
 use super::output::LineOutput;
 use super::succession::{self, LogPhase};
 use super::value_list::{Position, ValueList, ValueOrigin};
-use crate::planted::{Bug, planted};
 use crate::protocol::safety::sessions::{self, EntryVerdict, Sessions};
 use crate::pure_std::io::Write;
 use wire::{Batch, Entry, MIGRATION};
@@ -59,9 +58,7 @@ impl Deliver {
     /// Goes on from a checkpoint.
     pub fn resume(&mut self, state: LogState) {
         self.sessions = state.sessions;
-        if !planted(Bug::UnfinishedForgotten) {
-            self.tails = state.unfinished;
-        }
+        self.tails = state.unfinished;
     }
 
     /// See [`LogPhase::Expected`].

@@ -12,7 +12,6 @@ use super::succession::LogPhase;
 use super::value_list::{Position, ValueList};
 use super::window::{InstanceWindow, SlotLayout};
 use crate::limits::ACCEPTORS_MAX;
-use crate::planted::{Bug, planted};
 use crate::protocol::{Nanos, Outbox, Setup};
 use wire::{Body, Checkpoint, Packet};
 
@@ -210,9 +209,6 @@ impl LearnedLog {
         {
             self.read(place);
         }
-        if self.reader.is_some() && planted(Bug::TrimmedCheckpointAwaited) {
-            return None;
-        }
         self.kept_from[self.acceptors.index(acceptor)?] = body.kept_from.get();
         let without = self.kept_from.iter().filter(|kept_from| **kept_from > self.needed());
         (without.count() >= self.acceptors.majority()).then_some(body.kept_from.get())
@@ -253,9 +249,7 @@ impl LearnedLog {
                 Err(NoCheckpoint) => {}
             }
             self.reader = None;
-            if !planted(Bug::GapPassedOver) {
-                self.window.go_to(next);
-            }
+            self.window.go_to(next);
             return true;
         }
         let (tail, held) = (self.window.tail(instance), self.window.memory());

@@ -1,7 +1,6 @@
 //! The end of a turn: what must not be forgotten is durable before any packet that says so leaves.
 
 use crate::journal::Frame;
-use crate::planted::{Bug, planted};
 use crate::protocol::outbox::Outbox;
 
 impl Outbox {
@@ -11,15 +10,6 @@ impl Outbox {
         persist: impl FnOnce(&mut Frame) -> Result<(), E>,
         send: impl FnOnce(&Outbox),
     ) -> Result<(), E> {
-        if planted(Bug::VoteBeforeFsync) {
-            send(self);
-            self.sent();
-            if let Some(frame) = self.journal().filter(|frame| frame.wanted()) {
-                persist(frame)?;
-                frame.clear();
-            }
-            return Ok(());
-        }
         if let Some(frame) = self.journal().filter(|frame| frame.wanted()) {
             persist(frame)?;
             frame.clear();

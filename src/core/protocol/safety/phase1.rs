@@ -14,7 +14,6 @@ use alloc::vec;
 
 use super::quorum::{Acceptors, Lives};
 use crate::limits::ACCEPTORS_MAX;
-use crate::planted::{Bug, planted};
 use core::net::SocketAddr;
 use wire::{Ballot, Phase1b, Run};
 
@@ -109,7 +108,7 @@ impl Phase1 {
             let (range, ballot) = (run.range(), run.ballot.get());
             for instance in range.first.max(self.from)..range.until.min(end) {
                 let best = &mut self.best[(instance - self.from) as usize];
-                if ballot > best.0 || planted(Bug::ValueByArrival) && ballot != best.0 {
+                if ballot > best.0 {
                     *best = (ballot, 1 << acceptor);
                 } else if ballot == best.0 {
                     best.1 |= 1 << acceptor;

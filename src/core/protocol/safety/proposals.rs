@@ -22,7 +22,6 @@ use super::quorum::{Acceptors, Lives, lives};
 use super::ranges::first_ranges;
 use super::sessions::{EntryVerdict, Session, Sessions};
 use super::window::{InstanceWindow, SlotLayout, VoteNews};
-use crate::planted::{Bug, planted};
 use crate::protocol::Setup;
 use core::net::SocketAddr;
 use wire::{BATCH_AT, Ballot, Batch, Body, Entry, Packet, Phase2a, RANGES_MAX, Range, Watermark};
@@ -466,9 +465,6 @@ impl Proposals {
             return true; // run once more after a rewind
         }
         self.applied += 1;
-        if planted(Bug::CheckpointEarly) {
-            self.begin_checkpoint();
-        }
         let (_, batch) = self.window.get(instance).expect("what was decided is held");
         self.state.instance(batch, self.window.tail(instance), each);
         self.begin_checkpoint();

@@ -8,7 +8,6 @@ use alloc::boxed::Box;
 use alloc::vec;
 
 use crate::limits::{ACCEPTORS_MAX, VOTES_CROWDED};
-use crate::planted::{Bug, planted};
 use wire::{Ballot, RANGES_MAX, Range};
 use zerocopy::byteorder::big_endian::U64;
 
@@ -83,7 +82,7 @@ impl Lives {
 
     /// Whether this life of an acceptor is known to be over.
     pub fn over(&self, acceptor: usize, life: u64) -> bool {
-        life < self.0[acceptor] && !planted(Bug::DeadLivesCount)
+        life < self.0[acceptor]
     }
 
     /// Somebody knows of this life of an acceptor. Returns whether it is news.
@@ -126,7 +125,7 @@ struct LatestVotes {
 
 impl LatestVotes {
     fn range_at(&self, ballot: Ballot, instance: u64) -> Option<Range> {
-        if self.ballot != ballot && !planted(Bug::VotesWithoutBallot) {
+        if self.ballot != ballot {
             return None;
         }
         let at = self.ranges.partition_point(|range| range.until <= instance);
@@ -188,8 +187,6 @@ impl VoteTally {
         ranges: impl Iterator<Item = Range>,
     ) -> bool {
         let life = self.lives.of(acceptor);
-        let packets = planted(Bug::QuorumCountsPackets);
-        let acceptor = if packets { sequence as usize % self.votes.len() } else { acceptor };
         let votes = &mut self.votes[acceptor];
         let older = votes.heard && incarnation == votes.incarnation && sequence <= votes.sequence;
         if older || ballot < votes.ballot {

@@ -9,7 +9,6 @@ use alloc::vec::Vec;
 use super::succession::{Ancestors, LogPhase};
 use super::value_list::Position;
 use crate::limits::{PARTIAL_MAX, SESSIONS, STATE_MAX, VALUE_MAX};
-use crate::planted::{Bug, planted};
 use core::cmp::Ordering;
 use wire::{AckRecord, Batch, Entry, MIGRATION, SessionStatus, Successor};
 use zerocopy::FromZeros;
@@ -105,12 +104,7 @@ impl Sessions {
     pub fn resume(&mut self, client: u16, session: Session) {
         self.partial += session.partial as usize;
         self.make_slot(client);
-        if session.partial > 0 || !planted(Bug::SessionsForgotten) {
-            self.table[slot(client)] = session;
-        }
-        if planted(Bug::ValuesForgotten) {
-            self.table[slot(client)].values = 0;
-        }
+        self.table[slot(client)] = session;
     }
 
     /// Whether no client has submitted anything.
@@ -138,7 +132,6 @@ impl Sessions {
             }
             _ => LogPhase::Open,
         };
-        let sessions = if planted(Bug::SessionsEnded) { Sessions::default() } else { sessions };
         *self = Sessions { phase, instance, end: Position::START, origin: Some(origin), ..sessions };
         self.partial -= self.get(MIGRATION).partial as usize;
         self.resume(MIGRATION, own);
@@ -189,11 +182,7 @@ impl Sessions {
             return EntryVerdict::Checkpoint;
         }
         let migrates = entry.client == MIGRATION;
-        let is_open = match self.phase {
-            LogPhase::Open => true,
-            LogPhase::Ended { .. } => planted(Bug::EndIgnored),
-            _ => false,
-        };
+        let is_open = matches!(self.phase, LogPhase::Open);
         if !is_open && !migrates {
             if let LogPhase::Expected { behind, reserved: false } = self.phase {
                 // Clients are served, and no log has gone on here.
@@ -219,9 +208,6 @@ impl Sessions {
         }
         if session.ended {
             return EntryVerdict::Ended;
-        }
-        if planted(Bug::DeliveredTwice) && entry.number < session.next {
-            return EntryVerdict::Deliver { fresh: false };
         }
         if entry.number != session.next {
             return if entry.number < session.next { EntryVerdict::Duplicate } else { EntryVerdict::Gap };

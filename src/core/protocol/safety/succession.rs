@@ -20,7 +20,6 @@ use alloc::vec::Vec;
 use super::log_state::{LogState, UnfinishedValues};
 use super::sessions::{EntryVerdict, Sessions};
 use super::value_list::Position;
-use crate::planted::{Bug, planted};
 use wire::{Entry, Layout, MIGRATION, PACKET_MIN, Successor, TRAILER_LEN};
 use zerocopy::byteorder::big_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -155,9 +154,7 @@ impl Command<'_> {
             (Command::Begin { origin, state }, LogPhase::Reserved | LogPhase::Expected { .. }) => {
                 let Some(state) = LogState::from_bytes(state, 1) else { return };
                 sessions.go_on(state.sessions, origin);
-                if !planted(Bug::UnfinishedEnded) {
-                    *unfinished = state.unfinished;
-                }
+                *unfinished = state.unfinished;
             }
             _ => {}
         }

@@ -2,7 +2,6 @@
 
 use super::AcceptorState;
 use crate::journal::OldBatches;
-use crate::planted::{Bug, planted};
 use crate::protocol::Nanos;
 use crate::protocol::safety::checkpoint::CheckpointPlace;
 use crate::protocol::safety::ranges::first_ranges;
@@ -16,7 +15,7 @@ impl AcceptorState {
             let trims = self.checkpoints.instance(self.complete, accepted.bytes, kept_from, volume);
             self.complete += 1;
             if let Some(oldest) = trims {
-                self.trim(if planted(Bug::TrimmedTooFar) { oldest.first } else { oldest.at });
+                self.trim(oldest.at);
             }
         }
     }
@@ -61,15 +60,12 @@ impl AcceptorState {
     /// before: the acceptor that told of it may lose its memory, and then this one must offer the checkpoint.
     fn begin_with_checkpoint(&mut self) {
         if let Some(wanted @ CheckpointPlace { at, .. }) = self.wanted
-            && (self.needed_for(wanted).rev().all(|instance| self.store.decided(instance))
-                || planted(Bug::TrimmedUnheld))
+            && self.needed_for(wanted).rev().all(|instance| self.store.decided(instance))
         {
             self.wanted = None;
             // It may have got the log before the checkpoint after all.
-            if at > self.complete || planted(Bug::CheckpointsDropped) {
-                self.forget_checkpoints();
-            }
             if at > self.complete {
+                self.forget_checkpoints();
                 self.trim(at);
                 self.complete = at;
             }
@@ -78,8 +74,7 @@ impl AcceptorState {
 
     /// The instances that it must hold before it can begin with this checkpoint.
     fn needed_for(&self, place: CheckpointPlace) -> core::ops::Range<u64> {
-        let first = if planted(Bug::TrimmedBeforeGap) { place.first } else { place.at };
-        first.max(self.complete)..place.until
+        place.at.max(self.complete)..place.until
     }
 
     /// Whether it stores a decided batch of this instance now, and not only later.
@@ -107,7 +102,7 @@ impl AcceptorState {
 
     /// From the first instance that it needs next, to the end of what it should ask for.
     pub fn gap(&self) -> Range {
-        match self.wanted.filter(|_| !planted(Bug::CheckpointAskedAtOnce)) {
+        match self.wanted {
             Some(wanted) => {
                 let first = self.needed_for(wanted).find(|instance| !self.store.decided(*instance));
                 Range::new(first.unwrap_or(wanted.until), wanted.until)
@@ -119,7 +114,7 @@ impl AcceptorState {
     /// Instances below `until` that it does not know decided.
     pub fn missing(&self, until: u64) -> heapless::Vec<Range, RANGES_MAX> {
         let all = self.wanted.map_or(self.complete..until, |wanted| self.needed_for(wanted));
-        let all = all.take_while(|instance| *instance < until || planted(Bug::CheckpointAskedAtOnce));
+        let all = all.take_while(|instance| *instance < until);
         first_ranges(all.filter(|instance| !self.store.decided(*instance)))
     }
 }

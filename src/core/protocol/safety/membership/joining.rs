@@ -209,11 +209,6 @@ impl Membership {
         joined
     }
 
-    /// Is a member of a log without anybody's help. Only a planted bug does that.
-    pub(in crate::protocol) fn adopt(&mut self, log_id: u32) {
-        self.log_id = log_id;
-    }
-
     fn join(&mut self) -> Option<NewMember> {
         let logs = || self.answers.iter().flatten().map(|answer| answer.log_id);
         let log_id = logs().find(|log_id| self.helpers(*log_id) >= self.acceptors.helpers())?;

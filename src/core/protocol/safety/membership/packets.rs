@@ -1,7 +1,6 @@
 //! What acceptors tell each other of their memories.
 
 use super::NewMember;
-use crate::planted::{Bug, planted};
 use crate::protocol::Nanos;
 use crate::protocol::notice::{MembershipOrigin, Notice, Stop};
 use crate::protocol::outbox::{Outbox, To};
@@ -110,10 +109,6 @@ impl AcceptorState {
         if !latest && !counts {
             return (false, MembershipChange::None);
         }
-        if planted(Bug::EmptyDiskVotes) && !self.membership.is_member() && log_id != 0 {
-            self.membership.adopt(log_id);
-            return (false, self.become_member(MembershipOrigin::Founded, out));
-        }
         let change = match packet.body {
             Body::Join(join) => {
                 if let Some(at) = self.membership.place_of(packet) {
@@ -200,9 +195,7 @@ impl AcceptorState {
         }
         let Some((joiner, ballot, new)) = self.membership.help(at, join, self.promised()) else { return };
         if new {
-            if !planted(Bug::NoFence) {
-                self.promise_fence(ballot, out);
-            }
+            self.promise_fence(ballot, out);
             self.remember(out);
         }
         self.answer(question, joiner, ballot, 0, out);

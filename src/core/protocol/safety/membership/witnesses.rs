@@ -2,7 +2,6 @@
 
 use super::{Membership, NewMember, Offer};
 use crate::limits::ACCEPTORS_MAX;
-use crate::planted::{Bug, planted};
 use crate::protocol::Nanos;
 use crate::protocol::safety::quorum::{Lives, lives};
 use wire::{Join, Packet, Witness};
@@ -30,7 +29,7 @@ impl Membership {
     pub fn witness(&mut self, at: usize, join: &Join) -> Option<Witness> {
         let (log_id, own) = self.remembered()?;
         let (life, remembers) = (join.life.get(), join.remembers.get());
-        let whole = self.helped[at] <= remembers || planted(Bug::MemoryTrusted);
+        let whole = self.helped[at] <= remembers;
         if remembers == 0 || !whole || self.lives.over(at, life) {
             return None;
         }
@@ -96,6 +95,5 @@ impl Membership {
         let never_helped =
             others.filter(|(_, other)| other.as_ref().is_some_and(|o| o.helped.of(at) <= life));
         never_helped.count() + usize::from(self.helped[at] <= life) >= self.acceptors.witnesses()
-            || planted(Bug::DoubtersTrusted)
     }
 }
