@@ -9,8 +9,8 @@
 # At the end it prints a table and `N passed, N failed, N skipped`, and fails if a step failed. results-all/ (or RESULTS)
 # keeps what each step printed, beside the outputs of its processes.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 
 long='' quick='' shell=''
 for argument; do
@@ -163,6 +163,20 @@ checked() {
     beside "$*" 300 "$BASH" -c '"$1/$2" "${@:3}" && "$1/check_all.sh"' checked "$suite" "$1" "$scripts" "${@:2}"
 }
 
+# declared ci|long: the steps that scripts ask for themselves, in lines such as `# ci: checked 1000`. The first word is
+# `scenario`, `checked`, or `plain` for a script that takes no directory of role scripts. Its arguments follow.
+declared() {
+    local script words
+    while IFS=: read -r script _ words; do
+        read -ra words <<<"$words"
+        case ${words[0]} in
+        scenario | checked) "${words[0]}" "$script" "${words[@]:1}" ;;
+        plain) beside "$script ${words[*]:1}" 1800 "$suite/$script" "${words[@]:1}" ;;
+        *) beside "$script: unknown kind of step '${words[0]}'" 10 false ;;
+        esac
+    done < <(cd "$suite" && grep "^# $1: " -- *.sh */*.sh)
+}
+
 # --- what is needed -------------------------------------------------------------------------------------------------
 
 packages=()
@@ -190,7 +204,7 @@ fi
 
 # One profile serves lints, tests and the shell suite, so each crate is compiled once. It has debug assertions.
 test_build=(CARGO_INCREMENTAL=0 CFLAGS=-O0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_PROFILE_DEV_CODEGEN_UNITS=1
-    "RUSTC_WORKSPACE_WRAPPER=$suite/rustc.sh")
+    "RUSTC_WORKSPACE_WRAPPER=$suite/lib/rustc.sh")
 if [[ $shell ]]; then
     alone "build the program, if it is missing" 900 "$scripts/start.sh" build
 elif ! cargo --version >/dev/null 2>&1; then
@@ -226,9 +240,9 @@ fi
 if [[ $quick ]]; then
     :
 elif command -v shellcheck >/dev/null; then
-    # With -x it goes through lib.sh again for each script. Without, it cannot tell who declares and reads a variable.
+    # With -x it goes through lib/run.sh again for each script. Without, it cannot tell who declares and reads a variable.
     if [[ $long ]]; then sourced=-x; else sourced=--exclude=SC1091,SC2004,SC2034,SC2153,SC2154; fi
-    printf '%s\0' .ci/run scripts/*.sh scripts/debian/{postinst,prerm,postrm} paxos-tests/{,peers/}*.sh >"$base/scripts"
+    printf '%s\0' .ci/run scripts/*.sh scripts/debian/{postinst,prerm,postrm} paxos-tests/{,*/}*.sh >"$base/scripts"
     behind "shellcheck" 900 xargs -0 -n 1 -a "$base/scripts" shellcheck "$sourced"
 else
     skipped "shellcheck" "it is missing"
@@ -246,6 +260,7 @@ else
     beside "paxos sim --seeds 160" 600 "$paxos" -qq sim --from 48 --seeds 160
     beside "chaos.sh 20 2, unicast" 300 env DATA=0 CONF="$suite/unicast.conf" "$suite/chaos.sh" 20 2
     behind "run_bindings.sh" 900 env -u RUSTC_WORKSPACE_WRAPPER TIME_LIMIT=200 "$suite/run_bindings.sh" "$scripts"
+    declared ci
     scenario run_addresses.sh
     scenario run_unicast.sh
     checked run_migrate.sh 20000
@@ -296,6 +311,7 @@ if [[ $long ]]; then
     beside "chaos.sh 600" 900 "$suite/chaos.sh" 600
     beside "chaos.sh 300, IPv6 unicast" 600 env CONF="$suite/unicast6.conf" "$suite/chaos.sh" 300
     beside "chaos.sh 300, DATA=0" 600 env DATA=0 "$suite/chaos.sh" 300
+    declared long
     checked run.sh 100000
     checked run.sh 500000
     checked run_catch_up.sh 500000

@@ -11,14 +11,14 @@
 #
 # With the same SEED the plan is the same; `plan` in the results has it, `faults` what was made of it, and when.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
-# shellcheck source-path=SCRIPTDIR source=chaos_lib.sh
-. "$suite/chaos_lib.sh"
-# shellcheck source-path=SCRIPTDIR source=disk_lib.sh
-. "$suite/disk_lib.sh"
-# shellcheck source-path=SCRIPTDIR source=chaos_faults.sh
-. "$suite/chaos_faults.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/chaos.sh
+. "$suite/lib/chaos.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/disk.sh
+. "$suite/lib/disk.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/chaos_faults.sh
+. "$suite/lib/chaos_faults.sh"
 
 usage='usage: chaos.sh [SECONDS] [SEED], SECONDS (of faults) from 10 to 99999, SEED a number'
 run_seconds=${1:-60}

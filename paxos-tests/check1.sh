@@ -2,8 +2,8 @@
 # check1.sh [RESULTS]: same total order. The outputs of any two learners are prefixes of one another,
 # and the same to the last byte where both are complete.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=check_lib.sh
-. "$(dirname "$(readlink -f "$0")")/check_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/check.sh
+. "$(dirname "$(readlink -f "$0")")/lib/check.sh"
 begin_check 1 "$@"
 
 longest=${outputs[0]}

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # check2.sh [RESULTS]: every value a learner printed was proposed.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=check_lib.sh
-. "$(dirname "$(readlink -f "$0")")/check_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/check.sh
+. "$(dirname "$(readlink -f "$0")")/lib/check.sh"
 begin_check 2 "$@"
 
 sort -u -- "${inputs[@]}" >"$work/proposed"

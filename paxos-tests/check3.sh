@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # check3.sh [RESULTS]: every proposed value was printed by every learner; what was proposed twice, twice.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=check_lib.sh
-. "$(dirname "$(readlink -f "$0")")/check_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/check.sh
+. "$(dirname "$(readlink -f "$0")")/lib/check.sh"
 begin_check 3 "$@"
 
 sort -- "${inputs[@]}" >"$work/proposed"

@@ -2,8 +2,8 @@
 # check4.sh [RESULTS]: nothing was printed twice, and the values of each client are in the order it read them.
 # Both are only visible where no two input lines are equal, as generate.sh makes them.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=check_lib.sh
-. "$(dirname "$(readlink -f "$0")")/check_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/check.sh
+. "$(dirname "$(readlink -f "$0")")/lib/check.sh"
 begin_check 4 "$@"
 
 # One table holds for every value its file and line as one number; a value met is marked by the sign.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # check_chaos.sh [RESULTS]: what chaos.sh left, judged. RESULTS holds, of every start S of client C and learner L,
-#   clientC.S.sent    the last line: how many values it was given, c<C>-<S>-00000001 and on (long_values in chaos_lib.sh)
+#   clientC.S.sent    the last line: how many values it was given, c<C>-<S>-00000001 and on (long_values in lib/chaos.sh)
 #   clientC.S.acked   the last line: how many of them it said are decided; clientC.S.done is there if it ended with status 0
 #   learnL.S          what the learner printed; the last start of each was there to the end
 # Prints a line for each kind of violation, and one that says ok or names the kinds:
@@ -11,8 +11,8 @@
 #   lost        an acknowledged value is missing on a learner that was there to the end
 #   order       a value stands behind a later one of its client
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=chaos_lib.sh
-. "$(dirname "$(readlink -f "$0")")/chaos_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/chaos.sh
+. "$(dirname "$(readlink -f "$0")")/lib/chaos.sh"
 
 results=${1:-${RESULTS:-$(dirname "$(readlink -f "$0")")/results}}
 work=$(mktemp -d)

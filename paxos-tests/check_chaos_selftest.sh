@@ -3,8 +3,8 @@
 # which learner 2 and client 2 were killed once, and names the violations that must be found, no more and no fewer.
 # And is a plan of chaos.sh a function of its seed, with every kind of fault in it?
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=chaos_lib.sh
-. "$(dirname "$(readlink -f "$0")")/chaos_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/chaos.sh
+. "$(dirname "$(readlink -f "$0")")/lib/chaos.sh"
 
 here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d)

@@ -15,16 +15,16 @@
 #   JOBS     cells that run side by side (default: 6 for each core, for most of the time they wait)
 #   RESULTS  where the cells leave logs and outputs (default: results-mishaps)
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
-# shellcheck source-path=SCRIPTDIR source=chaos_lib.sh
-. "$suite/chaos_lib.sh"
-# shellcheck source-path=SCRIPTDIR source=disk_lib.sh
-. "$suite/disk_lib.sh"
-# shellcheck source-path=SCRIPTDIR source=chaos_faults.sh
-. "$suite/chaos_faults.sh"
-# shellcheck source-path=SCRIPTDIR source=mishaps_faults.sh
-. "$suite/mishaps_faults.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/chaos.sh
+. "$suite/lib/chaos.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/disk.sh
+. "$suite/lib/disk.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/chaos_faults.sh
+. "$suite/lib/chaos_faults.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/mishaps_faults.sh
+. "$suite/lib/mishaps_faults.sh"
 
 usage='usage: mishaps.sh [--markdown] [--runs N], or mishaps.sh FAULT TARGET'
 suspect=1000            # ms, the suspicion time of the clusters

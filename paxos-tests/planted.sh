@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# planted.sh [SECONDS] [BUG...]: let the simulator look for planted bugs, and print the table of docs/planted.md.
+# planted.sh [SECONDS] [BUG...]: let the simulator look for planted bugs, and print the table of docs/internals/planted.md.
 # planted.sh --sample COUNT:     look for a few of them with the debug build. Each commit gets others; CI does this.
 #
 # The first form builds a program with the bugs of src/core/planted.rs and of planted.patch. It gives each bug, or each one that
@@ -31,10 +31,10 @@ names() { sed -n 's/^    [A-Za-z0-9]* = "\([a-z0-9-]*\)",$/\1/p' "$1"; }
 missed=0
 if [[ ${1-} == --sample ]]; then
     [[ ${2-} =~ ^[1-9][0-9]*$ ]] || usage
-    patch -s -p1 --dry-run <paxos-tests/planted.patch # it must keep up with the code
+    patch -s -p1 --dry-run <paxos-tests/planted/planted.patch # it must keep up with the code
     paxos=${PAXOS_BIN:-target/debug/paxos} limit=120
     # A debug build is slow, so it gets the bugs that the table lists with less than a second.
-    mapfile -t quick < <(grep '| 0\.[0-9] |' docs/planted.md | cut -d '`' -f 2 | grep -Fxf <(names src/core/planted.rs))
+    mapfile -t quick < <(grep '| 0\.[0-9] |' docs/internals/planted.md | cut -d '`' -f 2 | grep -Fxf <(names src/core/planted.rs))
     turn=$(git log -1 --format=%ct 2>/dev/null || date +%s)
     bugs=()
     for ((at = 0; at < $2; at++)); do bugs+=("${quick[(turn + at) % ${#quick[@]}]}"); done
@@ -44,7 +44,7 @@ else
     rm -rf -- "$work/source"
     mkdir "$work/source"
     git ls-files -z | xargs -0 cp -p --parents -t "$work/source"
-    patch -s -p1 -d "$work/source" <paxos-tests/planted.patch
+    patch -s -p1 -d "$work/source" <paxos-tests/planted/planted.patch
     RUSTFLAGS="${RUSTFLAGS-} --cfg planted -A unused_parens" \
         cargo build --release --quiet --manifest-path "$work/source/Cargo.toml" --target-dir "$work"
     paxos=$work/release/paxos

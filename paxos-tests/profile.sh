@@ -41,4 +41,4 @@ of() { grep -o "\"$1\":[^,}]*" "$work/run" | head -n 1 | cut -d: -f2; }
 echo "${arguments[*]}: $(of values_per_s | cut -d. -f1) values/s; ns of CPU time per value:"
 echo
 perf script -i "$work/samples" -F pid,ip,sym 2>/dev/null |
-    awk -v ns_per_sample=$((1000000000 / rate)) -v values="$(of values)" -f "$here/profile.awk" "$work/processes" -
+    awk -v ns_per_sample=$((1000000000 / rate)) -v values="$(of values)" -f "$here/lib/profile.awk" "$work/processes" -

@@ -3,8 +3,8 @@
 # the learners print nothing, the clients do not end; then they are told to end and must say that they failed.
 # The learners' outputs stay empty, so this run judges itself and the checks are not for it.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_1acceptor.sh DIR N [SECONDS], where DIR holds the role scripts and N is the number of values per client'
 begin "$@"
 window=${3:-5}

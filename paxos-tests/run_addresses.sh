@@ -5,8 +5,8 @@
 # end, and every value must be on both learners. In the end acceptor 2 is killed: what client 2 submits needs the memory of
 # the two acceptors that moved.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_addresses.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 required=1

@@ -2,8 +2,8 @@
 # run_bindings.sh DIR: installs the library for C and the package for Python, as a user would, below target/bindings. Then
 # counters in C, Python and Rust count together, and bindings.py asks the package what the Rust tests ask the library.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_bindings.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 root=$(dirname "$suite")
@@ -47,5 +47,5 @@ table() { "$python" table.py 14 "$CONF" "$@"; }
 table 'CREATE TABLE pets (name TEXT)' "INSERT INTO pets VALUES ('cat')" nonsense >/dev/null
 [[ $(table 'SELECT * FROM pets') == '[["cat"]]' ]] || problem "the table has other rows"
 
-"$python" "$suite/bindings.py" "$CONF" "$RESULTS" 2>>logs/bindings.log || problem "bindings.py failed; see logs/bindings.log"
+"$python" "$suite/lib/bindings.py" "$CONF" "$RESULTS" 2>>logs/bindings.log || problem "bindings.py failed; see logs/bindings.log"
 finish

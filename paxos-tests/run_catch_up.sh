@@ -2,8 +2,8 @@
 # run_catch_up.sh DIR N: learner 2 starts when the N values of client 1 are decided; client 2 starts when learner 2 has
 # printed its first value, or after 2 s.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_catch_up.sh DIR N, where DIR holds the role scripts and N is the number of values per client'
 begin "$@"
 

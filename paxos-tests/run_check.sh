@@ -3,8 +3,8 @@
 # finds nothing wrong with them; the other commands tell what happened. With one payload, one vote or one watermark of the
 # same recording forged, `wire check` finds it.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_check.sh DIR N, where DIR holds the role scripts and N, from 5000 and even, is the number of values per client'
 forge=${FORGE_BIN:-$suite/../target/release/examples/forge}
 command -v tcpdump >/dev/null || command -v tshark >/dev/null || skip "tcpdump and tshark are missing"

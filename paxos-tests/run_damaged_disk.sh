@@ -3,8 +3,8 @@
 # beginning of its log changes, and it starts again: it remembers everything else, finds the damage, and has the value from the
 # others. Then acceptor 3 ends, and what client 2 sends needs the vote of acceptor 1.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_damaged_disk.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 begin "$@" 1400 # 84 MB, more than one segment

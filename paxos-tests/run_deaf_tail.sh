@@ -3,8 +3,8 @@
 # when they hear again, these arrive though nobody sends any more values. Every process has a network namespace of its own,
 # joined by one bridge; CONF gets the line `interface eth0`, so this run is not for programs that do not know it.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_deaf_tail.sh DIR N, where DIR holds the role scripts and N is the number of values per client'
 required=1
 begin "$@"

@@ -2,8 +2,8 @@
 # run_dissector.sh DIR N: what tshark records of a plain run on loopback, the installed output of `wire dissector` shows
 # as `wire dump` does: as many packets of each kind, the batch of each instance, and nothing malformed.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_dissector.sh DIR N, where DIR holds the role scripts and N is the number of values per client'
 command -v tshark >/dev/null || skip "tshark is missing"
 [[ -x $wire ]] || skip "$wire is missing; cargo build --release --workspace builds it"

@@ -5,8 +5,8 @@
 # examined side by side, some at a time.
 # shellcheck disable=SC2016 # the backquotes are those of findings
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_doctor.sh DIR, where DIR holds the role scripts'
 required=1
 begin "${1-}" 1

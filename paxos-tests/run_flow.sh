@@ -2,8 +2,8 @@
 # run_flow.sh DIR N: what tcpdump records of a plain run on loopback, `wire stat` counts as `wire dump` shows it, and
 # `wire flow` draws: as a picture that is well-formed and as a page that works in a headless Chromium (flow_page.py).
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_flow.sh DIR N, where DIR holds the role scripts and N is the number of values per client, at most 100'
 for needed in tcpdump python3 chromium; do
     command -v $needed >/dev/null || skip "$needed is missing"
@@ -79,7 +79,7 @@ for line, told in zip(open(sys.argv[1]), map(json.loads, open(sys.argv[2]))):
 try flow.log "$wire" flow "$capture" --events 20000 --title "twenty <b>values</b> & more" -o "$RESULTS/flow.html"
 try picture.log "$wire" flow "$capture" -o "$RESULTS/flow.svg"
 python3 -c 'import sys, xml.dom.minidom; xml.dom.minidom.parse(sys.argv[1])' "$RESULTS/flow.svg" || problem "flow.svg is not well-formed XML"
-if ! timeout 180 python3 "$suite/flow_page.py" "$(command -v chromium)" "$RESULTS/flow.html" "$RESULTS/packets" "$RESULTS" >"$RESULTS/wrong" 2>"$RESULTS/logs/browser.log"; then
+if ! timeout 180 python3 "$suite/lib/flow_page.py" "$(command -v chromium)" "$RESULTS/flow.html" "$RESULTS/packets" "$RESULTS" >"$RESULTS/wrong" 2>"$RESULTS/logs/browser.log"; then
     while read -r line; do problem "the page: ${line:0:300}"; done < <(cat "$RESULTS/wrong"; tail -n 3 "$RESULTS/logs/browser.log")
 fi
 say "$packets packets, $values values; a page of $(($(stat -c %s "$RESULTS/flow.html") / 1024)) KiB works in Chromium"

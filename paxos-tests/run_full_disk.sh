@@ -4,10 +4,10 @@
 # others are enough. Then acceptor 3 ends: nothing that client 2 sends may be decided. Then there is space on the
 # disk again: everything is decided, without a restart. In the end acceptor 1 starts anew and remembers all.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
-# shellcheck source-path=SCRIPTDIR source=disk_lib.sh
-. "$suite/disk_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/disk.sh
+. "$suite/lib/disk.sh"
 usage='run_full_disk.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 required=1

@@ -3,8 +3,8 @@
 # N values each over SECONDS (default 3). They keep a log, and start again at once. A third learner, started when everything
 # is decided, must print what the others did, and `paxos log verify` must find nothing wrong with the logs.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_kill_acceptors.sh DIR N [SECONDS], where DIR holds the role scripts and N, from 8, is the number of values per client'
 begin "$@"
 ((n >= 8)) || die "usage: $usage"

@@ -7,8 +7,8 @@
 #   part 3: proposer 2 is killed at a quarter of it, so the rest is up to the one that returned. That it went on without
 #           the silence of a suspicion shows that it led again; the silence is reported.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_kill_leader.sh DIR N [SECONDS], where DIR holds the role scripts and N, from 12, is the number of values per client'
 begin "$@"
 ((n >= 12)) || die "usage: $usage"

@@ -2,8 +2,8 @@
 # run_late_acceptor.sh DIR N [SECONDS]: for so long (default 3) only one acceptor of three runs and nothing may be decided;
 # then a second comes, and everything that waited is decided.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_late_acceptor.sh DIR N [SECONDS], where DIR holds the role scripts and N is the number of values per client'
 begin "$@"
 window=${3:-3}

@@ -2,8 +2,8 @@
 # run_late_learner.sh DIR N: learner 2 starts when every value is decided and both clients are gone; with no traffic but
 # its own questions it prints everything.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_late_learner.sh DIR N, where DIR holds the role scripts and N is the number of values per client'
 begin "$@"
 

@@ -4,8 +4,8 @@
 # line of 1 MiB and one byte among them: it is refused by its number, the rest goes through, and the client says that it
 # failed. Lines repeat, so this run judges itself and the checks are not for it.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_lines.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 begin "$@" 1000

@@ -3,8 +3,8 @@
 # the run's own. LOSS is 30, 30% or 0.3. There is one loopback, so a datagram is lost for all receivers or none;
 # run_per_receiver_loss.sh draws for each.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_loss.sh DIR N LOSS, where DIR holds the role scripts, N is the number of values per client and LOSS is 30, 30% or 0.3'
 (($# == 3)) || set --
 required=1

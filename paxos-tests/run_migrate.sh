@@ -3,8 +3,8 @@
 # one cluster after the other: from 3 acceptors to 5, to others that seal and encrypt shorter packets, to a cluster without
 # multicast, and back to the first configuration. The old proposers and acceptors are stopped each time.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_migrate.sh DIR N [SECONDS], where DIR holds the role scripts and N is the number of values per client'
 begin "$@"
 ((ours)) || skip "other programs have no \`paxos migrate\`"

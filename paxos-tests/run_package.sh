@@ -7,8 +7,8 @@
 # Root only, and mmdebstrap, which fetches Debian's packages; nothing is installed on this machine. SUITE and SOURCES name another
 # release than this machine's, and a file in the manner of /etc/apt/sources.list that says where it is.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 root=$(dirname "$suite")
 ((EUID == 0)) || skip "only root can boot a Debian in namespaces"
 for tool in mmdebstrap unshare nsenter dpkg-deb; do
@@ -67,7 +67,7 @@ cp "$RESULTS"/{first,again,next}.deb "$debian/root/"
 cgroup=$cgroups/paxos-package-$$
 booted='' init=''
 
-# Called by lib.sh.
+# Called by lib/run.sh.
 # shellcheck disable=SC2317
 on_exit() {
     local ended=0
@@ -169,7 +169,7 @@ if [[ -s $RESULTS/logs/verify.log ]]; then problem "systemd-analyze verify: $(he
 [[ $(inside paxos check /etc/paxos/paxos.conf | wc -l) -ge 13 ]] || problem "the configuration is not understood"
 dpkg-deb -c "$RESULTS/first.deb" | awk '{ print $6 }' >"$RESULTS/contents"
 for file in man/man5/paxos.conf.5.gz man/man1/paxos.1.gz man/man1/paxos-learner.1.gz man/man1/wire-dump.1.gz bash-completion/completions/paxos \
-    zsh/vendor-completions/_wire fish/vendor_completions.d/paxos.fish doc/paxos/install.md doc/paxos/copyright; do
+    zsh/vendor-completions/_wire fish/vendor_completions.d/paxos.fish doc/paxos/start/install.md doc/paxos/copyright; do
     grep -qxF "./usr/share/$file" "$RESULTS/contents" || problem "the package lacks $file"
 done
 
@@ -299,7 +299,7 @@ say "upgraded from version $version of the wire to $((version + 1)): the other v
 inside dpkg -P paxos >>"$RESULTS/logs/dpkg.log" 2>&1 || problem "dpkg -P failed"
 [[ -z $(inside systemctl list-units --no-legend --state=active 'paxos-*') ]] || problem "units run without their package"
 files >"$RESULTS/files.after"
-# sysusers keeps what passwd and its kin were; the user and its directory stay, as docs/install.md says.
+# sysusers keeps what passwd and its kin were; the user and its directory stay, as docs/start/install.md says.
 if comm -13 "$RESULTS/files.before" "$RESULTS/files.after" | grep -vE '^. (etc/(passwd|group|shadow|gshadow)-|etc/\.pwd\.lock|var/lib/paxos(/.*)?)$'; then
     problem "the purge leaves files"
 fi

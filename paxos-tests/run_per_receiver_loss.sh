@@ -3,8 +3,8 @@
 # bridge as by a switch, and iptables dropping multicast datagrams on their way in, independently in each. LOSS is 30, 30%
 # or 0.3. CONF gets the line `interface eth0`, so this run is not for programs that do not know it.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_per_receiver_loss.sh DIR N LOSS, where DIR holds the role scripts, N is the number of values per client and LOSS is 30, 30% or 0.3'
 (($# == 3)) || set --
 required=1

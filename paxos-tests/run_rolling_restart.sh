@@ -3,8 +3,8 @@
 # SECONDS (default 6), one acceptor after the other, and then the leader, dies by kill -9 and starts again at once, round after
 # round until the clients are done. The next acceptor dies when the one before says that it knows again all that it forgot.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_rolling_restart.sh DIR N [SECONDS], where DIR holds the role scripts and N is the number of values per client'
 begin "$@"
 ((ours)) || skip "other programs do not say when an acceptor has caught up"

@@ -3,8 +3,8 @@
 # whose processes have a network namespace each: healthy; with a learner that hears nothing while N values are decided; with one
 # that is stopped; without a majority. Each is named. What is missing of tmux and Prometheus is left out, and said so.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_status.sh DIR N, where DIR holds the role scripts and N is the number of values per client'
 required=1
 begin "$@"

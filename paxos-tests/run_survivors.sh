@@ -3,8 +3,8 @@
 # killed with SIGKILL and started again, KILLS times, and every 25th time without its snapshot. At the end every number must be in the state exactly once, and all
 # states must be equal. Each program stops as soon as it sees a number twice or out of order.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_survivors.sh DIR KILLS, where DIR holds the role scripts'
 root=$(dirname "$suite")
 survivor=${SURVIVOR_BIN:-$root/target/debug/examples/survivor}

@@ -3,10 +3,10 @@
 # Its trace ends and says so, and nothing else does: all is decided. What is there of each trace can be read (by tshark too, if
 # it is there), and those that are not cut short have as many packets as their process counted.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
-# shellcheck source-path=SCRIPTDIR source=disk_lib.sh
-. "$suite/disk_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/disk.sh
+. "$suite/lib/disk.sh"
 usage='run_trace.sh DIR COUNT, where DIR holds the role scripts'
 (($# == 2)) || set --
 required=2

@@ -5,8 +5,8 @@
 # so much that the processes pass proposals on to each other, and meanwhile a second acceptor dies: the rest needs the new
 # one.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_unicast.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 required=1

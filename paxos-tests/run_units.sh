@@ -3,8 +3,8 @@
 # command lines, run as nobody without privileges, are a cluster that decides N values; the man pages are sound troff, one for each
 # command; shells take the completions. DIR is not used. run_package.sh does it all with a real systemd.
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib.sh
-. "$(dirname "$(readlink -f "$0")")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_units.sh DIR N, where DIR holds the role scripts and N is the number of values'
 root=$(dirname "$suite")
 for program in "$paxos" "$wire"; do
@@ -18,7 +18,7 @@ begin "$@"
 
 # The program where everybody may run it, and a place for what it writes, instead of those of an installation.
 place=$(mktemp -d)
-# shellcheck disable=SC2317 # called by lib.sh
+# shellcheck disable=SC2317 # called by lib/run.sh
 on_exit() { rm -rf -- "$place"; }
 chmod 755 "$place"
 mkdir "$place"/{bin,etc,state,units}

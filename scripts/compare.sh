@@ -14,8 +14,8 @@
 # name other programs than those that it finds or fetches. The whole takes about half an hour.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
-# shellcheck source-path=SCRIPTDIR source=../paxos-tests/lib.sh
-. "$here/../paxos-tests/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=../paxos-tests/lib/run.sh
+. "$here/../paxos-tests/lib/run.sh"
 # shellcheck source-path=SCRIPTDIR source=../paxos-tests/peers/start.sh
 . "$here/../paxos-tests/peers/start.sh"
 

@@ -4,8 +4,8 @@
 # Exit status 0 says that they did. A directory and ports of its own keep it clear of any other run.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
-# shellcheck source-path=SCRIPTDIR source=../paxos-tests/lib.sh
-. "$here/../paxos-tests/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=../paxos-tests/lib/run.sh
+. "$here/../paxos-tests/lib/run.sh"
 
 if (($# > 1)) || [[ ! ${1:-50000} =~ ^[1-9][0-9]{0,7}$ ]]; then
     echo "usage: demo.sh [N], where N is the number of values per client" >&2

@@ -28,7 +28,7 @@ build() {
         flock 9
         [[ $1 == always || ! -x $program ]] || exit 0
         cd "$root"
-        CARGO_TARGET_DIR=$target cargo build --release --bin paxos </dev/null >&2 9>&-
+        CARGO_TARGET_DIR=$target cargo build --release -p paxos --bin paxos </dev/null >&2 9>&-
     ) 9>"$target/.start.lock"
 }
 

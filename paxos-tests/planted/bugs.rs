@@ -2,7 +2,7 @@
 //!
 //! Each bug is one line beside the correct code, and stays off until `paxos sim --planted NAME` turns it
 //! on. Only debug builds and those with `--cfg planted` can do that. In a release build [`planted`] is
-//! the constant `false`. docs/planted.md says how soon each bug is found.
+//! the constant `false`. docs/internals/planted.md says how soon each bug is found.
 
 macro_rules! bugs {
     ($($(#[$doc:meta])* $bug:ident = $name:literal,)*) => {

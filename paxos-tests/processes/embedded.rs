@@ -180,5 +180,5 @@ fn without_a_cluster_nothing_is_decided_and_nobody_hangs() {
 fn the_guide_shows_the_example_as_it_is() {
     let indented = |line: &str| if line.is_empty() { "\n".into() } else { format!("    {line}\n") };
     let example: String = include_str!("../../docs/examples/counter.rs").lines().map(indented).collect();
-    assert!(include_str!("../../docs/embedding.md").contains(&example));
+    assert!(include_str!("../../docs/program/embedding.md").contains(&example));
 }

@@ -313,7 +313,9 @@ mod tests {
         let config = cbindgen::Config {
             language: cbindgen::Language::C,
             include_guard: Some("PAXOS_H".into()),
-            header: Some("/* Total-order broadcast. See docs/embedding.md. Made by cbindgen. */".into()),
+            header: Some(
+                "/* Total-order broadcast. See docs/program/embedding.md. Made by cbindgen. */".into(),
+            ),
             cpp_compat: true,
             documentation_style: cbindgen::DocumentationStyle::C99,
             usize_is_size_t: true,

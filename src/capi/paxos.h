@@ -1,4 +1,4 @@
-/* Total-order broadcast. See docs/embedding.md. Made by cbindgen. */
+/* Total-order broadcast. See docs/program/embedding.md. Made by cbindgen. */
 
 #ifndef PAXOS_H
 #define PAXOS_H

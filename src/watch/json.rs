@@ -1,4 +1,4 @@
-//! `paxos status --json`: the table as one object. `docs/watching.md` explains the fields.
+//! `paxos status --json`: the table as one object. `docs/operate/watching.md` explains the fields.
 
 use super::cluster::ClusterView;
 use super::process::ObservedProcess;
@@ -94,7 +94,7 @@ mod tests {
 
     #[test]
     fn the_documentation_names_each_field() {
-        let page = include_str!("../../docs/watching.md");
+        let page = include_str!("../../docs/operate/watching.md");
         let page = &page[page.find("## JSON").expect("it is there")..];
         let scene = Scene::healthy();
         let object = object(&scene.cluster, &scene.findings(), scene.now);

@@ -1,4 +1,4 @@
-//! The findings about a cluster: a function of what its processes report. `docs/watching.md`
+//! The findings about a cluster: a function of what its processes report. `docs/operate/watching.md`
 //! explains each kind.
 //!
 //! A problem needs attention now: values are not decided, are late, or may soon not be decided.
@@ -134,7 +134,7 @@ impl ClusterJudge<'_> {
                 if self.cluster.is_unicast {
                     format!(
                         "check that they are where {conf} says, and that the firewall of this host lets their answers in: \
-                         docs/unicast.md has a rule for that"
+                         docs/operate/unicast.md has a rule for that"
                     )
                 } else {
                     format!(

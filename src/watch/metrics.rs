@@ -212,7 +212,11 @@ impl MetricsPage {
         let live = |role: Role| (format!("role=\"{}\"", role.name()), cluster.live(role, now).count() as f64);
         self.gauge("paxos_processes", "Processes that are heard, by role.", Role::ALL.map(live));
         for (severity, name, help) in [
-            (Severity::Problem, "paxos_problem", "Findings of this kind; docs/watching.md explains each."),
+            (
+                Severity::Problem,
+                "paxos_problem",
+                "Findings of this kind; docs/operate/watching.md explains each.",
+            ),
             (Severity::Warning, "paxos_warning", "Findings of this kind that are no problem."),
         ] {
             let counts = KINDS.iter().filter(|(_, of)| *of == severity).map(|(kind, _)| {
@@ -318,8 +322,8 @@ mod tests {
         let page = told(&Scene::healthy());
         let typed = page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
         let there: BTreeSet<String> = typed.map(str::to_owned).collect();
-        assert_eq!(names(include_str!("../../docs/watching.md")), there);
-        let dashboard = include_str!("../../docs/grafana-dashboard.json");
+        assert_eq!(names(include_str!("../../docs/operate/watching.md")), there);
+        let dashboard = include_str!("../../docs/operate/grafana-dashboard.json");
         serde_json::from_str::<serde_json::Value>(dashboard).expect("it is JSON");
         let drawn = names(dashboard);
         assert!(drawn.len() > 10 && drawn.is_subset(&there), "{:?}", drawn.difference(&there));

@@ -45,7 +45,7 @@ pub mod sealing;
 pub mod tool;
 
 /// The page of all packets, made from their declarations.
-#[cfg_attr(doc, doc = "", doc = include_str!("../../docs/packets.md"))]
+#[cfg_attr(doc, doc = "", doc = include_str!("../../docs/reference/packets.md"))]
 pub mod packets {}
 
 pub use ballot::{Ballot, BallotField};

@@ -1,6 +1,6 @@
 //! What the fuzz targets do with their bytes. Each is a plain function that panics when something is wrong.
 //!
-//! `targets/` hands them what libFuzzer comes up with. `paxos-tests/fuzz.rs` includes this very file and
+//! `targets/` hands them what libFuzzer comes up with. `paxos-tests/fuzz/replay.rs` includes this very file and
 //! hands them what was found so far (`seeds/`), on a stable compiler with every `cargo test`. So nothing here
 //! may need more than the crates `wire`, `paxos`, `zerocopy` and `twox-hash`.
 

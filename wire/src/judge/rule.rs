@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// A rule that follows from the invariants in docs/architecture.md.
+/// A rule that follows from the invariants in docs/internals/architecture.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(usize)]
 pub enum Rule {

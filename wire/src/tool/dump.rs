@@ -48,7 +48,7 @@ pub enum DumpFormat {
     /// What `Display` of a [`crate::Packet`] prints, after the time and the addresses.
     #[default]
     Lines,
-    /// One object per line, see docs/wire-json.md.
+    /// One object per line, see docs/reference/wire-json.md.
     Json,
 }
 

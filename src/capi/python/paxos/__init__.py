@@ -1,7 +1,7 @@
 """Total-order broadcast: every learner gets the same values in the same order.
 
 A Client submits values, a Learner gets all of them, and a Replica applies them to a state machine. See
-docs/embedding.md. Timeouts are seconds; None never ends. All calls that wait let other threads run, and
+docs/program/embedding.md. Timeouts are seconds; None never ends. All calls that wait let other threads run, and
 have a form for asyncio.
 """
 

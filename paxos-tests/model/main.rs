@@ -1,23 +1,14 @@
 //! Visits every state of small clusters with the model checker `stateright`. The acceptor, its
 //! rejoin, its log, and the counts of promises and votes are the shipped ones.
 
-#[path = "model/learner.rs"]
 mod learner;
-#[path = "model/locals.rs"]
 mod locals;
-#[path = "model/packets.rs"]
 mod packets;
-#[path = "model/process.rs"]
 mod process;
-#[path = "model/properties.rs"]
 mod properties;
-#[path = "model/proposer.rs"]
 mod proposer;
-#[path = "model/reduction.rs"]
 mod reduction;
-#[path = "model/shape.rs"]
 mod shape;
-#[path = "model/world.rs"]
 mod world;
 
 use properties::*;

@@ -4,27 +4,16 @@
 //!
 //! `PAXOS_SEED=7` runs a single seed, and `PAXOS_SEEDS=5000` that many of each sweep.
 
-#[path = "roles/acceptors.rs"]
 mod acceptors;
-#[path = "roles/calm.rs"]
 mod calm;
-#[path = "roles/checkpoints.rs"]
 mod checkpoints;
-#[path = "roles/clients.rs"]
 mod clients;
-#[path = "roles/flow.rs"]
 mod flow;
-#[path = "roles/leaders.rs"]
 mod leaders;
-#[path = "roles/learners.rs"]
 mod learners;
-#[path = "roles/memory.rs"]
 mod memory;
-#[path = "roles/mistakes.rs"]
 mod mistakes;
-#[path = "roles/network.rs"]
 mod network;
-#[path = "roles/storms.rs"]
 mod storms;
 
 use paxos::sim::{self, Script, Story, World};

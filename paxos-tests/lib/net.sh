@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# The networks of the run scripts: namespaces, addresses, loss. lib.sh sources it.
-# shellcheck disable=SC2154 # lib.sh sets what is not set here
+# The networks of the run scripts: namespaces, addresses, loss. lib/run.sh sources it.
+# shellcheck disable=SC2154 # lib/run.sh sets what is not set here
 
 # Starts the script again where no other run, no other program's multicast and no rule of the host is met: in a network
 # namespace with nothing but its loopback, which vanishes with the last process in it. Root may make one, and so may

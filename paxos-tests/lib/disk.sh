@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# File systems of their own for acceptors, whose power can be cut and which can be filled. Sourced after lib.sh, never run.
+# File systems of their own for acceptors, whose power can be cut and which can be filled. Sourced after lib/run.sh, never run.
 # They are mounted in the mount namespace of the run, so that mounts and loop devices vanish with it, whatever ends it.
 
 declare -A disk_of=() # acceptor -> where its file system is mounted; nothing without loop mounts

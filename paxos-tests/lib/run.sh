@@ -9,7 +9,7 @@ export LC_ALL=C
 PATH=$PATH:/usr/sbin:/sbin
 me=${0##*/}
 arguments=("$@") # of the script
-suite=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
+suite=$(dirname "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")")
 SKIPPED=77 # exit status of a run that cannot be done here, as automake has it
 # The programs under test.
 # shellcheck disable=SC2034 # for those that source this
@@ -24,8 +24,8 @@ failed=0 ours=0 expected=0
 patience=3 # seconds that what is to end on SIGTERM has at the end, before it is killed
 deadline=0 poll=0.1 progress_at=0 grew_at=0 longest_silence=0
 
-# shellcheck source-path=SCRIPTDIR source=net_lib.sh
-. "$suite/net_lib.sh"
+# shellcheck source-path=SCRIPTDIR source=net.sh
+. "$suite/lib/net.sh"
 
 # --- talk -----------------------------------------------------------------------------------------------------------
 

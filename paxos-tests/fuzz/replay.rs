@@ -1,9 +1,9 @@
 //! What fuzzing found, again: every file of `fuzz/seeds/` goes through the same function that libFuzzer
-//! drives, and so do bytes of a generator with a fixed seed. How to fuzz on: see `README.md` beside this file.
+//! drives, and so do bytes of a generator with a fixed seed. How to fuzz on: see `paxos-tests/README.md`.
 //!
 //! `PAXOS_FUZZ=FILE cargo test --test fuzz roles` runs one file through one of the functions, nothing else.
 
-#[path = "fuzz/src/lib.rs"]
+#[path = "src/lib.rs"]
 mod bodies;
 
 use paxos::protocol::random::Random;
