@@ -1,0 +1,1 @@
+//! The decisions of a replicated state machine, without I/O.
