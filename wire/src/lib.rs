@@ -26,6 +26,7 @@
 pub mod address;
 mod ballot;
 mod batch;
+pub mod converted;
 mod header;
 #[cfg(feature = "judge")]
 #[cfg_attr(not(feature = "tool"), allow(dead_code, reason = "a check of captures asks for more"))]
