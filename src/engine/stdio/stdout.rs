@@ -1,6 +1,7 @@
 //! Standard output of a learner. It waits while the disk is full, and notices when its reader has
 //! gone.
 
+use paxos_core::protocol::safety::output::LineOutput;
 use polling::{Event, PollMode, Poller};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::fs::File;
@@ -62,6 +63,16 @@ impl Stdout {
         let gone = PollFlags::ERR | PollFlags::HUP | PollFlags::RDHUP | PollFlags::NVAL;
         let mut polled = [PollFd::new(&self.file, PollFlags::RDHUP)];
         poll(&mut polled, Some(&Timespec::default())).is_ok() && polled[0].revents().intersects(gone)
+    }
+
+    /// Prints the values of one turn. `held` is the memory that holds their batches.
+    pub fn print(
+        &mut self,
+        output: &LineOutput,
+        held: &[u8],
+        pause: impl FnMut(Duration) -> bool,
+    ) -> io::Result<Written> {
+        self.write_all(output.whole(held), pause)
     }
 
     /// Writes all pieces. While the output is blocked or its disk is full, `pause` waits for the
