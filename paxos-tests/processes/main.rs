@@ -7,21 +7,5 @@
 
 mod cluster;
 
-mod attack;
-mod bench;
-mod clients;
-mod crashes;
-mod data;
-mod embedded;
-mod hostile;
-mod learners;
-mod order;
-mod outsiders;
-mod replicas;
-mod sealed;
-mod sentences;
-mod strangers;
-mod supervised;
-mod trace;
-mod unicast;
-mod watching;
+// Every file in this folder is a module. Cargo does not notice a new one until you touch this file.
+automod::dir!("paxos-tests/processes");
