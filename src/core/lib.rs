@@ -1,15 +1,21 @@
-//! Everything that decides: the roles of the [`protocol`], and the format of the [`journal`].
+//! Everything that decides: the roles of the [`protocol`], the [`driver`] that runs their turns, and
+//! the format of the [`journal`].
 //!
 //! The crate is `no_std`, so the compiler keeps sockets, clocks, threads and files out of it. The
 //! engine and the simulator supply them.
 
 #![cfg_attr(not(test), no_std)]
 
+#[cfg(not(all(target_os = "linux", target_pointer_width = "64")))]
+compile_error!("paxos supports only 64-bit Linux");
+
 extern crate alloc;
 
+pub mod driver;
 pub mod journal;
 pub mod limits;
 pub mod protocol;
+pub mod replica;
 
 /// The few types that only `std` has. None of them can reach the system.
 mod pure_std {
@@ -18,6 +24,6 @@ mod pure_std {
     pub use std::hash::DefaultHasher;
 
     pub mod io {
-        pub use super::std::io::{Error, ErrorKind, Result, Write};
+        pub use super::std::io::{Error, ErrorKind, Read, Result, Write};
     }
 }

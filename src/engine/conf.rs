@@ -21,7 +21,9 @@ mod parse;
 mod tests;
 mod value;
 
+use crate::clock::nanos;
 use crate::net::interface::IpVersion;
+use paxos_core::driver::{Directory, ListedMember};
 use paxos_core::limits::CACHE;
 use std::fmt;
 use std::net::IpAddr;
@@ -204,6 +206,28 @@ impl Conf {
         &self.groups[role as usize - 1]
     }
 
+    /// The listed proposers and acceptors.
+    pub fn members(&self) -> impl Iterator<Item = (Role, &Member)> {
+        Role::GROUPS
+            .into_iter()
+            .flat_map(|role| self.group(role).members().iter().map(move |member| (role, member)))
+    }
+
+    /// Where the other processes are, in the order of [`Conf::members`]. Names are not resolved.
+    pub fn directory(&self) -> Directory {
+        let listed = self.members().map(|(role, member)| ListedMember {
+            role,
+            id: member.id,
+            address: member.ip().map(|ip| (ip, member.port).into()),
+        });
+        Directory {
+            multicast: self.groups.each_ref().map(Group::multicast),
+            members: listed.collect(),
+            heartbeat: nanos(self.heartbeat),
+            suspect: nanos(self.suspect),
+        }
+    }
+
     /// Whether all packets to groups are sent to each listener by itself.
     pub fn is_unicast(&self) -> bool {
         self.groups.iter().all(|group| group.multicast().is_none())
@@ -240,7 +264,12 @@ impl Conf {
 
     /// Whether the file names an interface.
     pub fn names_interface(&self) -> bool {
-        self.written.contains(&"interface")
+        self.has_line("interface")
+    }
+
+    /// Whether the file has a line with this key.
+    pub fn has_line(&self, key: &str) -> bool {
+        self.written.contains(&key)
     }
 
     /// Bytes of the IP and UDP headers.

@@ -1,9 +1,8 @@
 //! The reactor: one thread that takes one turn after another.
 //!
-//! A turn reads what waits at each socket, up to a bound, and hands it to the role. Then it fires
-//! due timers, lets the role act once, and sends everything that the role wants to send. Under load
-//! packets gather, so one system call carries many. An idle process acts on the first packet at
-//! once.
+//! A turn reads what waits at each socket, up to a bound, and takes the [`Driver`] through its
+//! steps. Under load packets gather, so one system call carries many. An idle process acts on the
+//! first packet at once.
 
 mod build;
 mod end;
@@ -24,21 +23,20 @@ use super::supervisor::Supervisor;
 use super::trace::{self, PacketTrace};
 use crate::conf::Conf;
 use crate::disk::files::Files;
-use crate::net::authenticator::Authenticator;
 use crate::net::batch::{BatchReceiver, BatchSender};
 use crate::net::endpoints::Endpoints;
 use crate::net::hearing::Hearing;
+use crate::net::key_file::KeyFile;
+use crate::net::lookup::Names;
 use crate::net::read_policy::{ReadBatchSize, WakePolicy};
 use crate::net::refusals::Refusals;
-use crate::net::roster::Roster;
 use crate::net::sockets;
-use crate::net::sources::Sources;
 use crate::stdio::stdin;
 use crate::stdio::stdout::{self, Stdout, Written};
+use paxos_core::driver::Driver;
 use paxos_core::journal::Journal;
 use paxos_core::limits::PIPE;
-use paxos_core::protocol::presence::{self, Presence};
-use paxos_core::protocol::{Nanos, Notice, Outbox, Process, Stop, listens_to};
+use paxos_core::protocol::{Nanos, Notice, Process, Stop, listens_to};
 use polling::{Event, Events, PollMode, Poller};
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -46,7 +44,6 @@ use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::time::Duration;
-use wire::sealing::Destination;
 use wire::{Layout, ProcessId, Role};
 
 // Keys of the poller. Sockets have their index, and stdin has `stdin::KEY`.
@@ -84,22 +81,14 @@ pub struct Reactor {
     signals: Option<UnixStream>,
     receiver: BatchReceiver,
     sender: BatchSender,
-    outbox: Outbox,
+    driver: Driver,
     /// Where a durable outbox's frames go.
     journal: Option<Journal<Files>>,
     /// The groups that have a socket of their own, in the order of these.
     groups: Vec<Role>,
-    /// By socket: what the packets are sealed for that it gets.
-    destinations: Vec<Vec<Destination>>,
-    roster: Roster,
-    /// How many copies of each proposal leave from here.
-    copies: usize,
+    names: Option<Names>,
     pub me: ProcessId,
     layout: Layout,
-    /// The longest packet of this configuration.
-    packet_max: usize,
-    /// How much of a receive buffer senders may fill.
-    space_max: usize,
     output: Option<Stdout>,
     /// When the role or the command wants the next turn.
     wake: Option<Nanos>,
@@ -114,12 +103,9 @@ pub struct Reactor {
     supervisor: Option<Supervisor>,
     /// The latest notice about this process's own state.
     state: Option<Notice>,
-    /// With a key: proves and decrypts packets.
-    authenticator: Option<Authenticator>,
-    /// Without a key: checks where packets come from.
-    sources: Sources,
-    /// Where packets are not sealed: who has answered this process.
-    presence: Option<Presence>,
+    key_file: Option<KeyFile>,
+    /// Holds a copy of a packet for the trace or the log, because decryption is in place.
+    scratch: Vec<u8>,
     /// That of the cluster in which it is now.
     conf: Conf,
     /// The process belongs to nobody else: it may use signals.
@@ -136,6 +122,11 @@ impl Reactor {
         stdout.watch(&self.poller, OUTPUT);
         self.output = Some(stdout);
         Ok(())
+    }
+
+    /// Prints delivered values to this output from now on.
+    pub fn print_to(&mut self, output: Stdout) {
+        self.output = Some(output);
     }
 
     /// Waits for this long. Returns false as soon as a signal asks this process to end.
@@ -182,8 +173,7 @@ impl Reactor {
 
     /// Before the first turn.
     pub fn start<R: Process>(&mut self, role: &mut R) {
-        self.tell_space(role);
-        role.start(self.clock.now(), &mut self.outbox);
+        self.driver.start(self.clock.now(), self.buffers(), role);
         if let Some(supervisor) = &mut self.supervisor {
             supervisor.ready(self.clock.now());
         }
@@ -202,9 +192,7 @@ impl Reactor {
         }
         self.stats.turns += 1;
         let now = self.clock.now();
-        if let Some(journal) = &mut self.journal {
-            role.journal_space(journal.room(), journal.volume());
-        }
+        self.driver.begin_turn(self.journal.as_mut(), role);
         let mut readable = 0_u32;
         for event in events.iter() {
             match event.key {
@@ -232,47 +220,25 @@ impl Reactor {
                 }
             }
         }
-        for timer in self.outbox.take_due_timers(now) {
-            match timer {
-                presence::TIMER => {
-                    if let Some(presence) = receive::presence(&mut self.authenticator, &mut self.presence) {
-                        presence.ask_all(now, &mut self.outbox);
-                    }
-                }
-                _ => role.timer(now, timer, &mut self.outbox),
-            }
+        if let Some(names) = &mut self.names {
+            names.serve(now, self.driver.roster_mut());
         }
-        if self.roster.next.is_some_and(|next| now >= next) {
-            self.roster.turn(now, &mut self.outbox);
-        }
-        let copies = self.roster.copies(now);
-        if copies != self.copies {
-            self.copies = copies;
-            self.tell_space(role);
-        }
-        let step = command(now, role);
-        role.turn(now, &mut self.outbox);
+        let step = self.driver.act(now, role, |role| command(now, role));
         if self.reporter.is_due(now) {
             self.report(now, role, 0);
         }
-        let mut again = self.outbox.take_again();
-        let reads = self.outbox.take_reads();
         match self.flush(now, role)? {
             Written::All => {}
             Written::Closed => return Ok(Some(End::OutputClosed)),
             Written::Interrupted => return self.finish(End::Signal, role).map(Some),
         }
-        if self.outbox.stopping() == Some(Stop::Moved) {
+        if self.driver.out.stopping() == Some(Stop::Moved) {
             return self.leave(now, role).map(|()| None);
         }
-        if let Some(stop) = self.outbox.stopping() {
+        if let Some(stop) = self.driver.out.stopping() {
             return self.finish(End::Role(stop), role).map(Some);
         }
-        // After the votes of this turn have left. What the role answers leaves with the next one.
-        if let Some((instances, journal)) = reads.zip(self.journal.as_mut()) {
-            role.old_batches(journal.read(instances), &mut self.outbox);
-            again = true;
-        }
+        let again = self.driver.end_turn(self.journal.as_mut(), role);
         self.wake = match step {
             _ if again => Some(now),
             NextTurn::Until(until) => Some(until),
@@ -307,7 +273,7 @@ impl Reactor {
 
     /// When the next turn is due, even if no packet comes.
     fn deadline(&mut self, now: Nanos) -> Nanos {
-        let timer = self.outbox.next_timer();
+        let timer = self.driver.deadline();
         let look = self.wake_policies.iter().filter_map(|policy| policy.look).min();
         let traced = self.trace.as_mut().and_then(PacketTrace::turn).map(|after| now + after);
         let alive = self.supervisor.as_ref().map(|supervisor| supervisor.next);
@@ -319,7 +285,7 @@ impl Reactor {
             alive,
             self.reporter.due(),
             self.endpoints.look_at,
-            self.roster.next,
+            self.names.as_ref().map(|names| names.next),
         ];
         until.into_iter().flatten().min().unwrap_or(Nanos::MAX)
     }
@@ -346,11 +312,8 @@ impl Reactor {
 
     /// Uses the keys that the file has now. If the file is wrong, nothing changes.
     fn reload_keys(&mut self) {
-        let (cluster, me) = (self.layout.cluster, self.me);
-        if let Some(sealer) =
-            self.authenticator.as_mut().and_then(|authenticator| authenticator.reload(cluster, me))
-        {
-            self.outbox.seal_with(sealer);
+        if let Some(keys) = self.key_file.as_mut().and_then(KeyFile::reload) {
+            self.driver.set_keys(keys);
         }
     }
 
@@ -361,10 +324,10 @@ impl Reactor {
         watch_sockets(&self.poller, self.endpoints.sockets())?;
         self.wake_policies.fill(WakePolicy::default());
         self.drops.fill(0);
-        self.destinations = destinations(self.me.role, &self.groups, self.endpoints.addresses().last());
         if let Some(address) = self.endpoints.addresses().last() {
-            role.address_changed(*address);
-            self.tell_space(role);
+            self.driver.set_address(*address, role);
+            self.driver.set_loopback(self.endpoints.interface.loopback);
+            self.driver.set_buffers(self.buffers(), role);
         }
         Ok(())
     }
@@ -383,7 +346,7 @@ impl Drop for Reactor {
         if let Some(stdout) = &self.output {
             stdout.unwatch(&self.poller);
         }
-        if let Some(Authenticator { hangups: Some(hangups), .. }) = &self.authenticator {
+        if let Some(KeyFile { hangups: Some(hangups), .. }) = &self.key_file {
             let _ = self.poller.delete(hangups);
         }
     }
@@ -412,15 +375,6 @@ fn unwatch(poller: &Poller, sockets: &[UdpSocket]) {
     for socket in sockets {
         let _ = poller.delete(socket);
     }
-}
-
-/// By socket of such a process: what the packets are sealed for that it gets. `groups`: those with a
-/// socket of their own. `own`: the address of the last socket, which gets all others.
-fn destinations(role: Role, groups: &[Role], own: Option<&SocketAddr>) -> Vec<Vec<Destination>> {
-    let unicast = listens_to(role).iter().filter(|group| !groups.contains(group));
-    let direct = own.map(|own| Destination::process(*own)).into_iter();
-    let direct = direct.chain(unicast.map(|group| Destination::group(*group))).collect();
-    groups.iter().map(|group| vec![Destination::group(*group)]).chain([direct]).collect()
 }
 
 /// The smallest receive buffer, in bytes as the kernel counts them.

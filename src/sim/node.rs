@@ -9,20 +9,19 @@ use super::failure::{Failure, hold};
 use super::packets::{PacketId, Packets};
 use super::stream::{Feed, Shape, Stream};
 use core::net::{Ipv4Addr, SocketAddr};
+use paxos_core::driver::roster::Roster;
+use paxos_core::driver::{Driver, DriverOptions, Inlet, Receipt, ReceiveBuffers};
 use paxos_core::journal::Journal;
 use paxos_core::limits::PACKET_COST;
 use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::client::Client;
 use paxos_core::protocol::learner::Learner;
-use paxos_core::protocol::presence::{self, Presence};
 use paxos_core::protocol::proposer::Proposer;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::value_list::Position;
-use paxos_core::protocol::{Nanos, Outbox, Process, Setup};
-use paxos_engine::net::roster::Roster;
-use wire::sealing::Sealer;
-use wire::{Ballot, Key, Keys, Layout, Packet, ProcessId, Refusal, Role};
+use paxos_core::protocol::{Nanos, Process, Setup, listens_to};
+use wire::{Ballot, Key, Keys, ProcessId, Refusal, Role};
 
 /// What a learner prints, and how.
 #[derive(Clone, Copy, Debug, Default)]
@@ -100,14 +99,18 @@ pub fn keys() -> Keys {
         .expect("a key reads its own line")
 }
 
-fn outbox(setup: &Setup) -> Outbox {
-    let mut out = Outbox::new(setup.layout, setup.me);
-    if setup.layout.is_sealed() {
+fn driver(setup: &Setup, roster: Roster, is_durable: bool) -> Driver {
+    let options = DriverOptions {
+        groups: if roster.is_unicast() { &[] } else { listens_to(setup.me.role) },
+        keys: setup.layout.is_sealed().then(keys),
         // Packets take another way out if they are encrypted, so some processes do each.
-        let encrypts = setup.seed.is_multiple_of(2);
-        out.seal_with(Sealer::new(keys().first(), setup.layout.cluster, setup.me, encrypts));
-    }
-    out
+        encrypts: setup.seed.is_multiple_of(2),
+        is_durable,
+        secret: setup.seed,
+    };
+    let mut driver = Driver::new(setup, roster, options);
+    driver.set_loopback(!driver.roster().is_unicast());
+    driver
 }
 
 /// A packet in a socket's receive buffer.
@@ -132,13 +135,6 @@ const SOCKETS: usize = 4;
 const TURN: Nanos = 2_000;
 const PER_PACKET: Nanos = 500;
 
-/// What a turn of a node amounted to.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Turned {
-    /// Timers that fired.
-    pub timers: u64,
-}
-
 pub struct Node {
     pub me: ProcessId,
     /// Where it can be reached.
@@ -146,12 +142,11 @@ pub struct Node {
     /// Which (role, id) it is, counted from 0.
     pub place: usize,
     pub actor: Actor,
-    pub out: Outbox,
+    pub driver: Driver,
     /// Of an acceptor that keeps a log on a disk.
     pub journal: Option<Journal<Disk>>,
     pub clock: DriftingClock,
     sockets: [Socket; SOCKETS],
-    layout: Layout,
     /// Packets that a turn reads from a socket at most.
     read_max: usize,
     space: u32,
@@ -178,10 +173,8 @@ pub struct Node {
     pub bond: Bond,
     /// The order goes on in another cluster, and it waits for that one.
     pub leaves: bool,
-    /// Who has answered it, as in the reactor.
-    presence: Presence,
-    /// Who gets copies, if there is no multicast.
-    pub roster: Option<Roster>,
+    /// The packet that is being read. Receivers share the original, and decrypt in place.
+    scratch: Vec<u8>,
     /// What it passes on for a leader, and to whom.
     pub passed_on: Vec<(SocketAddr, PacketId)>,
 }
@@ -203,22 +196,18 @@ pub struct Birth {
     /// What it says.
     pub memory: Memory,
     pub view: LearnerView,
-    /// `None`: there is multicast.
-    pub roster: Option<Roster>,
+    pub roster: Roster,
 }
 
 impl Node {
     pub fn new(birth: Birth) -> Node {
         let Birth { setup, place, clock, now, space, read_max, feed, journal, memory, view, roster } = birth;
-        let out = outbox(&setup);
-        let presence = Presence::new(setup.me, setup.suspect, setup.seed);
         let mut node = Node {
             me: setup.me,
             address: setup.address,
             place,
-            out: if journal.is_some() { out.durable() } else { out },
+            driver: driver(&setup, roster, journal.is_some()),
             journal,
-            layout: setup.layout,
             view,
             evidence: Evidence::new(&setup.acceptors),
             checked_until: 0,
@@ -239,12 +228,10 @@ impl Node {
             prints: false,
             bond: Bond::default(),
             leaves: false,
-            presence,
-            roster,
+            scratch: Vec::new(),
             passed_on: Vec::new(),
         };
-        node.actor.process().receive_space(space, 0);
-        node.actor.process().start(0, &mut node.out);
+        node.driver.start(0, node.buffers(), node.actor.process());
         node
     }
 
@@ -257,18 +244,25 @@ impl Node {
     }
 
     /// Goes on in another cluster, as the reactor does.
-    pub fn go_over(&mut self, setup: Setup, roster: Option<Roster>, now: Nanos, packets: &mut Packets) {
+    pub fn go_over(&mut self, setup: Setup, roster: Roster, now: Nanos, packets: &mut Packets) {
         self.bury(packets);
-        (self.me, self.address, self.layout) = (setup.me, setup.address, setup.layout);
-        self.out = outbox(&setup);
+        (self.me, self.address) = (setup.me, setup.address);
+        self.driver = driver(&setup, roster, false);
         self.view.from = None;
-        self.presence = Presence::new(setup.me, setup.suspect, setup.seed);
-        self.roster = roster;
         self.actor.process().go_over(setup);
         (self.printed, self.prints, self.bond) = (0, false, Bond::default());
         (self.leaves, self.restless, self.drops_told) = (false, true, false);
         let local = self.clock.local(now);
-        self.actor.process().start(local, &mut self.out);
+        self.driver.start(local, self.buffers(), self.actor.process());
+    }
+
+    fn buffers(&self) -> ReceiveBuffers {
+        ReceiveBuffers { space: self.space as usize, drops: self.drops }
+    }
+
+    /// The index of the socket that gets direct packets.
+    pub fn own_socket(&self) -> usize {
+        if self.driver.roster().is_unicast() { 0 } else { listens_to(self.me.role).len() }
     }
 
     /// A packet of so many bytes reaches a socket. `false` when its buffer is full.
@@ -293,43 +287,28 @@ impl Node {
         packets: &mut Packets,
         streams: &mut [Stream],
         refused: &mut [u64; Refusal::COUNT],
-    ) -> Result<Turned, Failure> {
+    ) -> Result<(), Failure> {
         let local = self.clock.local(now);
         if !core::mem::replace(&mut self.drops_told, true) {
-            self.actor.process().receive_space(self.space, self.drops);
+            self.driver.set_buffers(self.buffers(), self.actor.process());
         }
-        if let Some(journal) = &mut self.journal {
-            self.actor.process().journal_space(journal.room(), journal.volume());
-        }
-        let mut turned = Turned::default();
+        self.driver.begin_turn(self.journal.as_mut(), self.actor.process());
         self.busy_until = now + TURN;
         for socket in 0..SOCKETS {
             self.read(socket, local, packets, refused)?;
         }
-        for timer in self.out.take_due_timers(local) {
-            turned.timers += 1;
-            match timer {
-                presence::TIMER => self.presence.ask_all(local, &mut self.out),
-                _ => self.actor.process().timer(local, timer, &mut self.out),
+        match (&mut self.actor, &mut self.feed) {
+            (Actor::Client(client), Some(feed)) => {
+                self.driver.act(local, &mut **client, |client| Node::feed(client, feed, now, streams));
             }
+            (actor, _) => self.driver.act(local, actor.process(), |_| {}),
         }
-        if let Some(roster) = &mut self.roster
-            && roster.next.is_some_and(|next| local >= next)
-        {
-            roster.turn(local, &mut self.out);
-        }
-        self.feed(now, streams);
-        self.actor.process().turn(local, &mut self.out);
-        self.restless = self.out.take_again();
-        Ok(turned)
+        Ok(())
     }
 
-    /// Hands in what the role wanted to read from its disk.
-    pub fn read_journal(&mut self) {
-        if let Some((instances, journal)) = self.out.take_reads().zip(self.journal.as_mut()) {
-            self.actor.process().old_batches(journal.read(instances), &mut self.out);
-            self.restless = true;
-        }
+    /// Ends a turn whose packets have left.
+    pub fn end_turn(&mut self) {
+        self.restless = self.driver.end_turn(self.journal.as_mut(), self.actor.process());
     }
 
     /// Reads one socket: no more than the reactor reads in one turn.
@@ -340,67 +319,40 @@ impl Node {
         packets: &mut Packets,
         refused: &mut [u64; Refusal::COUNT],
     ) -> Result<(), Failure> {
-        let Node { sockets, actor, out, read_max, presence, roster, passed_on, layout, evidence, .. } = self;
-        let socket = &mut sockets[socket];
-        let count = socket.inbox.len().min(*read_max);
+        let Node { sockets, actor, driver, read_max, passed_on, scratch, evidence, .. } = self;
+        let Socket { inbox, used } = &mut sockets[socket];
+        let count = inbox.len().min(*read_max);
         self.busy_until += PER_PACKET * count as u64;
-        if let Some(roster) = roster {
-            for arrival in &socket.inbox[..count] {
-                let from = address(arrival.from.into());
-                let to = match packets.may_be_passed_on(arrival.packet) {
-                    true => roster.forward_to(local, from, packets.bytes(arrival.packet)),
-                    false => &[],
-                };
-                for to in to {
-                    packets.hold(arrival.packet);
-                    passed_on.push((*to, arrival.packet));
+        for Arrival { from, packet: id } in inbox.drain(..count) {
+            let from = address(from.into());
+            packets.bytes(id).clone_into(scratch);
+            *used -= scratch.len() as u64 + PACKET_COST;
+            if packets.may_be_passed_on(id) {
+                let forwarded = driver.roster().forwarded(local, from, scratch, scratch.len());
+                for to in forwarded.flat_map(|transmit| transmit.addresses()) {
+                    packets.hold(id);
+                    passed_on.push((to, id));
                 }
             }
-        }
-        for arrival in socket.inbox.drain(..count) {
-            let bytes = packets.bytes(arrival.packet);
-            socket.used -= bytes.len() as u64 + PACKET_COST;
-            let parsed = if bytes.len() > layout.packet {
-                Err(Refusal::Long { length: bytes.len() })
-            } else if packets.damaged(arrival.packet) {
-                Packet::parse(bytes)
-            } else {
-                Packet::parse_again(bytes) // it was checked when it was sent
-            };
-            match parsed {
-                Ok(packet) => {
-                    hold!(!packets.damaged(arrival.packet), Bytes, "{packet}: it was damaged on the way");
-                    let from = address(arrival.from.into());
-                    let from = roster.as_ref().map_or(from, |roster| roster.origin(from, bytes));
-                    if presence.hear(local, from, &packet).is_ok() {
-                        let cluster = packet.header.cluster.get();
-                        if let Some(roster) = roster
-                            && cluster == layout.cluster
-                            && presence.has_answered(packet.sender, cluster, from)
-                        {
-                            roster.hears(local, from, &packet, out);
-                        }
-                        actor.process().packet(local, from, &packet, out);
-                        match actor {
-                            Actor::Proposer(proposer) => {
-                                evidence.note(proposer.proposals().ballot(), &packet)
-                            }
-                            Actor::Acceptor(_) => evidence.note(Ballot::ZERO, &packet),
-                            _ => {}
-                        }
+            match driver.receive(local, Inlet { from, socket }, scratch, actor.process()) {
+                Some(Receipt { packet: Ok(packet), .. }) => {
+                    hold!(!packets.damaged(id), Bytes, "{packet}: it was damaged on the way");
+                    match actor {
+                        Actor::Proposer(proposer) => evidence.note(proposer.proposals().ballot(), &packet),
+                        Actor::Acceptor(_) => evidence.note(Ballot::ZERO, &packet),
+                        _ => {}
                     }
                 }
-                Err(refusal) => refused[refusal.index()] += 1,
+                Some(Receipt { fault: Some(refusal), .. }) => refused[refusal.index()] += 1,
+                _ => {}
             }
-            presence.ask_all(local, out);
-            packets.release(arrival.packet);
+            packets.release(id);
         }
         Ok(())
     }
 
     /// Hands a client what its input has.
-    fn feed(&mut self, now: Nanos, streams: &mut [Stream]) {
-        let (Some(feed), Actor::Client(client)) = (&mut self.feed, &mut self.actor) else { return };
+    fn feed(client: &mut Client, feed: &mut Feed, now: Nanos, streams: &mut [Stream]) {
         let stream = &mut streams[feed.stream];
         stream.session = client.session();
         if stream.start % 2 == 1 {
@@ -440,8 +392,7 @@ impl Node {
     pub fn next(&self, streams: &[Stream]) -> Option<Nanos> {
         let unread = self.sockets.iter().any(|socket| !socket.inbox.is_empty());
         let again = (self.restless || unread).then_some(self.busy_until);
-        let due = [self.out.next_timer(), self.roster.as_ref().and_then(|roster| roster.next)];
-        let timer = due.into_iter().flatten().min().map(|local| self.clock.world(local));
+        let timer = self.driver.deadline().map(|local| self.clock.world(local));
         let input = self.feed.as_ref().filter(|feed| !feed.ended && feed.length == 0);
         let input = input.and_then(|feed| feed.next(streams[feed.stream].offered));
         [again, timer, input].into_iter().flatten().min()

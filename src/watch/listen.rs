@@ -11,6 +11,7 @@ use crate::engine::batch::BatchReceiver;
 use crate::engine::clock::{self, Clock, nanos};
 use crate::engine::endpoints::Endpoints;
 use crate::engine::guard::Guard;
+use crate::engine::lookup::Names;
 use crate::engine::roster::Roster;
 use crate::engine::sockets;
 use crate::interrupt::{self, is_interrupted};
@@ -31,6 +32,7 @@ pub struct GroupReceiver {
     guard: Option<Guard>,
     outbox: Outbox,
     roster: Roster,
+    names: Option<Names>,
     ttl: u8,
     clock: Clock,
 }
@@ -57,7 +59,8 @@ impl GroupReceiver {
             receiver: BatchReceiver::new(),
             guard: keys.map(|keys| Guard::new(keys, me, nanos(conf.suspect))),
             outbox,
-            roster: Roster::new(conf, me)?,
+            roster: Roster::new(&conf.directory(), me),
+            names: Names::start(conf)?,
             ttl: conf.ttl,
             clock,
         })
@@ -78,6 +81,10 @@ impl GroupReceiver {
             self.endpoints.reopen(now);
         }
         let mut wait = wait;
+        if let Some(names) = &mut self.names {
+            names.serve(now, &mut self.roster);
+            wait = wait.min(Duration::from_nanos(names.next - now));
+        }
         if let Some(next) = self.roster.next {
             if now >= next {
                 self.roster.turn(now, &mut self.outbox);

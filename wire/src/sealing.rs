@@ -42,6 +42,15 @@ pub const SEQUENCE_MAX: u64 = 1 << 48;
 const PURPOSE: &[u8; 16] = b"paxos packets v1";
 /// The same for the keys of connections.
 const STREAMS: &[u8; 16] = b"paxos streams v1";
+/// The same for [`secret`].
+const SECRETS: &[u8; 16] = b"paxos secrets v1";
+
+/// A number for this start of a process that nobody can predict without the key.
+pub fn secret(key: &Key, me: ProcessId) -> u64 {
+    let name = [&SECRETS[..], &[me.role as u8], &me.id.to_be_bytes(), &me.incarnation.to_be_bytes()];
+    let made = key.expand(&name.concat());
+    u64::from_be_bytes(core::array::from_fn(|at| made[at]))
+}
 
 /// Where a sealed packet was sent. Whoever plays it to somebody else is found out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,10 @@
 //! may get another address at any time, for example when Kubernetes moves a pod.
 
 use super::interface::IpVersion;
-use crate::conf::Member;
+use super::roster::Roster;
+use crate::conf::{Conf, Member};
+use paxos_core::limits::MS;
+use paxos_core::protocol::Nanos;
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
@@ -59,4 +62,44 @@ pub fn address(member: &Member, version: IpVersion) -> io::Result<SocketAddr> {
     let preferred = all.iter().find(|found| IpVersion::of(found.ip()) == version);
     let none = || io::Error::new(io::ErrorKind::NotFound, "the name has no address");
     preferred.or(all.first()).copied().ok_or_else(none)
+}
+
+/// Keeps the addresses in a roster up to date.
+pub struct Names {
+    lookup: Lookup,
+    members: usize,
+    /// Doubles up to a heartbeat.
+    interval: Nanos,
+    heartbeat: Nanos,
+    /// When [`Names::serve`] is due.
+    pub next: Nanos,
+}
+
+impl Names {
+    /// `None`: the configuration has no names.
+    pub fn start(conf: &Conf) -> Result<Option<Names>, String> {
+        let listed: Vec<Member> = conf.members().map(|(_, member)| member.clone()).collect();
+        if listed.iter().all(|member| member.ip().is_some()) {
+            return Ok(None);
+        }
+        let (members, heartbeat) = (listed.len(), crate::clock::nanos(conf.heartbeat));
+        let lookup = Lookup::start(listed, conf.ip_version())
+            .map_err(|error| format!("cannot start a thread: {error}"))?;
+        Ok(Some(Names { lookup, members, interval: 50 * MS, heartbeat, next: 0 }))
+    }
+
+    /// Takes the answers, and looks up the silent members again.
+    pub fn serve(&mut self, now: Nanos, roster: &mut Roster) {
+        if now < self.next {
+            return;
+        }
+        while let Some((member, address)) = self.lookup.found() {
+            roster.resolved(member, address);
+        }
+        (0..self.members)
+            .filter(|member| roster.is_silent(*member))
+            .for_each(|member| self.lookup.ask(member));
+        self.next = now + self.interval;
+        self.interval = (2 * self.interval).min(self.heartbeat);
+    }
 }

@@ -1,27 +1,25 @@
 //! Opening everything that a process needs.
 
-use super::{ALARM, CHANGES, HANGUPS, Reactor, SIGNALS, buffer, destinations, receive, watch, watch_sockets};
+use super::{ALARM, CHANGES, HANGUPS, Reactor, SIGNALS, buffer, watch, watch_sockets};
 use crate::alarm::Alarm;
 use crate::clock::{self, Clock};
 use crate::conf::Conf;
 use crate::disk::files::Files;
-use crate::net::authenticator::Authenticator;
 use crate::net::batch::{BatchReceiver, BatchSender};
 use crate::net::endpoints::Endpoints;
-use crate::net::guard::SOCKETS;
 use crate::net::hearing::Hearing;
+use crate::net::key_file::KeyFile;
+use crate::net::lookup::Names;
 use crate::net::read_policy::{ReadBatchSize, WakePolicy};
 use crate::net::refusals::Refusals;
 use crate::net::roster::Roster;
-use crate::net::sources::Sources;
 use crate::notices::NoticeLog;
 use crate::stats::Stats;
 use crate::status::Reporter;
 use crate::supervisor::Supervisor;
+use paxos_core::driver::{Driver, DriverOptions};
 use paxos_core::journal::Journal;
-use paxos_core::limits::LAN_SPACE;
-use paxos_core::protocol::presence::Presence;
-use paxos_core::protocol::{LogSizes, Outbox, Setup, listens_to};
+use paxos_core::protocol::{LogSizes, Setup, listens_to};
 use polling::Poller;
 use std::io;
 use std::os::fd::AsFd;
@@ -103,17 +101,10 @@ impl Reactor {
             watch(&poller, &changes, CHANGES).map_err(|error| system("hear of changed addresses", error))?;
         }
         let reporter = Reporter::new(conf, role, journal.as_ref().map(|journal| journal.medium.directory()));
-        let authenticator = conf
-            .key_file()
-            .map(|path| Authenticator::open(path, (conf.encrypt, is_program), me, clock::nanos(conf.suspect)))
-            .transpose()?;
-        let mut outbox = Outbox::new(layout, me);
-        if let Some((authenticator, keys)) = &authenticator {
-            assert!(sockets.len() <= SOCKETS, "a window for each socket");
-            outbox.seal_with(authenticator.sealer(keys, layout.cluster, me));
-            if let Some(hangups) = &authenticator.hangups {
-                watch(&poller, hangups, HANGUPS).map_err(|error| system("catch SIGHUP", error))?;
-            }
+        let opened = conf.key_file().map(|path| KeyFile::open(path, conf.encrypt, is_program));
+        let (key_file, keys) = opened.transpose()?.unzip();
+        if let Some(KeyFile { hangups: Some(hangups), .. }) = &key_file {
+            watch(&poller, hangups, HANGUPS).map_err(|error| system("catch SIGHUP", error))?;
         }
         let clock = Clock::start();
         let groups: Vec<Role> = endpoints.groups().collect();
@@ -131,11 +122,19 @@ impl Reactor {
                 ""
             }
         );
-        if let Some((authenticator, keys)) = &authenticator {
-            log::log!(target: "paxos", chatty(role), "{}", authenticator.text(keys));
+        if let Some((key_file, keys)) = key_file.as_ref().zip(keys.as_ref()) {
+            log::log!(target: "paxos", chatty(role), "{}", key_file.text(keys));
         }
-        let loopback = via.loopback;
-        let mut reactor = Reactor {
+        let options = DriverOptions {
+            groups: &groups,
+            keys,
+            encrypts: conf.encrypt,
+            is_durable: journal.is_some(),
+            secret: clock::random(),
+        };
+        let mut driver = Driver::new(&setup, Roster::new(&conf.directory(), me), options);
+        driver.set_loopback(via.loopback);
+        let reactor = Reactor {
             poller,
             alarm,
             clock,
@@ -148,16 +147,12 @@ impl Reactor {
             receiver: BatchReceiver::new(),
             sender,
             notices: NoticeLog::new(journal.is_some()),
-            outbox: if journal.is_some() { outbox.durable() } else { outbox },
+            driver,
             journal,
-            destinations: destinations(role, &groups, Some(&address)),
             groups,
-            roster: Roster::new(conf, me)?,
-            copies: 1,
+            names: Names::start(conf)?,
             me,
             layout,
-            packet_max: layout.packet,
-            space_max: if loopback { usize::MAX } else { LAN_SPACE },
             output: None,
             wake: Some(0),
             stats: Stats::default(),
@@ -168,23 +163,12 @@ impl Reactor {
             trace: None,
             supervisor: None,
             state: None,
-            presence: authenticator
-                .is_none()
-                .then(|| Presence::new(me, clock::nanos(conf.suspect), clock::random())),
-            authenticator: authenticator.map(|(authenticator, _)| authenticator),
-            sources: Sources::new(&conf.acceptor_ids, clock::nanos(conf.suspect)),
+            key_file,
+            scratch: Vec::with_capacity(layout.packet),
             conf: conf.clone(),
             is_program,
             leaves: false,
         };
-        if role == Role::Proposer && conf.group(Role::Acceptor).multicast().is_none() && !loopback {
-            reactor.roster.spread_copies();
-        }
-        if reactor.roster.next.is_some()
-            && let Some(presence) = receive::presence(&mut reactor.authenticator, &mut reactor.presence)
-        {
-            presence.ask_observers();
-        }
         Ok((reactor, setup))
     }
 }

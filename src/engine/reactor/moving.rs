@@ -12,7 +12,7 @@ impl Reactor {
     /// Says goodbye to this cluster. The next turn begins in the other one, because a program may first have
     /// to take what was delivered here.
     pub(super) fn leave<R: Process>(&mut self, now: Nanos, role: &R) -> Result<(), ReactorError> {
-        self.outbox.farewell();
+        self.driver.out.farewell();
         self.report(now, role, ENDING);
         self.flush(now, role)?;
         (self.leaves, self.wake) = (true, Some(now));

@@ -23,10 +23,10 @@ impl Reactor {
         Stats {
             traced,
             trace_left_out: left_out,
-            unsent: self.stats.unsent + self.outbox.overflowed,
+            unsent: self.stats.unsent + self.driver.out.overflowed,
             drops: self.endpoints.drops(),
-            repeats: self.outbox.repeats,
-            elsewhere: self.outbox.elsewhere,
+            repeats: self.driver.out.repeats,
+            elsewhere: self.driver.out.elsewhere,
             gso: self.sender.mode() == SendMode::Gso,
             gro: self.endpoints.sockets().iter().all(sockets::coalesces),
             ..self.stats
@@ -36,7 +36,7 @@ impl Reactor {
     /// Sends this process's status to the proposers' group, where `paxos status` hears it. `state`
     /// is one more bit of [`wire::status::state`].
     pub(super) fn report<R: Process>(&mut self, now: Nanos, role: &R, state: u32) {
-        if self.outbox.room() == 0 {
+        if self.driver.out.room() == 0 {
             return;
         }
         let mut status = self.reporter.report(now, &self.stats());
@@ -44,7 +44,7 @@ impl Reactor {
         self.hearing.report(now, &mut status);
         role.status(now, &mut status);
         status.mark(state, true);
-        self.outbox.send(To::Group(Role::Proposer), &status, &[]);
+        self.driver.out.send(To::Group(Role::Proposer), &status, &[]);
     }
 
     /// Logs when this process hears nobody, and when it hears others again.
@@ -74,7 +74,7 @@ impl Reactor {
         if let Some(supervisor) = &mut self.supervisor {
             supervisor.stopping();
         }
-        self.outbox.farewell();
+        self.driver.out.farewell();
         let now = self.clock.now();
         if self.reporter.due().is_some() {
             self.report(now, role, ENDING);

@@ -13,7 +13,7 @@ impl Reactor {
     /// Does what the role left in its outbox: notices, the journal, packets, values.
     /// Returns how printing went.
     pub(super) fn flush<R: Process>(&mut self, now: Nanos, role: &R) -> Result<Written, ReactorError> {
-        for notice in &self.outbox.take_notices() {
+        for notice in &self.driver.out.take_notices() {
             self.notices.write(now, *notice);
             if notice.is_state_change() {
                 self.state = Some(*notice);
@@ -23,10 +23,11 @@ impl Reactor {
             }
         }
         if self.print_packets {
-            for (_, bytes) in self.outbox.queued(role.send_buffer()) {
-                let packet = match (self.outbox.sealer(), &mut self.authenticator) {
-                    (Some(sealer), Some(authenticator)) => authenticator.read_own(sealer, bytes),
-                    _ => Packet::parse(bytes),
+            for (_, bytes) in self.driver.out.queued(role.send_buffer()) {
+                bytes.clone_into(&mut self.scratch);
+                let packet = match self.driver.out.sealer() {
+                    Some(sealer) => sealer.read(&mut self.scratch),
+                    None => Packet::parse(bytes),
                 };
                 if let Ok(packet) = packet {
                     log::debug!(target: "paxos", "> {packet}");
@@ -39,9 +40,7 @@ impl Reactor {
 
     /// Makes the journal's frame durable, then sends the packets.
     fn persist_and_send(&mut self, now: Nanos, held: &[u8]) -> Result<(), ReactorError> {
-        let copies = self.roster.spread(now, &mut self.outbox, held);
-        let (roster, sender, stats, journal) =
-            (&self.roster, &mut self.sender, &mut self.stats, &mut self.journal);
+        let (sender, stats, journal) = (&mut self.sender, &mut self.stats, &mut self.journal);
         let (clock, reporter) = (self.clock, &mut self.reporter);
         let own = self.endpoints.sockets().last().zip(self.endpoints.addresses().last());
         let trace = &mut self.trace;
@@ -55,16 +54,9 @@ impl Reactor {
                 ReactorError::Data { directory, error }
             })
         };
-        self.outbox.persist_then_send(persist, |outbox| {
+        self.driver.persist_then_send(now, held, persist, |outgoing| {
             let Some((own, address)) = own else { return }; // the interface is missing
-            let runs = outbox.runs(held).flat_map(|(to, bytes, segment)| {
-                let (first, others) = roster.recipients(to, bytes, copies);
-                first.into_iter().chain(others.iter().copied()).map(move |to| PacketRun {
-                    to,
-                    bytes,
-                    segment,
-                })
-            });
+            let runs = outgoing.transmits().flat_map(PacketRun::copies);
             let sent = match trace {
                 None => sender.send(own, runs),
                 Some(trace) => {
@@ -92,9 +84,9 @@ impl Reactor {
             }
             stdout::pause(signals.as_ref(), time)
         };
-        let (held, output) = (role.send_buffer(), self.outbox.output());
+        let (held, output) = (role.send_buffer(), self.driver.out.output());
         let written = match &mut self.output {
-            Some(stdout) => stdout.write_all(output.whole(held), pause),
+            Some(stdout) => stdout.print(output, held, pause),
             None => Ok(Written::All),
         };
         self.reporter.printed(output.len());

@@ -165,7 +165,7 @@ impl Checker {
     /// # Errors
     /// When it holds something wrong.
     pub fn audit(&self, node: &Node) -> Checked {
-        let Some(log) = self.log(node.out.log_id()).filter(|_| !self.suspended) else { return Ok(()) };
+        let Some(log) = self.log(node.driver.out.log_id()).filter(|_| !self.suspended) else { return Ok(()) };
         match &node.actor {
             Actor::Acceptor(acceptor) if log.id != 0 => log.audit(node.me, acceptor),
             Actor::Proposer(proposer) => {
@@ -245,7 +245,7 @@ impl Checker {
         }
         let id = match &node.actor {
             Actor::Acceptor(acceptor) => acceptor.log_id(),
-            _ => node.out.log_id(),
+            _ => node.driver.out.log_id(),
         };
         let at = self.place(id);
         let (delivery, frontier) = (&self.logs[at].delivery, self.judge.frontier(id));
@@ -276,7 +276,7 @@ impl Checker {
     /// # Errors
     /// When that is not what was chosen there.
     pub fn printed(&mut self, node: &mut Node, new: &[u8]) -> Checked {
-        let (me, log_id) = (node.me, node.out.log_id());
+        let (me, log_id) = (node.me, node.driver.out.log_id());
         let at = self.place(log_id);
         let delivery = &self.logs[at].delivery;
         if node.view.format != ValueFormat::Json || self.suspended {

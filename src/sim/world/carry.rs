@@ -11,9 +11,14 @@ use crate::node;
 use crate::packets::PacketId;
 use crate::queue::What;
 use core::net::SocketAddr;
+use paxos_core::protocol::To;
 use paxos_core::protocol::round_limit::LEAP;
-use paxos_core::protocol::{To, listens_to};
-use wire::{Ballot, Body, FixedBody, Kind, Layout, PACKET_MAX, Packet, Phase1a, Phase2a, Role, Stamp};
+use wire::sealing::Sealer;
+use wire::{
+    Ballot, Body, FixedBody, Header, Kind, Layout, PACKET_MAX, Packet, Phase1a, Phase2a, Role, Stamp,
+    TRAILER_LEN,
+};
+use zerocopy::FromBytes;
 
 /// How far ahead nobody honest proposes.
 const FAR: u64 = 1 << 33;
@@ -43,7 +48,8 @@ impl World {
         (durable, evidence): (Option<&Shadow>, &Evidence),
     ) -> Result<(), Failure> {
         let me = origin.me;
-        // The seal is checked here, once for all receivers.
+        let id = self.packets.put(bytes);
+        // The checker and the trace read packets without their seals.
         let mut unsealed = Vec::new();
         if let Some(opener) = &mut self.opener {
             opener.unseal(bytes, &mut unsealed);
@@ -66,7 +72,6 @@ impl World {
         let justified = self.checker.is_justified(&packet, evidence);
         let checked = self.checker.sent(self.now, &packet, durable, &self.streams).and(justified);
         self.found(checked)?;
-        let id = self.packets.put(bytes);
         let sent = Old { origin, to, kind: packet.kind, packet: id };
         let told = self.story.is_told().then(|| format!("{packet} →"));
         self.carry(&sent, copies, told);
@@ -75,13 +80,25 @@ impl World {
             let at = self.chance.below(self.past.len() as u64) as usize;
             let old = self.past[at];
             let told = self.story.is_told().then(|| "    an old packet comes again:".to_owned());
-            if let Some(trace) = &mut self.trace {
-                let bytes = self.packets.bytes(old.packet);
-                trace.packet(self.now, old.origin.address, old.to, bytes);
+            if self.trace.is_some()
+                && let bytes = self.unsealed(old.packet)
+                && let Some(trace) = &mut self.trace
+            {
+                trace.packet(self.now, old.origin.address, old.to, &bytes);
             }
             self.carry(&old, None, told);
         }
         Ok(())
+    }
+
+    /// A packet as it would be without a key.
+    pub(super) fn unsealed(&mut self, packet: PacketId) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        match &mut self.opener {
+            Some(opener) => opener.unseal(self.packets.bytes(packet), &mut bytes),
+            None => bytes.extend_from_slice(self.packets.bytes(packet)),
+        }
+        bytes
     }
 
     /// Lets the acceptors hear, in the name of whoever led last, of an instance that lies far ahead of all.
@@ -108,11 +125,11 @@ impl World {
     /// Sends something that is made from the latest proposal to some acceptors, to each with this
     /// probability.
     fn forge<B: FixedBody>(&mut self, percent: u64, change: impl Fn(Ballot, &Phase2a) -> B) {
-        let Some(mut old) = self.past.iter().rev().find(|old| old.kind == Kind::Phase2a).copied() else {
+        let Some(old) = self.past.iter().rev().find(|old| old.kind == Kind::Phase2a).copied() else {
             return;
         };
-        let Ok(Packet { header, sender, body: Body::Phase2a(body, batch), .. }) =
-            Packet::parse(self.packets.bytes(old.packet))
+        let original = self.unsealed(old.packet);
+        let Ok(Packet { header, sender, body: Body::Phase2a(body, batch), .. }) = Packet::parse(&original)
         else {
             return;
         };
@@ -121,19 +138,25 @@ impl World {
         let layout = Layout { packet: PACKET_MAX, cluster: header.cluster.get(), trailer: 0 };
         let stamp = Stamp { sequence: header.sequence(), log: header.log.get(), flags: 0 };
         let mut bytes = [0; PACKET_MAX];
-        let length = wire::encode(&mut bytes, layout, sender, stamp, &forged, &[tail]);
-        old.packet = self.packets.put_private(&bytes[..length]);
         for start in 0..self.nodes.len() {
             if let Some(node) = &self.nodes[start]
                 && node.me.role == Role::Acceptor
             {
                 let to = To::Peer(node.address);
                 if self.chance.percent(percent) {
-                    self.carry(&Old { to, ..old }, None, None);
+                    let length = if self.opener.is_some() {
+                        let sealer = Sealer::new(node::keys().first(), layout.cluster, sender, false);
+                        let layout = Layout { trailer: TRAILER_LEN, ..layout };
+                        sealer.seal(&mut bytes, layout, sender, stamp, to.into(), &forged, &[tail])
+                    } else {
+                        wire::encode(&mut bytes, layout, sender, stamp, &forged, &[tail])
+                    };
+                    let packet = self.packets.put_private(&bytes[..length]);
+                    self.carry(&Old { to, packet, ..old }, None, None);
+                    self.packets.release(packet);
                 }
             }
         }
-        self.packets.release(old.packet);
     }
 
     /// Keeps some packets of the past. Takes over the hold of the packet.
@@ -151,7 +174,8 @@ impl World {
 
     /// A process passes on for a leader what it has received.
     pub(super) fn pass_on(&mut self, origin: Origin, to: SocketAddr, packet: PacketId) {
-        let kind = Packet::parse(self.packets.bytes(packet)).map_or(Kind::Phase2a, |packet| packet.kind);
+        let header = Header::ref_from_prefix(self.packets.bytes(packet)).ok();
+        let kind = header.and_then(|(header, _)| Kind::from_wire(header.kind)).unwrap_or(Kind::Phase2a);
         let sent = Old { origin, to: To::Group(Role::Acceptor), kind, packet };
         let told = self.story.is_told().then(|| format!("    {} passes a {kind} on to", origin.me));
         self.carry(&sent, Some((Some(to), &[])), told);
@@ -192,7 +216,7 @@ impl World {
             && let Some(Some(node)) = self.nodes.get(start)
             && node.address == address
         {
-            let socket = listens_to(node.me.role).len();
+            let socket = node.own_socket();
             self.carry_to(sent, start, socket, group, told);
         }
     }

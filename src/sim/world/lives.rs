@@ -12,13 +12,12 @@ use crate::node::{self, Actor, Birth, LearnerView, Node};
 use crate::script::{DiskFate, Input};
 use crate::stream::{Feed, Stream};
 use core::net::SocketAddr;
-use core::time::Duration;
+use paxos_core::driver::roster::Roster;
+use paxos_core::driver::{Directory, ListedMember};
 use paxos_core::limits::{PACKET_COST, TURN_ENOUGH, TURN_PACKETS};
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Setup, listens_to};
-use paxos_engine::conf::Conf;
-use paxos_engine::net::roster::Roster;
 use wire::sealing::Opener;
 use wire::{Layout, MIGRATION, ProcessId, Role, TRAILER_LEN};
 
@@ -67,28 +66,20 @@ impl World {
         LearnerView { format, from }
     }
 
-    /// What a process knows of the others when it starts, if there is no multicast.
-    pub(super) fn roster(&self, me: ProcessId) -> Option<Roster> {
-        if !self.conditions.unicast {
-            return None;
-        }
-        let list = |role: Role, ids: &[u16]| {
-            let listed = |id: &u16| node::listed(role, *id).map(|at| format!(" {id}={}", node::address(at)));
-            ids.iter().filter_map(listed).collect::<String>()
+    /// What a process knows of the others when it starts.
+    pub(super) fn roster(&self, me: ProcessId) -> Roster {
+        let (unicast, suspect) = (self.conditions.unicast, self.conditions.suspect);
+        let proposers = node::LISTED.map(|id| (Role::Proposer, id));
+        let all = proposers.chain(self.acceptors.iter().map(|id| (Role::Acceptor, *id)));
+        let listed =
+            |(role, id)| ListedMember { role, id, address: node::listed(role, id).map(node::address) };
+        let directory = Directory {
+            multicast: Role::GROUPS.map(|role| (!unicast).then(|| ([239, 0, 0, 1], role as u16).into())),
+            members: if unicast { all.map(listed).collect() } else { Vec::new() },
+            heartbeat: suspect * 2 / 5,
+            suspect,
         };
-        let text = format!(
-            "clients unicast\nlearners unicast\nproposers unicast{}\nacceptors unicast{}\n",
-            list(Role::Proposer, &node::LISTED.collect::<Vec<_>>()),
-            list(Role::Acceptor, &self.acceptors),
-        );
-        let mut conf = Conf::parse(&text, "the simulator's").expect("it is right");
-        conf.suspect = Duration::from_nanos(self.conditions.suspect);
-        conf.heartbeat = conf.suspect * 2 / 5;
-        let mut roster = Roster::new(&conf, me).expect("there are no names to look up");
-        if me.role == Role::Proposer {
-            roster.spread_copies();
-        }
-        Some(roster)
+        Roster::new(&directory, me)
     }
 
     pub(crate) fn start(&mut self, role: Role, id: u16, feed: Option<Feed>) -> Result<(), Failure> {
@@ -117,7 +108,6 @@ impl World {
         let place = self.place(role, id);
         let clock = DriftingClock::new(self.now, self.conditions.drift, &mut self.chance);
         let read_max = if self.conditions.alone { TURN_ENOUGH } else { TURN_PACKETS };
-        let roster = self.roster(me);
         let birth = Birth {
             setup,
             place,
@@ -129,10 +119,11 @@ impl World {
             journal,
             memory,
             view: self.view(id),
-            roster,
+            roster: self.roster(me),
         };
         self.nodes.push(Some(Box::new(Node::new(birth))));
         for (socket, group) in listens_to(role).iter().enumerate() {
+            let socket = if self.conditions.unicast { 0 } else { socket };
             self.listeners[*group as usize - 1].push((start as u16, socket as u8));
         }
         self.wake(start, self.now);
@@ -295,7 +286,7 @@ impl World {
                 let address = self.new_address(node.me.role, node.me.id, start);
                 if let Some(node) = &mut self.nodes[start] {
                     node.address = address;
-                    node.actor.process().address_changed(address);
+                    node.driver.set_address(address, node.actor.process());
                 }
             }
         }

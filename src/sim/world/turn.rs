@@ -132,7 +132,7 @@ impl World {
         self.counts.overflowed += 1;
         let me = node.me;
         if self.story.is_told()
-            && let Ok(packet) = Packet::parse(bytes)
+            && let Ok(packet) = Packet::parse(&self.unsealed(packet))
         {
             self.story.tell(self.now, format_args!("    buffer of {me} is full: lost {packet}"));
         }
@@ -148,11 +148,11 @@ impl World {
             self.pass_on(origin, to, packet);
         }
         // It is in its place again whatever happens, so that a failure can tell how it stands.
-        let result = turned.and_then(|turned| {
-            self.counts.events += 1 + turned.timers;
+        let result = turned.and_then(|()| {
+            self.counts.events += 1;
             self.act(start, &mut node)
         });
-        let stop = node.out.stopping();
+        let stop = node.driver.out.stopping();
         let next = node.next(&self.streams);
         let at_once = next.is_some_and(|next| next <= node.busy_until);
         self.nodes[start] = Some(node);
@@ -174,7 +174,7 @@ impl World {
     fn act(&mut self, start: usize, node: &mut Node) -> Result<AfterTurn, Failure> {
         let me = node.me;
         let mut admitted = None;
-        for notice in &node.out.take_notices() {
+        for notice in &node.driver.out.take_notices() {
             match notice {
                 Notice::Member { how, .. } => admitted = Some(*how),
                 Notice::Campaign { .. } => self.counts.campaigns += 1,
@@ -198,13 +198,13 @@ impl World {
             let checked = self.checker.admit(node, how);
             self.found(checked)?;
         }
-        node.read_journal();
-        let output = node.out.output();
+        node.end_turn();
+        let output = node.driver.out.output();
         let printed = output.joined(node.actor.send_buffer());
         output.printed(node.actor.send_buffer());
         if let Actor::Learner(learner) = &node.actor
             && !node.prints
-            && let Some(log) = self.checker.log(node.out.log_id())
+            && let Some(log) = self.checker.log(node.driver.out.log_id())
         {
             let oldest = Position { instance: learner.begins(), ..Position::START };
             node.printed = log.delivery.output_before(node.view.from.unwrap_or(oldest));
@@ -215,7 +215,7 @@ impl World {
 
             node.prints = true;
         }
-        node.bond.keep(me, node.out.log_id(), holds(node))?;
+        node.bond.keep(me, node.driver.out.log_id(), holds(node))?;
         let checked = self.checker.turned(node, &self.streams);
         self.found(checked)?;
         self.account(node)?;
@@ -226,7 +226,7 @@ impl World {
     pub(crate) fn end(&mut self, who: Who) -> Result<(), Failure> {
         for start in 0..self.nodes.len() {
             if let Some(mut node) = self.nodes[start].take_if(|node| who.is(node.me)) {
-                node.out.farewell();
+                node.driver.out.farewell();
                 let sent = self.persist_and_send(start, &mut node, None);
                 self.nodes[start] = Some(node);
                 sent?;
@@ -236,7 +236,7 @@ impl World {
         Ok(())
     }
 
-    /// In the order of [`paxos_core::protocol::Outbox::persist_then_send`], which is that of the engine.
+    /// Gives the driver a disk and a network, either of which `doom` may cut short.
     fn persist_and_send(
         &mut self,
         start: usize,
@@ -247,14 +247,7 @@ impl World {
         let origin = Origin { start, address: node.address, place: node.place, me };
         let moment = doom.map_or(Moment::Now, |doom| doom.moment);
         let (local, held) = (node.clock.local(self.now), node.actor.send_buffer());
-        let copies = node.roster.as_mut().map_or(1, |roster| roster.spread(local, &mut node.out, held));
-        let count = node.out.len() as u64;
-        let leave = match moment {
-            Moment::Now => usize::MAX,
-            Moment::WhileSending => self.chance.below(count + 1) as usize,
-            _ => 0,
-        };
-        let (out, journal, roster) = (&mut node.out, &mut node.journal, &node.roster);
+        let (driver, journal) = (&mut node.driver, &mut node.journal);
         let durable = journal.is_some();
         let shadow = durable.then(|| self.storage.shadows.remove(&me.id)).flatten();
         let shadow = RefCell::new(shadow.unwrap_or_default());
@@ -276,13 +269,20 @@ impl World {
             result.map_err(|_| ())
         };
         let mut sent = Ok(());
-        let persisted = out.persist_then_send(persist, |out| {
-            let mut packets = out.queued(held).take(leave);
-            sent = packets.try_for_each(|(to, bytes)| {
-                let copies = roster.as_ref().map(|roster| roster.recipients(to, bytes, copies));
+        let persisted = driver.persist_then_send(local, held, persist, |outgoing| {
+            let leave = match moment {
+                Moment::Now => usize::MAX,
+                Moment::WhileSending => self.chance.below(outgoing.packets() as u64 + 1) as usize,
+                _ => 0,
+            };
+            let packets = outgoing
+                .transmits()
+                .flat_map(|run| run.bytes.chunks(run.segment).map(move |bytes| (run, bytes)));
+            sent = packets.take(leave).try_for_each(|(run, bytes)| {
+                let copies = self.conditions.unicast.then_some(run.recipients);
                 self.send(
                     origin,
-                    (to, copies),
+                    (run.to, copies),
                     bytes,
                     (durable.then(|| shadow.borrow()).as_deref(), &node.evidence),
                 )
@@ -307,8 +307,8 @@ impl World {
     /// How a process is to crash in this turn, if it is, and the turn is one that does something.
     fn doom(&mut self, node: &mut Node) -> Option<Crash> {
         let at = self.doomed.iter().position(|crash| crash.who.is(node.me))?;
-        let sends = !node.out.is_empty();
-        let writes = node.out.journal().is_some_and(|frame| frame.wanted());
+        let sends = !node.driver.out.is_empty();
+        let writes = node.driver.out.journal().is_some_and(|frame| frame.wanted());
         let acts = match self.doomed[at].moment {
             Moment::BeforeWriting | Moment::BeforeSyncing if node.journal.is_some() => writes,
             _ => sends,
@@ -318,7 +318,7 @@ impl World {
 
     fn ends(&mut self, start: usize, stop: Stop) -> Result<(), Failure> {
         let Some(node) = &self.nodes[start] else { return Ok(()) };
-        let (who, log) = (node.me, node.out.log_id());
+        let (who, log) = (node.me, node.driver.out.log_id());
         self.tell(format_args!("--- {who} ends: {stop:?}"));
         let of = |stream: &&Stream| stream.client == who.id;
         let own = |stream: &&Stream| stream.incarnation == who.incarnation;
@@ -350,11 +350,7 @@ impl World {
                     "{who} ends: {stop:?}, but only {trimmed} acceptors have trimmed that"
                 );
             }
-            Stop::Ended
-            | Stop::Numbers
-            | Stop::Missed { .. }
-            | Stop::Conflict { .. }
-            | Stop::Forgotten { .. } => {
+            _ => {
                 hold!(self.checker.is_suspended(), TotalOrder, "{who} ends: {stop:?}");
             }
         }

@@ -3,6 +3,7 @@
 use super::message::{
     Control, NO_IOVEC, Name, RUN_BYTES_MAX, SEGMENT_CONTROL_BYTES, SEGMENTS_MAX, no_header,
 };
+use paxos_core::driver::Transmit;
 use std::io;
 use std::mem;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -269,6 +270,12 @@ impl BatchSender {
 impl PacketRun<'_> {
     const NOTHING: PacketRun<'static> =
         PacketRun { to: SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0), bytes: &[], segment: 1 };
+
+    /// One run for each recipient.
+    pub fn copies(transmit: Transmit<'_>) -> impl Iterator<Item = PacketRun<'_>> {
+        let Transmit { bytes, segment, .. } = transmit;
+        transmit.addresses().map(move |to| PacketRun { to, bytes, segment })
+    }
 
     /// Its packets.
     pub fn packets(&self) -> impl Iterator<Item = &[u8]> {

@@ -4,18 +4,14 @@
 //! members that the configuration lists, and all others that were heard lately. So a learner only has to
 //! find the proposers and acceptors, and says to them that it is there.
 
-use super::lookup::Lookup;
 use super::relay::{Forwarding, RelayTree};
-use crate::conf::{Conf, Group, Member};
-use paxos_core::limits::{MS, ROSTER_MAX};
-use paxos_core::protocol::{Nanos, Outbox, To, listens_to};
-use std::net::SocketAddr;
+use super::{Directory, ListedMember, Transmit};
+use crate::limits::ROSTER_MAX;
+use crate::protocol::{Nanos, Outbox, To, listens_to};
+use alloc::vec::Vec;
+use core::net::SocketAddr;
 use wire::{Body, Header, Hello, Kind, LISTENERS_MAX, Listener, Packet, ProcessId, Role, flags};
 use zerocopy::{FromBytes, IntoBytes};
-
-/// When to look for members again whose addresses are unknown. After that it takes twice as long each
-/// time, up to a heartbeat.
-const SOON: Nanos = 50 * MS;
 
 /// How many other learners a learner is told of.
 const NEIGHBOURS: usize = 4;
@@ -32,8 +28,6 @@ pub struct Roster {
     heard: Vec<RosterEntry>,
     /// The place in `heard` of the last packet's sender, which often sends the next one, too.
     last: usize,
-    lookup: Option<Lookup>,
-    look_again: Nanos,
     /// Who passes this process's proposals on. `None`: all copies leave from here.
     relays: Option<RelayTree>,
     /// What this process passes on.
@@ -45,15 +39,6 @@ pub struct Roster {
     pub next: Option<Nanos>,
 }
 
-/// A process in the configuration.
-struct ListedMember {
-    role: Role,
-    id: u16,
-    /// `None` until its name was looked up.
-    address: Option<SocketAddr>,
-    has_name: bool,
-}
-
 #[derive(Clone, Copy)]
 struct RosterEntry {
     sender: ProcessId,
@@ -62,46 +47,51 @@ struct RosterEntry {
 }
 
 impl Roster {
-    pub fn new(conf: &Conf, me: ProcessId) -> Result<Roster, String> {
-        let of = |role: Role| conf.group(role).members().iter().map(move |member| (role, member));
-        let members: Vec<(Role, &Member)> = Role::GROUPS.into_iter().flat_map(of).collect();
-        let listed = members.iter().map(|(role, member)| ListedMember {
-            role: *role,
-            id: member.id,
-            address: member.ip().map(|ip| SocketAddr::new(ip, member.port)),
-            has_name: member.ip().is_none(),
-        });
-        let listed: Vec<_> = listed.collect();
-        let lookup = listed.iter().any(|member| member.has_name).then(|| {
-            Lookup::start(members.iter().map(|(_, member)| (*member).clone()).collect(), conf.ip_version())
-        });
-        let lookup = lookup.transpose().map_err(|error| format!("cannot start a thread: {error}"))?;
-        let heartbeat = crate::clock::nanos(conf.heartbeat);
-        let is_unicast = conf.has_unicast();
+    pub fn new(directory: &Directory, me: ProcessId) -> Roster {
+        let (listed, heartbeat) = (directory.members.clone(), directory.heartbeat);
+        let is_unicast = directory.has_unicast();
         let most = if is_unicast { listed.len() + ROSTER_MAX } else { 0 };
         let mut roster = Roster {
             me,
-            multicast: conf.groups.each_ref().map(Group::multicast),
+            multicast: directory.multicast,
             listeners: [0; 4].map(|_| Vec::with_capacity(most)),
             listed,
             heard: Vec::with_capacity(if is_unicast { ROSTER_MAX } else { 0 }),
             last: 0,
-            lookup,
-            look_again: SOON,
             relays: None,
             forwarding: Forwarding::default(),
             heartbeat,
-            patience: crate::clock::nanos(conf.suspect).max(3 * heartbeat),
+            patience: directory.suspect.max(3 * heartbeat),
             next: is_unicast.then_some(0),
         };
         roster.list();
-        Ok(roster)
+        roster
+    }
+
+    /// Whether any group is a unicast group.
+    pub fn is_unicast(&self) -> bool {
+        self.next.is_some()
+    }
+
+    /// Whether the member with this index in the [`Directory`] was not heard lately.
+    pub fn is_silent(&self, member: usize) -> bool {
+        place(&self.heard, self.listed[member].role, self.listed[member].id).is_err()
+    }
+
+    /// The name of the member with this index has this address now.
+    pub fn resolved(&mut self, member: usize, address: SocketAddr) {
+        if self.listed[member].address.replace(address) != Some(address) {
+            self.list();
+            self.next = Some(0);
+        }
     }
 
     /// Has others pass this process's proposals on from now on, when there are many.
     pub fn spread_copies(&mut self) {
-        self.relays = Some(RelayTree::new());
-        self.list();
+        if self.relays.is_none() && self.multicast[Role::Acceptor as usize - 1].is_none() {
+            self.relays = Some(RelayTree::new());
+            self.list();
+        }
     }
 
     /// How many copies of each proposal leave from here.
@@ -128,17 +118,30 @@ impl Roster {
         self.forwarding.current(now).is_some()
     }
 
-    /// To whom this process passes on the packets of a datagram from this address: none, unless they are
-    /// proposals and their leader has asked for that.
-    pub fn forward_to(&self, now: Nanos, from: SocketAddr, bytes: &[u8]) -> &[SocketAddr] {
-        match self.forwarding.current(now) {
-            Some((leader, to)) if is_proposal(bytes) && is_from(leader, bytes) && self.knows(from) => to,
-            _ => &[],
-        }
+    /// The parts of a datagram that this process forwards, before it decrypts them. A network card
+    /// may have joined packets of any kinds, so each packet of `segment` bytes is judged alone.
+    pub fn forwarded<'a>(
+        &'a self,
+        now: Nanos,
+        from: SocketAddr,
+        mut rest: &'a [u8],
+        segment: usize,
+    ) -> impl Iterator<Item = Transmit<'a>> {
+        let current = self.forwarding.current(now).filter(|_| segment > 0 && self.knows(from));
+        core::iter::from_fn(move || {
+            let (leader, to) = current?;
+            let span = |bytes: &[u8], wanted: bool| -> usize {
+                let is_alike = |packet: &&[u8]| (is_proposal(packet) && is_from(leader, packet)) == wanted;
+                bytes.chunks(segment).take_while(is_alike).map(<[u8]>::len).sum()
+            };
+            rest = &rest[span(rest, false)..];
+            let bytes = rest.split_off(..span(rest, true)).filter(|bytes| !bytes.is_empty())?;
+            Some(Transmit { to: To::Group(Role::Acceptor), bytes, segment, recipients: (None, to) })
+        })
     }
 
     /// Whether another process was heard at this address lately, or should be there.
-    fn knows(&self, address: SocketAddr) -> bool {
+    pub fn knows(&self, address: SocketAddr) -> bool {
         self.heard.iter().any(|known| known.address == address)
             || self.listed.iter().any(|member| member.address == Some(address))
     }
@@ -250,32 +253,12 @@ impl Roster {
         }
     }
 
-    /// Forgets who is silent, looks for members that are, and says to the listed ones that this process
+    /// Forgets who is silent, and says to the listed ones that this process
     /// is there, if they do not hear it otherwise.
     pub fn turn(&mut self, now: Nanos, out: &mut Outbox) {
         let before = self.heard.len();
         self.heard.retain(|known| now.saturating_sub(known.at) < self.patience);
-        let mut changed = self.heard.len() < before;
-        let mut next = now + self.heartbeat;
-        if let Some(lookup) = &self.lookup {
-            while let Some((at, address)) = lookup.found() {
-                changed |= self.listed[at].address.replace(address) != Some(address);
-            }
-            let mut missing = false;
-            for (at, member) in self.listed.iter().enumerate().filter(|(_, member)| member.has_name) {
-                if place(&self.heard, member.role, member.id).is_err() {
-                    lookup.ask(at);
-                    missing |= member.address.is_none();
-                }
-            }
-            if missing {
-                next = next.min(now + self.look_again);
-                self.look_again = (2 * self.look_again).min(self.heartbeat);
-            } else {
-                self.look_again = SOON;
-            }
-        }
-        if changed {
+        if self.heard.len() < before {
             self.list();
         }
         if matches!(self.me.role, Role::Client | Role::Learner | Role::Observer) {
@@ -285,7 +268,7 @@ impl Roster {
         if self.me.role == Role::Proposer {
             self.introduce(out);
         }
-        self.next = Some(next);
+        self.next = Some(now + self.heartbeat);
     }
 
     /// Tells observers where the others are. They know only the configuration, which lists no clients and
@@ -377,7 +360,7 @@ pub fn is_proposal(bytes: &[u8]) -> bool {
 pub const PROPOSALS: &[Kind] = &[Kind::Phase2a, Kind::Watermark];
 
 /// Where the header of a packet has its kind, which is readable in encrypted packets, too.
-const KIND_AT: usize = std::mem::offset_of!(Header, kind);
+const KIND_AT: usize = core::mem::offset_of!(Header, kind);
 
 #[cfg(test)]
 mod tests;

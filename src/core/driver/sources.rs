@@ -12,10 +12,12 @@
 //! once: a later start of the same acceptor speaks from elsewhere. That happens when a host
 //! restarts its acceptors in another order.
 
-use paxos_core::limits::SENDERS;
-use paxos_core::protocol::Nanos;
-use paxos_core::protocol::senders::places;
-use std::net::SocketAddr;
+use crate::limits::SENDERS;
+use crate::protocol::Nanos;
+use crate::protocol::senders::places;
+use alloc::boxed::Box;
+use alloc::vec;
+use core::net::SocketAddr;
 use wire::{ProcessId, Refusal, Role};
 
 /// A start of a process, and the address that it sends from.
@@ -116,7 +118,7 @@ impl Sources {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::net::Ipv4Addr;
+    use core::net::Ipv4Addr;
 
     const SILENCE: Nanos = 100;
 

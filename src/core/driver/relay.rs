@@ -17,9 +17,10 @@
 //! mistake here costs time, and never a value. Members that are not heard get no proposals meanwhile. They
 //! catch up when they are back.
 
-use paxos_core::limits::{MS, ROSTER_MAX};
-use paxos_core::protocol::{Nanos, Outbox, To};
-use std::net::SocketAddr;
+use crate::limits::{MS, ROSTER_MAX};
+use crate::protocol::{Nanos, Outbox, To};
+use alloc::vec::Vec;
+use core::net::SocketAddr;
 use wire::{Listener, ProcessId, Relay, flags};
 use zerocopy::IntoBytes;
 

@@ -1,5 +1,6 @@
 //! Remembers which of a sender's latest packets came to a socket.
 
+use alloc::boxed::Box;
 use zerocopy::FromZeros;
 
 /// How many packets of a sender, over all destinations, may overtake one another. That is far more

@@ -17,13 +17,13 @@
 
 mod window;
 
-use crate::clock;
-use paxos_core::limits::SENDERS;
-use paxos_core::protocol::Nanos;
-use paxos_core::protocol::presence::Presence;
-use std::net::SocketAddr;
+use crate::limits::SENDERS;
+use crate::protocol::Nanos;
+use crate::protocol::presence::Presence;
+use alloc::boxed::Box;
+use core::net::SocketAddr;
 use window::ReplayWindow;
-use wire::sealing::{Destination, Seal, Subkey};
+use wire::sealing::{Destination, Seal, Subkey, secret};
 use wire::{Keys, Packet, ProcessId, Refusal};
 
 /// A process has at most this many sockets: three groups and its own.
@@ -43,8 +43,8 @@ impl Guard {
     /// Allocates everything it will ever use. `suspect`: how long an answer counts.
     pub fn new(keys: Keys, me: ProcessId, suspect: Nanos) -> Guard {
         Guard {
+            presence: Presence::new(me, suspect, secret(keys.first(), me)),
             keys,
-            presence: Presence::new(me, suspect, clock::random()),
             subkeys: (0..SENDERS).map(|_| None).collect(),
             windows: window::zeroed(SENDERS),
         }

@@ -1,9 +1,9 @@
 //! Who is let in, once, and who is not and why.
 
 use super::*;
-use paxos_core::limits::MS;
-use paxos_core::protocol::To;
-use std::net::{IpAddr, Ipv4Addr};
+use crate::limits::MS;
+use crate::protocol::To;
+use core::net::{IpAddr, Ipv4Addr};
 use wire::sealing::Sealer;
 use wire::{Hello, Key, Layout, Role, Stamp, TRAILER_LEN, flags};
 
@@ -336,7 +336,7 @@ fn recordings_of_a_crowd_keep_nobody_new_from_being_asked() {
 fn as_many_clients_as_a_leader_serves_all_stay_known() {
     for step in [1, 7, 16, 60] {
         let mut here = Receiver::new();
-        let ids = (0..paxos_core::limits::CLIENTS_MAX as u16).map(|at| at * step);
+        let ids = (0..crate::limits::CLIENTS_MAX as u16).map(|at| at * step);
         let mut clients: Vec<Sender> = ids.map(|id| Sender::new(Role::Client, id, 1)).collect();
         clients.iter_mut().for_each(|client| here.meets(client));
         let known =

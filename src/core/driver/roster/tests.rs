@@ -1,12 +1,10 @@
 //! Who gets copies of what is sent to a unicast group.
 
 use super::*;
+use crate::limits::MS;
 use wire::{Layout, Stamp};
 
 const LAYOUT: Layout = Layout { packet: 1472, cluster: 5, trailer: 0 };
-const CONF: &str = "clients unicast\nproposers unicast 1=10.0.0.1:6000 2=10.0.0.2:6000\n\
-                    acceptors unicast 1=10.0.0.1:7000 2=10.0.0.2:7000 3=10.0.0.3:7000\nlearners unicast\n\
-                    heartbeat 2s\nsuspect 5s\n";
 const S: Nanos = 1_000 * MS;
 
 fn process(role: Role, id: u16) -> ProcessId {
@@ -14,8 +12,14 @@ fn process(role: Role, id: u16) -> ProcessId {
 }
 
 fn roster(role: Role, id: u16) -> Roster {
-    let conf = Conf::parse(CONF, "paxos.conf").expect("it is right");
-    Roster::new(&conf, process(role, id)).expect("there are no names to look up")
+    let listed =
+        |role, port, id| ListedMember { role, id, address: Some(address(&format!("10.0.0.{id}:{port}"))) };
+    let proposers = (1..=2).map(|id| listed(Role::Proposer, 6000, id));
+    let members = proposers.chain((1..=3).map(|id| listed(Role::Acceptor, 7000, id))).collect();
+    Roster::new(
+        &Directory { multicast: [None; 4], members, heartbeat: 2 * S, suspect: 5 * S },
+        process(role, id),
+    )
 }
 
 impl Roster {
@@ -159,25 +163,21 @@ fn of_two_processes_with_one_id_the_earlier_one_hears_where_the_other_is() {
 }
 
 #[test]
-fn a_name_without_an_address_is_looked_up_less_and_less_often_but_at_each_heartbeat() {
-    let conf = CONF.replace("3=10.0.0.3:7000", "3=nobody.invalid:7000");
-    let mut leader =
-        Roster::new(&Conf::parse(&conf, "paxos.conf").expect("it is right"), process(Role::Proposer, 1))
-            .expect("there are threads");
-    let mut out = Outbox::new(LAYOUT, leader.me);
-    let mut turns = vec![0];
-    for _ in 0..100 {
-        let now = turns[turns.len() - 1];
-        leader.turn(now, &mut out);
-        out.sent();
-        turns.push(leader.next.expect("it is a unicast cluster"));
+fn a_relay_forwards_only_the_proposals_of_a_joined_datagram() {
+    let mut acceptor = roster(Role::Acceptor, 1);
+    let leader = process(Role::Proposer, 1);
+    assert!(acceptor.passes_on_to(leader, "10.0.0.2:7000"));
+    let mut datagram = [[0; 100]; 6];
+    for (at, packet) in datagram.iter_mut().enumerate() {
+        match at {
+            1 | 2 | 4 => {
+                wire::encode(packet, LAYOUT, leader, Stamp::default(), &wire::Phase2a::new(3, 3, 1), &[])
+            }
+            _ => wire::encode(packet, LAYOUT, leader, Stamp::default(), &Hello { answered: 0.into() }, &[]),
+        };
     }
-    let waits: Vec<_> = turns.windows(2).map(|pair| pair[1] - pair[0]).collect();
-    assert_eq!(waits[..3], [SOON, 2 * SOON, 4 * SOON]);
-    assert!(waits[10..].iter().all(|wait| *wait == 2 * S), "{waits:?}");
-    leader.hears_of(turns[100], "10.0.0.3:7000", process(Role::Acceptor, 3));
-    leader.turn(turns[100], &mut out);
-    assert_eq!(leader.look_again, SOON, "nobody is missing");
+    let forwarded = acceptor.forwarded(0, address("10.0.0.1:6000"), datagram.as_flattened(), 100);
+    assert!(forwarded.map(|run| run.bytes).eq([datagram[1..3].as_flattened(), &datagram[4]]));
 }
 
 #[test]

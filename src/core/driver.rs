@@ -1,0 +1,311 @@
+//! Runs the turns of one role, without I/O. The reactor and the simulator both call it.
+//!
+//! A turn has five steps:
+//!
+//! 1. [`Driver::begin_turn`] tells the role how much its journal can take.
+//! 2. [`Driver::receive`] checks each packet that has arrived, and hands it to the role.
+//! 3. [`Driver::act`] fires the timers that are due, and lets the role act once.
+//! 4. [`Driver::persist_then_send`] makes the turn durable, and only then releases its packets.
+//! 5. [`Driver::end_turn`] reads the old batches that the role asked for.
+//!
+//! The steps are separate calls, and a driver owns no socket, buffer or journal. So one caller can
+//! take several drivers through each step together.
+
+mod directory;
+mod gate;
+pub mod guard;
+mod relay;
+pub mod roster;
+mod sources;
+
+pub use directory::{Directory, ListedMember};
+
+use crate::journal::{Frame, Journal, Medium};
+use crate::limits::LAN_SPACE;
+use crate::protocol::{Nanos, Outbox, Process, Setup, To, presence};
+use core::net::SocketAddr;
+use gate::Gate;
+use roster::{Roster, is_from, is_proposal};
+use wire::sealing::Sealer;
+use wire::{Keys, Packet, ProcessId, Refusal, Role};
+
+/// Everything between one role and the system that it runs on.
+pub struct Driver {
+    /// What the role wants done. The caller takes notices and delivered values from it.
+    pub out: Outbox,
+    me: ProcessId,
+    gate: Gate,
+    roster: Roster,
+    encrypts: bool,
+    is_loopback: bool,
+    /// How many copies of each proposal leave from here.
+    copies: usize,
+    buffers: ReceiveBuffers,
+}
+
+/// What a driver needs beside the [`Setup`] of its role.
+pub struct DriverOptions<'a> {
+    /// The groups that have a socket of their own, in the order of these sockets. The next socket
+    /// is the process's own, and receives everything else.
+    pub groups: &'a [Role],
+    /// `None`: packets are not sealed.
+    pub keys: Option<Keys>,
+    pub encrypts: bool,
+    /// Whether the role has a journal.
+    pub is_durable: bool,
+    /// A random number that no other process can predict.
+    pub secret: u64,
+}
+
+/// Where a packet came from, and the index of the socket that received it.
+#[derive(Clone, Copy, Debug)]
+pub struct Inlet {
+    pub from: SocketAddr,
+    pub socket: usize,
+}
+
+/// What became of a packet that another process sent.
+pub struct Receipt<'a> {
+    /// The address of the sender, even if a relay has forwarded the packet.
+    pub from: SocketAddr,
+    /// The packet that the role has seen, or why the role has not seen it.
+    pub packet: Result<Packet<'a>, Refusal>,
+    /// The refusal, unless it is one that healthy clusters produce too.
+    pub fault: Option<Refusal>,
+}
+
+/// The state of a process's receive buffers.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ReceiveBuffers {
+    /// Bytes of the smallest one, as the kernel counts them.
+    pub space: usize,
+    /// Datagrams that they have dropped. Wraps.
+    pub drops: u32,
+}
+
+/// Packets of equal length, back to back, and their recipients. The last packet may be shorter.
+#[derive(Clone, Copy, Debug)]
+pub struct Transmit<'a> {
+    pub to: To,
+    pub bytes: &'a [u8],
+    /// The length of each packet.
+    pub segment: usize,
+    /// The first recipient, and all others.
+    pub recipients: (Option<SocketAddr>, &'a [SocketAddr]),
+}
+
+/// The packets of a turn that is durable.
+pub struct Outgoing<'a> {
+    out: &'a Outbox,
+    roster: &'a Roster,
+    held: &'a [u8],
+    copies: usize,
+}
+
+impl Driver {
+    /// Allocates everything it will ever use.
+    pub fn new(setup: &Setup, roster: Roster, options: DriverOptions<'_>) -> Driver {
+        let mut out = Outbox::new(setup.layout, setup.me);
+        if let Some(keys) = &options.keys {
+            out.seal_with(Sealer::new(keys.first(), setup.layout.cluster, setup.me, options.encrypts));
+        }
+        Driver {
+            out: if options.is_durable { out.durable() } else { out },
+            me: setup.me,
+            encrypts: options.encrypts,
+            gate: Gate::new(setup, roster.is_unicast(), options),
+            roster,
+            is_loopback: true,
+            copies: 1,
+            buffers: ReceiveBuffers::default(),
+        }
+    }
+
+    /// Says whether all packets stay on this host. Otherwise they share a link of limited speed.
+    pub fn set_loopback(&mut self, is_loopback: bool) {
+        self.is_loopback = is_loopback;
+        if !is_loopback && self.me.role == Role::Proposer {
+            self.roster.spread_copies();
+        }
+    }
+
+    /// Starts the role, before its first turn.
+    pub fn start<R: Process + ?Sized>(&mut self, now: Nanos, buffers: ReceiveBuffers, role: &mut R) {
+        self.set_buffers(buffers, role);
+        role.start(now, &mut self.out);
+    }
+
+    /// Step 1 of a turn.
+    pub fn begin_turn<R: Process + ?Sized>(&self, journal: Option<&mut Journal<impl Medium>>, role: &mut R) {
+        if let Some(journal) = journal {
+            role.journal_space(journal.room(), journal.volume());
+        }
+    }
+
+    /// Step 2. Decrypts `bytes` in place. Returns `None` for the role's own packets, which multicast
+    /// loops back.
+    #[inline]
+    pub fn receive<'a, R: Process + ?Sized>(
+        &mut self,
+        now: Nanos,
+        inlet: Inlet,
+        bytes: &'a mut [u8],
+        role: &mut R,
+    ) -> Option<Receipt<'a>> {
+        if is_from(self.me, bytes) {
+            return None;
+        }
+        let from = self.roster.origin(inlet.from, bytes);
+        let may_be_relayed = self.roster.is_unicast() && is_proposal(bytes);
+        let packet = self.gate.admit(now, Inlet { from, ..inlet }, bytes);
+        let fault = match &packet {
+            Ok(packet) => {
+                self.deliver(now, from, packet, role);
+                None
+            }
+            // While a leader switches to or from its relays, proposals arrive both ways.
+            Err(Refusal::Replayed { .. }) if may_be_relayed && self.roster.knows(from) => None,
+            Err(refusal) => Some(*refusal).filter(|refusal| !refusal.is_of_newcomer()),
+        };
+        self.gate.presence().ask_all(now, &mut self.out);
+        Some(Receipt { from, packet, fault })
+    }
+
+    /// Step 3. `input` runs between the timers and the role's turn, and may hand the role values.
+    pub fn act<R: Process + ?Sized, T>(
+        &mut self,
+        now: Nanos,
+        role: &mut R,
+        input: impl FnOnce(&mut R) -> T,
+    ) -> T {
+        for timer in self.out.take_due_timers(now) {
+            match timer {
+                presence::TIMER => self.gate.presence().ask_all(now, &mut self.out),
+                _ => role.timer(now, timer, &mut self.out),
+            }
+        }
+        if self.roster.next.is_some_and(|next| now >= next) {
+            self.roster.turn(now, &mut self.out);
+        }
+        let copies = self.roster.copies(now);
+        if copies != self.copies {
+            self.copies = copies;
+            self.set_buffers(self.buffers, role);
+        }
+        let result = input(role);
+        role.turn(now, &mut self.out);
+        result
+    }
+
+    /// Step 4. `held` is the role's [`Process::send_buffer`].
+    ///
+    /// # Errors
+    /// That of `persist`. Nothing is sent then.
+    pub fn persist_then_send<E>(
+        &mut self,
+        now: Nanos,
+        held: &[u8],
+        persist: impl FnOnce(&mut Frame) -> Result<(), E>,
+        send: impl FnOnce(Outgoing<'_>),
+    ) -> Result<(), E> {
+        let copies = self.roster.spread(now, &mut self.out, held);
+        self.out.persist_then_send(persist, |out| send(Outgoing { out, roster: &self.roster, held, copies }))
+    }
+
+    /// Step 5. It comes last so that no vote waits for a read. Returns whether the next turn is due
+    /// at once.
+    pub fn end_turn<R: Process + ?Sized>(
+        &mut self,
+        journal: Option<&mut Journal<impl Medium>>,
+        role: &mut R,
+    ) -> bool {
+        let again = self.out.take_again();
+        let Some((instances, journal)) = self.out.take_reads().zip(journal) else { return again };
+        role.old_batches(journal.read(instances), &mut self.out);
+        true
+    }
+
+    /// When the next turn is due, even if no packet arrives.
+    pub fn deadline(&self) -> Option<Nanos> {
+        [self.out.next_timer(), self.roster.next].into_iter().flatten().min()
+    }
+
+    /// Tells the role how much senders may have in flight to it.
+    pub fn set_buffers<R: Process + ?Sized>(&mut self, buffers: ReceiveBuffers, role: &mut R) {
+        self.buffers = buffers;
+        let link = match self.copies {
+            _ if self.is_loopback => usize::MAX,
+            1 => LAN_SPACE,
+            // Every copy passes this host's link. In a switch, packets take a third less space than
+            // in a receive buffer.
+            copies => LAN_SPACE / (2 * copies) * 3,
+        };
+        role.receive_space(u32::try_from(buffers.space.min(link)).unwrap_or(u32::MAX), buffers.drops);
+    }
+
+    /// The process's own socket has another address now.
+    pub fn set_address<R: Process + ?Sized>(&mut self, address: SocketAddr, role: &mut R) {
+        self.gate.set_address(address);
+        role.address_changed(address);
+    }
+
+    /// Seals with the first of these keys from now on, and accepts all of them.
+    pub fn set_keys(&mut self, keys: Keys) {
+        if let Some(guard) = self.gate.guard() {
+            self.out.seal_with(Sealer::new(keys.first(), self.out.layout().cluster, self.me, self.encrypts));
+            guard.replace(keys);
+        }
+    }
+
+    pub fn roster(&self) -> &Roster {
+        &self.roster
+    }
+
+    pub fn roster_mut(&mut self) -> &mut Roster {
+        &mut self.roster
+    }
+
+    #[inline]
+    fn deliver<R: Process + ?Sized>(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        packet: &Packet<'_>,
+        role: &mut R,
+    ) {
+        let cluster = packet.header.cluster.get();
+        // A sender that has not answered from there may be a recording, and the address somebody else's.
+        if self.roster.is_unicast()
+            && cluster == self.out.layout().cluster
+            && self.gate.presence().has_answered(packet.sender, cluster, from)
+        {
+            self.roster.hears(now, from, packet, &mut self.out);
+        }
+        role.packet(now, from, packet, &mut self.out);
+    }
+}
+
+impl<'a> Outgoing<'a> {
+    /// How many packets there are, not counting copies.
+    pub fn packets(&self) -> usize {
+        self.out.len()
+    }
+
+    /// The packets in the order in which they must leave.
+    pub fn transmits(self) -> impl Iterator<Item = Transmit<'a>> {
+        self.out.runs(self.held).map(move |(to, bytes, segment)| Transmit {
+            to,
+            bytes,
+            segment,
+            recipients: self.roster.recipients(to, bytes, self.copies),
+        })
+    }
+}
+
+impl<'a> Transmit<'a> {
+    /// Every address that gets a copy.
+    pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> + use<'a> {
+        let (first, others) = self.recipients;
+        first.into_iter().chain(others.iter().copied())
+    }
+}
