@@ -13,6 +13,7 @@ mod logger;
 mod manual;
 mod migrate;
 mod proposer;
+mod ready;
 mod recover;
 mod roles;
 mod sim;
@@ -77,6 +78,11 @@ enum PaxosCommand {
     ///
     /// The exit status is 0 without a problem, 1 with one, and 2 when it could not listen.
     Status(watch::StatusArgs),
+    /// Wait until an acceptor is a full member, so that another one may be stopped
+    ///
+    /// Use it as a readiness probe, and between the steps of a rolling restart. The exit status is 0
+    /// if the acceptor is ready, 1 if it is not, and 2 when the command could not listen.
+    Ready(ready::ReadyArgs),
     /// Watch a cluster live in the terminal; press q to quit
     Top {
         /// Configuration file of the cluster
@@ -148,6 +154,7 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Bench(args) => Ok(bench::run(args)?),
         PaxosCommand::Doctor(args) => doctor::run(args).map_err(CommandError::not_examined),
         PaxosCommand::Status(args) => watch::status(args).map_err(CommandError::not_examined),
+        PaxosCommand::Ready(args) => ready::run(args),
         PaxosCommand::Exporter(args) => watch::exporter(args),
         PaxosCommand::Top { conf } => watch::top(conf),
         PaxosCommand::Keygen(args) => keygen::run(args),

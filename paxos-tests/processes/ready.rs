@@ -1,0 +1,53 @@
+//! `paxos ready`
+
+use crate::cluster::{Cluster, until};
+use std::process::Stdio;
+
+const SETTINGS: &str = "status 20ms\ndata data-%i\nkeep 16MiB\n";
+
+#[track_caller]
+fn is_not_ready(cluster: &Cluster, reason: &str) {
+    until(|| {
+        let ended = cluster.role("ready", 1, &["--wait", "300ms"]).ends();
+        assert_eq!(ended.code, Some(1), "{}", ended.stderr);
+        if ended.stderr.contains(reason) { Ok(()) } else { Err(ended.stderr) }
+    });
+}
+
+fn follows_the_life_of_an_acceptor(cluster: &Cluster) {
+    let ready = |id| cluster.role("ready", id, &["--wait", "50s"]);
+    let [mut first] = cluster.acceptors([1]);
+    is_not_ready(cluster, "not a member");
+    let mut waiting = [1, 2, 3].map(ready);
+    let _others = cluster.acceptors([2, 3]);
+    waiting.iter_mut().for_each(|probe| drop(probe.succeeds()));
+
+    let proposer = cluster.proposers([1]);
+    cluster.client(1, "a\n", &[]).succeeds();
+    drop(proposer);
+    first.kill();
+    is_not_ready(cluster, "sends no status");
+    std::fs::remove_dir_all(cluster.conf().with_file_name("data-1")).unwrap();
+    let _replacement = cluster.acceptors([1]);
+    is_not_ready(cluster, "lost data");
+    let _proposer = cluster.proposers([1]);
+    ready(1).succeeds();
+}
+
+#[test]
+fn an_acceptor_is_ready_only_as_a_full_member() {
+    follows_the_life_of_an_acceptor(&Cluster::with("", SETTINGS));
+}
+
+#[test]
+fn the_same_holds_with_unicast_and_a_key() {
+    let cluster = Cluster::unicast("127.0.0.1", &format!("{SETTINGS}key paxos.key\n"));
+    cluster.run(&["keygen"], &cluster.conf().with_file_name("paxos.key"), &[], Stdio::null()).succeeds();
+    follows_the_life_of_an_acceptor(&cluster);
+}
+
+#[test]
+fn a_probe_that_can_never_succeed_says_so() {
+    assert_eq!(Cluster::new().role("ready", 4, &[]).ends().code, Some(78));
+    assert_eq!(Cluster::with("", "status off\n").role("ready", 1, &[]).ends().code, Some(2));
+}
