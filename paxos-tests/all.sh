@@ -27,6 +27,7 @@ done
 root=$(dirname "$suite")
 scripts=$root/scripts
 jobs=${STEPS:-$((2 * $(nproc)))}
+step_limit=300 # seconds for a run of the suite
 cd "$root"
 fresh_results "${RESULTS:-$suite/results-all}"
 base=$RESULTS
@@ -154,13 +155,13 @@ behind() {
 
 # scenario SCRIPT ARGUMENT...: a run of the suite.
 scenario() {
-    beside "$*" 300 "$suite/$1" "$scripts" "${@:2}"
+    beside "$*" "$step_limit" "$suite/$1" "$scripts" "${@:2}"
 }
 
 # checked SCRIPT ARGUMENT...: the same, and the four checks look at its outputs.
 checked() {
     # shellcheck disable=SC2016 # for the inner shell
-    beside "$*" 300 "$BASH" -c '"$1/$2" "${@:3}" && "$1/check_all.sh"' checked "$suite" "$1" "$scripts" "${@:2}"
+    beside "$*" "$step_limit" "$BASH" -c '"$1/$2" "${@:3}" && "$1/check_all.sh"' checked "$suite" "$1" "$scripts" "${@:2}"
 }
 
 # declared ci|long: the steps that scripts ask for themselves, in lines such as `# ci: checked 1000`. The first word is
@@ -171,7 +172,7 @@ declared() {
         read -ra words <<<"$words"
         case ${words[0]} in
         scenario | checked) "${words[0]}" "$script" "${words[@]:1}" ;;
-        plain) beside "$script ${words[*]:1}" 1800 "$suite/$script" "${words[@]:1}" ;;
+        plain) beside "$script ${words[*]:1}" $((3 * step_limit)) "$suite/$script" "${words[@]:1}" ;;
         *) beside "$script: unknown kind of step '${words[0]}'" 10 false ;;
         esac
     done < <(cd "$suite" && grep "^# $1: " -- *.sh */*.sh)
@@ -219,7 +220,11 @@ else
         exit 1
     fi
     export PAXOS_BIN=$root/target/debug/paxos WIRE_BIN=$root/target/debug/wire FORGE_BIN=$root/target/debug/examples/forge
-    if cargo fmt --version >/dev/null 2>&1; then beside "cargo fmt --all --check" 60 cargo fmt --all --check; fi
+    if cargo fmt --version >/dev/null 2>&1; then
+        beside "cargo fmt --all --check" 60 cargo fmt --all --check
+        # cargo fmt does not see the modules that a macro declares.
+        beside "rustfmt --check processes" 60 rustfmt --edition 2024 --check "$suite"/processes/*.rs
+    fi
     if [[ $quick ]]; then
         alone "Rust tests without real processes" 300 cargo test --workspace --lib --bins --test roles
     else
@@ -230,7 +235,8 @@ else
         # Some of these measure, so no other cluster runs beside them.
         beside "Rust tests with real processes" 600 cargo test --workspace --test processes --test speed
         while running "step${active[-1]}" && ((SECONDS < done_by[${active[-1]}])); do rest 0.1; done
-        beside "planted.sh --sample 3" 600 "$suite/planted.sh" --sample 3
+        beside "examples in the API reference" 300 cargo test --workspace --doc
+        beside "tests of planted.sh" 120 python3 -B -m unittest discover "$suite/planted"
         beside "mishaps.sh" 300 env INTERVAL=0.1 "$suite/mishaps.sh"
     fi
 fi
@@ -301,6 +307,8 @@ fi
 if [[ $long ]]; then
     wait_for_steps 0
     jobs=1 # what takes all processors runs by itself, with the program that users have
+    step_limit=3600
+    alone "slow Rust tests with real processes" 3600 cargo test --workspace --test processes -- --ignored --test-threads 1
     alone "scenarios with 100 seeds each" 1800 env PAXOS_SEEDS=100 cargo test --workspace --test roles
     unset PAXOS_BIN WIRE_BIN FORGE_BIN "${test_build[@]%%=*}"
     alone "cargo clippy" 900 cargo clippy --workspace --all-targets -- -D warnings

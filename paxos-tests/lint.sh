@@ -1,0 +1,15 @@
+#!/usr/bin/env bash
+# lint.sh: ruff for Python, and mypy for Python that is not a test. It installs both into target/lint.
+# all.sh itself runs rustfmt, clippy, rustdoc and shellcheck.
+# ci: plain
+set -euo pipefail
+cd "$(dirname "$(readlink -f "$0")")/.."
+tools=target/lint
+[[ -x $tools/bin/pip ]] || python3 -m venv "$tools"
+"$tools/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.8 mypy==2.5.0
+
+exempt=(':!'{docs/examples/{counter,table},paxos-tests/lib/{bindings,flow_page},src/capi/python/paxos/__init__}.py)
+files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exempt[@]}" "$@"; }
+files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/lib/ruff.toml
+files ':!*/test_*.py' ':!paxos-tests/compat' ':!paxos-tests/lib' |
+    MYPYPATH=src/capi/python xargs -0 "$tools/bin/mypy" --strict --follow-imports silent --cache-dir "$tools/cache"

@@ -1,0 +1,126 @@
+"""Applies many small patches to the same source. docs/internals/planted.md describes the format.
+
+patch(1) would fail wherever two bugs share a line, or rustfmt has rewrapped one. Here each hunk is
+located by its tokens, and always in the unpatched source, so no patch depends on another.
+"""
+
+import re
+from collections import defaultdict
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+
+# The group is a token. Comments and the trailing commas that rustfmt adds are skipped.
+TOKEN = re.compile(r'//.*|,(?=\s*(?://.*\n\s*)*(?:[)\]}]|\Z))|(\'"\'|"(?:\\.|[^"\\\n])*"|\w+|\S)')
+
+
+class StaleError(Exception):
+    """A patch no longer fits the source."""
+
+
+@dataclass(frozen=True, order=True)
+class Edit:
+    """Replaces the characters from `start` to `end` of an unpatched file."""
+
+    file: str
+    start: int
+    end: int
+    patch: str
+    text: str
+
+    def overlaps(self, other: "Edit") -> bool:
+        return self.file == other.file and self.start < other.end and other.start < self.end
+
+
+@cache
+def tokenize(text: str) -> tuple[list[str], list[tuple[int, int]]]:
+    """The tokens of Rust code, and their positions."""
+    found = [match for match in TOKEN.finditer(text) if match[1]]
+    return [match[1] for match in found], [match.span() for match in found]
+
+
+def variant(name: str) -> str:
+    """`no-fence` is `Bug::NoFence`."""
+    return "".join(word.capitalize() for word in name.split("-"))
+
+
+def common_length(left: list[str], right: list[str]) -> int:
+    pairs = list(zip(left, right, strict=False))
+    return next((at for at, (a, b) in enumerate(pairs) if a != b), len(pairs))
+
+
+class PatchSet:
+    """The patches that apply to the source below `root`, which is only read."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+        self.edits: dict[str, list[Edit]] = {}
+
+    def add(self, name: str, patch: str) -> None:
+        """Adds all hunks of a patch, or none."""
+        edits = [self._locate(name, hunk) for hunk in re.split(r"(?m)^@@ ", patch)[1:]]
+        if not edits:
+            raise StaleError("it has no hunk")
+        for other, theirs in self.edits.items():
+            if any(ours.overlaps(edit) for ours in edits for edit in theirs):
+                raise StaleError(f"it replaces the same code as {other}")
+        self.edits[name] = edits
+
+    def _locate(self, name: str, hunk: str) -> Edit:
+        file, *lines = hunk.splitlines()
+        if not (self.root / file).is_file():
+            raise StaleError(f"{file} does not exist")
+        before = "\n".join(line[1:] for line in lines if not line.startswith("+"))
+        after = "\n".join(line[1:] for line in lines if not line.startswith("-"))
+        old, _ = tokenize(before)
+        new, new_spans = tokenize(after)
+        source, spans = tokenize((self.root / file).read_text())
+        if not old:
+            raise StaleError(f"a hunk for {file} has no context")
+        starts = (at for at, token in enumerate(source) if token == old[0])
+        places = [at for at in starts if source[at : at + len(old)] == old]
+        if len(places) != 1:
+            raise StaleError(f"{file} has {len(places)} matches for `{' '.join(before.split())}`")
+
+        # Replace only the tokens that differ, and leave the rest of the line to other patches.
+        head = common_length(old, new)
+        tail = common_length(old[head:][::-1], new[head:][::-1])
+        old_spans = spans[places[0] : places[0] + len(old)]
+        start, end = between(old_spans, head, tail)
+        text = after[slice(*between(new_spans, head, tail))]
+        if not tail and after.rstrip().endswith(",") and not before.rstrip().endswith(","):
+            text += ","
+        switch = f"paxos_core::planted::planted(paxos_core::planted::Bug::{variant(name)})"
+        return Edit(file, start, end, name, re.sub(r"\bBUG\b", switch, text))
+
+    def _by_file(self) -> dict[str, list[Edit]]:
+        files = defaultdict(list)
+        for edit in sorted(edit for edits in self.edits.values() for edit in edits):
+            files[edit.file].append(edit)
+        return files
+
+    def apply(self) -> dict[str, str]:
+        """The new text of each file that changes."""
+        files = {}
+        for file, edits in self._by_file().items():
+            text = (self.root / file).read_text()
+            for edit in reversed(edits):
+                text = text[: edit.start] + edit.text + text[edit.end :]
+            files[file] = text
+        return files
+
+    def distances(self, file: str, offset: int) -> list[tuple[int, str]]:
+        """How far each patch of a file is from a character of the patched text."""
+        found, shift = [], 0
+        for edit in self._by_file()[file]:
+            start = edit.start + shift
+            found.append((max(start - offset, offset - start - len(edit.text) + 1, 0), edit.patch))
+            shift += len(edit.text) - (edit.end - edit.start)
+        return found
+
+
+def between(spans: list[tuple[int, int]], head: int, tail: int) -> tuple[int, int]:
+    """The characters between the first `head` and the last `tail` tokens."""
+    start = spans[head - 1][1] if head else spans[0][0]
+    end = spans[-tail][0] if tail else spans[-1][1]
+    return start, end
