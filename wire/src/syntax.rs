@@ -1,0 +1,4 @@
+//! Text that users write for both programs, `paxos` and `wire`.
+
+pub mod conf;
+pub mod duration;
