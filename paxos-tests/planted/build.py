@@ -57,7 +57,8 @@ class PatchedCopy:
             # An error outside every patch may only follow from another error, so it waits its turn.
             nearest = min(suspects)[0]
             for distance, name, message in suspects:
-                if distance == nearest and self.patches.edits.pop(name, None):
+                if distance == nearest and name not in self.stale:
+                    del self.patches.edits[name]
                     self.stale[name] = f"it does not compile: {message}"
 
     def _distances(self, error: dict[str, Any]) -> Iterator[tuple[int, str]]:

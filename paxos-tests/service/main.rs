@@ -1,0 +1,25 @@
+//! Tests of a replicated service with real processes, through the public API and commands only.
+//!
+//! `run_linearizable.sh` and `run_life_cycle.sh` start this program in network and mount namespaces of
+//! its own, in an empty directory, with `PAXOS_BIN` naming the program under test.
+
+mod history;
+mod linearizable;
+mod process;
+mod registers;
+
+fn main() {
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["replica", id, conf, directory] => registers::serve(number(id), conf, directory),
+        ["linearizable", seed, faults, ref hosts @ ..] => {
+            linearizable::run(number(seed), number(faults), hosts)
+        }
+        _ => panic!("run paxos-tests/run_linearizable.sh or paxos-tests/run_life_cycle.sh"),
+    }
+}
+
+#[track_caller]
+fn number<T: std::str::FromStr>(word: &str) -> T {
+    word.parse().unwrap_or_else(|_| panic!("{word:?} is not a number"))
+}
