@@ -70,7 +70,10 @@ impl Watched {
         let mut status = ProcessStatus::new_zeroed();
         (status.up_ms, status.period_ms) = (50.into(), 100.into());
         (status.heartbeat_us, status.suspect_us) = (100_000.into(), 300_000.into());
-        let version = env!("CARGO_PKG_VERSION").split('.').map(|part| part.parse::<u16>().expect("a number"));
+        let version = env!("CARGO_PKG_VERSION")
+            .split(['.', '-'])
+            .take(3)
+            .map(|part| part.parse::<u16>().expect("a number"));
         let version: Vec<u16> = version.collect();
         status.version_major = version[0].into();
         (status.version_minor, status.version_patch) = (version[1].into(), version[2].into());

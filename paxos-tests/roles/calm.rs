@@ -25,7 +25,7 @@ fn a_value_that_finds_everything_idle_takes_three_message_delays() {
     let world = run(
         "3 acceptors; 1 proposer; 1 learner; client 1 submits 3 values at 1/s; wait 2s; expect 3 delivered within 1ms",
     );
-    assert_eq!(world.sent(Kind::Phase2a), 3);
+    assert_eq!(world.sent(Kind::Phase2a), 1 + 3, "the level of the new log, and each value once");
 }
 
 #[test]

@@ -54,6 +54,19 @@ pub const KEPT_FOR_LEARNERS: u64 = 4;
 /// Checkpoints that an acceptor can go back to when it trims its log.
 pub const CHECKPOINTS_KEPT: usize = 128;
 
+/// Checkpoints come closer than [`CHECKPOINT_SPACING`] where `keep` demands it, but take at most a
+/// third of the log.
+pub const CHECKPOINT_SPACING_MIN: u64 = 3;
+
+/// Replicas whose saved positions the log records. Only the two newest govern trimming.
+pub const REPLICAS: usize = 64;
+
+/// Bytes of unfinished values of silent clients that the log keeps for ever. Beyond that the longest expire.
+pub const ABANDONED_KEPT: usize = 4 * VALUE_MAX;
+
+/// A client has abandoned its unfinished value after this silence, or twice `suspect` if that is longer.
+pub const ABANDONED_AFTER: u64 = 10_000 * MS;
+
 /// An instance that a leader proposes lies less than this beyond the watermark in the same packet.
 pub const AHEAD_MAX: u64 = PIPELINE;
 

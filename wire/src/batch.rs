@@ -8,7 +8,9 @@
 //! A value may have any bytes. If it may have newlines, its entries list where values end. So lines
 //! cost no more than their bytes, and either kind can be printed as it lies in the packet.
 
+use crate::control::{self, CONTROL, Control};
 use crate::layout::record;
+use crate::{converted, level};
 use core::fmt;
 use zerocopy::FromBytes;
 use zerocopy::byteorder::big_endian::{U16, U64};
@@ -31,9 +33,10 @@ record! {
         pub client: U16,
         /// Bytes that follow.
         pub length: U16,
-        /// Values that end here, in the low 15 bits. If the highest bit is not set, a newline stands at
+        /// Values that end here, in the low 14 bits. If the highest bit is not set, a newline stands at
         /// each end, and nowhere else. If it is set, values can have newlines, and the last 2 bytes for
-        /// each value are the list of their ends.
+        /// each value are the list of their ends. From 0xff00 on it marks a control entry, whose type is
+        /// the low byte. Otherwise bit 14 says that 8 bytes with a digest of the client's input come last.
         pub ends: U16,
         /// The number of the client's session, see `Submit`. 0: the entry is a piece of a checkpoint,
         /// which the leader wrote.
@@ -47,8 +50,10 @@ const _: () = assert!(ENTRY_OVERHEAD == 20);
 
 /// The bit of [`EntryHeader::ends`] that tells that the ends are listed.
 pub const LISTED: u16 = 1 << 15;
+/// The bit of [`EntryHeader::ends`] that announces an [input digest](Entry::input_digest), from level 2 on.
+pub const DIGESTED: u16 = 1 << 14;
 // However short they are, no packet has more values.
-const _: () = assert!(crate::PACKET_MAX < LISTED as usize);
+const _: () = assert!(crate::PACKET_MAX < DIGESTED as usize);
 
 impl EntryHeader {
     /// Of an entry in which no value ends.
@@ -100,16 +105,37 @@ impl<'a> Entry<'a> {
     /// newline ends a value.
     fn parts(&self) -> (&'a [u8], Option<&'a [U16]>) {
         if self.ends & LISTED == 0 {
-            return (self.piece, None);
+            return (self.split_digest().0, None);
         }
-        let listed = <[U16]>::ref_from_suffix_with_elems(self.piece, self.count().into());
+        if self.ends >= CONTROL {
+            return (&[], Some(&[]));
+        }
+        let listed = <[U16]>::ref_from_suffix_with_elems(self.split_digest().0, self.count().into());
         let (bytes, ends) = listed.expect("entries are checked when they are parsed");
         (bytes, Some(ends))
     }
 
+    /// The client's running hash of its input, if the entry carries one. `--resume` compares it.
+    #[inline]
+    pub fn input_digest(&self) -> Option<u64> {
+        self.split_digest().1
+    }
+
+    #[inline]
+    fn split_digest(&self) -> (&'a [u8], Option<u64>) {
+        // In the unlisted entries of this client the bit is `converted::CONVERTED`.
+        let has_digest = self.ends & DIGESTED != 0
+            && self.ends < CONTROL
+            && (self.client != MIGRATION || self.ends & LISTED != 0);
+        match self.piece.split_last_chunk() {
+            Some((piece, digest)) if has_digest => (piece, Some(u64::from_be_bytes(*digest))),
+            _ => (self.piece, None),
+        }
+    }
+
     /// How many values end in this entry, as its client says.
     pub fn count(&self) -> u16 {
-        self.ends & !LISTED
+        if self.ends >= CONTROL { 0 } else { self.ends & !(LISTED | DIGESTED) }
     }
 
     /// The piece of the session's stream.
@@ -136,10 +162,14 @@ impl<'a> Entry<'a> {
 
     /// Whether there is a piece of a stream, or a list. The list must be in order and name newlines.
     pub(crate) fn is_well_formed(&self) -> bool {
-        if self.ends & LISTED == 0 {
-            return !self.piece.is_empty();
+        if self.ends >= CONTROL {
+            return false;
         }
-        let Ok((bytes, ends)) = <[U16]>::ref_from_suffix_with_elems(self.piece, self.count().into()) else {
+        let (piece, _) = self.split_digest();
+        if self.ends & LISTED == 0 {
+            return !piece.is_empty();
+        }
+        let Ok((bytes, ends)) = <[U16]>::ref_from_suffix_with_elems(piece, self.count().into()) else {
             return false;
         };
         let mut before = 0;
@@ -186,10 +216,27 @@ impl<'a> Batch<'a> {
     /// `None` when the bytes are not a whole number of entries.
     pub fn parse(bytes: &'a [u8]) -> Option<Batch<'a>> {
         let mut entries = Entries(bytes);
+        if Batch(bytes).level() > level::BASE {
+            entries.next().filter(control::is_well_formed)?;
+        }
         while !entries.0.is_empty() {
             entries.next().filter(Entry::is_well_formed)?;
         }
         Some(Batch(bytes))
+    }
+
+    /// The protocol level that a program needs to read it.
+    #[inline]
+    pub fn level(self) -> u8 {
+        match EntryHeader::ref_from_prefix(self.0) {
+            Ok((first, _)) if first.ends.get() >= CONTROL => level::CONTROLS,
+            _ => level::BASE,
+        }
+    }
+
+    /// The control entry with which it begins, if it has one.
+    pub fn control(self) -> Option<Control> {
+        Control::of(&self.entries().next()?)
     }
 
     /// In the order in which learners deliver them.
@@ -216,9 +263,13 @@ impl fmt::Display for Batch<'_> {
         }
         for (at, entry) in self.entries().enumerate() {
             let comma = if at == 0 { "" } else { ", " };
+            if let Some(control) = Control::of(&entry) {
+                write!(f, "{comma}{control}")?;
+                continue;
+            }
             match entry.incarnation {
                 CHECKPOINT => write!(f, "{comma}checkpoint #{} {} B", entry.number, entry.piece.len())?,
-                _ if entry.client == MIGRATION => {
+                _ if entry.is_migration() => {
                     write!(f, "{comma}migration #{} {} B", entry.number, entry.piece.len())?;
                 }
                 _ => write!(f, "{comma}C{}#{} {} B", entry.client, entry.number, entry.piece.len())?,
@@ -250,8 +301,10 @@ impl<'a> Iterator for Entries<'a> {
 
     fn next(&mut self) -> Option<Entry<'a>> {
         // The batch was checked as a whole when it was parsed, so both steps succeed until the end.
-        let (header, after) = EntryHeader::ref_from_prefix(self.0).ok()?;
-        let (piece, rest) = after.split_at_checked(header.length.get().into())?;
+        let usual = EntryHeader::ref_from_prefix(self.0)
+            .ok()
+            .and_then(|(header, after)| Some((header, after.split_at_checked(header.length.get().into())?)));
+        let Some((header, (piece, rest))) = usual else { return converted::take_entry(&mut self.0) };
         self.0 = rest;
         let (client, incarnation, ends) = (header.client.get(), header.incarnation.get(), header.ends.get());
         Some(Entry { client, incarnation, number: header.number(), ends, piece })

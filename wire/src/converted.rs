@@ -11,7 +11,8 @@ use crate::{Entry, MIGRATION};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// The bit of [`Entry::ends`] that every converted entry has.
+/// The bit of [`Entry::ends`] that a converted entry of the client [`MIGRATION`] has. For other
+/// clients the same bit is [`DIGESTED`](crate::DIGESTED).
 pub const CONVERTED: u16 = 1 << 14;
 /// What a converted entry costs beside its bytes.
 pub const OVERHEAD: usize = size_of::<ShortHeader>();
@@ -54,7 +55,7 @@ pub fn convert(mut batch: &mut [u8]) -> Option<()> {
         let header = ShortHeader {
             client: original.client,
             length: (SHORT | length).into(),
-            ends: (CONVERTED | values).into(),
+            ends: if original.client == MIGRATION { CONVERTED | values } else { values }.into(),
             incarnation: original.incarnation.get().max(1).into(), // session 0 is the leader's now
             number: number.into(),
         };
@@ -74,7 +75,7 @@ pub fn take_entry<'a>(batch: &mut &'a [u8]) -> Option<Entry<'a>> {
     let (header, after) = ShortHeader::ref_from_prefix(batch).ok()?;
     let (piece, rest) = after.split_at_checked(header.length.get().checked_sub(SHORT)?.into())?;
     let (client, incarnation, ends) = (header.client.get(), header.incarnation.get(), header.ends.get());
-    if incarnation == 0 || ends & CONVERTED == 0 {
+    if incarnation == 0 {
         return None;
     }
     *batch = rest;

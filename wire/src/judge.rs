@@ -244,6 +244,7 @@ impl Judge {
             Body::Probe(..) | Body::Tally(..) => {}
             // Neither have addresses.
             Body::Roster(..) | Body::Relay(..) | Body::Successor(..) => {}
+            Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => {}
         }
     }
 

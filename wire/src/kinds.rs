@@ -14,6 +14,8 @@ mod rejoin;
 mod relay;
 mod repair;
 mod report;
+mod request;
+mod retention;
 mod roster;
 pub mod status;
 mod submit;
@@ -34,6 +36,8 @@ pub use rejoin::{ExpiredLife, FoundingMember, Join, JoinAnswer, NewLog, Witness}
 pub use relay::Relay;
 pub use repair::Repair;
 pub use report::{Report, Room};
+pub use request::Request;
+pub use retention::{Pressure, Retention};
 use roster::listeners;
 pub use roster::{LISTENERS_MAX, Listener, Roster};
 pub use status::ProcessStatus;
@@ -196,6 +200,12 @@ kinds! {
     Relay = 25 (listeners: &'a [Listener]),
     /// A proposer tells clients that the log has ended, and where it goes on.
     Successor = 26 (conf: &'a [u8]),
+    /// A learner asks the leader to propose a control entry.
+    Request = 27 (batch: Batch<'a>),
+    /// A proposer tells how much of the log replicas need.
+    Retention = 28,
+    /// An acceptor tells how far it wants to trim the log.
+    Pressure = 29,
 }
 
 /// What a kind's declaration says beside its fields.

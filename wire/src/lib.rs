@@ -26,6 +26,7 @@
 pub mod address;
 mod ballot;
 mod batch;
+mod control;
 pub mod converted;
 mod header;
 #[cfg(feature = "judge")]
@@ -35,6 +36,7 @@ mod key;
 mod kinds;
 #[cfg_attr(not(feature = "tool"), allow(dead_code, reason = "tools read the declarations"))]
 mod layout;
+pub mod level;
 #[cfg(feature = "manual")]
 pub mod manual;
 mod packet;
@@ -50,7 +52,10 @@ pub mod tool;
 pub mod packets {}
 
 pub use ballot::{Ballot, BallotField};
-pub use batch::{Batch, CHECKPOINT, ENTRY_OVERHEAD, Entries, Entry, EntryHeader, LISTED, MIGRATION, Values};
+pub use batch::{
+    Batch, CHECKPOINT, DIGESTED, ENTRY_OVERHEAD, Entries, Entry, EntryHeader, LISTED, MIGRATION, Values,
+};
+pub use control::{CONTROL, Control};
 pub use header::{
     HEADER_LEN, Header, MAGIC, ProcessId, Role, TRAILER_LEN, VERSION, checksum, sequence_field, tag,
 };

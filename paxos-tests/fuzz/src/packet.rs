@@ -136,9 +136,14 @@ fn look(body: &Body<'_>) {
 
 /// The entries are all of a batch.
 fn entries(batch: Batch<'_>) {
-    let length: usize = batch.entries().map(|entry| wire::ENTRY_OVERHEAD + entry.piece.len()).sum();
-    assert_eq!(length, batch.as_bytes().len());
-    assert!(batch.entries().all(|entry| !entry.bytes().is_empty() && entry.number < 1 << 48));
+    let mut rest = batch.as_bytes();
+    for entry in batch.entries() {
+        let is_converted = wire::converted::is_converted(rest);
+        rest = &rest[if is_converted { wire::converted::OVERHEAD } else { wire::ENTRY_OVERHEAD }..];
+        rest = rest.strip_prefix(entry.piece).expect("its bytes follow its header");
+    }
+    assert!(rest.is_empty());
+    assert!(batch.entries().all(|entry| (entry.ends >= wire::CONTROL || !entry.bytes().is_empty()) && entry.number < 1 << 48));
     assert_eq!(batch.is_noop(), batch.entries().next().is_none());
     for entry in batch.entries() {
         let values: usize = entry.values().map(|value| value.len() + 1).sum();

@@ -97,6 +97,7 @@ impl Display {
         }
         self.complained = now;
         let reason = match client.heard() {
+            _ if client.awaits_save() => "the log is at its limit until a replica saves its state".into(),
             (_, Some((at, acceptors))) if now < at + STALL => self.missing_acceptors(acceptors),
             (Some(ballot), _) => format!("nothing heard from the leader, proposer {}", ballot.proposer()),
             (None, _) => format!("no proposer answers at {}", self.proposers),

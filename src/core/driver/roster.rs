@@ -186,7 +186,7 @@ impl Roster {
         match packet.body {
             Body::Roster(_, listeners) => {
                 for one in listeners {
-                    out.send(To::Peer(one.at()), &Hello { answered: 0.into() }, &[]);
+                    out.send(To::Peer(one.at()), &Hello::greeting(out.level), &[]);
                 }
             }
             // Nobody can have values sent to strangers.
@@ -263,7 +263,7 @@ impl Roster {
         }
         if matches!(self.me.role, Role::Client | Role::Learner | Role::Observer) {
             // Proposers listen to this group, too.
-            out.send(To::Group(Role::Acceptor), &Hello { answered: 0.into() }, &[]);
+            out.send(To::Group(Role::Acceptor), &Hello::greeting(out.level), &[]);
         }
         if self.me.role == Role::Proposer {
             self.introduce(out);

@@ -79,6 +79,8 @@ pub struct Acceptor {
     frame_room: u64,
     /// A batch of this many bytes was refused, because there is no space.
     refused: Option<usize>,
+    /// It has had no space since its last heartbeat.
+    stays_full: bool,
     /// It was not blind when it was last looked at.
     sees: bool,
 }
@@ -108,6 +110,7 @@ impl Acceptor {
             asked_how_far: false,
             frame_room: u64::MAX,
             refused: None,
+            stays_full: false,
             sees: true,
             setup,
         }
@@ -189,7 +192,7 @@ impl Acceptor {
             stores && out.journal().is_none_or(|journal| journal.fits(batch + FRAME_ROOM, room))
         };
         if self.refused.is_some_and(|refused| takes(refused, out)) {
-            self.refused = None;
+            (self.refused, self.stays_full) = (None, false);
             out.notice(Notice::Room);
         }
         let fits = takes(batch, out);
@@ -307,6 +310,9 @@ impl Process for Acceptor {
             Body::Phase1a(body) => {
                 let to = if packet.has(flags::ASK) { To::Group(Role::Proposer) } else { To::Peer(from) };
                 let ballot = body.ballot.get();
+                if self.store().top() == 0 {
+                    self.identity.answer(from, out); // the leader of a new log must know its founders' levels
+                }
                 if !self.state.prepare(ballot, body.from.get(), to, out) {
                     self.refusal_due = Some((from, ballot));
                 }
@@ -339,6 +345,7 @@ impl Process for Acceptor {
                 let change = self.state.life_over(now, body, out);
                 self.changed(now, change, out);
             }
+            Body::Retention(body) => self.state.hears_retention(body, out),
             Body::Checkpoint(body) => self.state.hears_checkpoint(body),
             Body::Hello(..) if packet.has(flags::ASK) => match packet.sender.role {
                 Role::Acceptor => self.announce_due = true,
@@ -361,6 +368,10 @@ impl Process for Acceptor {
                 self.identity.hello(0, out);
                 (self.vote_timing.due, self.announce_due) = (true, true);
                 self.asked_how_far = false;
+                if self.is_member() {
+                    self.state.review_space(self.stays_full, out);
+                }
+                self.stays_full = self.refused.is_some();
                 let change = self.state.look_around(now, out);
                 self.changed(now, change, out);
                 out.arm(HEARTBEAT, now + self.setup.heartbeat);
@@ -399,6 +410,7 @@ impl Process for Acceptor {
         if core::mem::take(&mut self.announce_due) {
             self.state.announce(out);
         }
+        self.state.tell_pressure(out);
         self.notice_sight(out);
         self.notice_lost(out);
         self.ask_for_missing(now, out);
@@ -463,6 +475,7 @@ impl Hash for Acceptor {
             unread: _,
             frame_room: _,
             refused: _,
+            stays_full: _,
             sees: _,
         } = self;
         (state, vote_timing.due, settled, refusal_due, announce_due).hash(hasher);

@@ -130,6 +130,8 @@ pub struct Client {
     /// Something got through since the retransmission timer was set.
     progressed: bool,
     timer_set: bool,
+    /// The leader holds this client back until a replica saves: so many entries were decided then.
+    held_at: Option<u64>,
 }
 
 impl Client {
@@ -171,6 +173,7 @@ impl Client {
             rto: Rto::new(2 * MS, 100 * MS),
             progressed: false,
             timer_set: false,
+            held_at: None,
             setup,
         }
     }
@@ -373,6 +376,9 @@ impl Process for Client {
         if self.identity.admit(now, from, packet, out) {
             self.acked(now, from, packet, out);
             self.hears_successor(packet, out);
+            if let wire::Body::Retention(body) = packet.body {
+                self.hears_retention(body, out);
+            }
         } else if packet.sender.role == Role::Proposer && packet.has(flags::ASK) {
             // It asks whether this client runs, and has taken nothing from it yet.
             self.timer_set &= self.knows_latest;

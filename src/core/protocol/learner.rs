@@ -7,6 +7,7 @@ use super::catch_up::CatchUpTimer;
 use super::flow::ReadReporter;
 use super::notice::Stop;
 use super::outbox::{Outbox, To};
+use super::requests::Requests;
 use super::safety::deliver::ValueFormat;
 use super::safety::identity::IdentityCheck;
 use super::safety::learned_log::LearnedLog;
@@ -19,12 +20,13 @@ use super::safety::value_list::{Position, ValueList};
 use super::{Nanos, Process, Setup};
 use crate::limits::{MS, READ_DELAY};
 use core::net::SocketAddr;
-use wire::{Body, CatchUp, Packet, ProcessStatus, RANGES_MAX, Range, RangeRecord, Role, flags};
+use wire::{Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, RangeRecord, Role, flags};
 use zerocopy::IntoBytes;
 
 const HEARTBEAT: usize = 0;
 const CATCH_UP: usize = 1;
 const SETTLE: usize = 2;
+const REQUEST: usize = 7;
 
 /// How often a learner asks for a leader's word while it has none: that may have been lost.
 const ASK_INTERVAL: Nanos = 200 * MS;
@@ -39,6 +41,7 @@ pub struct Learner {
     learned: LearnedLog,
     catch_up: CatchUpTimer,
     reader: ReadReporter,
+    controls: Requests,
     /// The free space and the drops of its receive buffers.
     space: u32,
     drops: u32,
@@ -80,6 +83,7 @@ impl Learner {
             learned: LearnedLog::new(&setup, format, from),
             catch_up: CatchUpTimer::new(setup.seed),
             reader: ReadReporter::default(),
+            controls: Requests::new(setup.me.id, None),
             space: 0,
             drops: 0,
             curious: true,
@@ -162,6 +166,29 @@ impl Learner {
         (!self.curious).then(|| self.learned.window().known())
     }
 
+    /// The replica that this learner feeds has a durable state up to this position. The acceptors
+    /// keep the log from there on.
+    pub fn set_saved(&mut self, position: Position) {
+        if self.controls.saved.replace(position).is_none() {
+            self.reader.asked();
+        }
+    }
+
+    /// Whether the saved position holds trimming back, and saving what is delivered would end that.
+    pub fn is_save_wanted(&self) -> bool {
+        self.controls.wanted(self.log_id()).is_some_and(|wanted| wanted < self.delivered_until())
+    }
+
+    /// Whether the delivered log has the saved position, or is of a level that records none.
+    pub fn is_save_recorded(&self) -> bool {
+        self.controls.unrecorded(&self.learned).is_none()
+    }
+
+    /// Asks the leader for a control entry, until the delivered log would no longer change by it.
+    pub fn request(&mut self, control: Control) {
+        self.controls.command = Some(control);
+    }
+
     /// What is missing.
     pub fn lacks(&self) -> Lack {
         let (from, until) = (self.delivered_until(), self.learned.window().known());
@@ -237,6 +264,7 @@ impl Process for Learner {
                 let end = RangeRecord::all(ranges).last().map_or(0, |range| range.until);
                 self.catch_up.overheard(now, body.have_until.get(), end);
             }
+            Body::Pressure(body) => self.controls.hears(self.log_id(), body),
             Body::Checkpoint(body) => {
                 let next = self.delivered_until();
                 if body.kept_from.get() > next {
@@ -301,7 +329,10 @@ impl Process for Learner {
         if is_full(&self.learned, out) {
             out.again();
         }
-        self.reader.turn(self.delivered_until(), out);
+        // This protects a running replica also where the log records no saved positions.
+        let saved = self.controls.saved_until(self.log_id()).unwrap_or(u64::MAX);
+        self.reader.turn(self.delivered_until().min(saved), out);
+        self.controls.turn(now, REQUEST, &self.learned, out);
         self.ask_for_missing(now, out);
     }
 
@@ -315,7 +346,8 @@ impl Process for Learner {
     fn go_over(&mut self, setup: Setup) {
         let learned = self.learned.in_successor(&setup);
         let is_paused = self.is_paused;
-        *self = Learner { learned, is_paused, ..Learner::new(setup, ValueFormat::Value, None) };
+        let controls = Requests::new(setup.me.id, self.controls.saved);
+        *self = Learner { controls, learned, is_paused, ..Learner::new(setup, ValueFormat::Value, None) };
     }
 
     fn send_buffer(&self) -> &[u8] {

@@ -26,6 +26,7 @@ pub mod outbox;
 pub mod presence;
 pub mod proposer;
 pub mod random;
+mod requests;
 pub mod round_limit;
 pub mod rto;
 pub mod safety;
@@ -97,6 +98,8 @@ pub trait Process {
     fn go_over(&mut self, _setup: Setup) {}
     /// Fills in what the role knows about itself.
     fn status(&self, _now: Nanos, _status: &mut ProcessStatus) {}
+    /// Sends watchers what the status has no field for.
+    fn send_details(&self, _out: &mut Outbox) {}
 }
 
 /// The groups that a role listens to, in the order in which it reads them: values before the votes
@@ -137,6 +140,8 @@ pub struct LogSizes {
     pub interval: u64,
     /// An acceptor keeps at least this many bytes of what is decided; [`u64::MAX`]: everything.
     pub keep: u64,
+    /// `keep` is only the default, and does not apply to a log from release 0.1.0, which kept everything.
+    pub keep_converted: bool,
     /// An acceptor with a disk holds about this many bytes of its log in memory.
     pub cache: usize,
     /// Undecided instances that a leader may have proposed, a power of two. The same for all processes, which
@@ -153,7 +158,13 @@ impl LogSizes {
 
 impl Default for LogSizes {
     fn default() -> LogSizes {
-        LogSizes { interval: CHECKPOINT_INTERVAL, keep: u64::MAX, cache: CACHE, pipeline: PIPELINE }
+        LogSizes {
+            interval: CHECKPOINT_INTERVAL,
+            keep: u64::MAX,
+            keep_converted: false,
+            cache: CACHE,
+            pipeline: PIPELINE,
+        }
     }
 }
 

@@ -84,6 +84,12 @@ pub enum Notice {
     Healed,
     /// A client broke a limit.
     SessionEnded { client: u16 },
+    /// A client abandoned an unfinished value.
+    SessionExpired { client: u16 },
+    /// Clients wait until a replica saves its state.
+    AwaitsSave,
+    /// They wait no longer.
+    SaveArrived,
     /// An acceptor has no memory.
     Blank,
     /// An acceptor has its memory, but others helped a later start of it that had none.
@@ -129,6 +135,7 @@ impl Notice {
             | Notice::Full
             | Notice::Unreadable { .. }
             | Notice::SessionEnded { .. }
+            | Notice::AwaitsSave
             | Notice::StillBlank { .. } => true,
             // The others remember what its disk does not. The disk may not be mounted.
             Notice::Member { how: MembershipOrigin::Joined { blind_until }, .. } => {
@@ -145,6 +152,7 @@ impl Notice {
                 proposer == suspected
             }
             (Notice::Fit, Notice::Unfit | Notice::Deaf | Notice::Asleep)
+            | (Notice::SaveArrived, Notice::AwaitsSave)
             | (Notice::Room, Notice::Full)
             | (Notice::Healed, Notice::Unreadable { .. })
             | (Notice::Member { .. }, Notice::StillBlank { .. } | Notice::Doubted)
@@ -195,8 +203,8 @@ impl fmt::Display for Stop {
                  give each client an id of its own",
             ),
             Stop::Ended => f.write_str(
-                "the proposers ended this session: a value is longer than 1 MiB, or too many clients are sending long \
-                 values at once",
+                "the proposers ended this session: a value is longer than 1 MiB, too many clients are sending long \
+                 values at once, or this client was silent for too long in the middle of a value",
             ),
             Stop::Trimmed { next, kept_from } => write!(
                 f,
@@ -318,6 +326,14 @@ impl fmt::Display for Notice {
                 write!(f, "caught up with instance {until}: everything that was forgotten is known again")
             }
             Notice::Moved { log_id } => write!(f, "the acceptors follow log {log_id:08x}: following it too"),
+            Notice::SessionExpired { client } => {
+                write!(f, "client {client} went silent in the middle of a value: session ended")
+            }
+            Notice::AwaitsSave => f.write_str(
+                "clients wait, because the log is at its limit and no replica has saved a newer state. Start a \
+                 replica, or check its disk; if the service is retired for good, run `paxos release`",
+            ),
+            Notice::SaveArrived => f.write_str("the log has room again: clients continue"),
             Notice::SessionEnded { client } => {
                 write!(f, "client {client} sent a value over 1 MiB: session ended")
             }

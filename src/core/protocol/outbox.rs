@@ -41,6 +41,8 @@ impl Queued {
 pub struct Outbox {
     layout: Layout,
     me: ProcessId,
+    /// The highest protocol level that the process advertises. The simulator also runs lower ones.
+    pub level: u8,
     /// What seals the packets. `None`: they are not sealed.
     sealer: Option<Sealer>,
     /// The log that every packet names.
@@ -74,6 +76,7 @@ impl Outbox {
         Outbox {
             layout,
             me,
+            level: wire::level::HIGHEST,
             sealer: None,
             log_id: 0,
             sequence: 0,

@@ -6,6 +6,7 @@
 //! - [`follower`]: follows a leader, and judges whether that one serves the clients and learners.
 //! - [`candidate`]: runs phase 1.
 //! - [`leader`]: takes values through phase 2. `resend` and `repair` send again what others miss.
+//! - [`controls`], [`levels`], [`retention`]: raise the level, and record what replicas have saved.
 //! - [`fitness`]: judges whether this proposer had better leave the lead to another one. `heartbeat` tells it.
 //!
 //! A proposer always has the state of all these files. Its [`Stage`] tells what it is at present.
@@ -13,12 +14,15 @@
 mod acceptor_watch;
 mod askers;
 mod candidate;
+mod controls;
 mod fitness;
 mod follower;
 mod heartbeat;
 mod leader;
+mod levels;
 mod repair;
 mod resend;
+mod retention;
 mod sendings;
 
 use super::catch_up::CatchUpTimer;
@@ -42,10 +46,13 @@ use core::net::SocketAddr;
 use fitness::Fitness;
 use follower::Follower;
 use leader::Leader;
+use levels::PeerLevels;
 use repair::Repairs;
+use retention::Pressures;
 use wire::status::state;
 use wire::{
-    Ballot, Body, CatchUp, Fetch, MIGRATION, Packet, ProcessStatus, RANGES_MAX, RangeRecord, Role, flags,
+    Ballot, Body, CONTROL, CatchUp, Fetch, MIGRATION, Packet, ProcessStatus, RANGES_MAX, RangeRecord, Role,
+    flags,
 };
 use zerocopy::IntoBytes;
 
@@ -75,6 +82,8 @@ pub struct Proposer {
     follower: Follower,
     candidate: CampaignState,
     leader: Leader,
+    levels: PeerLevels,
+    pressures: Pressures,
     /// Whether this proposer last told the others that it knows all that is decided, and when.
     told_ready: (bool, Nanos),
     /// The free space and the drops of its receive buffers.
@@ -102,6 +111,8 @@ impl Proposer {
             follower: Follower::new(setup.suspect),
             candidate: CampaignState::new(!setup.seed),
             leader: Leader::new(&setup, &acceptors),
+            levels: PeerLevels::default(),
+            pressures: Pressures::default(),
             told_ready: (true, 0),
             space: 0,
             drops: 0,
@@ -155,7 +166,6 @@ impl Proposer {
 
     /// Whether a majority of the acceptors was heard within this time.
     fn hears_majority(&self, now: Nanos, time: Nanos) -> bool {
-        // With that bug acceptors say nothing by themselves.
         self.acceptors.count_within(now, time) >= self.acceptors.set.majority()
     }
 
@@ -182,11 +192,15 @@ impl Proposer {
         let before = self.frontier();
         let phase = discriminant(&self.proposals.sessions().phase);
         let leads = self.stage() == Stage::Leading;
+        let mut is_controlled = false;
         while self.may_advance() {
             let advanced = self.proposals.advance(|entry, verdict| {
-                if verdict == EntryVerdict::Breaks {
-                    out.notice(Notice::SessionEnded { client: entry.client });
+                match verdict {
+                    EntryVerdict::Breaks => out.notice(Notice::SessionEnded { client: entry.client }),
+                    EntryVerdict::Expires { client } => out.notice(Notice::SessionExpired { client }),
+                    _ => {}
                 }
+                is_controlled |= entry.ends >= CONTROL && entry.number == 0;
                 if leads {
                     self.leader.queue.decided(entry.client);
                 }
@@ -197,6 +211,12 @@ impl Proposer {
         }
         if self.frontier() == before {
             return;
+        }
+        if is_controlled {
+            self.update_backpressure(now, out);
+            if leads {
+                self.tell_retention(Role::Acceptor, out);
+            }
         }
         if phase != discriminant(&self.proposals.sessions().phase) {
             // What it knows of entries that are not decided is void.
@@ -279,7 +299,15 @@ impl Process for Proposer {
         if !self.belongs(now, packet, out) {
             return;
         }
+        if let Body::Hello(hello, ..) = packet.body
+            && let Some(level) = hello.level()
+        {
+            self.greeted(now, packet.sender, level);
+        }
         if packet.sender.role == Role::Proposer {
+            if self.is_outdated(packet.sender) {
+                return self.election.ends(packet.sender);
+            }
             let known = self.election.alive(now, packet.sender, out);
             if !known && !matches!(packet.body, Body::Heartbeat(_)) {
                 self.heartbeat(To::Peer(from), flags::ASK, out);
@@ -322,21 +350,30 @@ impl Process for Proposer {
             Body::CatchUp(body, ranges) => {
                 let end = RangeRecord::all(ranges).last().map_or(0, |range| range.until);
                 self.catch_up.overheard(now, body.have_until.get(), end);
-                if packet.sender.role == Role::Learner {
+                if packet.sender.role == Role::Learner && !self.is_outdated(packet.sender) {
                     self.follower.askers.asks(now, packet.sender, body.have_until.get());
                 }
                 self.repair(now, from, packet, out);
             }
-            Body::Report(body) if self.leads_ballot(body.ballot.get()) => {
+            Body::Report(body)
+                if self.leads_ballot(body.ballot.get()) && !self.is_outdated(packet.sender) =>
+            {
                 self.leader.flow.heard(now, packet.sender, &body.room, out);
                 self.leader.flow.delivered(packet.sender, body.delivered_until.get());
             }
             // Acceptors whose disks are not mounted must not found a new log while a proposer knows
             // what is decided in one.
             Body::Join(_) if self.decided_until() > 0 => self.heartbeat(To::Peer(from), 0, out),
+            Body::Request(_, batch) => {
+                if let Some(control) = batch.control() {
+                    self.requested(now, packet.sender.id, control, out);
+                }
+            }
+            Body::Pressure(body) => self.hears_pressure(now, packet.sender.id, body, out),
             Body::Checkpoint(body) => self.proposals.hears_checkpoint(body),
             Body::Hello(hello, ..) if hello.ends(packet.sender) => {
                 self.leader.flow.ends(packet.sender);
+                self.levels.forget(packet.sender);
                 if packet.sender.role == Role::Proposer {
                     self.election.ends(packet.sender);
                 }
@@ -366,6 +403,12 @@ impl Process for Proposer {
                         self.announce(now, To::Group(Role::Client), flags::LEADING, out);
                     }
                 }
+                self.update_backpressure(now, out);
+                self.tell_retention(Role::Acceptor, out);
+                if self.leads() && self.proposals.holds_clients {
+                    self.tell_retention(Role::Client, out);
+                }
+                self.leader.controls.expiry_due = true;
                 self.follower.reader.asked();
                 out.arm(HEARTBEAT, now + self.setup.heartbeat);
             }
@@ -454,6 +497,10 @@ impl Process for Proposer {
             status.in_flight = u32::try_from(in_flight).unwrap_or(u32::MAX).into();
             status.credit = u32::try_from(self.leader.flow.open()).unwrap_or(u32::MAX).into();
         }
+    }
+
+    fn send_details(&self, out: &mut Outbox) {
+        self.tell_retention(Role::Proposer, out);
     }
 
     fn address_changed(&mut self, address: SocketAddr) {

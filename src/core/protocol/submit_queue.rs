@@ -178,6 +178,11 @@ impl SubmitQueue {
         }
     }
 
+    /// When this client last submitted an entry; 0 if the queue does not serve it.
+    pub fn heard(&self, client: u16) -> Nanos {
+        self.clients.get(usize::from(self.index[usize::from(client)])).map_or(0, |session| session.heard)
+    }
+
     /// Entries of this client were decided: it is owed an ack.
     pub fn decided(&mut self, client: u16) {
         let at = self.index[usize::from(client)];

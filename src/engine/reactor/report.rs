@@ -44,6 +44,7 @@ impl Reactor {
         self.hearing.report(now, &mut status);
         role.status(now, &mut status);
         status.mark(state, true);
+        role.send_details(&mut self.driver.out);
         self.driver.out.send(To::Group(Role::Proposer), &status, &[]);
     }
 

@@ -85,7 +85,8 @@ record! {
         /// arrived were lost (RFC 9002 §6.1.1).
         pub heard_until: [u8; 6] as Number,
         /// Bit i (bit i % 8 of byte i / 8) is set if entry `received_until + 1 + i` has arrived,
-        /// too.
+        /// too. For a superseded session, byte 0 is 1 if the log takes input digests, and bytes 8 to 15 are
+        /// the client's latest one.
         pub beyond: [u8; BEYOND_BITS / 8] as Set,
     }
 }
@@ -147,7 +148,7 @@ impl Ack {
             }
             write!(f, " decided<{} received<{}", ack.decided_until, ack.received_until)?;
             let beyond: u32 = ack.beyond.iter().map(|byte| byte.count_ones()).sum();
-            if beyond > 0 {
+            if beyond > 0 && ack.status() != Some(SessionStatus::Superseded) {
                 write!(f, "+{beyond}")?;
             }
             write!(f, " heard<{} credit {}", ack.heard_until(), ack.credit)?;

@@ -3,7 +3,7 @@
 
 use super::{demand, fixed};
 use crate::layout::body;
-use crate::{Packet, ProcessId, Refusal, Role};
+use crate::{Packet, ProcessId, Refusal, Role, level};
 use core::fmt;
 use zerocopy::byteorder::big_endian::U64;
 
@@ -30,16 +30,33 @@ body! {
     pub struct Hello: 8 bytes, then PADDING {
         /// The incarnation of the later start that this packet answers; the sender's own
         /// incarnation if the sender is about to end; the number of a question (role, id, 39 random
-        /// bits, and 1 to be answered through the group); or 0.
+        /// bits, and 1 to be answered through the group); or, below 16, the highest protocol level of
+        /// the sender. Level 1 is written as 0, and programs of that level ignore the others.
         pub answered: U64 as Hex,
     }
 }
+
+/// A greeting can name the protocol levels below this one.
+const LEVELS: u8 = 16;
 
 impl Hello {
     pub(crate) fn parse(bytes: &[u8]) -> Result<(&Hello, &[u8]), Refusal> {
         let (hello, padding) = fixed::<Hello>(bytes, "hello")?;
         demand(padding.is_empty() || hello.asked().is_some(), "a padded hello that asks nobody")?;
         Ok((hello, padding))
+    }
+
+    /// The plain hello of a process that supports protocol levels up to this one.
+    pub fn greeting(level: u8) -> Hello {
+        Hello { answered: if level == level::BASE { 0 } else { u64::from(level) }.into() }
+    }
+
+    /// The highest protocol level of the sender, if this is a [greeting](Hello::greeting).
+    pub fn level(&self) -> Option<u8> {
+        u8::try_from(self.answered.get())
+            .ok()
+            .filter(|level| *level < LEVELS)
+            .map(|level| level.max(level::BASE))
     }
 
     /// The last packet of a process, so that nobody waits for it any more.
@@ -81,6 +98,7 @@ impl Hello {
         match (self.answered.get(), self.asked()) {
             (0, _) => {}
             _ if self.ends(sender) => f.write_str(" for the last time")?,
+            (level, _) if self.level().is_some() => write!(f, " level {level}")?,
             (_, Some(asked)) if asked == (sender.role, sender.id) => f.write_str(", which runs now")?,
             (_, Some((role, id))) => write!(f, " to {role} {id}: does it run now?")?,
             (answered, None) => write!(f, " to the start {answered:016x} of the same id")?,

@@ -106,6 +106,27 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
         ),
         encoded(proposer, 0, &successor(), &[b"clients 239.0.0.1 5000\n"]),
         encoded(
+            learner,
+            0,
+            &Request { applied_until: 9.into() },
+            &[&crate::Control::Saved { replica: 1, until: 7 }.to_batch()],
+        ),
+        encoded(
+            proposer,
+            0,
+            &Retention {
+                as_of: 9.into(),
+                newest: 7.into(),
+                second: 5.into(),
+                replicas: 3.into(),
+                level: 2,
+                holds_clients: 1,
+            },
+            &[],
+        ),
+        encoded(acceptor, 0, &Pressure { wanted: 9.into(), required: 8.into(), is_full: 0 }, &[]),
+        encoded(acceptor, 0, &Hello::greeting(2), &[]),
+        encoded(
             observer,
             0,
             &Probe::new(ProbeTarget::Group(Role::Learner), Purpose::Burst, 50, 3),

@@ -1,11 +1,11 @@
 //! What a leader says to a client: which of its entries came, which are decided, and whether its session goes on.
 
 use super::super::flow::cost;
-use super::super::notice::Stop;
+use super::super::notice::{Notice, Stop};
 use super::super::outbox::Outbox;
 use super::{AcceptorsHeard, Client, FIRST_CREDIT, Nanos, SentEntry};
 use core::net::SocketAddr;
-use wire::{AckRecord, Body, Packet, SessionStatus, flags};
+use wire::{AckRecord, Body, Packet, Retention, SessionStatus, flags};
 use zerocopy::FromZeros;
 
 /// When a client must take a number above the latest session, it raises the high bits, and takes
@@ -110,6 +110,19 @@ impl Client {
             self.former = record.former_values.get();
         }
         self.advance(decided);
+    }
+
+    /// Whether the leader holds clients back until a replica saves its state.
+    pub fn awaits_save(&self) -> bool {
+        self.held_at == Some(self.decided_until)
+    }
+
+    pub(super) fn hears_retention(&mut self, body: &Retention, out: &mut Outbox) {
+        let holds = body.holds_clients == 1;
+        if holds != self.held_at.is_some() {
+            out.notice(if holds { Notice::AwaitsSave } else { Notice::SaveArrived });
+        }
+        self.held_at = holds.then_some(self.decided_until);
     }
 
     /// Forgets the entries below, which are decided.

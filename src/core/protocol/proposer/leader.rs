@@ -15,11 +15,12 @@ use super::super::safety::quorum::Acceptors;
 use super::super::safety::succession::LogPhase;
 use super::super::safety::window::VoteNews;
 use super::super::submit_queue::{AckLimits, SubmitQueue};
+use super::controls::ControlQueue;
 use super::sendings::Sendings;
 use super::{FLOW, HeardAcceptor, IDLE, Nanos, Proposer, RETRANSMIT, Setup};
 use crate::limits::{ACCEPTORS_MAX, ACK_DELAY, MS, NAGLE_INSTANCES, VOTES_GATHER};
 use core::net::SocketAddr;
-use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, MIGRATION, Packet, Role, flags};
+use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, DIGESTED, MIGRATION, Packet, Role, flags, level};
 
 /// When the leader tells the watermark again while nothing else carries it.
 const IDLE_DELAYS: [Nanos; 3] = [MS, 10 * MS, 100 * MS];
@@ -30,13 +31,14 @@ const STREAK: u8 = 8;
 
 pub(super) struct Leader {
     pub queue: SubmitQueue,
+    pub controls: ControlQueue,
     pub flow: FlowControl,
     pub rto: Rto,
     pub sendings: Sendings,
     /// Instances below were sent in this ballot.
     pub sent_until: u64,
     /// Since when this proposer leads. It takes some time to hear of all learners.
-    since: Option<Nanos>,
+    pub since: Option<Nanos>,
     /// Clients know that this proposer leads: everything that phase 1 found is decided.
     pub announced: bool,
     /// Somebody must read before more is sent; the FLOW timer runs.
@@ -63,6 +65,7 @@ impl Leader {
     pub fn new(setup: &Setup, acceptors: &Acceptors) -> Leader {
         Leader {
             queue: SubmitQueue::new(setup.layout.entry_room(), setup.sizes.pipeline as u16),
+            controls: ControlQueue::default(),
             flow: FlowControl::new(8 * setup.sizes.pipeline as usize, setup.suspect, acceptors.majority()),
             rto: Rto::new(4 * MS, 50 * MS),
             sendings: Sendings::new(setup.sizes.proposer_window()),
@@ -99,6 +102,7 @@ impl Leader {
         (self.announced, self.blocked) = (false, false);
         (self.since, self.waiting_since) = (None, None);
         self.queue.clear();
+        self.controls = ControlQueue::default();
     }
 }
 
@@ -120,7 +124,9 @@ impl Proposer {
         if !migrates && self.tell_successor(To::Peer(from), client, out) {
             return;
         }
-        self.follower.askers.asks(now, packet.sender, body.number());
+        if !self.proposals.holds_clients {
+            self.follower.askers.asks(now, packet.sender, body.number());
+        }
         if !self.leads() {
             if self.should_lead(now) && now >= self.leader.explained {
                 self.leader.explained = now + EXPLAIN;
@@ -142,6 +148,9 @@ impl Proposer {
         };
         if entry.incarnation == CHECKPOINT {
             return; // only leaders write these
+        }
+        if entry.ends & DIGESTED != 0 && (migrates || self.proposals.sessions().level < level::CONTROLS) {
+            return; // older learners would print the digest
         }
         self.leader.queue.submit(now, from, packet.header.sequence(), entry, &mut self.proposals);
     }
@@ -180,6 +189,7 @@ impl Proposer {
         }
         let new = self.leader.since.is_none_or(|since| now < since + self.setup.suspect);
         let needed_from = if new { 0 } else { self.leader.flow.needed_from() };
+        self.propose_control(now, out);
         self.proposals.write_checkpoint(needed_from);
         self.leader.queue.drain_all(&mut self.proposals);
         if self.proposals.proposed_until() - frontier < NAGLE_INSTANCES {

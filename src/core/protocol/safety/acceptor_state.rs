@@ -16,10 +16,11 @@ mod kept;
 use alloc::vec::Vec;
 
 use super::batch_copy::BatchCopy;
-use super::checkpoint::{CheckpointIndex, CheckpointPlace};
+use super::checkpoint::CheckpointPlace;
 use super::membership::Membership;
 use super::memory::Memory;
 use super::store::{Store, StoreRefusal};
+use super::trimming::CheckpointIndex;
 use crate::journal::OldBatches;
 use crate::limits::REACH;
 use crate::protocol::outbox::{Outbox, To};
@@ -96,6 +97,8 @@ impl AcceptorState {
             wanted: None,
             membership,
         };
+        state.checkpoints.keep_converted = setup.sizes.keep_converted;
+        state.checkpoints.need_report(state.written_until);
         state.recall(memory.summary.decided_until);
         state
     }

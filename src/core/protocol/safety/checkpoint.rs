@@ -11,12 +11,9 @@
 use alloc::vec::Vec;
 
 use super::log_state::LogState;
-use crate::journal::LogCheckpoint;
-use crate::journal::summary::Summary;
-use crate::limits::{CHECKPOINT_SPACING, CHECKPOINTS_KEPT, KEPT_FOR_LEARNERS, MS, STORE_MAX};
-
-use crate::protocol::Nanos;
-use wire::{Ballot, Batch, CHECKPOINT, Checkpoint, ENTRY_OVERHEAD, EntryHeader, ProcessStatus};
+pub use super::trimming::CheckpointIndex;
+use crate::limits::{CHECKPOINT_SPACING, CHECKPOINT_SPACING_MIN};
+use wire::{Ballot, Batch, CHECKPOINT, CONTROL, Checkpoint, ENTRY_OVERHEAD, EntryHeader, level};
 use zerocopy::byteorder::big_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -50,7 +47,7 @@ impl<'a> Piece<'a> {
     /// The piece that a batch holds, if it holds one. The bytes must be those of a [`Batch`].
     pub fn of(batch: &'a [u8]) -> Option<Piece<'a>> {
         let (entry, bytes) = EntryHeader::ref_from_prefix(batch).ok()?;
-        if entry.incarnation.get() != CHECKPOINT {
+        if entry.incarnation.get() != CHECKPOINT || entry.ends.get() > CONTROL {
             return None;
         }
         let (header, bytes) = PieceHeader::ref_from_prefix(bytes).ok()?;
@@ -118,145 +115,6 @@ impl CheckpointFinder {
     }
 }
 
-/// A checkpoint to which an acceptor may trim its log.
-#[derive(Clone, Copy, Debug)]
-struct TrimPoint {
-    place: CheckpointPlace,
-    /// The volume of the log when the checkpoint was complete.
-    volume: u64,
-    /// When that was.
-    at: Nanos,
-}
-
-/// Knows the checkpoints in an acceptor's log, and decides how far the acceptor trims the log.
-pub struct CheckpointIndex {
-    /// The present time.
-    pub now: Nanos,
-    /// The acceptor keeps at least this many bytes of what is decided.
-    keep: u64,
-    /// What a learner that lags can make it keep at most, unless `keep` is more.
-    pub limit: u64,
-    finder: CheckpointFinder,
-    /// Checkpoints to which the acceptor may trim its log, the oldest first. Once the acceptor has
-    /// trimmed, what it keeps begins at the first of them.
-    places: heapless::Deque<TrimPoint, CHECKPOINTS_KEPT>,
-    latest: Option<CheckpointPlace>,
-    /// The journal has the checkpoints of the log below this instance, and those before.
-    written: u64,
-}
-
-impl CheckpointIndex {
-    pub fn new(keep: u64) -> CheckpointIndex {
-        let finder = CheckpointFinder::default();
-        CheckpointIndex {
-            now: 0,
-            keep,
-            limit: STORE_MAX as u64 / 2,
-            finder,
-            places: heapless::Deque::new(),
-            latest: None,
-            written: 0,
-        }
-    }
-
-    /// With what the journal has.
-    pub fn recalled(keep: u64, summary: &Summary) -> CheckpointIndex {
-        let mut index = CheckpointIndex::new(keep);
-        let place =
-            |found: &LogCheckpoint| CheckpointPlace { at: found.at, first: found.first, until: found.until };
-        for found in &summary.checkpoints {
-            let _ = index.places.push_back(TrimPoint { place: place(found), volume: found.volume, at: 0 }); // no more are kept
-        }
-        index.latest = summary.latest_checkpoint.as_ref().map(place);
-        index.written = index.latest.map_or(0, |latest| latest.at);
-        index
-    }
-
-    /// A checkpoint that the journal does not have yet.
-    pub fn next_unwritten(&mut self) -> Option<LogCheckpoint> {
-        let latest = self.latest.filter(|latest| latest.at > self.written)?;
-        let point = self.places.iter().find(|point| point.place.at > self.written);
-        let CheckpointPlace { at, first, until } = point.map_or(latest, |point| point.place);
-        self.written = at;
-        Some(LogCheckpoint {
-            at,
-            first,
-            until,
-            volume: point.map_or(0, |point| point.volume),
-            trims: point.is_some(),
-        })
-    }
-
-    pub fn clear(&mut self) {
-        *self = CheckpointIndex { now: self.now, limit: self.limit, ..CheckpointIndex::new(self.keep) };
-    }
-
-    /// Takes the batch of the next complete instance. Returns the checkpoint to which the acceptor
-    /// should trim its log, if the batch completes a checkpoint and enough is left. A learner that
-    /// lags holds that back, but not for ever. The acceptor keeps its log from `kept_from` on, and has
-    /// stored `volume` bytes in all.
-    pub fn instance(
-        &mut self,
-        instance: u64,
-        batch: &[u8],
-        kept_from: u64,
-        volume: u64,
-    ) -> Option<CheckpointPlace> {
-        let piece = Piece::of(batch)?;
-        let place = self.finder.piece(instance, &piece)?;
-        let known = self.latest.map_or(0, |latest| latest.at + 1).max(kept_from);
-        if place.at < known {
-            return None; // a later leader has applied the log again, and was late with it
-        }
-        self.latest = Some(place);
-        let point = TrimPoint { place, volume, at: self.now };
-        let most = self.keep.saturating_mul(KEPT_FOR_LEARNERS).min(self.keep.max(self.limit));
-        let spacing = most / (CHECKPOINTS_KEPT as u64 - 1);
-        let trims = self.places.back().is_none_or(|before| volume.saturating_sub(before.volume) >= spacing);
-        if trims {
-            if self.places.is_full() {
-                self.places.pop_front();
-            }
-            let _ = self.places.push_back(point);
-        }
-
-        let enough = |oldest: &TrimPoint| {
-            let kept = volume.saturating_sub(oldest.volume);
-            kept >= self.keep && (oldest.place.at <= piece.needed_from || kept >= most)
-        };
-        while self.places.iter().nth(1).is_some_and(enough) {
-            self.places.pop_front();
-        }
-        self.places.front().filter(|oldest| enough(oldest)).map(|oldest| oldest.place)
-    }
-
-    /// Tells what the acceptor keeps: its log from `kept_from` on. It has stored `volume` bytes in all.
-    pub fn status(&self, now: Nanos, kept_from: u64, volume: u64, status: &mut ProcessStatus) {
-        let oldest = self.places.front().filter(|oldest| oldest.place.at == kept_from);
-        let (before, at) = oldest.map_or((0, 0), |oldest| (oldest.volume, oldest.at));
-        status.kept_from = kept_from.into();
-        status.kept_ms = (now.saturating_sub(at) / MS).into();
-        status.kept_bytes = volume.saturating_sub(before).into();
-        status.keep = self.keep.into();
-    }
-
-    /// Returns what the acceptor, which keeps its log from `kept_from` on, tells a process that asks
-    /// for instances from `first` on. `None`: no checkpoint saves that process anything.
-    pub fn tell(&self, first: u64, kept_from: u64) -> Option<Checkpoint> {
-        let latest = self.latest.filter(|latest| first < latest.at)?;
-        let oldest = self.places.front().map(|oldest| oldest.place);
-        let oldest = oldest.filter(|place| place.at == kept_from).unwrap_or_default();
-        Some(Checkpoint {
-            kept_from: oldest.at.into(),
-            oldest_first: oldest.first.into(),
-            oldest_until: oldest.until.into(),
-            latest: latest.at.into(),
-            latest_first: latest.first.into(),
-            latest_until: latest.until.into(),
-        })
-    }
-}
-
 /// Writes a leader's checkpoints, one after the other.
 pub struct CheckpointWriter {
     /// The ballot in which it leads. Another leader does not go on with it.
@@ -269,6 +127,10 @@ pub struct CheckpointWriter {
     next: usize,
     /// The next checkpoint is of the log below this instance, or a later one.
     earliest: u64,
+    /// The level of the log at the checkpoint.
+    level: u8,
+    /// Bytes that acceptors are expected to keep.
+    pub keep: u64,
 }
 
 /// Bytes that a piece takes beside its own.
@@ -287,6 +149,8 @@ impl CheckpointWriter {
             room: room - PIECE_OVERHEAD,
             next: 0,
             earliest: 0,
+            level: level::BASE,
+            keep: u64::MAX,
         }
     }
 
@@ -295,7 +159,9 @@ impl CheckpointWriter {
         (self.ballot, self.at, self.next) = (ballot, at, 0);
         self.bytes.clear();
         state.copy_to(&mut self.bytes);
-        self.earliest = at + self.pieces() as u64 * CHECKPOINT_SPACING.min(state.digest.interval());
+        self.level = state.sessions.level;
+        let spacing = (self.keep / self.bytes.len() as u64).clamp(CHECKPOINT_SPACING_MIN, CHECKPOINT_SPACING);
+        self.earliest = at + self.pieces() as u64 * spacing.min(state.digest.interval());
     }
 
     /// Whether the last checkpoint is far enough from this instance.
@@ -326,9 +192,12 @@ impl CheckpointWriter {
             pieces: (self.pieces() as u32).into(),
             needed_from: needed_from.into(),
         };
+        let mut entry = EntryHeader::new(0, CHECKPOINT, self.next as u64, length);
+        if self.level >= level::CONTROLS {
+            entry.ends = CONTROL.into(); // or an older process could skip the entry that raised the level
+        }
         let mut headers = [0; PIECE_OVERHEAD];
-        headers[..ENTRY_OVERHEAD]
-            .copy_from_slice(EntryHeader::new(0, CHECKPOINT, self.next as u64, length).as_bytes());
+        headers[..ENTRY_OVERHEAD].copy_from_slice(entry.as_bytes());
         headers[ENTRY_OVERHEAD..].copy_from_slice(header.as_bytes());
         self.next += 1;
         (headers, bytes)

@@ -98,7 +98,9 @@ impl Deliver {
                     self.entry(instance, &entry, held, output);
                 }
                 EntryVerdict::Breaks => self.forget(entry.client, held, output),
+                EntryVerdict::Expires { client } => self.forget(client, held, output),
                 EntryVerdict::Duplicate
+                | EntryVerdict::Control
                 | EntryVerdict::Gap
                 | EntryVerdict::Superseded
                 | EntryVerdict::Ended

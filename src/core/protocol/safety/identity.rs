@@ -40,12 +40,12 @@ impl IdentityCheck {
 
     /// Tells the group of this role that the process is there.
     pub fn hello(&self, flags: u8, out: &mut Outbox) {
-        out.send_flagged(To::Group(self.me.role), flags, &Hello { answered: 0.into() }, &[]);
+        out.send_flagged(To::Group(self.me.role), flags, &Hello::greeting(out.level), &[]);
     }
 
     /// Tells one process that this one is there.
     pub fn answer(&self, to: SocketAddr, out: &mut Outbox) {
-        out.send(To::Peer(to), &Hello { answered: 0.into() }, &[]);
+        out.send(To::Peer(to), &Hello::greeting(out.level), &[]);
     }
 
     /// Whether the role should look at the packet.

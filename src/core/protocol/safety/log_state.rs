@@ -6,10 +6,11 @@
 use alloc::vec::Vec;
 
 use super::digest::{Digest, DigestRecord};
+use super::saved::SavedPositions;
 use super::sessions::{self, EntryVerdict, Session, Sessions};
 use super::succession::{self, LogPhase, PositionRecord};
 use super::value_list::Position;
-use wire::{Batch, Entry, MIGRATION};
+use wire::{Batch, Entry, MIGRATION, level};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -70,6 +71,8 @@ impl LogState {
             } else if matches!(verdict, EntryVerdict::Deliver { .. } | EntryVerdict::Breaks) {
                 let partial = self.sessions.get(entry.client).partial as usize;
                 self.unfinished.follow(entry.client, entry.bytes(), partial);
+            } else if let EntryVerdict::Expires { client } = verdict {
+                self.unfinished.forget(client);
             }
             each(&entry, verdict);
         }
@@ -111,6 +114,10 @@ impl LogState {
             assert_eq!(unfinished.len(), session.partial as usize, "the session knows how long it is");
             bytes.extend_from_slice(unfinished);
         }
+        if self.sessions.level >= level::CONTROLS {
+            bytes.push(self.sessions.level);
+            self.sessions.saved.copy_to(bytes);
+        }
     }
 
     /// Reads a copy. `None` when it is none.
@@ -145,6 +152,10 @@ impl LogState {
                 ended: record.ended != 0,
             };
             state.sessions.resume(client, session);
+        }
+        if let Some((&level::CONTROLS, added)) = rest.split_first() {
+            state.sessions.level = level::CONTROLS;
+            (state.sessions.saved, rest) = SavedPositions::from_prefix(added)?;
         }
         rest.is_empty().then_some(state)
     }

@@ -28,9 +28,11 @@
 //! | [`proposals`] | what a leader proposes: one batch per instance in its ballot |
 //! | [`quorum`] | who the acceptors are, and whose votes count |
 //! | [`ranges`] | sets of instances |
+//! | [`saved`] | how far the states of replicas are durable |
 //! | [`sessions`] | each client's entries exactly once, in their order |
 //! | [`store`] | what an acceptor has accepted: one batch per ballot and instance |
 //! | [`succession`] | how the order goes on in another cluster |
+//! | [`trimming`] | how far an acceptor may trim its log |
 //! | [`value_list`] | the values that a program gets from a learner |
 //! | [`window`] | when an instance is decided |
 //!
@@ -67,9 +69,11 @@ pub mod phase1;
 pub mod proposals;
 pub mod quorum;
 pub mod ranges;
+pub mod saved;
 pub mod sessions;
 pub mod store;
 pub mod succession;
+pub mod trimming;
 pub mod value_list;
 pub mod window;
 

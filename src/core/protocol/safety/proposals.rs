@@ -10,6 +10,7 @@
 //! does not know decided.
 
 mod checkpoints;
+mod controls;
 mod entries;
 
 use super::ballots::{Ballots, Stage};
@@ -87,6 +88,8 @@ pub struct Proposals {
     /// The checkpoint that this proposer reads, because it lacks too much of the log. Until then its
     /// window holds the instances with the pieces, and it must not lead.
     reader: Option<CheckpointReader>,
+    /// The log is at its bound, and takes no entries of clients until a replica saves.
+    pub holds_clients: bool,
 }
 
 impl Proposals {
@@ -98,6 +101,8 @@ impl Proposals {
         let acceptors = Acceptors::new(&setup.acceptors);
         let (layout, pipeline) = (setup.layout, setup.sizes.pipeline);
         let space = SlotLayout { front: BATCH_AT, batch: layout.batch_room(), back: layout.trailer };
+        let mut writer = CheckpointWriter::new(layout.batch_room());
+        writer.keep = setup.sizes.keep;
         Proposals {
             ballots,
             phase1: Phase1::new(&acceptors, pipeline),
@@ -109,8 +114,9 @@ impl Proposals {
             open: false,
             recover_until: 0,
             served_until: 0,
-            writer: CheckpointWriter::new(layout.batch_room()),
+            writer,
             reader: None,
+            holds_clients: false,
         }
     }
 

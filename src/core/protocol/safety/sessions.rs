@@ -4,13 +4,16 @@
 //! former one. Leaders, followers and learners feed the same log to this table, so they all come to
 //! the same verdicts. An entry that was decided twice, under two leaders, is delivered once.
 
+mod controls;
+
 use alloc::vec::Vec;
 
+use super::saved::SavedPositions;
 use super::succession::{Ancestors, LogPhase};
 use super::value_list::Position;
 use crate::limits::{PARTIAL_MAX, SESSIONS, STATE_MAX, VALUE_MAX};
 use core::cmp::Ordering;
-use wire::{AckRecord, Batch, Entry, MIGRATION, SessionStatus, Successor};
+use wire::{AckRecord, Batch, Control, Entry, MIGRATION, SessionStatus, Successor, level};
 use zerocopy::FromZeros;
 
 /// How a client's session stands at the frontier of the log.
@@ -48,6 +51,10 @@ pub enum EntryVerdict {
     Ended,
     /// The entry belongs to no session: it is a piece of a checkpoint.
     Checkpoint,
+    /// It is a control entry, and concerns no session.
+    Control,
+    /// It is a control entry that ends the session of this client, and drops its unfinished value.
+    Expires { client: u16 },
     /// The log has ended, or has not begun: see [`LogPhase`].
     Closed,
 }
@@ -56,6 +63,9 @@ pub struct Sessions {
     /// By [`slot`], up to the highest one in use. It has the capacity for all.
     table: Vec<Session>,
     partial: usize,
+    /// The protocol level of the log.
+    pub level: u8,
+    pub saved: SavedPositions,
     /// Whether the log takes what clients submit.
     pub phase: LogPhase,
     /// The instance whose entries are applied.
@@ -72,6 +82,8 @@ impl Default for Sessions {
         Sessions {
             table: Vec::with_capacity(SESSIONS),
             partial: 0,
+            level: level::BASE,
+            saved: SavedPositions::default(),
             phase: LogPhase::Open,
             instance: 0,
             end: Position::START,
@@ -132,7 +144,16 @@ impl Sessions {
             }
             _ => LogPhase::Open,
         };
-        *self = Sessions { phase, instance, end: Position::START, origin: Some(origin), ..sessions };
+        let (level, saved) = (self.level, sessions.saved.in_successor());
+        *self = Sessions {
+            level,
+            saved,
+            phase,
+            instance,
+            end: Position::START,
+            origin: Some(origin),
+            ..sessions
+        };
         self.partial -= self.get(MIGRATION).partial as usize;
         self.resume(MIGRATION, own);
     }
@@ -179,7 +200,8 @@ impl Sessions {
     /// not end in it, see [`entries`].
     pub fn apply(&mut self, entry: &Entry<'_>, tail: usize) -> EntryVerdict {
         if entry.incarnation == 0 {
-            return EntryVerdict::Checkpoint;
+            return Control::of(entry)
+                .map_or(EntryVerdict::Checkpoint, |control| self.apply_control(control));
         }
         let migrates = entry.client == MIGRATION;
         let is_open = matches!(self.phase, LogPhase::Open);

@@ -153,6 +153,9 @@ impl Command<'_> {
             }
             (Command::Begin { origin, state }, LogPhase::Reserved | LogPhase::Expected { .. }) => {
                 let Some(state) = LogState::from_bytes(state, 1) else { return };
+                if state.sessions.level > sessions.level {
+                    return; // older processes of this log cannot read that state
+                }
                 sessions.go_on(state.sessions, origin);
                 *unfinished = state.unfinished;
             }

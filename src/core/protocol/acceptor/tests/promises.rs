@@ -2,6 +2,9 @@
 
 use super::*;
 
+/// It comes with each promise in an empty log.
+const GREETING: &str = "A1 hello level 2 → P1";
+
 // [Lamport01 §2.2, phase 1 (b)]
 #[test]
 fn an_acceptor_promises_the_higher_ballot_and_refuses_the_lower() {
@@ -9,11 +12,11 @@ fn an_acceptor_promises_the_higher_ballot_and_refuses_the_lower() {
     bench.prepare(ballot(2, P1), 0);
     let promise = "A1 1b 2.P1 page [0..0) complete<0 top 0 life 9 of 9,8,8: nothing accepted → P1";
     let vote = format!("A1 2b 2.P1 [] decided<0 complete<0 heard<0 read<0 {ROOM}");
-    assert_eq!(bench.turn(), [promise, &vote]);
+    assert_eq!(bench.turn(), [GREETING, promise, &vote]);
     bench.prepare(ballot(1, P2), 0);
     assert_eq!(bench.turn(), ["A1 nack 1.P2 promised 2.P1 → P2"]);
     bench.prepare(ballot(2, P2), 0);
-    assert_eq!(bench.turn().len(), 2, "of one round the higher proposer goes before");
+    assert_eq!(bench.turn().len(), 3, "of one round the higher proposer goes before");
     assert_eq!(bench.role.promised(), ballot(2, P2));
 }
 
@@ -25,7 +28,7 @@ fn a_promise_that_was_lost_is_given_again() {
     bench.prepare(ballot(1, P1), 0);
     assert_eq!(
         bench.turn(),
-        ["A1 1b 1.P1 page [0..0) complete<0 top 0 life 9 of 9,8,8: nothing accepted → P1"]
+        [GREETING, "A1 1b 1.P1 page [0..0) complete<0 top 0 life 9 of 9,8,8: nothing accepted → P1"]
     );
 }
 

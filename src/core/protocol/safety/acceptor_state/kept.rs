@@ -2,10 +2,10 @@
 
 use super::AcceptorState;
 use crate::journal::OldBatches;
-use crate::protocol::Nanos;
 use crate::protocol::safety::checkpoint::CheckpointPlace;
 use crate::protocol::safety::ranges::first_ranges;
-use wire::{Checkpoint, ProcessStatus, RANGES_MAX, Range};
+use crate::protocol::{Nanos, Outbox, To};
+use wire::{Checkpoint, ProcessStatus, RANGES_MAX, Range, Retention, Role};
 
 impl AcceptorState {
     pub(super) fn complete_more(&mut self) {
@@ -17,6 +17,40 @@ impl AcceptorState {
             if let Some(oldest) = trims {
                 self.trim(oldest.at);
             }
+        }
+    }
+
+    /// A proposer reports what replicas have saved.
+    pub fn hears_retention(&mut self, body: &Retention, out: &mut Outbox) {
+        if self.checkpoints.hears(body) {
+            self.trim_now(out);
+        }
+    }
+
+    /// Called with each heartbeat. An acceptor that `is_full` trims without waiting for a checkpoint,
+    /// which it could not store.
+    pub fn review_space(&mut self, is_full: bool, out: &mut Outbox) {
+        (self.checkpoints.is_full, self.checkpoints.pressure_due) = (is_full, true);
+        if is_full {
+            self.trim_now(out);
+        }
+    }
+
+    /// Tells replicas and proposers how far it wants to trim, if that is due.
+    pub fn tell_pressure(&mut self, out: &mut Outbox) {
+        if core::mem::take(&mut self.checkpoints.pressure_due)
+            && let Some(pressure) = self.checkpoints.pressure(self.store.kept_from(), self.volume())
+        {
+            out.send(To::Group(Role::Learner), &pressure, &[]);
+        }
+    }
+
+    fn trim_now(&mut self, out: &mut Outbox) {
+        if let Some(oldest) = self.checkpoints.trim_point(self.volume()) {
+            self.trim(oldest.at);
+        }
+        if let Some(journal) = out.journal().filter(|_| self.store.kept_from() > self.written_kept_from) {
+            journal.mark();
         }
     }
 

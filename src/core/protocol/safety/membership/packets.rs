@@ -91,7 +91,7 @@ impl AcceptorState {
             self.membership.heard_proposer(now, packet);
             if let Body::Phase1a(_) = packet.body {
                 // It promises nothing, but it is there.
-                out.send(To::Peer(from), &Hello { answered: 0.into() }, &[]);
+                out.send(To::Peer(from), &Hello::greeting(out.level), &[]);
             }
             return (false, MembershipChange::None);
         }

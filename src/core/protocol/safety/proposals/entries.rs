@@ -2,7 +2,7 @@
 
 use super::super::sessions::{Session, tail};
 use super::{EntryLog, Proposals};
-use wire::{Entry, EntryHeader};
+use wire::{Entry, EntryHeader, MIGRATION};
 use zerocopy::IntoBytes;
 
 impl EntryLog for Proposals {
@@ -12,7 +12,7 @@ impl EntryLog for Proposals {
 
     /// Appends an entry to the batch that is being filled.
     fn append(&mut self, entry: Entry<'_>) -> bool {
-        if !self.takes_new() {
+        if !self.takes_new() || self.holds_clients && entry.client != MIGRATION {
             return false;
         }
         let (header, tail) = (EntryHeader::of(&entry), tail(&entry));

@@ -21,10 +21,10 @@ fn kinds_and_senders_are_alternatives_and_both_must_hold() {
     let kinds = vec![Kind::Hello, Kind::Nack];
     assert_eq!(
         wanted(&Filter { kinds: kinds.clone(), ..Filter::default() }),
-        ["L1 hello", "A2 hello", "O258 hello", "A2 nack"]
+        ["L1 hello", "A2 hello", "O258 hello", "A2 nack", "A2 hello"]
     );
     let from = vec![SenderId { role: Role::Acceptor, id: 2 }, SenderId { role: Role::Acceptor, id: 1 }];
-    assert_eq!(wanted(&Filter { kinds, from, ..Filter::default() }), ["A2 hello", "A2 nack"]);
+    assert_eq!(wanted(&Filter { kinds, from, ..Filter::default() }), ["A2 hello", "A2 nack", "A2 hello"]);
 }
 
 #[test]
@@ -63,6 +63,10 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "P1 roster",
         "P1 relay",
         "P1 successor",
+        "L1 request",
+        "P1 retention",
+        "A2 pressure",
+        "A2 hello",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();

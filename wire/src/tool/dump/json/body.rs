@@ -181,6 +181,9 @@ fn entries(object: &mut Object, batch: Batch) {
         object.number("client", entry.client);
         object.id("incarnation", entry.incarnation);
         object.number("number", entry.number);
+        if let Some(control) = crate::Control::of(&entry) {
+            object.quoted("control", control);
+        }
         object.piece(entry.bytes());
     });
 }

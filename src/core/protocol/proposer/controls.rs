@@ -1,0 +1,99 @@
+//! When a leader proposes control entries: on request, in a new log, and for abandoned values.
+
+use super::super::outbox::Outbox;
+use super::{Nanos, Proposer};
+use crate::limits::{ABANDONED_AFTER, ABANDONED_KEPT, REPLICAS};
+use wire::{Control, MIGRATION, ProcessId, Role, level};
+
+/// A leader proposes one control entry at a time, so that it can tell a repeated request from a new one.
+#[derive(Default)]
+pub(super) struct ControlQueue {
+    /// The latest request of each learner, in the order of arrival.
+    requests: heapless::Vec<(u16, Control), REPLICAS>,
+    /// One past the instance of the last control entry.
+    proposed_until: u64,
+    /// It is time to look for abandoned values.
+    pub expiry_due: bool,
+}
+
+impl Proposer {
+    pub(super) fn greeted(&mut self, now: Nanos, sender: ProcessId, level: u8) {
+        let acceptor = self.acceptors.set.index(sender.id).filter(|_| sender.role == Role::Acceptor);
+        self.levels.greeted(now, sender, acceptor, level);
+    }
+
+    /// Whether this process is too old to read the log. Nobody should wait for it.
+    pub(super) fn is_outdated(&self, sender: ProcessId) -> bool {
+        self.levels.is_older(sender) && self.proposals.sessions().level == level::HIGHEST
+    }
+
+    /// A learner asks for a control entry.
+    pub(super) fn requested(&mut self, now: Nanos, learner: u16, control: Control, out: &mut Outbox) {
+        let is_sound = match control {
+            Control::Raise { .. } => self.may_raise(now),
+            Control::Saved { replica, until } => replica == learner && until <= self.decided_until(),
+            Control::Release { .. } => true,
+            _ => false,
+        };
+        if !is_sound || !self.proposals.sessions().is_changed_by(control) {
+            return;
+        }
+        self.relieve_full_acceptors(now, control, out);
+        if self.leads() {
+            let requests = &mut self.leader.controls.requests;
+            match requests.iter_mut().find(|(known, _)| *known == learner) {
+                Some((_, earlier)) => *earlier = control,
+                None => _ = requests.push((learner, control)), // without room the learner asks again
+            }
+        }
+    }
+
+    /// Proposes the next control entry, if one is due.
+    pub(super) fn propose_control(&mut self, now: Nanos, out: &Outbox) {
+        self.levels.saw_empty_log |= self.proposals.proposed_until() == 0;
+        if self.frontier() < self.leader.controls.proposed_until || !self.proposals.takes_control() {
+            return;
+        }
+        let sessions = self.proposals.sessions();
+        let requests = &mut self.leader.controls.requests;
+        requests.retain(|(_, control)| sessions.is_changed_by(*control));
+        let raise = Control::Raise { level: out.level };
+        let control = if !requests.is_empty() {
+            Some(requests.remove(0).1)
+        } else if sessions.is_changed_by(raise) && self.levels.is_new_log() && self.may_raise(now) {
+            Some(raise)
+        } else if self.leader.controls.expiry_due {
+            let expiry = self.expiry(now);
+            self.leader.controls.expiry_due = expiry.is_some();
+            expiry
+        } else {
+            None
+        };
+        if let Some(control) = control {
+            self.proposals.propose_control(control);
+            self.leader.controls.proposed_until = self.proposals.proposed_until();
+        }
+    }
+
+    fn may_raise(&self, now: Nanos) -> bool {
+        let since = now.saturating_sub(self.setup.suspect);
+        self.hears_majority(now, self.setup.suspect)
+            && self.levels.allow_raise(self.acceptors.heard_lately(now), since)
+    }
+
+    /// The entry that drops the longest abandoned value. A silent client may only be cut off, so
+    /// sessions expire only while unfinished values burden every checkpoint.
+    fn expiry(&self, now: Nanos) -> Option<Control> {
+        let sessions = self.proposals.sessions();
+        let since = now.checked_sub(ABANDONED_AFTER.max(2 * self.setup.suspect))?;
+        if sessions.unfinished_bytes() <= ABANDONED_KEPT || self.leader.since? > since {
+            return None;
+        }
+        let is_silent = |client| client != MIGRATION && self.leader.queue.heard(client) <= since;
+        let silent = || sessions.opened().filter(|(client, _)| is_silent(*client));
+        let abandoned: usize = silent().map(|(_, session)| session.partial as usize).sum();
+        let (client, session) = silent().max_by_key(|(_, session)| session.partial)?;
+        let expiry = Control::Expire { client, session: session.incarnation, next: session.next };
+        (abandoned > ABANDONED_KEPT && sessions.is_changed_by(expiry)).then_some(expiry)
+    }
+}

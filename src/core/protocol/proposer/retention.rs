@@ -1,0 +1,53 @@
+//! Tells acceptors what replicas have saved, and holds clients back while the log is at its bound.
+
+use super::super::notice::Notice;
+use super::super::outbox::{Outbox, To};
+use super::{Nanos, Proposer};
+use crate::limits::ACCEPTORS_MAX;
+use wire::{Control, Pressure, Role};
+
+/// What each acceptor said last, and when.
+pub(super) type Pressures = [Option<(Pressure, Nanos)>; ACCEPTORS_MAX];
+
+impl Proposer {
+    pub(super) fn hears_pressure(&mut self, now: Nanos, id: u16, pressure: &Pressure, out: &mut Outbox) {
+        if let Some(acceptor) = self.acceptors.set.index(id) {
+            self.pressures[acceptor] = Some((*pressure, now));
+            self.update_backpressure(now, out);
+        }
+    }
+
+    /// Holds clients back unless a majority of the acceptors that are heard can stay within its bound.
+    pub(super) fn update_backpressure(&mut self, now: Nanos, out: &mut Outbox) {
+        let saved = self.proposals.sessions().saved.newest();
+        let beyond = self.recent_pressures(now).filter(|pressure| pressure.required.get() > saved).count();
+        let heard = self.acceptors.count_within(now, self.setup.suspect);
+        let holds = beyond > heard.saturating_sub(self.acceptors.set.majority());
+        if holds != core::mem::replace(&mut self.proposals.holds_clients, holds) && self.leads() {
+            out.notice(if holds { Notice::AwaitsSave } else { Notice::SaveArrived });
+            self.tell_retention(Role::Client, out);
+        }
+    }
+
+    /// Sends the saved positions to a group, if the log's level has them.
+    pub(super) fn tell_retention(&self, group: Role, out: &mut Outbox) {
+        if let Some(retention) = self.proposals.retention(None) {
+            out.send(To::Group(group), &retention, &[]);
+        }
+    }
+
+    /// Full acceptors cannot decide the entry that would let them trim, so they hear of it beforehand.
+    pub(super) fn relieve_full_acceptors(&self, now: Nanos, request: Control, out: &mut Outbox) {
+        if self.recent_pressures(now).any(|pressure| pressure.is_full == 1)
+            && let Some(retention) = self.proposals.retention(Some(request))
+        {
+            out.send(To::Group(Role::Acceptor), &retention, &[]);
+        }
+    }
+
+    /// Acceptors repeat themselves with each heartbeat. A few lost packets must not let clients through.
+    fn recent_pressures(&self, now: Nanos) -> impl Iterator<Item = &Pressure> {
+        let since = now.saturating_sub(4 * self.setup.suspect);
+        self.pressures.iter().flatten().filter(move |(_, at)| *at >= since).map(|(pressure, _)| pressure)
+    }
+}

@@ -1,0 +1,65 @@
+//! When a learner asks for control entries: the saved position of its replica, or a tool's command.
+
+use super::safety::learned_log::LearnedLog;
+use super::safety::succession::LogPhase;
+use super::safety::value_list::Position;
+use super::{Nanos, Outbox, To};
+use crate::limits::MS;
+use wire::{Control, Pressure, Request, Role};
+
+/// How often a learner repeats a request.
+const REPEAT: Nanos = 50 * MS;
+
+pub(super) struct Requests {
+    id: u16,
+    /// The durable position of the replica that this learner feeds.
+    pub saved: Option<Position>,
+    /// What a tool wants decided.
+    pub command: Option<Control>,
+    /// The log of which an acceptor spoke last, and how far acceptors want to trim it.
+    wanted: (u32, u64),
+    /// No request leaves earlier. That also bounds the entries of a replica that saves all the time.
+    next_at: Nanos,
+}
+
+impl Requests {
+    pub fn new(id: u16, saved: Option<Position>) -> Requests {
+        Requests { id, saved, command: None, wanted: (0, 0), next_at: 0 }
+    }
+
+    pub fn hears(&mut self, log_id: u32, pressure: &Pressure) {
+        let before = if self.wanted.0 == log_id { self.wanted.1 } else { 0 };
+        self.wanted = (log_id, before.max(pressure.wanted.get()));
+    }
+
+    /// The first instance of this log that the replica needs after a restart.
+    pub fn saved_until(&self, log_id: u32) -> Option<u64> {
+        self.saved.map(|saved| if saved.log_id == log_id { saved.instance } else { 0 })
+    }
+
+    /// The instance up to which the replica should save, if it has saved less.
+    pub fn wanted(&self, log_id: u32) -> Option<u64> {
+        let (wanted_of, wanted) = self.wanted;
+        (wanted_of == log_id && self.saved_until(log_id)? < wanted).then_some(wanted)
+    }
+
+    /// The entry that would record the saved position, unless the log has it or cannot take it.
+    pub fn unrecorded(&self, log: &LearnedLog) -> Option<Control> {
+        let report = Control::Saved { replica: self.id, until: self.saved_until(log.log_id())? };
+        log.sessions().is_changed_by(report).then_some(report)
+    }
+
+    /// Sends the request that is due, and arms `timer` for the next one.
+    pub fn turn(&mut self, now: Nanos, timer: usize, log: &LearnedLog, out: &mut Outbox) {
+        self.command.take_if(|command| !log.sessions().is_changed_by(*command));
+        // A replica that cannot continue in this log must not hold it back.
+        let report = self.unrecorded(log).filter(|_| log.has_arrived() && *log.phase() == LogPhase::Open);
+        let Some(control) = self.command.or(report) else { return };
+        if now >= self.next_at {
+            self.next_at = now + REPEAT;
+            let request = Request { applied_until: log.delivered_until().into() };
+            out.send(To::Group(Role::Proposer), &request, &[&control.to_batch()]);
+        }
+        out.arm(timer, self.next_at);
+    }
+}

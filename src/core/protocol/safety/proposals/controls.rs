@@ -1,0 +1,44 @@
+//! How a leader proposes control entries, and what a proposer may say of saved positions.
+
+use super::Proposals;
+use wire::{Control, Retention, level};
+
+impl Proposals {
+    /// Whether there is a free instance for a control entry.
+    pub fn takes_control(&self) -> bool {
+        self.takes_new()
+            && self.proposed_until + u64::from(self.open) < self.window.frontier() + self.pipeline
+    }
+
+    /// Proposes a control entry in a batch of its own.
+    ///
+    /// # Panics
+    /// Unless [`Proposals::takes_control`].
+    pub fn propose_control(&mut self, control: Control) {
+        assert!(self.takes_control(), "only a leader with room proposes");
+        self.close_batch();
+        self.window.open(self.proposed_until, self.ballot());
+        let fits = self.window.append(self.proposed_until, [&control.to_batch(), &[]], 0);
+        assert!(fits, "a control entry fits an empty batch");
+        self.proposed_until += 1;
+    }
+
+    /// The saved positions, if the log's level has them. A `request` counts before it is decided,
+    /// because a replica reports only what is durable already.
+    pub fn retention(&self, request: Option<Control>) -> Option<Retention> {
+        let sessions = self.sessions();
+        let newest = match request {
+            Some(Control::Saved { until, .. }) => until.max(sessions.saved.newest()),
+            Some(Control::Release { before }) if sessions.saved.are_older(before) => u64::MAX,
+            _ => sessions.saved.newest(),
+        };
+        (sessions.level >= level::CONTROLS).then(|| Retention {
+            as_of: self.applied.into(),
+            newest: newest.into(),
+            second: sessions.saved.second().into(),
+            replicas: (sessions.saved.iter().len() as u16).into(),
+            level: sessions.level,
+            holds_clients: self.holds_clients.into(),
+        })
+    }
+}

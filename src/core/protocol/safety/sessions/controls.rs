@@ -1,0 +1,46 @@
+//! What control entries do to the state of the log.
+
+use super::super::saved::SavedPositions;
+use super::super::succession::LogPhase;
+use super::{EntryVerdict, Sessions, slot};
+use wire::{Control, level};
+
+impl Sessions {
+    /// Whether this control entry would change anything if it were decided now.
+    pub fn is_changed_by(&self, control: Control) -> bool {
+        match control {
+            // The successor begins with the state at the end, so that state must stay as it is.
+            _ if matches!(self.phase, LogPhase::Ended { .. }) => false,
+            Control::Raise { level } => level > self.level,
+            _ if self.level < level::CONTROLS => false,
+            Control::Saved { replica, until } => self.saved.lacks(replica, until),
+            Control::Release { before } => self.saved.are_older(before),
+            Control::Expire { client, session, next } => {
+                let latest = self.get(client);
+                (latest.incarnation, latest.next) == (session, next) && latest.partial > 0
+            }
+        }
+    }
+
+    /// Bytes of all unfinished values.
+    pub fn unfinished_bytes(&self) -> usize {
+        self.partial
+    }
+
+    #[cold]
+    pub(super) fn apply_control(&mut self, control: Control) -> EntryVerdict {
+        match control {
+            _ if !self.is_changed_by(control) => {}
+            Control::Raise { level } => self.level = level,
+            Control::Saved { replica, until } => self.saved.record(replica, until, self.instance),
+            Control::Release { .. } => self.saved = SavedPositions::default(),
+            Control::Expire { client, .. } => {
+                let session = &mut self.table[slot(client)];
+                self.partial -= session.partial as usize;
+                (session.ended, session.partial) = (true, 0);
+                return EntryVerdict::Expires { client };
+            }
+        }
+        EntryVerdict::Control
+    }
+}

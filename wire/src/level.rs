@@ -1,0 +1,17 @@
+//! Protocol levels: what the processes of a log may send and store.
+//!
+//! The packet version stays the same, so that any two releases find each other. A higher level adds
+//! packet kinds and [control entries](crate::Control). A program cannot parse a batch above its own
+//! level. So it never reads past the entry that raises the log's level, and never misreads it.
+
+/// The level of release 0.2, and of every log until an entry raises it.
+pub const BASE: u8 = 1;
+/// The level of release 0.3. It adds control entries, and with them the saved positions of replicas.
+pub const CONTROLS: u8 = 2;
+/// The highest level that this program supports.
+pub const HIGHEST: u8 = CONTROLS;
+
+/// The highest level that this program shares with the release `major.minor`.
+pub fn of_release(major: u16, minor: u16) -> u8 {
+    if (major, minor) < (0, 3) { BASE } else { CONTROLS }
+}
