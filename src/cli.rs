@@ -5,6 +5,7 @@ mod acceptor_log;
 mod bench;
 mod check;
 mod client;
+mod control;
 mod doctor;
 mod error;
 mod keygen;
@@ -107,6 +108,16 @@ enum PaxosCommand {
     /// on in the new cluster. Clients, learners and replicas go there by themselves, and hardly notice. If
     /// this command fails or is killed, run it again.
     Migrate(migrate::MigrateArgs),
+    /// Raise the protocol level of a running cluster, after every process runs this release
+    ///
+    /// Older releases cannot read the log afterwards, so this ends the chance to roll back. The command
+    /// refuses while it hears an older process, and names it.
+    Upgrade {
+        /// Configuration file of the cluster
+        conf: PathBuf,
+    },
+    /// Let the acceptors trim what the replicas of a retired service have not saved
+    Release(control::ReleaseArgs),
     /// Measure a cluster of real processes on this machine, and check its output
     Bench(bench::BenchArgs),
     /// Test the protocol in a simulated network full of faults
@@ -161,6 +172,8 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Check { conf } => check::run(conf),
         PaxosCommand::Recover(args) => recover::run(args),
         PaxosCommand::Migrate(args) => migrate::run(args),
+        PaxosCommand::Upgrade { conf } => control::upgrade(conf),
+        PaxosCommand::Release(args) => control::release(args),
         PaxosCommand::Log(command) => acceptor_log::run(command),
         PaxosCommand::Man { dir } => Ok(manual::pages(dir)?),
         PaxosCommand::Completions { shell } => manual::completions(*shell),

@@ -123,7 +123,12 @@ pub fn write_count(to: &mut impl Write, findings: &[Finding]) -> fmt::Result {
 pub fn json(findings: &[Finding]) -> Value {
     let object = |finding: &Finding| {
         let Finding { severity, kind, message, advice } = finding;
-        json!({"severity": severity.name(), "kind": kind, "message": message, "advice": advice})
+        json!({
+            "severity": severity.name(), "kind": kind, "message": message, "advice": advice,
+            // The names that `status` and `doctor` had in release 0.1.
+            "code": kind, "name": kind, "problem": *severity == Severity::Problem,
+            "what": message, "todo": advice, "do": advice,
+        })
     };
     findings.iter().map(object).collect()
 }

@@ -21,7 +21,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use wire::status::state;
-use wire::{Body, ProcessId, ProcessStatus, Role};
+use wire::{Body, ProcessId, ProcessStatus, Retention, Role};
 
 const SECOND: Nanos = 1_000_000_000;
 /// A silent process is forgotten after this time. A silent client is forgotten at once: it has done
@@ -56,6 +56,8 @@ pub struct ClusterView {
     /// The leader that the last event about leaders named.
     leader: Option<ProcessKey>,
     events: VecDeque<ClusterEvent>,
+    /// The latest report of saved positions, and its log. Logs of level 1 have none.
+    retention: Option<(u32, Retention)>,
     /// Packets of this cluster, of any kind.
     pub packets: u64,
     /// Reports of processes for which there was no room.
@@ -85,6 +87,7 @@ impl ClusterView {
             digests: BTreeMap::new(),
             leader: None,
             events: VecDeque::new(),
+            retention: None,
             packets: 0,
             left_out: 0,
         }
@@ -107,8 +110,13 @@ impl ClusterView {
             return strangers::note(&mut self.strangers, now, from, reason);
         }
         self.packets += 1;
+        let log = packet.header.log.get();
+        if let Body::Retention(new) = packet.body
+            && self.retention.is_none_or(|(of, old)| of != log || old.as_of <= new.as_of)
+        {
+            self.retention = Some((log, *new));
+        }
         if let Body::ProcessStatus(status) = packet.body {
-            let log = packet.header.log.get();
             let lag = self.lag(packet.sender.role, log, status);
             self.report(from, packet.sender, StatusReport { at: now, status: *status, log, lag, key });
         }

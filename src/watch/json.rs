@@ -18,6 +18,8 @@ pub fn object(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Value 
         "decided_per_s": cluster.rate(now),
         "values_per_s": cluster.values(now),
         "compared_until": cluster.compared().map(|(until, _)| until),
+        "level": cluster.level(now),
+        "saved_until": cluster.retention(now).filter(|told| told.replicas > 0).map(|told| told.newest.get()),
         "findings": finding::json(findings),
         "processes": cluster.processes().map(|observed| process(observed, now)).collect::<Vec<_>>(),
     })
@@ -38,6 +40,7 @@ fn process(observed: &ObservedProcess, now: Nanos) -> Value {
         "incarnation": format!("{:016x}", observed.sender.incarnation),
         "address": observed.address.to_string(),
         "version": observed.version(),
+        "level": observed.level(),
         "key": observed.last.key,
         "up_s": status.up_ms.get() as f64 / 1000.0,
         "silent_s": observed.silence(now).as_secs_f64(),

@@ -5,6 +5,7 @@
 
 mod acceptors;
 mod leaders;
+mod levels;
 mod network;
 mod order;
 mod settings;
@@ -22,7 +23,7 @@ use wire::status::state;
 use wire::{Role, VERSION};
 
 /// All kinds of findings.
-pub const KINDS: [(&str, Severity); 32] = [
+pub const KINDS: [(&str, Severity); 37] = [
     ("nobody", Problem),
     ("no-status", Problem),
     ("no-majority", Problem),
@@ -44,9 +45,13 @@ pub const KINDS: [(&str, Severity); 32] = [
     ("other-version", Problem),
     ("same-id", Problem),
     ("client-waits", Problem),
+    ("outdated", Problem),
+    ("replicas-unsaved", Problem),
+    ("reserved", Problem),
     ("acceptor-blind", Warning),
     ("direct-path", Warning),
     ("disk-slow", Warning),
+    ("drops-past", Warning),
     ("filling", Warning),
     ("keys-differ", Warning),
     ("moved", Warning),
@@ -54,6 +59,7 @@ pub const KINDS: [(&str, Severity); 32] = [
     ("no-standby", Warning),
     ("unanswered", Warning),
     ("unreadable", Warning),
+    ("upgrade-ready", Warning),
     ("versions-differ", Warning),
 ];
 
@@ -84,6 +90,8 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.filling();
         judge.spares();
         judge.moved();
+        judge.level();
+        judge.saves();
     }
     judge.strangers();
     judge.findings.into_sorted()
@@ -148,22 +156,35 @@ impl ClusterJudge<'_> {
 
     /// The order goes on in another cluster.
     fn moved(&mut self) {
+        let conf = self.conf();
+        if self.cluster.leader(self.now).is_some_and(|leader| leader.is(state::RESERVED)) {
+            let advice = format!(
+                "run `paxos migrate OLD {conf}` again, and keep the old cluster running until it succeeds"
+            );
+            self.findings.problem(
+                "reserved",
+                "this cluster waits for a migration and serves no clients",
+                advice,
+            );
+        }
         if !self.cluster.live(Role::Proposer, self.now).any(|one| one.is(state::MOVED)) {
             return;
         }
         let here = [Role::Client, Role::Learner].map(|role| self.cluster.live(role, self.now).count() as u64);
         let [clients, learners] = here;
         let message = "the order goes on in another cluster";
-        let advice = if clients + learners == 0 {
-            "stop the proposers and acceptors of this one, and start everything with the new configuration"
-                .into()
+        let next = if clients + learners == 0 {
+            "Then stop its proposers and acceptors, but keep their data: the new cluster does not hold the earlier values".into()
         } else {
             format!(
-                "{} and {} are still here; when all have gone over, stop the proposers and acceptors",
+                "{} and {} are still here",
                 counted(clients, "client", "clients"),
                 counted(learners, "learner", "learners")
             )
         };
+        let advice = format!(
+            "keep this cluster running until `paxos migrate {conf} NEW` has succeeded; run it again if you are unsure. {next}"
+        );
         self.findings.warning("moved", message, advice);
     }
 

@@ -211,20 +211,24 @@ impl MetricsPage {
         }
         let live = |role: Role| (format!("role=\"{}\"", role.name()), cluster.live(role, now).count() as f64);
         self.gauge("paxos_processes", "Processes that are heard, by role.", Role::ALL.map(live));
-        for (severity, name, help) in [
-            (
-                Severity::Problem,
-                "paxos_problem",
-                "Findings of this kind; docs/operate/watching.md explains each.",
-            ),
-            (Severity::Warning, "paxos_warning", "Findings of this kind that are no problem."),
-        ] {
-            let counts = KINDS.iter().filter(|(_, of)| *of == severity).map(|(kind, _)| {
-                let count = findings.iter().filter(|finding| finding.kind == *kind).count();
-                (format!("kind=\"{kind}\""), count as f64)
-            });
-            self.gauge(name, help, counts);
-        }
+        let count = |kind: &str| findings.iter().filter(|finding| finding.kind == kind).count() as f64;
+        let kinds = |severity| KINDS.into_iter().filter(move |(_, of)| *of == severity).map(|(kind, _)| kind);
+        // Release 0.1 had the label `code` and the metric `paxos_note`.
+        let problems =
+            kinds(Severity::Problem).map(|kind| (format!("code=\"{kind}\",kind=\"{kind}\""), count(kind)));
+        self.gauge(
+            "paxos_problem",
+            "Findings of this kind; docs/operate/watching.md explains each.",
+            problems,
+        );
+        let warnings = kinds(Severity::Warning).map(|kind| (format!("kind=\"{kind}\""), count(kind)));
+        self.gauge("paxos_warning", "Findings of this kind that are no problem.", warnings);
+        let notes = kinds(Severity::Warning)
+            .chain(["client-waits"])
+            .map(|kind| (format!("code=\"{kind}\""), count(kind)));
+        self.gauge("paxos_note", "The warnings, and waiting clients, by their code.", notes);
+        let level = cluster.level(now).map(|level| (String::new(), level.into()));
+        self.gauge("paxos_protocol_level", "The protocol level of the log.", level);
         if let Some((until, _)) = cluster.compared() {
             let help = "Learners and proposers were compared below this instance.";
             self.gauge("paxos_compared_instances", help, [(String::new(), until as f64)]);
@@ -340,9 +344,9 @@ mod tests {
         assert_eq!(value(&page, &format!("paxos_process_up{{{l1}}}")), 0.0);
         assert_eq!(value(&page, &format!("paxos_process_silent_seconds{{{l1}}}")), 9.0);
         assert!(!page.contains(&format!("paxos_decided_instances_total{{{l1}}}")));
-        assert_eq!(value(&page, "paxos_problem{kind=\"silent\"}"), 1.0);
+        assert_eq!(value(&page, "paxos_problem{code=\"silent\",kind=\"silent\"}"), 1.0);
         assert_eq!(
-            (value(&page, "paxos_healthy"), value(&page, "paxos_problem{kind=\"drops\"}")),
+            (value(&page, "paxos_healthy"), value(&page, "paxos_problem{code=\"drops\",kind=\"drops\"}")),
             (0.0, 0.0)
         );
     }

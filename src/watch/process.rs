@@ -149,4 +149,9 @@ impl ObservedProcess {
         let status = &self.last.status;
         format!("{}.{}.{}", status.version_major, status.version_minor, status.version_patch)
     }
+
+    /// The highest protocol level that it shares with this program.
+    pub fn level(&self) -> u8 {
+        wire::level::of_release(self.last.status.version_major.get(), self.last.status.version_minor.get())
+    }
 }

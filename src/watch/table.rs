@@ -88,8 +88,17 @@ fn headline(cluster: &ClusterView, now: Nanos) -> String {
         Some(leader) => format!("{} leads", leader.sender),
         None => "nobody leads".into(),
     };
+    let older: Vec<String> =
+        cluster.below_level(wire::level::HIGHEST, now).map(|one| one.sender.to_string()).collect();
+    let level = match cluster.level(now) {
+        Some(level) if level < wire::level::HIGHEST && !older.is_empty() => {
+            format!("; level {level}, held back by {}", list(&older))
+        }
+        Some(level) => format!("; level {level}"),
+        None => String::new(),
+    };
     format!(
-        "cluster {:08x} of {}: {}; {leader}; {} instances/s, {} values/s",
+        "cluster {:08x} of {}: {}; {leader}; {} instances/s, {} values/s{level}",
         cluster.id,
         cluster.conf.display(),
         list(&roles),

@@ -490,6 +490,9 @@ impl Process for Proposer {
         status.mark(state::READY, self.is_ready());
         status.mark(state::UNFIT, self.fitness.unfit);
         status.mark(state::MOVED, matches!(proposals.sessions().phase, LogPhase::Ended { .. }));
+        // Watchers of level 1 refuse a status with this bit.
+        let is_reserved = proposals.sessions().phase == LogPhase::Reserved;
+        status.mark(state::RESERVED, is_reserved && proposals.sessions().level > wire::level::BASE);
         proposals.digest().tell(status);
         status.known_until = proposals.window().known().max(proposals.decided_until()).into();
         if leads {

@@ -71,6 +71,24 @@ impl ClusterView {
         leading.max_by_key(|process| process.last.status.ballot.get())
     }
 
+    /// What the running proposers say of the saved positions of replicas.
+    pub fn retention(&self, now: Nanos) -> Option<wire::Retention> {
+        let (log, retention) = self.retention?;
+        self.live(Role::Proposer, now).any(|proposer| proposer.last.log == log).then_some(retention)
+    }
+
+    /// The protocol level of the log. `None` while it is empty, or if no proposer can tell.
+    pub fn level(&self, now: Nanos) -> Option<u8> {
+        let is_used = self.leader(now).is_some_and(|leader| leader.last.status.decided_until.get() > 0);
+        self.retention(now).map(|retention| retention.level).or(is_used.then_some(wire::level::BASE))
+    }
+
+    /// Running processes that do not support this protocol level.
+    pub fn below_level(&self, level: u8, now: Nanos) -> impl Iterator<Item = &ObservedProcess> {
+        let running = Role::GROUPS.into_iter().flat_map(move |role| self.live(role, now));
+        running.filter(move |process| process.level() < level)
+    }
+
     /// The first instance below which processes of one log have different digests, and who has
     /// which.
     pub fn difference(&self) -> Option<(u64, &[(ProcessKey, u64)])> {

@@ -95,7 +95,21 @@ impl ClusterJudge<'_> {
                 span(Duration::from_secs(status.dropped_s.get().into()))
             )
         };
+        let is_past = |process: &&ObservedProcess| {
+            !process.is_silent(self.now)
+                && !is_recent(process)
+                && process.last.status.dropped_s != wire::status::NEVER
+        };
+        let past: Vec<String> = self.cluster.processes().filter(is_past).map(describe).collect();
         let drops: Vec<String> = self.cluster.processes().filter(is_recent).map(describe).collect();
+        if !past.is_empty() {
+            let message = format!("receive buffers overflowed earlier: {}", list(&past));
+            self.findings.warning(
+                "drops-past",
+                message,
+                "nothing is lost; allow larger buffers if it happens again",
+            );
+        }
         if !drops.is_empty() {
             self.findings.problem(
                 "drops",

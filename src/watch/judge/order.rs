@@ -40,8 +40,9 @@ impl ClusterJudge<'_> {
             self.findings.problem(
                 "logs-differ",
                 format!("processes follow different logs: {}", list(&sides)),
-                "restart the processes of the log that has no majority of the acceptors. An acceptor refuses the data \
-                 of another log, so move that away first",
+                "restart the proposers and learners of the log that has no majority of the acceptors. If the cluster was \
+                 recovered or restored, start an acceptor of the earlier log with an empty data directory. Move the old \
+                 one aside and keep it: it may be the last copy of that log",
             );
         }
     }

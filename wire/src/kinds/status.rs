@@ -153,9 +153,11 @@ pub mod state {
     pub const ENDING: u32 = 1 << 11;
     /// Proposer: the log has ended, and the order goes on in another cluster.
     pub const MOVED: u32 = 1 << 12;
+    /// Proposer, from level 2 on: the log waits for a migration, and serves no clients yet.
+    pub const RESERVED: u32 = 1 << 13;
 
     /// With the words that they are printed as.
-    pub const ALL: [(u32, &str); 13] = [
+    pub const ALL: [(u32, &str); 14] = [
         (LEADING, "leading"),
         (PREPARING, "preparing"),
         (READY, "ready"),
@@ -169,6 +171,7 @@ pub mod state {
         (DETOUR, "detour"),
         (ENDING, "ending"),
         (MOVED, "moved"),
+        (RESERVED, "reserved"),
     ];
 }
 

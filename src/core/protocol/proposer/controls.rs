@@ -50,7 +50,6 @@ impl Proposer {
 
     /// Proposes the next control entry, if one is due.
     pub(super) fn propose_control(&mut self, now: Nanos, out: &Outbox) {
-        self.levels.saw_empty_log |= self.proposals.proposed_until() == 0;
         if self.frontier() < self.leader.controls.proposed_until || !self.proposals.takes_control() {
             return;
         }
@@ -60,7 +59,7 @@ impl Proposer {
         let raise = Control::Raise { level: out.level };
         let control = if !requests.is_empty() {
             Some(requests.remove(0).1)
-        } else if sessions.is_changed_by(raise) && self.levels.is_new_log() && self.may_raise(now) {
+        } else if sessions.is_changed_by(raise) && self.is_new_log_in_use() && self.may_raise(now) {
             Some(raise)
         } else if self.leader.controls.expiry_due {
             let expiry = self.expiry(now);
@@ -73,6 +72,18 @@ impl Proposer {
             self.proposals.propose_control(control);
             self.leader.controls.proposed_until = self.proposals.proposed_until();
         }
+    }
+
+    /// Whether the entry that raises a new log is in flight. Clients should hear of the final level.
+    pub(super) fn raises_new_log(&self) -> bool {
+        self.frontier() < self.leader.controls.proposed_until
+            && self.proposals.sessions().level < level::HIGHEST
+            && self.levels.is_new_log()
+    }
+
+    /// A new log stays empty until a client comes, so that its acceptors have nothing to lose.
+    fn is_new_log_in_use(&self) -> bool {
+        self.levels.is_new_log() && (self.leader.client_heard > 0 || self.frontier() > 0)
     }
 
     fn may_raise(&self, now: Nanos) -> bool {

@@ -167,6 +167,7 @@ impl Proposer {
     /// Phase 1 of a span is done: gets ready to send its instances.
     pub(super) fn begin_phase2(&mut self, now: Nanos, out: &mut Outbox) {
         self.leader.begin(self.frontier());
+        self.levels.saw_unused_log |= self.proposals.sessions().is_unused();
         self.leader.since.get_or_insert(now);
         self.fitness.progress = now;
         self.follower.askers.begin(now);
@@ -202,7 +203,9 @@ impl Proposer {
             free: self.setup.sizes.pipeline.saturating_sub(self.proposals.proposed_until() - frontier),
             packet: self.setup.layout.packet,
         };
-        self.leader.queue.acknowledge(now, self.proposals.sessions(), self.ack(now), limits, out);
+        if !self.raises_new_log() {
+            self.leader.queue.acknowledge(now, self.proposals.sessions(), self.ack(now), limits, out);
+        }
         self.set_timers(now, out);
     }
 

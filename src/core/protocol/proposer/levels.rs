@@ -12,8 +12,8 @@ pub(super) struct PeerLevels {
     older: heapless::Vec<(ProcessId, Nanos), OLDER_MAX>,
     /// Bit i: the last greeting of the i-th acceptor had the highest level.
     current: u16,
-    /// This proposer has led the log while it was empty.
-    pub saw_empty_log: bool,
+    /// This proposer has led the log before any client used it.
+    pub saw_unused_log: bool,
     /// Once releases were mixed, only an operator may end the chance to roll back.
     was_mixed: bool,
 }
@@ -51,6 +51,6 @@ impl PeerLevels {
 
     /// Whether the log is new and has known only this release, so that it needs no `paxos upgrade`.
     pub fn is_new_log(&self) -> bool {
-        self.saw_empty_log && !self.was_mixed
+        self.saw_unused_log && !self.was_mixed
     }
 }
