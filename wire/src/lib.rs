@@ -44,6 +44,7 @@ pub mod pcapng;
 mod ranges;
 mod refusal;
 pub mod sealing;
+pub mod syntax;
 #[cfg(feature = "tool")]
 pub mod tool;
 

@@ -6,10 +6,10 @@
 //! sender would pay for that.
 
 use crate::pcapng::{self, Direction, HEADERS, Passage};
+use crate::syntax::conf::{self, InterfaceSelector};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
-use std::fmt::Display;
 use std::fs;
 use std::io::{self, Read};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6, UdpSocket};
@@ -47,7 +47,7 @@ pub struct Live {
 #[derive(Debug)]
 struct LiveConf {
     groups: [SocketAddr; 4],
-    interface: String,
+    interface: InterfaceSelector,
     key: Option<PathBuf>,
 }
 
@@ -134,29 +134,27 @@ impl Read for Live {
 /// Reads the settings that matter to a listener, and ignores all others.
 fn read(text: &str) -> Result<LiveConf, String> {
     let mut groups = [None; 4];
-    let mut interface = "loopback".to_string();
+    let mut interface = InterfaceSelector::Loopback;
     let mut keys = None;
-    for (index, line) in text.lines().enumerate() {
-        let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
-        let Some(key) = words.next() else { continue };
-        let wrong = |what: &dyn Display| format!("line {}: {what}", index + 1);
+    for words in conf::lines(text) {
+        let Some(key) = words.first() else { continue };
+        let wrong = |what: &str| format!("line {}: {what}", key.at.line);
+        let (key, value) = (key.text, |at: usize| words.get(at).map_or("", |word| word.text));
         if let Some(role) = KEYS.iter().position(|known| *known == key) {
-            groups[role] = match (words.next().map(str::parse), words.next().map(str::parse)) {
-                (Some(Ok(address)), Some(Ok(port))) if IpAddr::is_multicast(&address) && port > 0 => {
-                    Some(SocketAddr::new(address, port))
-                }
-                _ => {
-                    return Err(wrong(&format_args!(
-                        "write {key}, a multicast address and a port; what goes to `unicast` groups is only in traces"
-                    )));
-                }
+            let (Ok(address), Ok(port)) = (conf::group_address(value(1)), conf::port(value(2))) else {
+                return Err(wrong(&format!(
+                    "write {key}, a multicast address and a port; what goes to `unicast` groups is only in traces"
+                )));
             };
+            groups[role] = Some(SocketAddr::new(address, port));
         } else if key == "interface" {
-            let word = words.next();
-            interface = word.ok_or_else(|| wrong(&"write a name, an address or `loopback`"))?.into();
+            interface = conf::interface(value(1)).map_err(|what| wrong(&what))?;
         } else if key == "key" {
-            let word = words.next().ok_or_else(|| wrong(&"write the name of a file of keys, or `none`"))?;
-            keys = Some(word).filter(|word| *word != "none").map(PathBuf::from);
+            keys = match value(1) {
+                "" => return Err(wrong("write the name of a file of keys, or `none`")),
+                "none" => None,
+                path => Some(PathBuf::from(path)),
+            };
         }
     }
     let [Some(clients), Some(proposers), Some(acceptors), Some(learners)] = groups else {
@@ -166,29 +164,32 @@ fn read(text: &str) -> Result<LiveConf, String> {
 }
 
 /// A socket that receives the packets of a group on an interface.
-fn join(group: SocketAddr, interface: &str) -> io::Result<UdpSocket> {
+fn join(group: SocketAddr, interface: &InterfaceSelector) -> io::Result<UdpSocket> {
     let domain = Domain::for_address(group);
     let socket = Socket::new(domain, Type::DGRAM.nonblocking().cloexec(), Some(Protocol::UDP))?;
-    let index = |name| rustix::net::netdevice::name_to_index(&socket, name);
+    let index = |name: &str| rustix::net::netdevice::name_to_index(&socket, name);
     socket.set_reuse_address(true)?;
     socket.set_recv_buffer_size(BUFFER)?;
     take_runs(&socket);
     match group.ip() {
         IpAddr::V4(ip) => {
-            let by = match interface.parse() {
-                Ok(address) => InterfaceIndexOrAddress::Address(address),
-                Err(_) if interface == "loopback" => InterfaceIndexOrAddress::Address(Ipv4Addr::LOCALHOST),
-                Err(_) => InterfaceIndexOrAddress::Index(index(interface)?),
+            let by = match interface {
+                InterfaceSelector::Address(IpAddr::V4(address)) => InterfaceIndexOrAddress::Address(*address),
+                InterfaceSelector::Address(_) => {
+                    return Err(io::Error::other("the group needs an IPv4 address"));
+                }
+                InterfaceSelector::Loopback => InterfaceIndexOrAddress::Address(Ipv4Addr::LOCALHOST),
+                InterfaceSelector::Named(name) => InterfaceIndexOrAddress::Index(index(name)?),
             };
             socket.set_multicast_all_v4(false)?;
             socket.bind(&group.into())?;
             socket.join_multicast_v4_n(&ip, &by)?;
         }
         IpAddr::V6(ip) => {
-            let by = match interface.parse::<IpAddr>() {
-                Ok(_) => 0, // the system chooses
-                Err(_) if interface == "loopback" => index("lo")?,
-                Err(_) => index(interface)?,
+            let by = match interface {
+                InterfaceSelector::Address(_) => 0, // the system chooses
+                InterfaceSelector::Loopback => index("lo")?,
+                InterfaceSelector::Named(name) => index(name)?,
             };
             socket.set_multicast_all_v6(false)?;
             socket.bind(&SocketAddrV6::new(ip, group.port(), 0, by).into())?;
@@ -223,8 +224,11 @@ mod tests {
         let LiveConf { groups, interface, key } = read(CONF).expect("it is whole");
         assert!(key.is_none() && read(&format!("{CONF}key none")).expect("it is whole").key.is_none());
         assert_eq!(groups.map(|group| group.port()), [5000, 6000, 7000, 8000]);
-        assert_eq!(interface, "loopback");
-        assert_eq!(read(&format!("{CONF}interface eth7")).expect("it is whole").interface, "eth7");
+        assert_eq!(interface, InterfaceSelector::Loopback);
+        assert_eq!(
+            read(&format!("{CONF}interface eth7")).expect("it is whole").interface.to_string(),
+            "eth7"
+        );
         assert!(read(&CONF.replace("learners", "#")).unwrap_err().contains("the groups are missing"));
         let told = read(&CONF.replace("239.0.0.1 7000", "10.0.0.1 7000")).unwrap_err();
         assert!(told.starts_with("line 4: write acceptors"), "{told}");
