@@ -239,7 +239,7 @@ fn a_client_that_missed_its_ack_is_told_though_the_leader_hears_no_clients() {
 fn processes_whose_addresses_change_go_on_where_they_were() {
     sweep(20, |seed| {
         format!(
-            "3 acceptors; 2 proposers; 2 learners; client 1 submits 2000 values at 2000/s; after {seed}ms move acceptor 1; \
+            "packets are sealed; 3 acceptors; 2 proposers; 2 learners; client 1 submits 2000 values at 2000/s; after {seed}ms move acceptor 1; \
              after {}ms move proposer 1; after 300ms move learner 1; after 400ms move client 1; after 500ms move acceptors; \
              after 600ms crash acceptor 3; after 700ms move proposers; expect all delivered within 5s; \
              expect proposer 1 leads within 1s",

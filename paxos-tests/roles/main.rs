@@ -11,6 +11,7 @@ mod clients;
 mod flow;
 mod leaders;
 mod learners;
+mod levels;
 mod memory;
 mod mistakes;
 mod network;

@@ -14,7 +14,10 @@ fn mistakes_that_are_easy_to_make_break_a_scenario() {
             continue; // the introduction
         };
         println!("{paragraph}\n"); // shown if it fails
-        run_seed(seed.parse().expect("a number"), script);
+        // Many scenarios aim at the first instance, in which a new log of level 2 decides its level.
+        for level in [1, 2] {
+            run_seed(seed.parse().expect("a number"), &format!("programs have level {level}; {script}"));
+        }
         count += 1;
     }
     assert!(count > 30, "{count}");

@@ -30,6 +30,8 @@ pub enum Rule {
     Bytes = 9,
     /// The same seed gives the same run.
     Repeatable = 10,
+    /// Acceptors keep what `keep` promises, and the log after the newest saved state.
+    Retention = 12,
 }
 
 impl Rule {
@@ -45,6 +47,7 @@ impl Rule {
             Rule::Acknowledged => "acknowledged is delivered",
             Rule::Bounds => "everything is bounded",
             Rule::Bytes => "bytes parse or are refused",
+            Rule::Retention => "the log is kept as promised",
             Rule::Repeatable => "the same seed, the same run",
         }
     }

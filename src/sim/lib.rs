@@ -24,6 +24,7 @@ pub mod coverage;
 pub mod disk;
 mod explorer;
 pub mod failure;
+mod levels;
 pub mod network;
 pub mod node;
 pub mod packets;

@@ -3,9 +3,11 @@
 use super::chance::Chance;
 use super::check::evidence::Evidence;
 use super::check::logs::Bond;
+use super::check::retention::KeptVolume;
 use super::clock::DriftingClock;
 use super::disk::Disk;
 use super::failure::{Failure, hold};
+use super::levels::{self, LevelFilter};
 use super::packets::{PacketId, Packets};
 use super::stream::{Feed, Shape, Stream};
 use core::net::{Ipv4Addr, SocketAddr};
@@ -29,6 +31,8 @@ pub struct LearnerView {
     pub format: ValueFormat,
     /// `None`: all that the acceptors keep.
     pub from: Option<Position>,
+    /// It reports saved positions as a replica does.
+    pub saves: bool,
 }
 
 /// The process itself.
@@ -165,6 +169,7 @@ pub struct Node {
     pub prints: bool,
     pub view: LearnerView,
     pub evidence: Evidence,
+    pub kept: KeptVolume,
     /// An acceptor: the checker has seen what it holds for the instances below.
     pub checked_until: u64,
     /// An acceptor: the last life in which it was a member, as far as it remembers.
@@ -197,11 +202,14 @@ pub struct Birth {
     pub memory: Memory,
     pub view: LearnerView,
     pub roster: Roster,
+    /// The highest protocol level of its release.
+    pub level: u8,
 }
 
 impl Node {
     pub fn new(birth: Birth) -> Node {
-        let Birth { setup, place, clock, now, space, read_max, feed, journal, memory, view, roster } = birth;
+        let Birth { setup, place, clock, now, space, read_max, feed, journal, memory, view, roster, level } =
+            birth;
         let mut node = Node {
             me: setup.me,
             address: setup.address,
@@ -210,6 +218,7 @@ impl Node {
             journal,
             view,
             evidence: Evidence::new(&setup.acceptors),
+            kept: KeptVolume::new(setup.sizes.keep),
             checked_until: 0,
             life: memory.life(),
             actor: Actor::new(setup, memory, view),
@@ -231,6 +240,10 @@ impl Node {
             scratch: Vec::new(),
             passed_on: Vec::new(),
         };
+        node.driver.out.level = level;
+        if let (Actor::Learner(learner), true) = (&mut node.actor, view.saves) {
+            levels::save(learner);
+        }
         node.driver.start(0, node.buffers(), node.actor.process());
         node
     }
@@ -301,6 +314,9 @@ impl Node {
             (Actor::Client(client), Some(feed)) => {
                 self.driver.act(local, &mut **client, |client| Node::feed(client, feed, now, streams));
             }
+            (Actor::Learner(learner), _) if self.view.saves && learner.is_save_wanted() => {
+                self.driver.act(local, &mut **learner, levels::save);
+            }
             (actor, _) => self.driver.act(local, actor.process(), |_| {}),
         }
         Ok(())
@@ -334,7 +350,7 @@ impl Node {
                     passed_on.push((to, id));
                 }
             }
-            match driver.receive(local, Inlet { from, socket }, scratch, actor.process()) {
+            match driver.receive(local, Inlet { from, socket }, scratch, &mut LevelFilter(actor.process())) {
                 Some(Receipt { packet: Ok(packet), .. }) => {
                     hold!(!packets.damaged(id), Bytes, "{packet}: it was damaged on the way");
                     match actor {

@@ -7,7 +7,7 @@ use super::script::{Counter, Crash, DiskFate, Expectation, Moment, Script, Sente
 use super::story::Seconds;
 use super::world::{Counts, World};
 
-use wire::{Ballot, Role};
+use wire::{Ballot, Control, Role, level};
 
 impl World {
     /// Performs a script to its end, or to the first failure.
@@ -111,6 +111,15 @@ impl World {
             Sentence::Format(format) => self.conditions.view.format = *format,
             Sentence::From(from) => self.conditions.view.from = *from,
             Sentence::Recover(some) => self.recover(some),
+            Sentence::Level(level) => self.conditions.level = *level,
+            Sentence::RaiseLevel(who) => {
+                self.instruct(*who, |learner| learner.request(Control::Raise { level: level::HIGHEST }))
+            }
+            Sentence::ReleaseLog(who) => self.instruct(*who, |learner| {
+                learner.request(Control::Release { before: learner.delivered_until() })
+            }),
+            Sentence::Save(who) => self.instruct(*who, super::levels::save),
+            Sentence::SaveOnDemand => self.conditions.view.saves = true,
             Sentence::Heal => {
                 self.network.mend();
                 self.network.weather.loss = 0;
@@ -203,6 +212,15 @@ impl World {
                     }
                     world.now() >= since + time
                 })?
+            }
+            Expectation::Level { level, within } => {
+                self.until(now + within, |world| world.has_log_state(|log| log.level == level))?
+            }
+            Expectation::ClientsWait { within } => self.until(now + within, |world| {
+                world.alive().any(|node| matches!(&node.actor, Actor::Client(client) if client.awaits_save()))
+            })?,
+            Expectation::Instances { count, within } => {
+                self.until(now + within, |world| world.frontier() >= count)?
             }
             Expectation::Moved { within } => self.until(now + within, |world| world.migration.is_none())?,
             Expectation::Ended(who) => self.ended().iter().any(|ended| who.is(ended.who)),

@@ -47,6 +47,9 @@
 //! rehearse a restart of acceptors with 3 flipped bits        (from copies of their disks)
 //! acceptor 1, proposer 2, clients recover                    (they are well and hear each other; other faults stay)
 //! waits end after 500 events    pass 2s                      (a wait that never ends early)
+//! programs have level 1         programs have any level      (the release of those who start from now on)
+//! learner 1 raises the level    learner 1 releases the log   (as `paxos upgrade` and `paxos release` do)
+//! learner 1 saves               learners save on demand      (as replicas; the latter from their next start on)
 //! heal                          calm
 //! wait 2s                       after 20ms crash proposer 1  wait for 1b at most 30us   (until one is sent)
 //! expect all delivered within 20s        expect nothing delivered        expect 50 delivered within 3s
@@ -54,6 +57,7 @@
 //! expect proposer 2 leads within 8s      expect one leader within 8s     expect proposer 1 ended
 //! expect ballots still for 10s within 60s                        expect acceptors whole within 5s
 //! expect clients done within 3s          expect everybody caught up within 3s    (acceptors and proposers)
+//! expect level 2 within 3s               expect clients wait within 3s           expect 90 instances within 1s
 //! begin counting                         expect at most 90 packets               (or campaigns, or overflows)
 //! expect the cluster moved within 5s                             (at once if it does not move)
 //! ```
@@ -217,6 +221,19 @@ pub enum Expectation {
     /// Since [`Sentence::BeginCounting`].
     AtMost(u64, Counter),
     Ended(Who),
+    /// A proposer knows the log at this protocol level.
+    Level {
+        level: u8,
+        within: Nanos,
+    },
+    /// A client is told to wait until a replica saves.
+    ClientsWait {
+        within: Nanos,
+    },
+    Instances {
+        count: u64,
+        within: Nanos,
+    },
     Moved {
         within: Nanos,
     },
@@ -305,6 +322,12 @@ pub enum Sentence {
     From(Option<Position>),
     /// The faults of these processes end, and those of the links between them. All others stay.
     Recover(Vec<Who>),
+    /// The protocol level of those who start from now on. `None`: any.
+    Level(Option<u8>),
+    RaiseLevel(Who),
+    ReleaseLog(Who),
+    Save(Who),
+    SaveOnDemand,
     Heal,
     Calm,
 }

@@ -73,6 +73,8 @@ pub(super) struct Conditions {
     /// Everybody gets a copy of what is sent to its groups.
     pub unicast: bool,
     pub view: LearnerView,
+    /// The highest protocol level of their release. `None`: each start draws one.
+    pub level: Option<u8>,
 }
 
 /// The first one's.
@@ -157,6 +159,7 @@ impl World {
                 suspect: 5_000 * MS,
                 sizes: LogSizes::default(),
                 unicast: false,
+                level: Some(wire::level::HIGHEST),
                 view: LearnerView::default(),
             },
             storage: Storage::default(),

@@ -4,6 +4,8 @@
 //! packet kinds and [control entries](crate::Control). A program cannot parse a batch above its own
 //! level. So it never reads past the entry that raises the log's level, and never misreads it.
 
+use crate::{Body, Packet};
+
 /// The level of release 0.2, and of every log until an entry raises it.
 pub const BASE: u8 = 1;
 /// The level of release 0.3. It adds control entries, and with them the saved positions of replicas.
@@ -14,4 +16,13 @@ pub const HIGHEST: u8 = CONTROLS;
 /// The highest level that this program shares with the release `major.minor`.
 pub fn of_release(major: u16, minor: u16) -> u8 {
     if (major, minor) < (0, 3) { BASE } else { CONTROLS }
+}
+
+/// The level that a program needs to parse this packet.
+pub fn of_packet(packet: &Packet<'_>) -> u8 {
+    match packet.body {
+        Body::Phase2a(_, batch) | Body::Repair(_, batch) => batch.level(),
+        Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => CONTROLS,
+        _ => BASE,
+    }
 }

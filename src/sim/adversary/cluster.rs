@@ -32,6 +32,12 @@ pub(super) struct ClusterShape {
     pub trims: bool,
     /// A client has submitted megabytes. With tiny windows and segments it takes long to catch up on them.
     pub is_long: bool,
+    /// The cluster has a key.
+    pub is_sealed: bool,
+    /// Processes of an older release take part, and the log has level 1.
+    pub is_mixed: bool,
+    /// Learners report saved positions, so clients depend on them.
+    pub has_replicas: bool,
 }
 
 impl ClusterShape {
@@ -43,7 +49,7 @@ impl ClusterShape {
             _ => chance.pick(&[1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7]),
         };
         let storms = focus.is_some();
-        ClusterShape {
+        let mut shape = ClusterShape {
             acceptors,
             proposers: chance.pick(&[1, 2, 2, 2, 2, 3, 3, 4]),
             learners: chance.pick(&[1, 1, 1, 1, 1, 2, 2, 2, 2, 5]),
@@ -61,7 +67,14 @@ impl ClusterShape {
             ordinary: !storms,
             is_long: false,
             trims: chance.percent(if focus == Some(Area::CatchUp) { 70 } else { 45 }),
-        }
+            is_sealed: chance.percent(if storms { 5 } else { 25 }),
+            is_mixed: false,
+            has_replicas: false,
+        };
+        let may_restart = !shape.beyond && (shape.durable || acceptors > 2);
+        shape.is_mixed = storms && may_restart && chance.percent(20);
+        shape.has_replicas = storms && shape.trims && !shape.beyond && chance.percent(20);
+        shape
     }
 }
 
@@ -80,7 +93,13 @@ impl Adversary {
         if packet != 1472 {
             self.say(format!("packets of {packet} bytes"));
         }
-        if self.chance.percent(5) {
+        if self.cluster.is_mixed {
+            self.say("programs have level 1");
+        }
+        if self.cluster.has_replicas {
+            self.say("learners save on demand");
+        }
+        if self.cluster.is_sealed {
             self.say("packets are sealed");
         }
         if !self.cluster.ordinary {
@@ -93,7 +112,8 @@ impl Adversary {
             self.say(format!("checkpoints every {instances} instances"));
         }
         if self.cluster.trims {
-            let kib = self.chance.pick(&[0, 1, 5, 20, 50]);
+            // With less, the entries that record saves would themselves demand the next save.
+            let kib = if self.cluster.has_replicas { 30 } else { self.chance.pick(&[0, 1, 5, 20, 50]) };
             self.say(format!("acceptors keep {kib} KiB"));
         }
         if durable && self.chance.percent(70) {
@@ -115,6 +135,9 @@ impl Adversary {
             self.disturb_founding();
         }
         self.all_remember();
+        if self.cluster.is_mixed {
+            self.mix_releases();
+        }
     }
 
     /// Small windows, small buffers and bad clocks.

@@ -132,6 +132,11 @@ impl Adversary {
         script.split("; ").for_each(|sentence| self.say(sentence));
         self.next_client("1 value");
         let (mut stall, mut share) = mishap.stall;
+        let mut campaigns = mishap.campaigns;
+        if !self.cluster.is_sealed && mishap.script.contains("move") {
+            // Without a key a new address counts only after the old one was silent for the suspicion time.
+            (stall, share, campaigns) = (stall + 700, share + 220, campaigns + 3);
+        }
         if self.cluster.unicast && mishap.script != "heal" {
             // Copies take new ways only with the next heartbeat.
             (stall, share) = (stall + 500, share + 50);
@@ -142,7 +147,7 @@ impl Adversary {
         }
         let time = load.milliseconds + stall + share * suspect / 100;
         self.say(format!("expect all delivered within {time}ms"));
-        self.say(format!("expect at most {} campaigns", mishap.campaigns * (proposers - 1).max(1)));
+        self.say(format!("expect at most {} campaigns", campaigns * (proposers - 1).max(1)));
         // Each process may send about one packet per instance, and a few per millisecond that values wait.
         let processes = acceptors + proposers + self.cluster.learners + load.clients + 1;
         let waiting =

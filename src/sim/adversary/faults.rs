@@ -361,7 +361,7 @@ impl Adversary {
 
     fn cluster_moves(&mut self, _: &World) {
         // Where too many memories are lost, nobody may ever answer.
-        if !self.cluster.beyond {
+        if !self.cluster.beyond && !self.cluster.is_mixed {
             self.submit();
             self.pause();
             self.say("the cluster moves");

@@ -13,6 +13,7 @@ mod cluster;
 mod drills;
 mod faults;
 mod siege;
+mod upgrade;
 
 use super::chance::Chance;
 use super::coverage::SweepCoverage;
@@ -38,6 +39,8 @@ enum Episode {
     Drill,
     /// All acceptors forget everything, and begin a new log.
     NewLog,
+    /// Every process gets the current release, and the level rises.
+    Upgrade,
     /// Faults end, and everything is delivered.
     End,
 }
@@ -101,6 +104,9 @@ impl Adversary {
         chance.shuffle(&mut paces);
         paces.truncate(chance.between(1, 5) as usize);
         let mut episodes = vec![Episode::End];
+        if cluster.is_mixed && chance.percent(70) {
+            episodes.extend([Episode::Storm(chance.pick(&[1, 3, 8])), Episode::Upgrade, Episode::Recovery]);
+        }
         for _ in 0..chance.pick(&[1, 1, 2, 3]) {
             if focus.is_none() {
                 episodes.push(chance.pick(&[Episode::Drill, Episode::Drill, Episode::Drill, Episode::Siege]));
@@ -111,6 +117,7 @@ impl Adversary {
                 _ if cluster.beyond => {}
                 0..=5 => episodes.push(Episode::Survivors),
                 6..=8 => episodes.push(Episode::Recovery),
+                _ if cluster.has_replicas => episodes.push(Episode::Recovery),
                 _ => episodes.push(Episode::Siege),
             }
             episodes.push(Episode::Storm(chance.pick(&[1, 2, 3, 4, 8, 16, 30])));
@@ -144,6 +151,7 @@ impl Adversary {
                 Episode::Recovery => self.recover(world),
                 Episode::Drill => self.drill(world),
                 Episode::NewLog => self.begin_anew(world),
+                Episode::Upgrade => self.upgrade(world),
                 Episode::End => self.end(world),
             }
         }

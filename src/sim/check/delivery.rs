@@ -10,7 +10,7 @@ use paxos_core::protocol::safety::log_state::{LogState, UnfinishedValues};
 use paxos_core::protocol::safety::sessions::{Session, Sessions};
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use std::collections::BTreeMap;
-use wire::{Batch, Entry, MIGRATION, ProcessId};
+use wire::{Batch, Control, Entry, MIGRATION, ProcessId};
 
 /// A client's latest start that got something into the log. (Not the roles' own table: what is
 /// wrong in that must show here.)
@@ -24,6 +24,7 @@ struct LatestStart {
     /// Values of this client that came out, and those of its earlier starts.
     values: u64,
     former: u64,
+    has_expired: bool,
 }
 
 /// Whether the log takes what clients submit.
@@ -174,6 +175,11 @@ impl Delivery {
         self.sessions.get(&client).filter(|latest| latest.incarnation == session).map(|latest| latest.former)
     }
 
+    /// Whether the log has ended the latest session of this client.
+    pub fn has_expired(&self, client: u16) -> bool {
+        self.sessions.get(&client).is_some_and(|latest| latest.has_expired)
+    }
+
     /// Instances below were delivered.
     pub fn applied(&self) -> u64 {
         self.applied
@@ -188,11 +194,17 @@ impl Delivery {
         if let Some(piece) = Piece::of(batch.as_bytes()) {
             self.collect(&piece)?;
         }
+        if let Some(Control::Expire { client, session, next }) = batch.control()
+            && let Some(latest) = self.sessions.get_mut(&client).filter(|_| self.gate != Gate::Ended)
+            && (latest.incarnation, latest.next) == (session, next)
+        {
+            (latest.has_expired, latest.tail) = (true, Vec::new());
+        }
         for entry in batch.entries() {
             self.apply(&entry, streams, legacy)?;
         }
         self.states.push(self.sessions.iter().fold(SessionsHash::default(), |hash, (client, session)| {
-            let LatestStart { incarnation, next, values, former, ref tail } = *session;
+            let LatestStart { incarnation, next, values, former, ref tail, .. } = *session;
             hash.with(*client, [incarnation, next, values, former, tail.len() as u64], tail)
         }));
         self.applied += 1;
@@ -232,7 +244,7 @@ impl Delivery {
             let (incarnation, values) = (entry.incarnation, session.values);
             *session = LatestStart { incarnation, values, former: values, ..LatestStart::default() };
         }
-        if (entry.incarnation, entry.number) != (session.incarnation, session.next) {
+        if session.has_expired || (entry.incarnation, entry.number) != (session.incarnation, session.next) {
             return Ok(()); // of a start that is over, or decided before, or it jumps the queue
         }
         session.next += 1;

@@ -18,6 +18,7 @@
 //! | 8 bounds | [`bounds`], [`batches`] |
 //! | 9 bytes | [`super::node`], where damaged packets are read |
 //! | 10 the same seed, the same run | [`super::World::digest`] |
+//! | 12 the log is kept as promised | [`retention`] |
 
 pub mod acceptors;
 pub mod batches;
@@ -29,6 +30,7 @@ pub mod evidence;
 mod json;
 pub mod logs;
 pub mod promises;
+pub mod retention;
 
 use super::failure::{Failure, Rule, hold};
 use super::node::{Actor, Node};
@@ -42,6 +44,7 @@ use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_core::protocol::{MembershipOrigin, Nanos};
 use promises::Promises;
+use retention::ChosenControls;
 use std::collections::BTreeMap;
 use wire::judge::{self, Judge, Place};
 use wire::{Body, Packet};
@@ -56,6 +59,7 @@ pub struct CheckedLog {
     pub id: u32,
     pub batches: Batches,
     pub delivery: Delivery,
+    controls: ChosenControls,
     /// By acceptor.
     records: BTreeMap<u16, VotingRecord>,
 }
@@ -198,7 +202,8 @@ impl Checker {
         }
         let id = packet.header.log.get();
         let at = self.place(id);
-        let CheckedLog { batches, delivery, records, .. } = &mut self.logs[at];
+        let CheckedLog { batches, delivery, records, controls, .. } = &mut self.logs[at];
+        controls.sent(packet)?;
         if let Body::Phase2a(body, batch) = packet.body {
             batches.propose(now, packet, body, batch, delivery.applied())?;
         }
@@ -229,7 +234,9 @@ impl Checker {
         while delivery.applied() < frontier {
             let instance = delivery.applied();
             let ballot = self.judge.chosen(id, instance).expect("it lies below the frontier");
-            delivery.deliver(batches.choose(ballot), streams, &mut self.legacy)?;
+            let batch = batches.choose(ballot);
+            controls.choose(instance, batch);
+            delivery.deliver(batch, streams, &mut self.legacy)?;
             self.current = at;
         }
         Ok(())
@@ -256,6 +263,10 @@ impl Checker {
                     bounds::store(node.me, acceptor.store().top(), frontier)?;
                     let from = core::mem::replace(&mut node.checked_until, acceptor.complete_until());
                     self.logs[at].check_complete(node.me, acceptor, from)?;
+                    self.logs[at].controls.check_trimming(node.me, acceptor.store().kept_from())?;
+                    let volume =
+                        node.journal.as_ref().map_or(acceptor.store().volume(), |journal| journal.volume());
+                    node.kept.check(node.me, acceptor, volume)?;
                     node.life = acceptor.life();
                 }
                 Ok(())

@@ -75,6 +75,12 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
             };
             Sentence::Hold(Cut { from: Some(who(from)?), to, kind, group: None })
         }
+        ["programs", "have", "any", "level"] => Sentence::Level(None),
+        ["programs", "have", "level", word] => Sentence::Level(Some(level(word)?)),
+        [rest @ .., "raise" | "raises", "the", "level"] => Sentence::RaiseLevel(who(rest)?),
+        [rest @ .., "releases", "the", "log"] => Sentence::ReleaseLog(who(rest)?),
+        [rest @ .., "saves"] => Sentence::Save(who(rest)?),
+        ["learners", "save", "on", "demand"] => Sentence::SaveOnDemand,
         ["release"] => Sentence::Release,
         ["packets", "are", "sealed"] => Sentence::Sealed,
         ["begin", "counting"] => Sentence::BeginCounting,
@@ -250,6 +256,11 @@ fn input(words: &[&str]) -> Understood<Input> {
     Ok(input)
 }
 
+fn level(word: &str) -> Understood<u8> {
+    let known = word.parse().ok().filter(|level| (wire::level::BASE..=wire::level::HIGHEST).contains(level));
+    known.ok_or_else(|| format!("{word:?} is no protocol level"))
+}
+
 fn expectation(words: &[&str]) -> Understood<Expectation> {
     Ok(match words {
         ["all", "delivered", "within", time] => Expectation::AllDelivered { within: duration(time)? },
@@ -258,6 +269,13 @@ fn expectation(words: &[&str]) -> Understood<Expectation> {
         ["at", "most", count, "packets"] => Expectation::AtMost(number(count)?, Counter::Packets),
         ["at", "most", count, "campaigns"] => Expectation::AtMost(number(count)?, Counter::Campaigns),
         ["at", "most", count, "overflows"] => Expectation::AtMost(number(count)?, Counter::Overflows),
+        ["level", word, "within", time] => {
+            Expectation::Level { level: level(word)?, within: duration(time)? }
+        }
+        ["clients", "wait", "within", time] => Expectation::ClientsWait { within: duration(time)? },
+        [count, "instances", "within", time] => {
+            Expectation::Instances { count: number(count)?, within: duration(time)? }
+        }
         ["nothing", "delivered"] => Expectation::NothingDelivered,
         ["one", "leader", "within", time] => Expectation::OneLeader { within: duration(time)? },
         ["ballots", "still", "for", time, "within", within] => {

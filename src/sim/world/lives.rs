@@ -15,11 +15,12 @@ use core::net::SocketAddr;
 use paxos_core::driver::roster::Roster;
 use paxos_core::driver::{Directory, ListedMember};
 use paxos_core::limits::{PACKET_COST, TURN_ENOUGH, TURN_PACKETS};
+use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Setup, listens_to};
 use wire::sealing::Opener;
-use wire::{Layout, MIGRATION, ProcessId, Role, TRAILER_LEN};
+use wire::{Layout, MIGRATION, ProcessId, Role, TRAILER_LEN, level};
 
 /// What Linux grants by default, as the kernel counts.
 const SPACE: u32 = 212_992;
@@ -58,12 +59,12 @@ impl World {
 
     /// What the learner with this id prints if it starts now.
     fn view(&self, id: u16) -> LearnerView {
-        let LearnerView { format, from } = self.conditions.view;
+        let LearnerView { format, from, saves } = self.conditions.view;
         let from = match id {
             MIGRATION => Some(Position { instance: u64::MAX, ..Position::START }),
             _ => from.or((self.conditions.sizes.keep == u64::MAX).then_some(Position::START)),
         };
-        LearnerView { format, from }
+        LearnerView { format, from, saves: saves && id != MIGRATION }
     }
 
     /// What a process knows of the others when it starts.
@@ -120,6 +121,7 @@ impl World {
             memory,
             view: self.view(id),
             roster: self.roster(me),
+            level: self.conditions.level.unwrap_or_else(|| self.chance.pick(&[level::BASE, level::HIGHEST])),
         };
         self.nodes.push(Some(Box::new(Node::new(birth))));
         for (socket, group) in listens_to(role).iter().enumerate() {
@@ -299,6 +301,18 @@ impl World {
             {
                 node.paused_until = self.now + time;
                 node.wake = None;
+                self.wake(index, self.now);
+            }
+        }
+    }
+
+    /// Has learners act, as a tool or a replica would make them.
+    pub(crate) fn instruct(&mut self, who: Who, act: impl Fn(&mut Learner)) {
+        for index in 0..self.nodes.len() {
+            if let Some(node) = self.nodes[index].as_mut().filter(|node| who.is(node.me))
+                && let Actor::Learner(learner) = &mut node.actor
+            {
+                act(learner);
                 self.wake(index, self.now);
             }
         }

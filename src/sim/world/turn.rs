@@ -335,6 +335,7 @@ impl World {
                 let later = self.streams.iter().filter(of).any(|s| Some(s.session) > session);
                 hold!(later, TotalOrder, "nobody took the place of {who}");
             }
+            Stop::Ended if self.checker.log(log).is_some_and(|log| log.delivery.has_expired(who.id)) => {}
             Stop::SameId { .. } => {
                 hold!(self.conditions.doubles, TotalOrder, "{who} ends, and it is the only one of its id");
             }

@@ -167,7 +167,6 @@ impl Proposer {
     /// Phase 1 of a span is done: gets ready to send its instances.
     pub(super) fn begin_phase2(&mut self, now: Nanos, out: &mut Outbox) {
         self.leader.begin(self.frontier());
-        self.levels.saw_unused_log |= self.proposals.sessions().is_unused();
         self.leader.since.get_or_insert(now);
         self.fitness.progress = now;
         self.follower.askers.begin(now);
@@ -185,6 +184,7 @@ impl Proposer {
             return self.begin_phase1(now, out); // of the next span
         }
         if self.proposals.takes_new() && !core::mem::replace(&mut self.leader.announced, true) {
+            self.levels.saw_unused_log |= self.proposals.sessions().is_unused();
             self.announce(now, To::Group(Role::Client), flags::LEADING, out);
             self.watermark(To::Group(Role::Acceptor), 0, out);
         }

@@ -1,0 +1,107 @@
+//! What a log's level allows, and what acceptors must keep of it (invariant 12 and `keep`).
+
+use super::Checked;
+use crate::failure::hold;
+use paxos_core::protocol::acceptor::Acceptor;
+use std::collections::VecDeque;
+use wire::{Batch, Body, Control, Packet, ProcessId, level};
+
+/// What the chosen control entries of one log demand.
+#[derive(Default)]
+pub struct ChosenControls {
+    is_raised: bool,
+    /// The first instance that recorded a saved position. Acceptors were free to trim before it.
+    held_since: Option<u64>,
+    /// The newest position that any replica has reported.
+    saved_until: u64,
+    /// Positions below this instance were released.
+    released: u64,
+}
+
+impl ChosenControls {
+    /// Takes the batch that the next instance chose.
+    pub fn choose(&mut self, instance: u64, batch: &[u8]) {
+        match Batch::parse(batch).and_then(Batch::control) {
+            Some(Control::Raise { .. }) => self.is_raised = true,
+            Some(Control::Saved { .. }) if self.held_since.is_none_or(|since| since < self.released) => {
+                self.held_since = Some(instance);
+            }
+            _ => {}
+        }
+    }
+
+    /// A packet leaves a process.
+    ///
+    /// # Errors
+    /// When the log's level does not allow it.
+    pub fn sent(&mut self, packet: &Packet<'_>) -> Checked {
+        if level::of_packet(packet) == level::BASE {
+            return Ok(());
+        }
+        if let Body::Phase2a(_, batch) | Body::Repair(_, batch) | Body::Request(_, batch) = packet.body {
+            match batch.control() {
+                Some(Control::Raise { .. }) => return Ok(()),
+                Some(Control::Saved { until, .. }) => self.saved_until = self.saved_until.max(until),
+                Some(Control::Release { before }) => self.released = self.released.max(before),
+                _ => {}
+            }
+        }
+        hold!(self.is_raised, Bytes, "{packet}: the log has level 1");
+        Ok(())
+    }
+
+    /// # Errors
+    /// When an acceptor has trimmed past every saved state.
+    pub fn check_trimming(&self, who: ProcessId, kept_from: u64) -> Checked {
+        let held = self.held_since.filter(|since| *since >= self.released);
+        let most = held.map_or(u64::MAX, |since| since.max(self.saved_until));
+        hold!(
+            kept_from <= most,
+            Retention,
+            "{who} has trimmed to {kept_from}, and replicas need instance {most}"
+        );
+        Ok(())
+    }
+}
+
+/// Measures how much of its log one start of an acceptor keeps.
+pub struct KeptVolume {
+    keep: u64,
+    /// How far the log was complete after recent turns, and its bytes in all at that time.
+    history: VecDeque<(u64, u64)>,
+}
+
+impl KeptVolume {
+    pub fn new(keep: u64) -> KeptVolume {
+        KeptVolume { keep, history: VecDeque::new() }
+    }
+
+    /// Looks at the acceptor after a turn. It has stored `volume` bytes in all.
+    ///
+    /// # Errors
+    /// When it has trimmed instances that it held, and less than `keep` is left.
+    pub fn check(&mut self, who: ProcessId, acceptor: &Acceptor, volume: u64) -> Checked {
+        let (kept_from, complete) = (acceptor.store().kept_from(), acceptor.complete_until());
+        // It began another log, or with the checkpoint of another acceptor.
+        if self.history.back().is_some_and(|(last, _)| complete < *last || kept_from > *last) {
+            self.history.clear();
+        }
+        while self.history.get(1).is_some_and(|(complete, _)| *complete <= kept_from) {
+            self.history.pop_front();
+        }
+        if let Some((_, before)) =
+            self.history.front().filter(|(complete, _)| kept_from >= (*complete).max(1))
+        {
+            let (kept, keep) = (volume.saturating_sub(*before), self.keep);
+            hold!(
+                kept >= keep,
+                Retention,
+                "{who} keeps {kept} bytes from {kept_from} on, and has promised {keep}"
+            );
+        }
+        if self.history.back().is_none_or(|(last, _)| *last < complete) {
+            self.history.push_back((complete, volume));
+        }
+        Ok(())
+    }
+}
