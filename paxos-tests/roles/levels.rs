@@ -95,10 +95,15 @@ fn the_log_stays_for_the_second_newest_position_up_to_four_times_keep() {
 #[test]
 fn abandoned_values_expire_only_when_they_are_many() {
     for (clients, expired) in [(2, false), (9, true)] {
+        let interrupt = |id| {
+            let instances = id * 550;
+            format!(
+                "client {id} submits 1 value of 1000000 bytes; expect {instances} instances within 5s; pause client {id} for 20s;"
+            )
+        };
+        let interrupted: String = (1..=clients).map(interrupt).collect();
         let world = run(&format!(
-            "3 acceptors; 2 proposers; 1 learner; {clients} clients submit 1 value of 1000000 bytes; \
-             expect {} instances within 5s; pause clients for 15s; pass 15s; expect all delivered within 10s",
-            clients * 450
+            "delay 1ms; 3 acceptors; 2 proposers; 1 learner; {interrupted} pass 20s; expect all delivered within 10s"
         ));
         assert_eq!(world.ended().iter().any(|ended| ended.stop == Stop::Ended), expired, "{clients} clients");
     }
