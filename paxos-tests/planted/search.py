@@ -20,6 +20,10 @@ from patches import StaleError
 ROOT = HERE.parent.parent
 RESULTS = HERE / "results.tsv"
 NOT_FOUND = "not found"
+# Bugs with this prefix show only in `paxos sim --service`.
+SERVICE = "service-"
+# These names plant nothing, and so must find nothing.
+CONTROLS = ["", SERVICE]
 
 
 class Result(NamedTuple):
@@ -32,9 +36,11 @@ class Result(NamedTuple):
 
 
 def look_for(paxos: Path, bug: str, seconds: int, core: int) -> Result:
-    """Sweeps seeds until one fails or the CPU time is used up. An empty name plants nothing."""
+    """Sweeps seeds until one fails or the CPU time is used up."""
     command = ["prlimit", f"--cpu={seconds}", "taskset", "-c", str(core), str(paxos)]
-    command += ["-qq", "sim", "--first", "--seeds", "100000000", *(["--planted", bug] if bug else [])]
+    command += ["-qq", "sim", "--first", "--seeds", "100000000"]
+    command += ["--service"] if bug.startswith(SERVICE) else []
+    command += [] if bug in CONTROLS else ["--planted", bug]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as child:
         assert child.stdout
         output = child.stdout.read().decode(errors="replace")
@@ -65,7 +71,7 @@ def search(paxos: Path, bugs: list[str], seconds: int) -> list[Result]:
     pool = ThreadPoolExecutor(cores.qsize())
     try:
         for result in pool.map(on_free_core, bugs):
-            if result.bug:
+            if result.bug not in CONTROLS:
                 print("| `{}` | {} | {} | {} |".format(*result), flush=True)
                 results.append(result)
             elif result.found_as != NOT_FOUND:
@@ -138,7 +144,7 @@ def main() -> bool:
         return copy.cargo("test", *package, "--test", "check", "--", "--nocapture").returncode == 0
 
     wanted = sample(copy.bugs, args.sample) if args.sample else args.bugs or [*copy.bugs, *copy.stale]
-    control = [] if args.sample else [""]
+    control = [name for name in CONTROLS if not args.sample and any(bug.startswith(name) for bug in wanted)]
     paxos = copy.target / ("debug" if args.profile in ("dev", "test") else args.profile) / "paxos"
     results = search(paxos, control + [bug for bug in wanted if bug not in copy.stale], args.seconds)
     if args.save:
