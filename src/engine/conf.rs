@@ -26,7 +26,6 @@ use crate::net::interface::IpVersion;
 use paxos_core::driver::{Directory, ListedMember};
 use paxos_core::limits::CACHE;
 use std::fmt;
-use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -38,6 +37,7 @@ pub use value::{
     TRACE_SNAP, duration_text, heartbeat, literal_path, rate, reserve, size_text, suspect, trace_size,
     trace_snap, wait,
 };
+pub use wire::syntax::conf::InterfaceSelector;
 use wire::{Layout, Role, TRAILER_LEN};
 
 /// The default of `heartbeat`.
@@ -104,19 +104,6 @@ pub struct Conf {
     written: Vec<&'static str>,
 }
 
-/// Selects the network interface of every socket.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum InterfaceSelector {
-    /// Loopback: nothing leaves this host. This is the default, and `interface loopback` says it,
-    /// too.
-    Loopback,
-    /// By name, for example `eth0`. It has 1 to 15 bytes, and perhaps does not exist.
-    Named(String),
-    /// By one of its addresses, which perhaps does not exist. Never a group, 0.0.0.0 or
-    /// 255.255.255.255.
-    Address(IpAddr),
-}
-
 impl Conf {
     /// Reads the file at `path`.
     ///
@@ -133,7 +120,7 @@ impl Conf {
 
     /// Reads a configuration from `text`. Diagnostics call it `path`.
     ///
-    /// A byte order mark and carriage returns at the ends of lines are allowed.
+    /// A byte order mark is allowed. Lines end with LF, CR LF or CR.
     ///
     /// # Errors
     /// Everything that is wrong with the text, in the order of its lines. Never panics, whatever
@@ -320,13 +307,3 @@ impl fmt::Display for Conf {
     }
 }
 
-/// The value of an `interface` line.
-impl fmt::Display for InterfaceSelector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            InterfaceSelector::Loopback => f.write_str("loopback"),
-            InterfaceSelector::Named(name) => f.write_str(name),
-            InterfaceSelector::Address(address) => write!(f, "{address}"),
-        }
-    }
-}

@@ -1,6 +1,7 @@
 //! The errors in a configuration, with their places.
 
 use std::fmt;
+pub(super) use wire::syntax::conf::At;
 
 /// More lines than this help nobody, and a binary file must not flood a terminal.
 const PROBLEMS_MAX: usize = 20;
@@ -15,13 +16,6 @@ pub struct Diagnostics {
     path: String,
     problems: Vec<Problem>,
     more: usize,
-}
-
-/// A place in the file: line and column, both from 1.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct At {
-    pub(super) line: usize,
-    pub(super) column: usize,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

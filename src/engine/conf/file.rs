@@ -52,15 +52,6 @@ fn text(mut bytes: Vec<u8>) -> Result<String, (At, String)> {
         let valid = error.utf8_error().valid_up_to();
         let byte = error.as_bytes()[valid];
         let text = format!("byte 0x{byte:02x} is not UTF-8; save the file as UTF-8 text");
-        (end_of(&error.as_bytes()[..valid]), text)
+        (At::behind(&String::from_utf8_lossy(&error.as_bytes()[..valid])), text)
     })
-}
-
-/// The place behind this valid UTF-8 text.
-fn end_of(valid: &[u8]) -> At {
-    let line = 1 + valid.iter().filter(|&&byte| byte == b'\n').count();
-    let last = valid.rsplit(|&byte| byte == b'\n').next().unwrap_or_default();
-    // Count the first byte of each character. The other bytes start with the bits 10.
-    let column = 1 + last.iter().filter(|&&byte| byte & 0xc0 != 0x80).count();
-    At { line, column }
 }

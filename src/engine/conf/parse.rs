@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 use wire::PACKET_MIN;
+use wire::syntax::conf::{Word, lines};
 
 /// See [`Conf::parse`].
 pub(super) fn parse(text: &str, path: &str) -> Result<Conf, Diagnostics> {
@@ -26,9 +27,7 @@ pub(super) fn parse(text: &str, path: &str) -> Result<Conf, Diagnostics> {
         misspelt: Vec::new(),
         problems: Diagnostics::new(path),
     };
-    for (index, line) in text.split('\n').enumerate() {
-        parser.line(&words(index + 1, line));
-    }
+    lines(text).for_each(|words| parser.line(&words));
     parser.check_groups();
     parser.check_members();
     parser.check_mtu();
@@ -37,39 +36,6 @@ pub(super) fn parse(text: &str, path: &str) -> Result<Conf, Diagnostics> {
     parser.check_keep();
     parser.check_complete();
     if parser.problems.is_empty() { Ok(parser.conf) } else { Err(parser.problems.sorted()) }
-}
-
-#[derive(Clone, Copy)]
-struct Word<'a> {
-    text: &'a str,
-    at: At,
-}
-
-impl Word<'_> {
-    /// The place behind it, where a missing word would be.
-    fn end(&self) -> At {
-        At { column: self.at.column + self.text.chars().count(), ..self.at }
-    }
-}
-
-/// The words of a line up to its comment.
-fn words(line: usize, text: &str) -> Vec<Word<'_>> {
-    let text = text.split('#').next().unwrap_or(text);
-    let mut words = Vec::new();
-    let mut start: Option<(usize, At)> = None;
-    // A space behind the last character ends the last word like any other.
-    let characters = text.char_indices().chain([(text.len(), ' ')]);
-    for (column, (offset, character)) in (1..).zip(characters) {
-        match start {
-            None if !character.is_whitespace() => start = Some((offset, At { line, column })),
-            Some((from, at)) if character.is_whitespace() => {
-                words.push(Word { text: &text[from..offset], at });
-                start = None;
-            }
-            _ => {}
-        }
-    }
-    words
 }
 
 struct Parser {

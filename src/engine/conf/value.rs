@@ -2,20 +2,14 @@
 //!
 //! An error reads `what is wrong; what to write`. The caller adds an example of the key.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV6};
 use std::ops::RangeInclusive;
-use std::str::FromStr;
 use std::time::Duration;
 
-use super::InterfaceSelector;
+pub(super) use wire::syntax::conf::{excerpt, group_address, interface, port};
+use wire::syntax::conf::whole;
+use wire::syntax::duration::Span;
 use crate::trace::SNAP_MIN;
 use paxos_core::limits::{STORE_MAX, TRACE_BLOCK_MIN};
-
-/// How many characters of a word a message repeats.
-const EXCERPT_MAX: usize = 40;
-
-/// Linux's `IFNAMSIZ` without the zero byte at the end.
-const INTERFACE_NAME_MAX: usize = 15;
 
 /// Units of time in microseconds, the largest first.
 const TIME_UNITS: [(&str, u64); 4] = [("m", 60_000_000), ("s", 1_000_000), ("ms", 1000), ("us", 1)];
@@ -24,63 +18,9 @@ const TIME_UNITS: [(&str, u64); 4] = [("m", 60_000_000), ("s", 1_000_000), ("ms"
 const SIZE_UNITS: [(&str, usize); 5] =
     [("k", 1000), ("M", 1_000_000), ("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
 
-/// The beginning of a word for a message. Characters that a terminal would hide or obey are
-/// escaped.
-pub(super) fn excerpt(word: &str) -> String {
-    let mut text = String::new();
-    for c in word.chars().take(EXCERPT_MAX) {
-        match c {
-            '\'' | '"' | '\\' => text.push(c),
-            _ => text.extend(c.escape_debug()),
-        }
-    }
-    if word.chars().nth(EXCERPT_MAX).is_some() {
-        text.push('…');
-    }
-    text
-}
-
-/// The address of a multicast group.
-pub(super) fn group_address(word: &str) -> Result<IpAddr, String> {
-    let address = ip(word).map_err(|what| format!("{what}; write the group's address, or `unicast`"))?;
-    let groups = match address {
-        _ if address.is_multicast() => return Ok(address),
-        IpAddr::V4(_) => "from 224.0.0.0 to 239.255.255.255",
-        IpAddr::V6(_) => "that begins with ff",
-    };
-    Err(format!("{address} is not a multicast group; write an address {groups}, or `unicast`"))
-}
-
-pub(super) fn port(word: &str) -> Result<u16, String> {
-    whole(word, 1..=u16::MAX)
-        .ok_or_else(|| format!("{} is not a port; write a number from 1 to 65535", excerpt(word)))
-}
-
 pub(super) fn acceptor_id(word: &str) -> Result<u16, String> {
     let todo = "write numbers from 0 to 65535, a space between two";
     whole(word, 0..=u16::MAX).ok_or_else(|| format!("{} is not an acceptor's id; {todo}", excerpt(word)))
-}
-
-pub(super) fn interface(word: &str) -> Result<InterfaceSelector, String> {
-    let todo = "write the name of an interface or its own address";
-    if word == "loopback" {
-        return Ok(InterfaceSelector::Loopback);
-    }
-    if is_ipv6(word) || word.chars().all(|c| c.is_ascii_digit() || c == '.') {
-        let address = ip(word).map_err(|what| format!("{what}; {todo}"))?;
-        return match address {
-            _ if address.is_multicast() => Err(format!("{address} is a multicast group; {todo}")),
-            _ if address.is_unspecified() || address == IpAddr::V4(Ipv4Addr::BROADCAST) => {
-                Err(format!("{address} is no interface's own address; {todo}"))
-            }
-            _ => Ok(InterfaceSelector::Address(address)),
-        };
-    }
-    let printable = excerpt(word) == word;
-    if word.len() > INTERFACE_NAME_MAX || word.contains(['/', ':']) || !printable {
-        return Err(format!("{} cannot be the name of an interface; {todo}", excerpt(word)));
-    }
-    Ok(InterfaceSelector::Named(word.to_string()))
 }
 
 /// The value of `ttl`, in hops.
@@ -245,27 +185,6 @@ pub fn size_text(bytes: usize) -> String {
     }
 }
 
-/// An IP address, or what is wrong with the word.
-fn ip(word: &str) -> Result<IpAddr, String> {
-    word.parse().map_err(|_| match is_ipv6(word) {
-        true => format!("{} has more than an IPv6 address", excerpt(word)),
-        false => format!("{} is not an IP address", excerpt(word)),
-    })
-}
-
-/// Whether the word is an IPv6 address in any form: `::1`, `[::1]`, `[::1]:7000`, `fe80::1%eth0`.
-fn is_ipv6(word: &str) -> bool {
-    let bare = word.trim_start_matches('[').trim_end_matches(']');
-    let zoneless = bare.split('%').next().unwrap_or(bare);
-    Ipv6Addr::from_str(zoneless).is_ok() || SocketAddrV6::from_str(word).is_ok()
-}
-
-/// A whole number in decimal, without a sign, within `range`.
-fn whole<T: FromStr + PartialOrd>(word: &str, range: RangeInclusive<T>) -> Option<T> {
-    let digits = !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_digit());
-    digits.then(|| word.parse().ok()).flatten().filter(|value| range.contains(value))
-}
-
 /// The number at the start of a word, and what follows it.
 fn split_unit(word: &str) -> (&str, &str) {
     let end = word.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(word.len());
@@ -274,38 +193,17 @@ fn split_unit(word: &str) -> (&str, &str) {
 
 fn duration(word: &str, range: RangeInclusive<Duration>) -> Result<Duration, String> {
     let what = excerpt(word);
-    let (number, unit) = split_unit(word);
-    if unit.is_empty() && !number.is_empty() {
-        return Err(format!("{what} has no unit; write us, ms, s or m behind the number"));
-    }
-    let scale = TIME_UNITS.iter().find(|(name, _)| *name == unit).map(|(_, scale)| *scale);
-    let Some((micros, exact)) = scale.and_then(|scale| micros(number, scale)) else {
-        return Err(format!("{what} is not a duration; write a number and us, ms, s or m"));
-    };
-    let value = Duration::from_micros(micros);
+let Some((span, value)) = Span::parse(word).ok().and_then(|span| Some((span, span.duration()?))) else {
+return Err(format!("{what} is not a duration; write a number and us, ms, s or m"));
+};
+if !span.has_unit { return Err(format!("{what} has no unit; write us, ms, s or m behind the number")); }
     if !range.contains(&value) {
         let (least, most) = (duration_text(*range.start()), duration_text(*range.end()));
         return Err(format!("{what} is out of range; write a duration from {least} to {most}"));
     }
-    match exact {
+    match span.is_exact && span.nanos % 1000 == 0 {
         true => Ok(value),
         false => Err(format!("{what} is finer than a microsecond; write fewer digits")),
     }
 }
 
-/// `number` units of `scale` microseconds, rounded down, and whether that is exact. `None` if it is
-/// not a decimal number. A number that is too large becomes the largest one, which no range
-/// contains.
-fn micros(number: &str, scale: u64) -> Option<(u64, bool)> {
-    let (integer, fraction) = number.split_once('.').unwrap_or((number, "0"));
-    let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    if !digits(integer) || !digits(fraction) {
-        return None;
-    }
-    let fraction = fraction.trim_end_matches('0');
-    // With more than eight digits, no unit is a whole number of microseconds.
-    let (digits, more) = fraction.split_at(fraction.len().min(8));
-    let (part, divisor) = (digits.parse::<u64>().unwrap_or(0) * scale, 10_u64.pow(digits.len() as u32));
-    let whole = integer.parse::<u64>().unwrap_or(u64::MAX).saturating_mul(scale);
-    Some((whole.saturating_add(part / divisor), more.is_empty() && part.is_multiple_of(divisor)))
-}

@@ -9,6 +9,7 @@ use paxos_core::limits::PIPELINE;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::value_list::Position;
+use wire::syntax::duration::Span;
 use wire::{Kind, PACKET_MAX, PACKET_MIN, Role};
 
 /// What is not understood, in a sentence.
@@ -335,12 +336,9 @@ fn packet(word: &str) -> Understood<usize> {
 const LONGEST: Nanos = 86_400 * 1_000_000_000;
 
 fn duration(word: &str) -> Understood<Nanos> {
-    for (unit, nanos) in [("us", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000)] {
-        if let Some(count) = word.strip_suffix(unit).and_then(|count| count.parse::<u64>().ok()) {
-            return at_most(LONGEST / nanos, count).map(|count| count * nanos);
-        }
-    }
-    Err(format!("{word:?} is no time, as in 20ms"))
+    let span = Span::parse(word).ok().filter(|span| span.has_unit);
+    let nanos = span.and_then(|span| Nanos::try_from(span.nanos).ok()).filter(|nanos| *nanos <= LONGEST);
+    nanos.ok_or_else(|| format!("{word:?} is no time of up to a day, as in 20ms"))
 }
 
 fn role(word: &str) -> Understood<Role> {

@@ -16,13 +16,16 @@ const INTERFACE_NAME_MAX: usize = 15;
 /// The words of each line, without comments. Lines end with LF, CR LF or CR.
 pub fn lines(text: &str) -> impl Iterator<Item = Vec<Word<'_>>> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    (1..).zip(text.split(line_end(text))).map(|(line, text)| words(line, text))
+    (1..).zip(split(text)).map(|(line, text)| words(line, text))
 }
 
-/// The character that ends the lines of this text. Between lines that end with LF, a stray CR is
-/// whitespace, so that it cannot end a comment.
-fn line_end(text: &str) -> char {
-    if text.trim().contains('\n') || !text.trim().contains('\r') { '\n' } else { '\r' }
+/// A stray CR among lines that end with LF is whitespace, and does not end a comment. A file whose
+/// four required lines end with CR has at least three.
+fn split(text: &str) -> impl Iterator<Item = &str> {
+    let bare: usize = text.lines().map(|line| line.trim().matches('\r').count()).sum();
+    let ends_lines = bare >= 3 || !text.contains('\n');
+    let lines = text.split('\n').map(|line| line.strip_suffix('\r').unwrap_or(line));
+    lines.flat_map(move |line| line.split(move |character| ends_lines && character == '\r'))
 }
 
 /// A place in a file.
@@ -37,11 +40,8 @@ pub struct At {
 impl At {
     /// The place behind this text.
     pub fn behind(text: &str) -> At {
-        let mut lines = text.split(line_end(text));
-        At {
-            line: lines.clone().count(),
-            column: 1 + lines.next_back().map_or(0, |last| last.chars().count()),
-        }
+        let text = format!("{text}.");
+        At { line: split(&text).count(), column: split(&text).last().map_or(1, |last| last.chars().count()) }
     }
 }
 

@@ -119,7 +119,7 @@ fn a_duration_without_a_unit_is_refused() {
 
 #[test]
 fn what_is_no_duration_is_refused() {
-    for text in ["s", "2h", "2S", "-2s", ".5s", "1.s", "1.2.3s", "1e3s", "soon", "2s2s"] {
+    for text in ["s", "2d", "2S", "-2s", ".s", "1,5s", "1.2.3s", "1e+s", "soon", "2s2s"] {
         let expected =
             format!("11: {text} is not a duration; write a number and us, ms, s or m, as in `heartbeat 2s`");
         refused(&format!("heartbeat {text}"), &expected);
