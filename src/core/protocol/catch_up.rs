@@ -17,6 +17,8 @@ use crate::limits::{CATCH_UP_MAX, MS, US};
 pub struct CatchUpTimer {
     random: Random,
     limit: u64,
+    /// How long the network takes for a request and its answer.
+    path: Nanos,
     /// A repair came since the last step.
     flows: bool,
     waiting: Option<Waiting>,
@@ -46,7 +48,14 @@ const COPIES: Nanos = 1_000 * MS;
 
 impl CatchUpTimer {
     pub fn new(seed: u64) -> CatchUpTimer {
-        CatchUpTimer { random: Random::new(seed), limit: 16, flows: false, waiting: None, announced: false }
+        CatchUpTimer {
+            random: Random::new(seed),
+            limit: 16,
+            path: 0,
+            flows: false,
+            waiting: None,
+            announced: false,
+        }
     }
 
     /// Asks for no more at a time than a receive buffer of `space` bytes can hold beside live
@@ -111,6 +120,7 @@ impl CatchUpTimer {
             self.waiting = None;
             return None;
         }
+        self.path = out.round_trips.through_leader();
         let flows = core::mem::take(&mut self.flows);
         let Some(waiting) = &mut self.waiting else {
             self.wait(now, frontier, None, 0);
@@ -128,7 +138,7 @@ impl CatchUpTimer {
             }
             if flows && now.saturating_sub(waiting.moved) < COPIES {
                 (waiting.frontier, waiting.silent, waiting.doublings) = (frontier, false, 0);
-                waiting.until = now + self.random.between(ANSWER.start, ANSWER.end);
+                waiting.until = now + self.path + self.random.between(ANSWER.start, ANSWER.end);
             }
             if now < waiting.until {
                 return None;
@@ -146,8 +156,8 @@ impl CatchUpTimer {
 
     fn wait(&mut self, now: Nanos, frontier: u64, asked: Option<u64>, doublings: u32) {
         let until = match asked {
-            None => now + self.random.between(500 * US, 2 * MS),
-            Some(_) => now + (self.random.between(ANSWER.start, ANSWER.end) << doublings.min(6)),
+            None => now + self.path / 4 + self.random.between(500 * US, 2 * MS),
+            Some(_) => now + self.path + (self.random.between(ANSWER.start, ANSWER.end) << doublings.min(6)),
         };
         self.waiting = Some(Waiting { frontier, moved: now, until, asked, silent: true, doublings });
     }

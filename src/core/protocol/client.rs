@@ -141,7 +141,7 @@ impl Client {
 
     /// With room for at least so many entries.
     fn with_window(setup: Setup, least: usize) -> Client {
-        let room = setup.layout.entry_room();
+        let room = setup.fill().entry_room();
         let most = (setup.sizes.pipeline as usize / 2).min(CLIENT_BYTES / room);
         let window = (1 << most.ilog2()).max(least.next_power_of_two());
         Client {
@@ -433,6 +433,7 @@ impl Process for Client {
     }
 
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
+        self.rto.set_path(out.round_trips.through_leader());
         if self.open() && (self.ended || self.sends_at_once()) {
             self.close_entry();
         }

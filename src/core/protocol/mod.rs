@@ -132,6 +132,13 @@ pub struct Setup {
     pub sizes: LogSizes,
 }
 
+impl Setup {
+    /// The layout that new entries and batches fill. Stored and received ones may be longer.
+    pub fn fill(&self) -> Layout {
+        Layout { packet: self.layout.packet - self.sizes.headroom, ..self.layout }
+    }
+}
+
 /// How much of the log processes keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogSizes {
@@ -147,6 +154,8 @@ pub struct LogSizes {
     /// Undecided instances that a leader may have proposed, a power of two. The same for all processes, which
     /// hold a few times as many. The simulator has fewer, so that short runs fill every window.
     pub pipeline: u64,
+    /// Bytes that new batches leave unused in a packet, for the longer header of IPv6.
+    pub headroom: usize,
 }
 
 impl LogSizes {
@@ -163,6 +172,7 @@ impl Default for LogSizes {
             keep: u64::MAX,
             keep_converted: false,
             cache: CACHE,
+            headroom: 0,
             pipeline: PIPELINE,
         }
     }

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::notice::{Notice, Stop};
+use super::rto::RoundTrips;
 use super::safety::output::LineOutput;
 use super::{Nanos, TIMERS};
 use crate::journal::Frame;
@@ -61,6 +62,10 @@ pub struct Outbox {
     pub repeats: u64,
     /// Packets of another log, which were ignored. For the statistics only.
     pub elsewhere: u64,
+    /// What the driver has measured. No timeout should be shorter.
+    pub round_trips: RoundTrips,
+    /// Whether the role's slots are longer than its full packets, see [`Outbox::send_in_place`].
+    pub has_gaps: bool,
     /// When each timer of the role is due, if it is armed.
     timers: [Option<Nanos>; TIMERS],
     output: LineOutput,
@@ -87,6 +92,8 @@ impl Outbox {
             overflowed: 0,
             repeats: 0,
             elsewhere: 0,
+            round_trips: RoundTrips::default(),
+            has_gaps: false,
             timers: [None; TIMERS],
             output: LineOutput::default(),
             notices: heapless::Vec::new(),
@@ -150,7 +157,9 @@ impl Outbox {
 
     /// Like [`Outbox::send`], with [`wire::flags`].
     pub fn send_flagged<B: FixedBody>(&mut self, to: To, flags: u8, body: &B, tail: &[&[u8]]) {
-        if self.room() == 0 {
+        // A disk may hold a batch that no packet of this configuration can carry.
+        let length = size_of::<B>() + tail.iter().map(|piece| piece.len()).sum::<usize>();
+        if self.room() == 0 || length > self.layout.room_behind(0) {
             self.overflowed += 1;
             return;
         }
@@ -179,7 +188,8 @@ impl Outbox {
     pub fn send_in_place<B: FixedBody>(&mut self, to: To, body: &B, packet: &mut [u8], at: usize) {
         let tail = &packet[HEADER_LEN + size_of::<B>()..packet.len() - self.layout.trailer];
         let encrypts = self.sealer().is_some_and(Sealer::encrypts);
-        if encrypts || self.room() == 0 || self.sequence == SEQUENCE_MAX {
+        // Packets with gaps between them form no run, which would cost far more than a copy.
+        if encrypts || self.has_gaps || self.room() == 0 || self.sequence == SEQUENCE_MAX {
             return self.send(to, body, &[tail]); // the role's memory must stay in the clear
         }
         let stamp = Stamp { sequence: self.sequence, log: self.log_id, flags: 0 };
@@ -268,6 +278,18 @@ impl Outbox {
     /// The queued packets, one by one. `held` is the role's own memory.
     pub fn queued<'a>(&'a self, held: &'a [u8]) -> impl Iterator<Item = (To, &'a [u8])> + 'a {
         self.packets.iter().map(|packet| (packet.to, &self.memory(*packet, held)[packet.range()]))
+    }
+
+    /// How many packets and bytes are queued for each group, in the order of [`Role::GROUPS`].
+    pub fn group_traffic(&self) -> [(u64, u64); 4] {
+        let mut traffic = [(0, 0); 4];
+        for packet in &self.packets {
+            if let To::Group(role) = packet.to {
+                let (packets, bytes) = &mut traffic[role.group() as usize - 1];
+                (*packets, *bytes) = (*packets + 1, *bytes + u64::from(packet.length));
+            }
+        }
+        traffic
     }
 
     /// How many packets are queued.
@@ -420,5 +442,8 @@ mod tests {
         assert_eq!(out.overflowed, 0);
         out.send(To::Group(Role::Proposer), &Submit::new(9, 0), &[&piece]);
         assert_eq!(out.overflowed, 1);
+        out.sent();
+        out.send(To::Group(Role::Proposer), &Submit::new(9, 0), &[&piece, &[0; 17]]);
+        assert_eq!((out.overflowed, out.len()), (2, 0), "one byte too long");
     }
 }

@@ -12,6 +12,7 @@
 
 use alloc::boxed::Box;
 
+use super::rto::NEAR;
 use super::senders::places;
 use super::{Nanos, Outbox, TIMERS, To};
 use crate::limits::{MS, SENDERS};
@@ -35,6 +36,8 @@ const REPEATS_OF_KNOWN: u32 = 20;
 /// How many starts at a time are asked again though they say nothing. Others are asked again when they
 /// speak.
 const WAITING: usize = 16;
+/// A far proposer or acceptor is asked this often in a row, to measure the round trip.
+const SAMPLES: u8 = 3;
 /// The timer that [`Presence::ask_all`] arms. No role uses it.
 pub const TIMER: usize = TIMERS - 1;
 
@@ -56,6 +59,8 @@ pub struct Presence {
     waiting: heapless::Vec<PendingStart, WAITING>,
     /// When the next question is due.
     due: Nanos,
+    /// The round trip that the latest answer has measured, and to whom.
+    pub sample: Option<(ProcessId, Nanos)>,
 }
 
 /// A start of a process.
@@ -66,6 +71,9 @@ struct KnownStart {
     answer: Option<Answer>,
     /// What it was asked at the address of its answer, and elsewhere.
     asked: [Asked; 2],
+    /// When the first of these questions left. Its number differs from that of the repetitions.
+    timed: Option<Nanos>,
+    samples: u8,
 }
 
 /// Questions since the last answer.
@@ -118,6 +126,7 @@ impl Presence {
             packets: 0,
             waiting: heapless::Vec::new(),
             due: Nanos::MAX,
+            sample: None,
         }
     }
 
@@ -147,6 +156,8 @@ impl Presence {
             heard: self.packets,
             answer: None,
             asked: [Asked::default(); 2],
+            timed: None,
+            samples: 0,
         });
         self.waiting.retain(|waiting| waiting.at != at);
         at
@@ -203,10 +214,15 @@ impl Presence {
             _ => None,
         };
         let asks = hello.is_some() && packet.has(flags::ASK);
-        let answers = hello.filter(|_| !asks).is_some_and(|hello| {
-            let number = |age| self.number(now.saturating_sub(age), sender, hello.wants_group());
-            [0, NUMBER_TIME].into_iter().any(|age| number(age) == hello.answered.get())
-        });
+        let brings = |is_first| {
+            hello.filter(|_| !asks).is_some_and(|hello| {
+                let number =
+                    |age| self.number(now.saturating_sub(age), sender, hello.wants_group(), is_first);
+                [0, NUMBER_TIME].into_iter().any(|age| number(age) == hello.answered.get())
+            })
+        };
+        let is_timely = brings(true);
+        let answers = is_timely || brings(false);
         self.packets += 1;
         let known = self.known[at].as_mut().expect("the caller has found or entered it");
         let is_known = known.answer.is_some_and(|answer| answer.from == from);
@@ -232,6 +248,9 @@ impl Presence {
         if !believed || known.answer.is_some_and(|answer| now - answer.at >= self.patience) {
             self.ask(now, at, from, !is_known);
         }
+        if is_timely {
+            self.measure(now, at, from);
+        }
         let known = self.known[at].as_mut().expect("it was there");
         // Whoever asks is answered. It may be as new to this process as this process is to it.
         if !believed && !asks {
@@ -240,6 +259,19 @@ impl Presence {
         }
         (known.heard, self.last) = (self.packets, at);
         Ok(())
+    }
+
+    /// The start at this place has answered a question that was sent once.
+    fn measure(&mut self, now: Nanos, at: usize, from: SocketAddr) {
+        let known = self.known[at].as_mut().expect("the caller has found it");
+        let (Role::Proposer | Role::Acceptor, Some(sent)) = (known.sender.role, known.timed.take()) else {
+            return;
+        };
+        self.sample = Some((known.sender, now - sent));
+        known.samples = known.samples.saturating_add(1);
+        if now - sent >= NEAR && known.samples < SAMPLES {
+            self.ask(now, at, from, false);
+        }
     }
 
     /// Notes that the start at this place is to be asked at this address, if it is time to.
@@ -276,7 +308,10 @@ impl Presence {
             let known = self.known[waiting.at].as_mut().expect("whoever waits has a place");
             let asked = &mut known.asked[usize::from(waiting.elsewhere)];
             if question.is_none() && asked.times < waiting.until && now >= asked.next() {
-                question = Some((known.sender, waiting.from, asked.times % 2 == 1));
+                question = Some((known.sender, waiting.from, asked.times));
+                if asked.times == 0 {
+                    known.timed = Some(now);
+                }
                 (asked.last, asked.times) = (now, asked.times + 1);
             }
             if asked.times >= waiting.until {
@@ -286,20 +321,31 @@ impl Presence {
             self.due = self.due.min(asked.next());
             at += 1;
         }
-        let (sender, from, through_group) = question?;
+        let (sender, from, times) = question?;
+        let through_group = times % 2 == 1;
         let to = if through_group { To::Group(sender.role.group()) } else { To::Peer(from) };
         // An observer of a multicast group reads nothing else.
         let by_group = through_group || self.me.role == Role::Observer;
-        Some((to, Hello { answered: self.number(now, sender, by_group).into() }))
+        Some((to, Hello { answered: self.number(now, sender, by_group, times == 0).into() }))
     }
 
     /// Sends the questions that are due. Call this after each packet, and when [`TIMER`] fires.
     pub fn ask_all(&mut self, now: Nanos, out: &mut Outbox) {
-        if now < self.due {
-            return;
+        if self.is_due(now) {
+            self.ask_padded(now, &[], out);
         }
+    }
+
+    /// Whether a question may be due.
+    #[inline]
+    pub fn is_due(&self, now: Nanos) -> bool {
+        now >= self.due
+    }
+
+    /// Like [`Presence::ask_all`], with this padding in each question.
+    pub fn ask_padded(&mut self, now: Nanos, padding: &[u8], out: &mut Outbox) {
         while let Some((to, question)) = self.question(now) {
-            out.send_flagged(to, flags::ASK, &question, &[]);
+            out.send_flagged(to, flags::ASK, &question, &[padding]);
         }
         if self.due < Nanos::MAX {
             out.arm(TIMER, self.due);
@@ -307,9 +353,10 @@ impl Presence {
     }
 
     /// The number that this start is asked for at this time.
-    fn number(&self, now: Nanos, sender: ProcessId, through_group: bool) -> u64 {
+    fn number(&self, now: Nanos, sender: ProcessId, through_group: bool, is_first: bool) -> u64 {
         let mut hasher = DefaultHasher::new();
-        (self.secret, now / NUMBER_TIME, sender.role as u8, sender.id, sender.incarnation).hash(&mut hasher);
+        (self.secret, is_first, now / NUMBER_TIME, sender.role as u8, sender.id, sender.incarnation)
+            .hash(&mut hasher);
         Hello::question(sender.role, sender.id, hasher.finish(), through_group).answered.get()
     }
 }

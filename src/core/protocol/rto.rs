@@ -19,6 +19,25 @@ const UNDOUBLED: u32 = 2;
 /// mostly lost, and came with a later one.
 const FIRST_MAX: Nanos = 20 * MS;
 
+/// A shorter round trip is that of a LAN, for which the fixed timeouts are made.
+pub const NEAR: Nanos = MS;
+
+/// The delays of the network itself, without queues and losses. 0: unknown, or below [`NEAR`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RoundTrips {
+    /// To the nearest majority of the acceptors.
+    pub quorum: Nanos,
+    /// To the farthest proposer or acceptor.
+    pub farthest: Nanos,
+}
+
+impl RoundTrips {
+    /// How long an answer may take if the leader must ask acceptors for it.
+    pub fn through_leader(&self) -> Nanos {
+        2 * self.farthest
+    }
+}
+
 /// The smoothed round trip, its variation, and the timeout that follows from them, with exponential
 /// back-off.
 #[derive(Clone, Debug)]
@@ -28,12 +47,13 @@ pub struct Rto {
     doublings: u32,
     min: Nanos,
     max: Nanos,
+    path: Nanos,
 }
 
 impl Rto {
     /// A timeout never below `min` nor above `max`. Before the first measurement it is 10 × `min`.
     pub fn new(min: Nanos, max: Nanos) -> Rto {
-        Rto { smoothed: None, variation: 0, doublings: 0, min, max }
+        Rto { smoothed: None, variation: 0, doublings: 0, min, max, path: 0 }
     }
 
     /// A round trip was measured on something that was sent once (RFC 6298 §3: Karn).
@@ -45,6 +65,11 @@ impl Rto {
                 self.smoothed = Some((7 * smoothed + round_trip) / 8);
             }
         }
+    }
+
+    /// No answer can come sooner than this. The timeout stays above it, whatever `max` is.
+    pub fn set_path(&mut self, delay: Nanos) {
+        self.path = delay;
     }
 
     /// Something got through: no more back-off.
@@ -59,12 +84,14 @@ impl Rto {
 
     pub fn timeout(&self) -> Nanos {
         let base = self.smoothed.map_or(10 * self.min, |smoothed| smoothed + 4 * self.variation);
-        (base.clamp(self.min, FIRST_MAX) << self.doublings.saturating_sub(UNDOUBLED)).min(self.max)
+        let timeout =
+            (base.clamp(self.min, FIRST_MAX) << self.doublings.saturating_sub(UNDOUBLED)).min(self.max);
+        timeout.max(self.min + self.path * 3 / 2)
     }
 
     /// The round trip as far as it is known, after which an answer should have come.
     pub fn round_trip(&self) -> Nanos {
-        self.smoothed.unwrap_or(MS)
+        self.smoothed.unwrap_or(MS).max(self.path)
     }
 }
 

@@ -220,7 +220,7 @@ impl SubmitQueue {
         let credit = (whole / self.active.0).max(least).min(u32::MAX.into()) as u32;
         let mut records: heapless::Vec<AckRecord, 18> = heapless::Vec::new();
         let layout = out.layout();
-        let room = layout.room_behind(size_of::<Ack>());
+        let room = layout.room_behind(size_of::<Ack>()) - 20; // the header of IPv6 is that much longer
         let per_packet = records.capacity().min(room / size_of::<AckRecord>());
         let mut add = |record: AckRecord, out: &mut Outbox| {
             let _ = records.push(record);

@@ -46,7 +46,7 @@ impl Client {
         if self.open() {
             self.close_entry();
         }
-        let pieces = self.room.div_ceil(setup.layout.entry_room() - 2 * END);
+        let pieces = self.room.div_ceil(setup.fill().entry_room() - 2 * END);
         let entries = (self.closed_until - self.decided_until) as usize * pieces;
         let mut next = Client::with_window(setup, entries + 1);
         if self.knows_latest {

@@ -21,6 +21,7 @@ impl Proposer {
     /// out, though it has heard packets that left later. The order of packets tells of a loss, not
     /// the time that has passed, which a long queue stretches (RFC 9002 §6.1.1).
     pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
+        self.leader.rto.set_path(out.round_trips.quorum);
         let mut left = RESEND;
         let (frontier, ballot) = (self.frontier(), self.proposals.ballot());
         let undecided = Range::new(frontier, self.leader.sent_until.max(frontier));

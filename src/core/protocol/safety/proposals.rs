@@ -100,8 +100,13 @@ impl Proposals {
     fn with(ballots: Ballots, setup: &Setup) -> Proposals {
         let acceptors = Acceptors::new(&setup.acceptors);
         let (layout, pipeline) = (setup.layout, setup.sizes.pipeline);
-        let space = SlotLayout { front: BATCH_AT, batch: layout.batch_room(), back: layout.trailer };
-        let mut writer = CheckpointWriter::new(layout.batch_room());
+        let space = SlotLayout {
+            front: BATCH_AT,
+            batch: layout.batch_room(),
+            back: layout.trailer,
+            headroom: setup.sizes.headroom,
+        };
+        let mut writer = CheckpointWriter::new(setup.fill().batch_room());
         writer.keep = setup.sizes.keep;
         Proposals {
             ballots,

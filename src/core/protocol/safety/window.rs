@@ -50,6 +50,8 @@ pub struct SlotLayout {
     pub batch: usize,
     /// Room for what follows the batch.
     pub back: usize,
+    /// Bytes of `batch` that only an entry may use which is alone in its batch.
+    pub headroom: usize,
 }
 
 pub struct InstanceWindow {
@@ -220,7 +222,8 @@ impl InstanceWindow {
         let at = instance as usize & self.mask;
         assert!(self.slots[at].instance == instance && !self.slots[at].decided);
         let mut end = usize::from(self.slots[at].length);
-        if end + pieces[0].len() + pieces[1].len() > self.space.batch {
+        let room = self.space.batch - if end == 0 { 0 } else { self.space.headroom };
+        if end + pieces[0].len() + pieces[1].len() > room {
             return false;
         }
         for piece in pieces {

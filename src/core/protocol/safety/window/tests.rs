@@ -14,7 +14,7 @@ fn window() -> InstanceWindow {
         &Acceptors::new(&[1, 2, 3]),
         32,
         AHEAD,
-        SlotLayout { front: 24, batch: 200, back: 16 },
+        SlotLayout { front: 24, batch: 200, back: 16, headroom: 0 },
     )
 }
 
@@ -271,4 +271,13 @@ fn batches_are_filled_until_they_are_full() {
     assert!(!window.append(0, [&[3; 5], &[4; 6]], 0), "11 bytes where 10 fit");
     assert!(window.append(0, [&[3; 5], &[4; 5]], 0));
     assert_eq!(window.bytes(0).map(<[u8]>::len), Some(200));
+}
+
+#[test]
+fn only_a_lone_entry_uses_the_headroom() {
+    let space = SlotLayout { batch: 200, headroom: 20, ..SlotLayout::default() };
+    let mut window = InstanceWindow::new(&Acceptors::new(&[1]), 32, AHEAD, space);
+    (0..2).for_each(|instance| window.open(instance, B1));
+    let mut fits = |instance, length| window.append(instance, [&vec![0; length], &[]], 0);
+    assert_eq!([fits(0, 100), fits(0, 81), fits(0, 80), fits(1, 200)], [true, false, true, true]);
 }
