@@ -14,20 +14,27 @@
 mod directory;
 mod gate;
 pub mod guard;
+pub mod neighbours;
+mod paths;
 mod relay;
 pub mod roster;
 mod sources;
 
-pub use directory::{Directory, ListedMember};
+pub use directory::{ADDRESSES_MAX, Directory, ListedMember};
 
 use crate::journal::{Frame, Journal, Medium};
-use crate::limits::LAN_SPACE;
+use crate::limits::{LAN_SPACE, MS};
 use crate::protocol::{Nanos, Outbox, Process, Setup, To, presence};
 use core::net::SocketAddr;
 use gate::Gate;
+use neighbours::Neighbours;
+use paths::Paths;
 use roster::{Roster, is_from, is_proposal};
 use wire::sealing::Sealer;
 use wire::{Keys, Packet, ProcessId, Refusal, Role};
+
+/// The window grows by [`LAN_SPACE`] with each such part of a round trip. That is 0.7 Gbit/s.
+const WINDOW_TIME: Nanos = 4 * MS;
 
 /// Everything between one role and the system that it runs on.
 pub struct Driver {
@@ -35,6 +42,8 @@ pub struct Driver {
     pub out: Outbox,
     me: ProcessId,
     gate: Gate,
+    neighbours: Option<Neighbours>,
+    paths: Paths,
     roster: Roster,
     encrypts: bool,
     is_loopback: bool,
@@ -106,6 +115,7 @@ impl Driver {
     /// Allocates everything it will ever use.
     pub fn new(setup: &Setup, roster: Roster, options: DriverOptions<'_>) -> Driver {
         let mut out = Outbox::new(setup.layout, setup.me);
+        out.has_gaps = setup.me.role == Role::Proposer && setup.sizes.headroom > 0;
         if let Some(keys) = &options.keys {
             out.seal_with(Sealer::new(keys.first(), setup.layout.cluster, setup.me, options.encrypts));
         }
@@ -113,6 +123,8 @@ impl Driver {
             out: if options.is_durable { out.durable() } else { out },
             me: setup.me,
             encrypts: options.encrypts,
+            neighbours: Neighbours::new(setup.me.role, &roster),
+            paths: Paths::new(setup),
             gate: Gate::new(setup, roster.is_unicast(), options),
             roster,
             is_loopback: true,
@@ -157,7 +169,19 @@ impl Driver {
         }
         let from = self.roster.origin(inlet.from, bytes);
         let may_be_relayed = self.roster.is_unicast() && is_proposal(bytes);
-        let packet = self.gate.admit(now, Inlet { from, ..inlet }, bytes);
+        let mut packet = self.gate.admit(now, Inlet { from, ..inlet }, bytes);
+        if let (Some(neighbours), Ok(read)) = (&mut self.neighbours, &packet)
+            && read.header.cluster.get() == self.out.layout().cluster
+            && !neighbours.admit(now, from, read, self.out.log_id(), &self.roster)
+        {
+            packet = Err(Refusal::Foreign);
+        }
+        if let Some((peer, round_trip)) = self.gate.presence().sample.take()
+            && packet.is_ok()
+        {
+            self.out.round_trips = self.paths.measured(now, peer, round_trip);
+            self.set_buffers(self.buffers, role);
+        }
         let fault = match &packet {
             Ok(packet) => {
                 self.deliver(now, from, packet, role);
@@ -165,9 +189,13 @@ impl Driver {
             }
             // While a leader switches to or from its relays, proposals arrive both ways.
             Err(Refusal::Replayed { .. }) if may_be_relayed && self.roster.knows(from) => None,
+            Err(Refusal::Foreign | Refusal::Unanswered { .. }) if self.is_foreign(now, from) => {
+                Some(Refusal::Foreign)
+            }
+            Err(Refusal::Foreign) => None,
             Err(refusal) => Some(*refusal).filter(|refusal| !refusal.is_of_newcomer()),
         };
-        self.gate.presence().ask_all(now, &mut self.out);
+        self.ask(now);
         Some(Receipt { from, packet, fault })
     }
 
@@ -180,7 +208,7 @@ impl Driver {
     ) -> T {
         for timer in self.out.take_due_timers(now) {
             match timer {
-                presence::TIMER => self.gate.presence().ask_all(now, &mut self.out),
+                presence::TIMER => self.ask(now),
                 _ => role.timer(now, timer, &mut self.out),
             }
         }
@@ -240,6 +268,7 @@ impl Driver {
             // in a receive buffer.
             copies => LAN_SPACE / (2 * copies) * 3,
         };
+        let link = link.saturating_mul((self.out.round_trips.farthest / WINDOW_TIME).max(1) as usize);
         role.receive_space(u32::try_from(buffers.space.min(link)).unwrap_or(u32::MAX), buffers.drops);
     }
 
@@ -263,6 +292,19 @@ impl Driver {
 
     pub fn roster_mut(&mut self) -> &mut Roster {
         &mut self.roster
+    }
+
+    fn is_foreign(&self, now: Nanos, from: SocketAddr) -> bool {
+        self.neighbours.as_ref().is_some_and(|neighbours| neighbours.is_foreign(now, from))
+    }
+
+    /// Sends the presence questions that are due.
+    #[inline]
+    fn ask(&mut self, now: Nanos) {
+        let presence = self.gate.presence();
+        if presence.is_due(now) {
+            presence.ask_padded(now, neighbours::listing(&self.roster).as_flattened(), &mut self.out);
+        }
     }
 
     #[inline]

@@ -100,6 +100,8 @@ pub struct Conf {
     pub key: Option<String>,
     /// Whether sealed packets are also encrypted. Never true without `key`.
     pub encrypt: bool,
+    /// The name of the cluster, which is part of its id.
+    pub cluster: Option<String>,
     /// The keys that the file has. `acceptors` is among them if the file lists the ids.
     written: Vec<&'static str>,
 }
@@ -149,11 +151,12 @@ impl Conf {
             data: None,
             key: None,
             encrypt: false,
+            cluster: None,
             written: Vec::new(),
         }
     }
 
-    /// Everything that all processes of a cluster must agree on: the groups, the acceptors, the
+    /// Everything that all processes of a cluster must agree on: its name, the groups, the acceptors, the
     /// packet size, and whether packets are sealed, because that changes how much fits a packet.
     /// The keys themselves do not belong to it, because they change, and neither do the addresses of
     /// hosts.
@@ -165,10 +168,11 @@ impl Conf {
             group.multicast().map_or("unicast".into(), |group| format!("{} {}", group.ip(), group.port()))
         });
         let (ids, mtu) = (self.acceptor_ids_text(), self.mtu);
+        let name = self.cluster.as_ref().map_or(String::new(), |name| format!("cluster {name}\n"));
         let sealed = if self.key.is_some() { "sealed\n" } else { "" };
         format!(
             "clients {clients}\nproposers {proposers}\nacceptors {acceptors}{ids}\nlearners {learners}\nmtu {mtu}\n\
-             {sealed}"
+             {sealed}{name}"
         )
     }
 
@@ -202,12 +206,11 @@ impl Conf {
 
     /// Where the other processes are, in the order of [`Conf::members`]. Names are not resolved.
     pub fn directory(&self) -> Directory {
-        let listed = self.members().map(|(role, member)| ListedMember {
-            role,
-            id: member.id,
-            address: member.ip().map(|ip| (ip, member.port).into()),
+        let listed = self.members().map(|(role, member)| {
+            ListedMember::new(role, member.id, member.ip().map(|ip| (ip, member.port).into()))
         });
         Directory {
+            is_named: self.cluster.is_some(),
             multicast: self.groups.each_ref().map(Group::multicast),
             members: listed.collect(),
             heartbeat: nanos(self.heartbeat),
@@ -235,7 +238,7 @@ impl Conf {
     /// or when only one of them seals packets.
     pub fn layout(&self) -> Layout {
         Layout {
-            packet: usize::from(self.mtu) - self.headers(),
+            packet: usize::from(self.mtu) - self.headers() + self.headroom(),
             cluster: twox_hash::XxHash3_64::oneshot(self.agreed().as_bytes()) as u32,
             trailer: if self.key.is_some() { TRAILER_LEN } else { 0 },
         }
@@ -244,9 +247,14 @@ impl Conf {
     /// The version of IP that all processes speak. If the file has only names, they may have addresses of
     /// either.
     pub fn ip_version(&self) -> IpVersion {
+        self.written_ip_version().unwrap_or(IpVersion::V4)
+    }
+
+    /// The version of the addresses in the file. `None`: it has only names.
+    pub fn written_ip_version(&self) -> Option<IpVersion> {
         let members = self.groups.iter().flat_map(|group| group.members()).filter_map(Member::ip);
         let mut all = self.groups.iter().filter_map(Group::multicast).map(|group| group.ip()).chain(members);
-        all.next().map_or(IpVersion::V4, IpVersion::of)
+        all.next().map(IpVersion::of)
     }
 
     /// Whether the file names an interface.
@@ -257,6 +265,13 @@ impl Conf {
     /// Whether the file has a line with this key.
     pub fn has_line(&self, key: &str) -> bool {
         self.written.contains(&key)
+    }
+
+    /// Bytes that new packets leave unused, because a listed host may need the longer header of IPv6.
+    /// What a process accepts, stores and sends again does not depend on how hosts are written.
+    pub fn headroom(&self) -> usize {
+        let is_ipv6_for_good = self.groups.iter().filter_map(Group::multicast).any(|group| group.is_ipv6());
+        if is_ipv6_for_good { 0 } else { self.headers() - 28 }
     }
 
     /// Bytes of the IP and UDP headers.
@@ -290,7 +305,13 @@ pub fn data_directory(data: &str, id: u16) -> PathBuf {
 impl fmt::Display for Conf {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let has_meaning = |name| {
-            self.written.contains(&name) || !self.is_unicast() || !["interface", "ttl"].contains(&name)
+            match name {
+                _ if self.written.contains(&name) => true,
+                // Older releases must be able to read the output.
+                "cluster" => self.cluster.is_some(),
+                "interface" | "ttl" => !self.is_unicast(),
+                _ => true,
+            }
         };
         let keys = KEYS.iter().filter(|key| has_meaning(key.name));
         let rows: Vec<_> =
@@ -306,4 +327,3 @@ impl fmt::Display for Conf {
         Ok(())
     }
 }
-

@@ -6,6 +6,7 @@ pub(crate) mod hearing;
 pub mod interface;
 pub(crate) mod key_file;
 pub mod lookup;
+pub mod placement;
 pub mod probe_sockets;
 pub(crate) mod read_policy;
 pub(crate) mod refusals;

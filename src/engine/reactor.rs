@@ -27,7 +27,6 @@ use crate::net::batch::{BatchReceiver, BatchSender};
 use crate::net::endpoints::Endpoints;
 use crate::net::hearing::Hearing;
 use crate::net::key_file::KeyFile;
-use crate::net::lookup::Names;
 use crate::net::read_policy::{ReadBatchSize, WakePolicy};
 use crate::net::refusals::Refusals;
 use crate::net::sockets;
@@ -86,7 +85,6 @@ pub struct Reactor {
     journal: Option<Journal<Files>>,
     /// The groups that have a socket of their own, in the order of these.
     groups: Vec<Role>,
-    names: Option<Names>,
     pub me: ProcessId,
     layout: Layout,
     output: Option<Stdout>,
@@ -207,6 +205,7 @@ impl Reactor {
                 key => readable |= 1 << key,
             }
         }
+        self.endpoints.resolve(now, self.driver.roster_mut());
         if self.endpoints.are_outdated(now) {
             self.reopen(now, role)?;
             readable = 0;
@@ -219,9 +218,6 @@ impl Reactor {
                     *cost = read;
                 }
             }
-        }
-        if let Some(names) = &mut self.names {
-            names.serve(now, self.driver.roster_mut());
         }
         let step = self.driver.act(now, role, |role| command(now, role));
         if self.reporter.is_due(now) {
@@ -285,7 +281,7 @@ impl Reactor {
             alive,
             self.reporter.due(),
             self.endpoints.look_at,
-            self.names.as_ref().map(|names| names.next),
+            self.endpoints.lookup.next,
         ];
         until.into_iter().flatten().min().unwrap_or(Nanos::MAX)
     }

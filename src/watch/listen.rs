@@ -11,11 +11,11 @@ use crate::engine::batch::BatchReceiver;
 use crate::engine::clock::{self, Clock, nanos};
 use crate::engine::endpoints::Endpoints;
 use crate::engine::guard::Guard;
-use crate::engine::lookup::Names;
 use crate::engine::roster::Roster;
 use crate::engine::sockets;
 use crate::interrupt::{self, is_interrupted};
 use crate::protocol::{Nanos, Outbox, To};
+use paxos_core::driver::neighbours::Neighbours;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub struct GroupReceiver {
     guard: Option<Guard>,
     outbox: Outbox,
     roster: Roster,
-    names: Option<Names>,
+    neighbours: Option<Neighbours>,
     ttl: u8,
     clock: Clock,
 }
@@ -53,14 +53,15 @@ impl GroupReceiver {
         let incarnation = clock::incarnation();
         let me = ProcessId { role: Role::Observer, id: incarnation as u16, incarnation };
         let (outbox, keys) = outbox(conf, conf.layout(), me)?;
+        let roster = Roster::new(&conf.directory(), me);
         Ok(GroupReceiver {
             me,
             endpoints,
             receiver: BatchReceiver::new(),
             guard: keys.map(|keys| Guard::new(keys, me, nanos(conf.suspect))),
             outbox,
-            roster: Roster::new(&conf.directory(), me),
-            names: Names::start(conf)?,
+            neighbours: Neighbours::new(me.role, &roster),
+            roster,
             ttl: conf.ttl,
             clock,
         })
@@ -77,13 +78,13 @@ impl GroupReceiver {
         let failed = |error: std::io::Error| format!("the proposers' group cannot be read: {error}");
         let now = self.clock.now();
         self.endpoints.changed();
+        self.endpoints.resolve(now, &mut self.roster);
         if self.endpoints.are_outdated(now) {
             self.endpoints.reopen(now);
         }
         let mut wait = wait;
-        if let Some(names) = &mut self.names {
-            names.serve(now, &mut self.roster);
-            wait = wait.min(Duration::from_nanos(names.next - now));
+        if let Some(next) = self.endpoints.lookup.next {
+            wait = wait.min(Duration::from_nanos(next.saturating_sub(now)));
         }
         if let Some(next) = self.roster.next {
             if now >= next {
@@ -110,6 +111,16 @@ impl GroupReceiver {
                         packet
                     }
                 };
+                if let (Some(neighbours), Ok(packet)) = (&mut self.neighbours, &packet)
+                    && packet.header.cluster.get() == self.outbox.layout().cluster
+                    && !neighbours.admit(at, from, packet, 0, &self.roster)
+                {
+                    // A tool may not run for long, and need not wait once it has resolved all names.
+                    if neighbours.is_foreign(at, from) || self.endpoints.lookup.failures().next().is_none() {
+                        take(HeardPacket { at, from, key, packet: Err(Refusal::Foreign) });
+                    }
+                    continue;
+                }
                 if let Ok(packet) = &packet {
                     self.roster.hears(at, from, packet, &mut self.outbox);
                     if let Body::Hello(hello, ..) = packet.body
@@ -182,6 +193,10 @@ impl StatusListener {
 
     /// Listens for this time, or until a signal ends the tool.
     pub fn listen_for(&mut self, time: Duration) -> Result<(), String> {
+        let given_up = self.now() + nanos(NAMES_WAIT);
+        while self.receiver.endpoints.lookup.is_starting() && self.now() < given_up && !is_interrupted() {
+            self.listen(PAUSE, None)?;
+        }
         let end = self.now() + nanos(time);
         while self.now() < end && !is_interrupted() {
             let left = Duration::from_nanos(end.saturating_sub(self.now()));
@@ -204,3 +219,5 @@ pub fn outbox(conf: &Conf, layout: Layout, me: ProcessId) -> Result<(Outbox, Opt
 
 /// How often to check whether to stop.
 const PAUSE: Duration = Duration::from_millis(100);
+/// How long a slow resolver may delay listening. Its second name server is asked after 5 s.
+const NAMES_WAIT: Duration = Duration::from_secs(7);

@@ -80,11 +80,13 @@ pub enum Refusal {
         /// The address that the sender is heard from; that of this packet if another acceptor uses it.
         heard: SocketAddr,
     },
+    /// Its sender belongs to another unicast cluster with the same cluster id.
+    Foreign,
 }
 
 impl Refusal {
     /// How many different reasons there are: the size of a table of counts.
-    pub const COUNT: usize = 19;
+    pub const COUNT: usize = 20;
 
     /// A small number per reason, for tables of counts.
     pub fn index(self) -> usize {
@@ -108,6 +110,7 @@ impl Refusal {
             Refusal::Replayed { .. } => 16,
             Refusal::Unanswered { .. } => 17,
             Refusal::Source { .. } => 18,
+            Refusal::Foreign => 19,
         }
     }
 }
@@ -134,6 +137,7 @@ impl Refusal {
         "replayed",
         "unanswered",
         "source",
+        "foreign",
     ];
 
     /// Whether the packet is one of the first of its sender. They come before its answer, and say
@@ -176,6 +180,10 @@ impl fmt::Display for Refusal {
                 f,
                 "its sender was asked {questions} times whether it runs, and has not answered: replayed, or the sender does \
                  not hear this process"
+            ),
+            Refusal::Foreign => f.write_str(
+                "its sender belongs to another cluster, or does not find most acceptors at the addresses that this \
+                 process has for them; compare the `acceptors` lines, and what their names resolve to",
             ),
             Refusal::Source { heard } => {
                 write!(

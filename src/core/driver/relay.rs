@@ -28,6 +28,8 @@ use zerocopy::IntoBytes;
 const COPIES: usize = 2;
 /// With more listeners a tree is as fast as a chain, at 1 Gbit/s.
 const CHAIN_MAX: usize = 6;
+/// From this round trip on, the hops of a chain cost more than the copies that it saves.
+pub const FAR: Nanos = 3 * MS / 2;
 /// How often the leader asks.
 const ASK: Nanos = 20 * MS;
 /// How long an answer counts. A busy host may pause for some tens of milliseconds.

@@ -4,12 +4,15 @@
 //! members that the configuration lists, and all others that were heard lately. So a learner only has to
 //! find the proposers and acceptors, and says to them that it is there.
 
+mod silence;
+
 use super::relay::{Forwarding, RelayTree};
-use super::{Directory, ListedMember, Transmit};
+use super::{ADDRESSES_MAX, Directory, ListedMember, Transmit};
 use crate::limits::ROSTER_MAX;
 use crate::protocol::{Nanos, Outbox, To, listens_to};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
+use silence::{Probes, Trickle};
 use wire::{Body, Header, Hello, Kind, LISTENERS_MAX, Listener, Packet, ProcessId, Role, flags};
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -23,6 +26,10 @@ pub struct Roster {
     multicast: [Option<SocketAddr>; 4],
     /// By role: the listeners of its unicast group.
     listeners: [Vec<SocketAddr>; 4],
+    /// By role: how many of these are heard. The silent members follow them.
+    present: [usize; 4],
+    trickles: [Trickle; 4],
+    is_named: bool,
     listed: Vec<ListedMember>,
     /// Ascending by role and id.
     heard: Vec<RosterEntry>,
@@ -44,17 +51,21 @@ struct RosterEntry {
     sender: ProcessId,
     address: SocketAddr,
     at: Nanos,
+    probes: Probes,
 }
 
 impl Roster {
     pub fn new(directory: &Directory, me: ProcessId) -> Roster {
         let (listed, heartbeat) = (directory.members.clone(), directory.heartbeat);
         let is_unicast = directory.has_unicast();
-        let most = if is_unicast { listed.len() + ROSTER_MAX } else { 0 };
+        let most = if is_unicast { listed.len() * ADDRESSES_MAX + ROSTER_MAX } else { 0 };
         let mut roster = Roster {
             me,
             multicast: directory.multicast,
             listeners: [0; 4].map(|_| Vec::with_capacity(most)),
+            present: [0; 4],
+            trickles: Default::default(),
+            is_named: directory.is_named,
             listed,
             heard: Vec::with_capacity(if is_unicast { ROSTER_MAX } else { 0 }),
             last: 0,
@@ -78,9 +89,26 @@ impl Roster {
         place(&self.heard, self.listed[member].role, self.listed[member].id).is_err()
     }
 
-    /// The name of the member with this index has this address now.
-    pub fn resolved(&mut self, member: usize, address: SocketAddr) {
-        if self.listed[member].address.replace(address) != Some(address) {
+    /// Whether only the addresses of its acceptors tell this cluster from others.
+    pub fn is_anonymous(&self) -> bool {
+        !self.is_named && self.multicast[Role::Acceptor as usize - 1].is_none()
+    }
+
+    /// The id of each listed acceptor, and the addresses at which it is listed or heard.
+    pub fn acceptors(&self) -> impl Iterator<Item = (u16, impl Iterator<Item = SocketAddr>)> {
+        self.listed.iter().filter(|member| member.role == Role::Acceptor).map(|member| {
+            let heard = place(&self.heard, member.role, member.id).ok().map(|at| self.heard[at].address);
+            let moved = heard.filter(|address| !member.addresses.contains(address));
+            (member.id, member.addresses.iter().copied().chain(moved))
+        })
+    }
+
+    /// The member with this index has these addresses now.
+    pub fn resolved(&mut self, member: usize, addresses: &[SocketAddr]) {
+        let known = &mut self.listed[member];
+        let new = ListedMember::new(known.role, known.id, addresses.iter().copied());
+        if known.addresses != new.addresses {
+            *known = new;
             self.list();
             self.next = Some(0);
         }
@@ -102,12 +130,17 @@ impl Roster {
     /// The packets in the outbox are about to be sent: asks others to pass the proposals on, if it pays.
     /// Returns how many copies leave from here. `held` is the role's own memory.
     pub fn spread(&mut self, now: Nanos, out: &mut Outbox, held: &[u8]) -> usize {
+        if self.is_unicast() && !out.is_empty() {
+            self.ration(now, out);
+        }
         if let Some(relays) = &mut self.relays {
             let is_spread =
                 |(to, bytes, _): &(To, &[u8], usize)| *to == To::Group(Role::Acceptor) && is_proposal(bytes);
             let bytes: usize = out.runs(held).filter(is_spread).map(|(_, bytes, _)| bytes.len()).sum();
             let new = relays.watch_repeats(now, bytes, out);
-            relays.sends(now, new);
+            if out.round_trips.farthest < super::relay::FAR {
+                relays.sends(now, new);
+            }
             relays.ask(now, out);
         }
         self.copies(now)
@@ -143,7 +176,7 @@ impl Roster {
     /// Whether another process was heard at this address lately, or should be there.
     pub fn knows(&self, address: SocketAddr) -> bool {
         self.heard.iter().any(|known| known.address == address)
-            || self.listed.iter().any(|member| member.address == Some(address))
+            || self.listed.iter().any(|member| member.addresses.contains(&address))
     }
 
     /// Where the sender of a packet is that came from this address: perhaps somebody else has passed it on.
@@ -174,7 +207,8 @@ impl Roster {
             To::Peer(address) => (Some(address), &[]),
             To::Group(role) => {
                 let at = role as usize - 1;
-                (self.multicast[at], &self.listeners[at])
+                let all = &self.listeners[at][..];
+                (self.multicast[at], if self.trickles[at].is_shut { &all[..self.present[at]] } else { all })
             }
         }
     }
@@ -227,13 +261,13 @@ impl Roster {
                     return;
                 }
                 let moved = known.address != address;
-                *known = RosterEntry { sender, address, at: now };
+                *known = RosterEntry { sender, address, at: now, probes: Probes::default() };
                 if moved {
                     self.list();
                 }
             }
             Err(at) if self.heard.len() < ROSTER_MAX => {
-                self.heard.insert(at, RosterEntry { sender, address, at: now });
+                self.heard.insert(at, RosterEntry { sender, address, at: now, probes: Probes::default() });
                 if self.me.role == Role::Proposer && matches!(sender.role, Role::Observer | Role::Learner) {
                     self.next = Some(now); // it wants to know at once who else is there
                 }
@@ -310,20 +344,17 @@ impl Roster {
             if self.multicast[group as usize - 1].is_some() {
                 continue;
             }
-            let listens = |role: Role| match role {
-                Role::Observer => group == Role::Proposer, // the others carry the values
-                _ => listens_to(role).contains(&group),
-            };
-            for role in ORDER.into_iter().filter(|role| listens(*role)) {
+            for role in ORDER.into_iter().filter(|role| listens(*role, group)) {
                 let present = self.heard.iter().filter(|known| known.sender.role == role);
                 listeners.extend(present.map(|known| known.address));
             }
-            for role in ORDER.into_iter().filter(|role| listens(*role)) {
+            self.present[group as usize - 1] = listeners.len();
+            for role in ORDER.into_iter().filter(|role| listens(*role, group)) {
                 let silent = self
                     .listed
                     .iter()
                     .filter(|member| member.role == role && (role, member.id) != me && !is_heard(member));
-                listeners.extend(silent.filter_map(|member| member.address));
+                listeners.extend(silent.flat_map(|member| &member.addresses));
             }
         }
         if let Some(relays) = &mut self.relays {
@@ -333,6 +364,14 @@ impl Roster {
             let heard = all.iter().filter(is_heard).map(|address| Listener::new(self.me, *address));
             relays.arrange(heard, all.len());
         }
+    }
+}
+
+/// Whether processes of this role get copies of what is sent to this group.
+fn listens(role: Role, group: Role) -> bool {
+    match role {
+        Role::Observer => group == Role::Proposer, // the others carry the values
+        _ => listens_to(role).contains(&group),
     }
 }
 

@@ -7,9 +7,9 @@ use crate::doctor::facts::Facts;
 use crate::doctor::host;
 use crate::doctor::live::{COURSE_MAX, ExamineError, ExamineOptions, WAIT, open, read_clock};
 use crate::engine::clock::{self, Clock};
-use crate::engine::endpoints::Endpoints;
 use crate::engine::interface;
 use crate::engine::lookup::Lookup;
+use crate::engine::placement::Placement;
 use crate::engine::probe_sockets;
 use crate::engine::sockets;
 use crate::interrupt::{self, is_interrupted};
@@ -25,6 +25,8 @@ use wire::{PACKET_MAX, ProcessId, Role};
 
 /// How often to look for a name that had no address.
 const LOOK_AGAIN: Nanos = 500 * MS;
+/// How long to wait for names before choosing an interface.
+const NAMES_WAIT: Duration = Duration::from_secs(2);
 
 /// A socket of the doctor.
 struct MemberSocket {
@@ -35,6 +37,7 @@ struct MemberSocket {
 
 struct MemberExamination {
     survey: MemberSurvey,
+    conf: Conf,
     lookup: Lookup,
     look_again: Nanos,
     sockets: Vec<MemberSocket>,
@@ -49,7 +52,8 @@ struct MemberExamination {
 
 /// Examines the host, and the way to each listed process, until the time is over or a signal ends it.
 pub fn examine(conf: &Conf, options: &ExamineOptions) -> Result<(Facts, MemberSurvey), ExamineError> {
-    let via = Endpoints::listen(conf, Role::Proposer)?.interface;
+    let lookup = Lookup::start(conf, NAMES_WAIT)?;
+    let via = Placement::find(conf, &lookup, (Role::Observer, 0))?.interface;
     let own = sockets::unicast(&via, conf.ttl, conf.buffer)?;
     let drops = host::reverse_path_drops();
     let incarnation = clock::incarnation();
@@ -64,12 +68,12 @@ pub fn examine(conf: &Conf, options: &ExamineOptions) -> Result<(Facts, MemberSu
         MemberRecord::new(*role, member.id, place.into())
     });
     let layout = conf.layout();
-    let headers = usize::from(conf.mtu) - layout.packet + layout.trailer;
+    let headers = usize::from(conf.mtu) - layout.packet + conf.headroom() + layout.trailer;
     let survey = MemberSurvey::new(records.collect(), conf.mtu, headers, clock::random());
-    let members = members.into_iter().map(|(_, member)| member).collect();
     let mut examination = MemberExamination {
         survey,
-        lookup: Lookup::start(members, conf.ip_version()).map_err(failed)?,
+        conf: conf.clone(),
+        lookup,
         look_again: 0,
         sockets: Vec::new(),
         from: via.at(0),
@@ -122,19 +126,26 @@ impl MemberExamination {
 
     /// Looks for the addresses of listed processes, and opens sockets for those that were found.
     fn look_up(&mut self, now: Nanos) -> io::Result<()> {
-        if now >= self.look_again {
-            self.look_again = now + LOOK_AGAIN;
-            for (at, _) in self.survey.members.iter().enumerate().filter(|(_, one)| one.address.is_none()) {
-                self.lookup.ask(at);
-            }
+        if now < self.look_again {
+            return Ok(());
+        }
+        self.look_again = now + LOOK_AGAIN;
+        self.lookup.turn(now, |_| false);
+        let Ok(placement) = Placement::find(&self.conf, &self.lookup, (Role::Observer, 0)) else {
+            return Ok(());
+        };
+        if self.sockets.is_empty() {
+            self.from = placement.interface.at(0);
         }
         let mut found = Vec::new();
-        while let Some((at, address)) = self.lookup.found() {
-            if self.survey.members[at].address.is_some() {
-                continue; // the answer to an earlier question
-            }
-            self.look_again = now; // until all are known
-            let member = &mut self.survey.members[at];
+        for (at, member) in
+            self.survey.members.iter_mut().enumerate().filter(|(_, one)| one.address.is_none())
+        {
+            let listed =
+                self.conf.members().position(|(role, one)| (role, one.id) == (member.role, member.id));
+            let Some(&address) = listed.and_then(|listed| placement.members[listed].first()) else {
+                continue;
+            };
             member.address = Some(address);
             member.is_here = interface::with_address(address.ip()).is_ok_and(|found| found.is_some());
             if member.is_here

@@ -30,7 +30,7 @@ pub(super) enum ValueReader {
 }
 
 /// All keys, in the order in which a configuration is printed. The first four are the groups.
-pub static KEYS: [ConfKey; 18] = [
+pub static KEYS: [ConfKey; 19] = [
     ConfKey {
         name: "clients",
         form: "ADDRESS PORT|unicast [PORT]",
@@ -187,6 +187,15 @@ pub static KEYS: [ConfKey; 18] = [
         meaning: "Whether what packets carry is encrypted as well. It needs key.",
         read: Word(|conf, word| value::encrypt(word).map(|encrypt| conf.encrypt = encrypt)),
         text: |conf| if conf.encrypt { "yes" } else { "no" }.into(),
+    },
+    ConfKey {
+        name: "cluster",
+        form: "NAME|none",
+        example: "orders-prod",
+        meaning: "A name that no other cluster has: up to 64 letters, digits, dots, dashes and underscores. Processes ignore \
+                  those with another name. It must agree everywhere, and only paxos-migrate(1) changes it.",
+        read: Word(|conf, word| value::cluster(word).map(|cluster| conf.cluster = cluster)),
+        text: |conf| conf.cluster.clone().unwrap_or("none".into()),
     },
 ];
 

@@ -5,11 +5,11 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-pub(super) use wire::syntax::conf::{excerpt, group_address, interface, port};
-use wire::syntax::conf::whole;
-use wire::syntax::duration::Span;
 use crate::trace::SNAP_MIN;
 use paxos_core::limits::{STORE_MAX, TRACE_BLOCK_MIN};
+use wire::syntax::conf::whole;
+pub(super) use wire::syntax::conf::{excerpt, group_address, interface, port};
+use wire::syntax::duration::Span;
 
 /// Units of time in microseconds, the largest first.
 const TIME_UNITS: [(&str, u64); 4] = [("m", 60_000_000), ("s", 1_000_000), ("ms", 1000), ("us", 1)];
@@ -161,6 +161,15 @@ pub fn literal_path(word: &str) -> Result<(), String> {
     Err(format!("{} is not expanded here, as a shell would do; write {full}", excerpt(name)))
 }
 
+/// The value of `cluster`: a name.
+pub(super) fn cluster(word: &str) -> Result<Option<String>, String> {
+    if word.len() > 64 || !word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte)) {
+        let todo = "write up to 64 letters, digits, dots, dashes and underscores";
+        return Err(format!("{} is not a name; {todo}", excerpt(word)));
+    }
+    Ok((word != "none").then(|| word.into()))
+}
+
 pub(super) fn encrypt(word: &str) -> Result<bool, String> {
     match word {
         "yes" => Ok(true),
@@ -193,10 +202,12 @@ fn split_unit(word: &str) -> (&str, &str) {
 
 fn duration(word: &str, range: RangeInclusive<Duration>) -> Result<Duration, String> {
     let what = excerpt(word);
-let Some((span, value)) = Span::parse(word).ok().and_then(|span| Some((span, span.duration()?))) else {
-return Err(format!("{what} is not a duration; write a number and us, ms, s or m"));
-};
-if !span.has_unit { return Err(format!("{what} has no unit; write us, ms, s or m behind the number")); }
+    let Some((span, value)) = Span::parse(word).ok().and_then(|span| Some((span, span.duration()?))) else {
+        return Err(format!("{what} is not a duration; write a number and us, ms, s or m"));
+    };
+    if !span.has_unit {
+        return Err(format!("{what} has no unit; write us, ms, s or m behind the number"));
+    }
     if !range.contains(&value) {
         let (least, most) = (duration_text(*range.start()), duration_text(*range.end()));
         return Err(format!("{what} is out of range; write a duration from {least} to {most}"));
@@ -206,4 +217,3 @@ if !span.has_unit { return Err(format!("{what} has no unit; write us, ms, s or m
         false => Err(format!("{what} is finer than a microsecond; write fewer digits")),
     }
 }
-

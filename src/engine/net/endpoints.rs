@@ -6,16 +6,18 @@
 //! While there is no interface or address there are no sockets, and packets are lost as on a
 //! network that is down.
 
-use super::interface::{self, Interface, IpVersion};
-use super::lookup;
-use super::roster::PROPOSALS;
+use super::interface::{self, Interface};
+use super::lookup::Lookup;
+use super::placement::{Placement, mtu_problem};
+use super::roster::{PROPOSALS, Roster};
 use super::sockets::{self, Port};
-use crate::conf::{Conf, Group, InterfaceSelector, Member};
+use crate::conf::Conf;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use rustix::io::Errno;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::time::Duration;
 use wire::{Kind, Role};
 
 /// Shortest time between two looks at the interface. A host that starts containers reports many
@@ -24,11 +26,17 @@ const LOOKS_APART: Nanos = 100 * MS;
 /// How often to look for a missing interface. Where the system does not report changes, also how
 /// often to check an existing one.
 const LOOK_EVERY: Nanos = 1_000 * MS;
+/// How long a process that starts waits for names. A healthy resolver answers sooner, and saves it
+/// from binding twice.
+const NAMES_GRACE: Duration = Duration::from_millis(100);
 
 /// The sockets of a process and what is needed to open them again.
 pub struct Endpoints {
-    place: SocketBinding,
-    version: IpVersion,
+    conf: Conf,
+    me: (Role, u16),
+    pub lookup: Lookup,
+    /// The addresses of the listed members, until the roster has got them.
+    members: Vec<Vec<SocketAddr>>,
     /// The groups that have a socket of their own, in the order in which the process reads them.
     groups: Vec<(Role, GroupSocket)>,
     /// How to open the socket to send from. None for a process that only listens.
@@ -84,100 +92,18 @@ struct Own {
     ttl: u8,
 }
 
-/// Where the sockets are.
-#[derive(Debug)]
-enum SocketBinding {
-    /// On an interface that the configuration names.
-    Interface(InterfaceSelector),
-    /// At the address that the configuration gives to this process.
-    Listed { key: &'static str, member: Member, others: Vec<Member> },
-    /// At the address from which this host reaches these processes.
-    Towards(Vec<Member>),
-}
-
-impl SocketBinding {
-    /// Of a process that the configuration may list.
-    fn of(conf: &Conf, role: Role, id: u16) -> SocketBinding {
-        let members = || conf.groups.iter().flat_map(Group::members).cloned();
-        let own = if role == Role::Observer { &[] } else { conf.group(role).members() };
-        if let Some(member) = own.iter().find(|member| member.id == id) {
-            let key = if role == Role::Acceptor { "acceptors" } else { "proposers" };
-            let others = members().filter(|other| other.host != member.host).collect();
-            return SocketBinding::Listed { key, member: member.clone(), others };
-        }
-        match conf.uses_interface() {
-            true => SocketBinding::Interface(conf.interface.clone()),
-            false => SocketBinding::Towards(members().collect()),
-        }
-    }
-
-    fn find(&self, version: IpVersion) -> sockets::Result<Interface> {
-        match self {
-            SocketBinding::Interface(selector) => interface::find(selector, version),
-            SocketBinding::Towards(members) => towards(members, version),
-            SocketBinding::Listed { key, member, others } => {
-                let ip = lookup::address(member, version).ok().map(|address| address.ip());
-                // Some hosts give their own name an address that only they can reach.
-                let is_useless = |ip: IpAddr| member.ip().is_none() && ip.is_loopback() && !others.is_empty();
-                if let Some(ip) = ip.filter(|ip| !is_useless(*ip)) {
-                    if let Some(found) = interface::with_address(ip)? {
-                        return Ok(found);
-                    }
-                    if member.ip().is_some() {
-                        return Err(format!(
-                            "this host does not have the address {ip}; start the process there, or correct `{key}`"
-                        ));
-                    }
-                }
-                towards(others, version)
-            }
-        }
-    }
-}
-
-/// The interface and address from which this host reaches any of these processes.
-fn towards(members: &[Member], version: IpVersion) -> sockets::Result<Interface> {
-    let mut reason = "the configuration lists no process".to_string();
-    for member in members {
-        let found = lookup::address(member, version).and_then(|to| {
-            // This sends nothing. It makes the system choose a route, and so an address.
-            let socket = UdpSocket::bind(match IpVersion::of(to.ip()) {
-                IpVersion::V4 => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
-                IpVersion::V6 => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
-            })?;
-            socket.connect(to)?;
-            socket.local_addr()
-        });
-        match found {
-            Ok(address) => {
-                if let Some(found) = interface::with_address(address.ip())? {
-                    return Ok(found);
-                }
-            }
-            Err(error) => reason = format!("{}: {error}", member.host),
-        }
-    }
-    // In a cluster of containers nobody may have a name before somebody runs.
-    if members.iter().all(|member| member.ip().is_none())
-        && let Some(found) = interface::outward(version)?
-    {
-        return Ok(found);
-    }
-    Err(format!("no way to the other processes: {reason}"))
-}
-
 impl Endpoints {
     /// Opens the sockets of a process, which listens to these groups.
     pub fn open(conf: &Conf, role: Role, id: u16, listens_to: &[Role]) -> sockets::Result<Endpoints> {
-        let place = SocketBinding::of(conf, role, id);
-        let port = match (&place, conf.group(role).port()) {
-            (SocketBinding::Listed { member, .. }, _) => Port::Only(member.port),
+        let listed = conf.group(role).members().iter().find(|member| member.id == id);
+        let port = match (listed, conf.group(role).port()) {
+            (Some(member), _) => Port::Only(member.port),
             (_, 0) => Port::Any,
             (_, port) => Port::Preferred(port),
         };
         let groups =
             listens_to.iter().filter_map(|group| Some((*group, GroupSocket::of(conf, role, *group)?)));
-        Endpoints::build(conf, place, groups.collect(), Some(Own { port, ttl: conf.ttl }))
+        Endpoints::build(conf, (role, id), groups.collect(), Some(Own { port, ttl: conf.ttl }))
     }
 
     /// Opens only a socket that listens to the group of this role, or, if that is a unicast group, one that
@@ -186,12 +112,12 @@ impl Endpoints {
         let group = conf.group(role).multicast();
         let own = group.is_none().then_some(Own { port: Port::Any, ttl: conf.ttl });
         let groups = group.map(|address| (role, GroupSocket::Multicast(address)));
-        Endpoints::build(conf, SocketBinding::of(conf, Role::Observer, 0), groups.into_iter().collect(), own)
+        Endpoints::build(conf, (Role::Observer, 0), groups.into_iter().collect(), own)
     }
 
     fn build(
         conf: &Conf,
-        place: SocketBinding,
+        me: (Role, u16),
         groups: Vec<(Role, GroupSocket)>,
         own: Option<Own>,
     ) -> sockets::Result<Endpoints> {
@@ -199,11 +125,14 @@ impl Endpoints {
         let changes = interface::changes().inspect_err(|error| {
             log::info!(target: "paxos", "the system does not tell of changed addresses ({error}): checking every second");
         });
-        let version = conf.ip_version();
+        let lookup = Lookup::start(conf, NAMES_GRACE)?;
+        let Placement { interface, members } = Placement::find(conf, &lookup, me)?;
         let mut endpoints = Endpoints {
-            interface: place.find(version)?,
-            place,
-            version,
+            interface,
+            members,
+            lookup,
+            me,
+            conf: conf.clone(),
             groups,
             own,
             buffer: conf.buffer,
@@ -218,9 +147,39 @@ impl Endpoints {
         Ok(endpoints)
     }
 
+    /// Where the sockets belong now. Also notes where the members are.
+    fn place(&mut self) -> sockets::Result<Interface> {
+        let Placement { interface, members } = Placement::find(&self.conf, &self.lookup, self.me)?;
+        self.members = members;
+        Ok(interface)
+    }
+
+    /// Takes the resolver's answers, and tells the roster where the members are. Never blocks.
+    pub fn resolve(&mut self, now: Nanos, roster: &mut Roster) {
+        let is_silent = |host: &str| {
+            self.conf
+                .members()
+                .enumerate()
+                .any(|(at, (_, member))| member.host == host && roster.is_silent(at))
+        };
+        if self.lookup.turn(now, is_silent) {
+            self.look_at = Some(now);
+            // Without an interface the members stay where they were, until it is back.
+            let _ = self.place();
+        }
+        for (at, addresses) in self.members.drain(..).enumerate() {
+            roster.resolved(at, &addresses);
+        }
+    }
+
     /// Opens all sockets on the interface as it is now.
     fn bind(&mut self) -> sockets::Result<()> {
-        let via = self.place.find(self.version)?;
+        let via = self.place()?;
+        if self.me.0 != Role::Observer
+            && let Some(problem) = mtu_problem(&self.conf, &via)
+        {
+            log::warn!(target: "paxos", "{problem}");
+        }
         let own = self.own.map(|own| self.bind_own(own, &via)).transpose()?;
         let (mut sockets, mut addresses) = (Vec::new(), Vec::new());
         for (_, group) in &self.groups {
@@ -326,10 +285,15 @@ impl Endpoints {
         self.look_at = (!open || self.changes.is_none()).then_some(now + LOOK_EVERY);
         if open {
             // If the system does not say, the sockets stay open.
-            interface::is_there(&self.interface).is_ok_and(|there| !there)
+            interface::is_there(&self.interface).is_ok_and(|there| !there) || self.is_misplaced()
         } else {
-            self.place.find(self.version).is_ok()
+            self.place().is_ok()
         }
+    }
+
+    /// Whether host names call for another address than the sockets have.
+    fn is_misplaced(&mut self) -> bool {
+        self.lookup.next.is_some() && self.place().is_ok_and(|better| better != self.interface)
     }
 
     /// Closes the sockets for good.

@@ -1,105 +1,215 @@
-//! Finds the addresses of hosts by their names.
+//! Resolves host names in the background.
 //!
-//! The system may take seconds for that, so a thread of its own asks it while the process runs. A name
-//! may get another address at any time, for example when Kubernetes moves a pod.
+//! The system's resolver may block for many seconds, so each name has a thread of its own. A name
+//! may get other addresses at any time, for example when Kubernetes moves a pod.
 
-use super::interface::IpVersion;
-use super::roster::Roster;
+use crate::clock::nanos;
 use crate::conf::{Conf, Member};
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
-use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::net::{IpAddr, ToSocketAddrs};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
+use std::time::{Duration, Instant};
 
-/// Looks up the members of a configuration in the background.
+/// The first pause between two lookups of a name. It doubles up to a heartbeat.
+const SOON: Nanos = 50 * MS;
+/// A name without an answer is logged after this time. In containers, names often come a little late.
+const COMPLAIN: Nanos = 1_000 * MS;
+
+type Answer = io::Result<Vec<IpAddr>>;
+
+/// The addresses of the hosts that a configuration names. Its threads end when it is dropped.
 pub struct Lookup {
-    /// Takes indices of members.
-    asks: SyncSender<usize>,
-    found: Receiver<(usize, SocketAddr)>,
+    hosts: Vec<Host>,
+    heartbeat: Nanos,
+    /// When [`Lookup::turn`] is due. `None`: there are no names.
+    pub next: Option<Nanos>,
+}
+
+struct Host {
+    name: String,
+    questions: SyncSender<()>,
+    answers: Receiver<Answer>,
+    /// Sorted. A failed lookup leaves them as they are, so an outage of the resolver does no harm.
+    addresses: Vec<IpAddr>,
+    /// Why the last lookup failed.
+    error: Option<io::Error>,
+    is_pending: bool,
+    asked: Nanos,
+    pause: Nanos,
+    /// Since when it has waited for a good answer.
+    waiting: Option<Nanos>,
+    has_complained: bool,
 }
 
 impl Lookup {
-    /// For these members. The thread ends when this is dropped.
-    pub fn start(members: Vec<Member>, version: IpVersion) -> io::Result<Lookup> {
-        let count = members.len();
-        let (asks, asked) = sync_channel::<usize>(count);
-        let (finds, found) = sync_channel(count);
-        thread::Builder::new().name("lookup".into()).spawn(move || {
-            for at in asked {
-                // A failure is no news: the member stays where it was, and is looked up again.
-                if let Ok(address) = address(&members[at], version)
-                    && finds.send((at, address)).is_err()
-                {
-                    return;
-                }
+    /// Begins to resolve all names, and waits for their answers for `grace` at most.
+    pub fn start(conf: &Conf, grace: Duration) -> Result<Lookup, String> {
+        let resolve = |name: &str| Ok((name, 0).to_socket_addrs()?.map(|found| found.ip()).collect());
+        Lookup::with_resolver(conf, grace, resolve).map_err(|error| format!("cannot start a thread: {error}"))
+    }
+
+    fn with_resolver(conf: &Conf, grace: Duration, resolve: fn(&str) -> Answer) -> io::Result<Lookup> {
+        let mut hosts: Vec<Host> = Vec::new();
+        for (_, member) in conf.members() {
+            if member.ip().is_none() && hosts.iter().all(|host| host.name != member.host) {
+                hosts.push(Host::start(&member.host, resolve)?);
             }
-        })?;
-        Ok(Lookup { asks, found })
-    }
-
-    /// Asks for the address of the member with this index, unless too many questions wait.
-    pub fn ask(&self, member: usize) {
-        match self.asks.try_send(member) {
-            Ok(()) | Err(TrySendError::Full(_)) => {}
-            Err(TrySendError::Disconnected(_)) => unreachable!("the thread waits for questions"),
         }
+        let end = Instant::now() + grace;
+        for host in &mut hosts {
+            if let Ok(answer) = host.answers.recv_timeout(end.saturating_duration_since(Instant::now())) {
+                host.take(answer);
+            }
+        }
+        Ok(Lookup { next: (!hosts.is_empty()).then_some(0), hosts, heartbeat: nanos(conf.heartbeat) })
     }
 
-    /// Takes an answer: the index of a member, and its address.
-    pub fn found(&self) -> Option<(usize, SocketAddr)> {
-        self.found.try_recv().ok()
+    /// What is known of a member's addresses.
+    pub fn addresses(&self, member: &Member) -> Vec<IpAddr> {
+        let host = self.hosts.iter().find(|host| host.name == member.host);
+        host.map_or_else(|| member.ip().into_iter().collect(), |host| host.addresses.clone())
+    }
+
+    /// Whether half of the names or more still wait for their first answer.
+    pub fn is_starting(&self) -> bool {
+        let waiting =
+            self.hosts.iter().filter(|host| host.addresses.is_empty() && host.error.is_none()).count();
+        waiting > 0 && 2 * waiting >= self.hosts.len()
+    }
+
+    /// A sentence about each name that has no address.
+    pub fn failures(&self) -> impl Iterator<Item = String> {
+        self.hosts.iter().filter(|host| host.addresses.is_empty()).map(Host::failure)
+    }
+
+    /// Takes the answers, and resolves the names of silent hosts again. Never blocks. Returns whether
+    /// an address has changed.
+    pub fn turn(&mut self, now: Nanos, is_silent: impl Fn(&str) -> bool) -> bool {
+        if self.next.is_none_or(|next| now < next) {
+            return false;
+        }
+        let mut changed = false;
+        for host in &mut self.hosts {
+            if let Ok(answer) = host.answers.try_recv() {
+                changed |= host.take(answer);
+            }
+            if !host.is_pending && now >= host.asked + host.pause {
+                (host.asked, host.pause) = (now, (2 * host.pause).min(self.heartbeat.max(SOON)));
+                host.is_pending = (host.addresses.is_empty() || is_silent(&host.name))
+                    && host.questions.try_send(()).is_ok();
+            }
+            let waits = host.is_pending || host.error.is_some();
+            if waits && now >= *host.waiting.get_or_insert(now) + COMPLAIN && !host.has_complained {
+                host.has_complained = true;
+                log::warn!(target: "paxos", "{}; trying again", host.failure());
+            }
+        }
+        let due = |host: &Host| match host.is_pending {
+            true => now + (now - host.asked).clamp(5 * MS, SOON),
+            false => host.asked + host.pause,
+        };
+        self.next = self.hosts.iter().map(due).min();
+        changed
     }
 }
 
-/// The address of a member; that of this version of IP if it has several. Waits for the system.
-pub fn address(member: &Member, version: IpVersion) -> io::Result<SocketAddr> {
-    if let Some(ip) = member.ip() {
-        return Ok(SocketAddr::new(ip, member.port));
-    }
-    let all: Vec<SocketAddr> = (member.host.as_str(), member.port).to_socket_addrs()?.collect();
-    let preferred = all.iter().find(|found| IpVersion::of(found.ip()) == version);
-    let none = || io::Error::new(io::ErrorKind::NotFound, "the name has no address");
-    preferred.or(all.first()).copied().ok_or_else(none)
-}
-
-/// Keeps the addresses in a roster up to date.
-pub struct Names {
-    lookup: Lookup,
-    members: usize,
-    /// Doubles up to a heartbeat.
-    interval: Nanos,
-    heartbeat: Nanos,
-    /// When [`Names::serve`] is due.
-    pub next: Nanos,
-}
-
-impl Names {
-    /// `None`: the configuration has no names.
-    pub fn start(conf: &Conf) -> Result<Option<Names>, String> {
-        let listed: Vec<Member> = conf.members().map(|(_, member)| member.clone()).collect();
-        if listed.iter().all(|member| member.ip().is_some()) {
-            return Ok(None);
-        }
-        let (members, heartbeat) = (listed.len(), crate::clock::nanos(conf.heartbeat));
-        let lookup = Lookup::start(listed, conf.ip_version())
-            .map_err(|error| format!("cannot start a thread: {error}"))?;
-        Ok(Some(Names { lookup, members, interval: 50 * MS, heartbeat, next: 0 }))
+impl Host {
+    fn start(name: &str, resolve: fn(&str) -> Answer) -> io::Result<Host> {
+        let (questions, asked) = sync_channel(1);
+        let (answer, answers) = sync_channel(1);
+        let own = name.to_owned();
+        let serve = move || while answer.send(resolve(&own)).is_ok() && asked.recv().is_ok() {};
+        thread::Builder::new().name("lookup".into()).spawn(serve)?;
+        Ok(Host {
+            name: name.into(),
+            questions,
+            answers,
+            addresses: Vec::new(),
+            error: None,
+            is_pending: true,
+            asked: 0,
+            pause: SOON,
+            waiting: None,
+            has_complained: false,
+        })
     }
 
-    /// Takes the answers, and looks up the silent members again.
-    pub fn serve(&mut self, now: Nanos, roster: &mut Roster) {
-        if now < self.next {
-            return;
+    /// Returns whether the addresses have changed.
+    fn take(&mut self, answer: Answer) -> bool {
+        self.is_pending = false;
+        let Ok(mut addresses) = answer.map_err(|error| self.error = Some(error)) else { return false };
+        // Name servers rotate their answers.
+        addresses.sort_unstable();
+        addresses.dedup();
+        let changed = addresses != self.addresses;
+        // A resolver that is always slow is logged once.
+        if (self.error.take().is_some() || changed) && std::mem::take(&mut self.has_complained) {
+            log::info!(target: "paxos", "the resolver has found {}: {addresses:?}", self.name);
         }
-        while let Some((member, address)) = self.lookup.found() {
-            roster.resolved(member, address);
+        (self.addresses, self.waiting) = (addresses, None);
+        changed
+    }
+
+    fn failure(&self) -> String {
+        match &self.error {
+            Some(error) => format!(
+                "the resolver has no address for {} ({error}): check the name, /etc/hosts and DNS",
+                self.name
+            ),
+            None => format!(
+                "the resolver does not answer for {}: check the name servers in /etc/resolv.conf",
+                self.name
+            ),
         }
-        (0..self.members)
-            .filter(|member| roster.is_silent(*member))
-            .for_each(|member| self.lookup.ask(member));
-        self.next = now + self.interval;
-        self.interval = (2 * self.interval).min(self.heartbeat);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Mutex;
+
+    fn conf(hosts: [&str; 2]) -> Conf {
+        let [proposer, acceptor] = hosts;
+        let text = format!(
+            "clients unicast\nlearners unicast\nproposers unicast 1={proposer}:1\nacceptors unicast 1={acceptor}:2"
+        );
+        Conf::parse(&text, "").unwrap()
+    }
+
+    #[test]
+    fn a_name_without_an_answer_holds_up_no_other() {
+        static STUCK: Mutex<()> = Mutex::new(());
+        let _held = STUCK.lock();
+        let resolve = |name: &str| {
+            let _waited = (name == "stuck").then(|| STUCK.lock());
+            Ok(vec![[10, 0, 0, 1].into()])
+        };
+        let mut lookup = Lookup::with_resolver(&conf(["stuck", "fine"]), Duration::ZERO, resolve).unwrap();
+        let begun = Instant::now();
+        while lookup.failures().count() > 1 {
+            assert!(begun.elapsed() < Duration::from_secs(60));
+            lookup.turn(lookup.next.unwrap(), |_| true);
+        }
+        assert!(lookup.failures().next().unwrap().contains("does not answer for stuck"));
+    }
+
+    #[test]
+    fn a_name_without_an_address_is_looked_up_less_and_less_often_but_at_each_heartbeat() {
+        let resolve = |_: &str| Err(io::ErrorKind::NotFound.into());
+        let mut lookup = Lookup::with_resolver(&conf(["gone"; 2]), Duration::from_secs(60), resolve).unwrap();
+        let mut times = Vec::new();
+        for now in (0..8_000).map(|ms| ms * MS) {
+            lookup.turn(now, |_| false);
+            let host = &mut lookup.hosts[0];
+            if host.is_pending {
+                host.take(host.answers.recv().unwrap());
+                times.push(now / MS);
+            }
+        }
+        assert_eq!(times, [50, 150, 350, 750, 1550, 3150, 5150, 7150]);
     }
 }

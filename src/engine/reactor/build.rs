@@ -9,7 +9,6 @@ use crate::net::batch::{BatchReceiver, BatchSender};
 use crate::net::endpoints::Endpoints;
 use crate::net::hearing::Hearing;
 use crate::net::key_file::KeyFile;
-use crate::net::lookup::Names;
 use crate::net::read_policy::{ReadBatchSize, WakePolicy};
 use crate::net::refusals::Refusals;
 use crate::net::roster::Roster;
@@ -92,7 +91,12 @@ impl Reactor {
             heartbeat: clock::nanos(conf.heartbeat),
             suspect: clock::nanos(conf.suspect),
             seed: clock::random(),
-            sizes: LogSizes { keep: conf.keep, cache: conf.cache, ..LogSizes::default() },
+            sizes: LogSizes {
+                keep: conf.keep,
+                cache: conf.cache,
+                headroom: conf.headroom(),
+                ..LogSizes::default()
+            },
         };
         watch_sockets(&poller, sockets).map_err(|error| system("wait for packets", error))?;
         let alarm = Alarm::new().map_err(|error| system("set timers", error))?;
@@ -150,7 +154,6 @@ impl Reactor {
             driver,
             journal,
             groups,
-            names: Names::start(conf)?,
             me,
             layout,
             output: None,

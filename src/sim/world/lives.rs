@@ -72,9 +72,9 @@ impl World {
         let (unicast, suspect) = (self.conditions.unicast, self.conditions.suspect);
         let proposers = node::LISTED.map(|id| (Role::Proposer, id));
         let all = proposers.chain(self.acceptors.iter().map(|id| (Role::Acceptor, *id)));
-        let listed =
-            |(role, id)| ListedMember { role, id, address: node::listed(role, id).map(node::address) };
+        let listed = |(role, id)| ListedMember::new(role, id, node::listed(role, id).map(node::address));
         let directory = Directory {
+            is_named: false,
             multicast: Role::GROUPS.map(|role| (!unicast).then(|| ([239, 0, 0, 1], role as u16).into())),
             members: if unicast { all.map(listed).collect() } else { Vec::new() },
             heartbeat: suspect * 2 / 5,

@@ -57,7 +57,11 @@ struct Receiver {
 
 impl Receiver {
     fn new() -> Receiver {
-        let me = ProcessId { role: Role::Proposer, id: 1, incarnation: 1 };
+        Receiver::start(2)
+    }
+
+    fn start(incarnation: u64) -> Receiver {
+        let me = ProcessId { role: Role::Proposer, id: 1, incarnation };
         Receiver { guard: Guard::new(keys(&[key(1, 0)]), me, SUSPECT), now: 0 }
     }
 
@@ -97,7 +101,7 @@ fn a_packet_is_accepted_once() {
 #[test]
 fn of_a_dead_process_nothing_is_accepted_by_one_that_has_just_started() {
     let mut dead = Sender::new(Role::Proposer, 7, 9);
-    let mut former = Receiver::new();
+    let mut former = Receiver::start(1);
     let mut recording = vec![dead.speaks()];
     // It has answered somebody once, so the recording holds answers.
     former.hears(&recording[0]).expect_err("nobody knows it yet");

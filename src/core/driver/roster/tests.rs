@@ -12,12 +12,11 @@ fn process(role: Role, id: u16) -> ProcessId {
 }
 
 fn roster(role: Role, id: u16) -> Roster {
-    let listed =
-        |role, port, id| ListedMember { role, id, address: Some(address(&format!("10.0.0.{id}:{port}"))) };
+    let listed = |role, port, id| ListedMember::new(role, id, Some(address(&format!("10.0.0.{id}:{port}"))));
     let proposers = (1..=2).map(|id| listed(Role::Proposer, 6000, id));
     let members = proposers.chain((1..=3).map(|id| listed(Role::Acceptor, 7000, id))).collect();
     Roster::new(
-        &Directory { multicast: [None; 4], members, heartbeat: 2 * S, suspect: 5 * S },
+        &Directory { is_named: false, multicast: [None; 4], members, heartbeat: 2 * S, suspect: 5 * S },
         process(role, id),
     )
 }
@@ -209,4 +208,27 @@ fn what_somebody_else_passes_on_counts_as_sent_by_the_leader() {
     assert_eq!(from(&proposal, "10.0.0.2:7000"), "10.0.0.1:6000");
     assert_eq!(from(&proposal, "10.0.0.99:7000"), "10.0.0.99:7000", "a stranger");
     assert_eq!(from(&hello, "10.0.0.2:7000"), "10.0.0.2:7000", "nobody passes that on");
+}
+
+#[test]
+fn under_load_a_dead_host_soon_gets_only_a_trickle_and_a_quiet_one_everything() {
+    let mut leader = roster(Role::Proposer, 1);
+    let mut out = Outbox::new(LAYOUT, leader.me);
+    let (quiet, dead) = ("10.0.0.2:7000", "10.0.0.3:7000");
+    leader.hears_of(0, quiet, process(Role::Acceptor, 2));
+    leader.hears_of(0, dead, process(Role::Acceptor, 3));
+    let mut queued = 0;
+    for now in (0..6_000).map(|ms| ms * MS) {
+        out.send(To::Group(Role::Acceptor), &wire::Phase2a::new(3, 3, 1), &[]);
+        leader.spread(now, &mut out, &[]);
+        assert!(leader.gets(Role::Acceptor).contains(&quiet.into()));
+        let is_asked = |at| out.queued(&[]).any(|(to, _)| to == To::Peer(address(at)));
+        if is_asked(quiet) {
+            leader.hears_of(now, quiet, process(Role::Acceptor, 2));
+        }
+        queued +=
+            u32::from(now >= 3 * S && (is_asked(dead) || leader.gets(Role::Acceptor).contains(&dead.into())));
+        out.sent();
+    }
+    assert!((6..25).contains(&queued), "{queued} packets in three seconds");
 }

@@ -16,7 +16,7 @@ fn the_file_lists_proposers_and_acceptors() {
         ["1=10.0.0.1:6000", "2=db-2:6000"]
     );
     assert_eq!((conf.group(Role::Learner).port(), conf.group(Role::Client).port()), (8000, 0));
-    assert_eq!(conf.layout().packet, 1500 - 48, "a name may stand for an IPv6 address");
+    assert_eq!(conf.layout().packet - conf.headroom(), 1500 - 48, "a name may stand for an IPv6 address");
     let printed = conf.to_string();
     assert_eq!(Conf::parse(&printed, "paxos.conf"), Ok(conf), "what it prints means the same");
     assert!(!printed.contains("interface") && !printed.contains("ttl"), "{printed}");
@@ -72,4 +72,30 @@ fn what_is_wrong_with_a_list_is_said_with_its_place() {
     );
     refuses("unicast 2=db-2:6000 1=10.0.0.1:6000", "unicast", "`proposers unicast` lists no process");
     refuses("learners", "mtu 1280\nlearners", "with IPv6 an mtu of 1280 is too small; write 1300 or more");
+}
+
+const LISTED: &str = "# hosts\nclients unicast\nlearners unicast\nproposers unicast 1=a:1\nacceptors unicast 1=a:2 2=a:3 3=a:4\n";
+
+#[test]
+fn lines_end_with_lf_or_cr_or_both() {
+    let parse = |end, more| Conf::parse(&(LISTED.replace('\n', end) + more), "f");
+    for end in ["\r", "\r\n"] {
+        for more in ["", "mtu 1400\nttl 2\n"] {
+            assert_eq!(parse(end, more).unwrap(), parse("\n", more).unwrap());
+        }
+        assert!(parse(end, "mtu 1").unwrap_err().to_string().starts_with("f:6:5"));
+    }
+    assert_eq!(parse("\n", "# was\rmtu 1400\n").unwrap().mtu, 1500, "a stray CR ends no comment");
+}
+
+#[test]
+fn a_name_changes_the_cluster_id_and_the_spelling_of_hosts_changes_no_layout() {
+    let layout = |host: &str, more| Conf::parse(&(LISTED.replace("=a", host) + more), "f").unwrap().layout();
+    for host in ["=a", "=10.0.0.1", "=[fd00::1]"] {
+        assert_eq!(
+            layout(host, "cluster none"),
+            wire::Layout { packet: 1472, cluster: 0xe80a_1613, trailer: 0 }
+        );
+    }
+    assert_ne!(layout("=a", "cluster red").cluster, layout("=a", "cluster blue").cluster);
 }

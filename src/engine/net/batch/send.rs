@@ -17,6 +17,10 @@ pub(super) const MESSAGES: usize = 64;
 /// is taken. By default that is when 3 of 7 runs of 64 kB are left: after 2 ms at 1 Gbit/s, after
 /// 22 ms at 100 Mbit/s.
 const ROOM_WAIT_MS: i32 = 30;
+/// How long a host gets single packets after its path has refused a run, and how many such hosts
+/// there may be before all do.
+const NARROW_TIME: Duration = Duration::from_secs(60);
+const NARROW_MAX: usize = 64;
 const COMPLAINT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Packets for one destination, equal in size and back to back. The last one may be shorter.
@@ -57,6 +61,8 @@ pub type SendObserver<'t> = &'t mut dyn FnMut(&PacketRun<'_>, Option<&io::Error>
 /// Sends runs in the best mode that the kernel supports.
 pub struct BatchSender {
     mode: SendMode,
+    /// Hosts whose path has refused a run, and when.
+    narrow: Vec<(IpAddr, Instant)>,
     iovecs: Box<[libc::iovec]>,
     headers: Box<[libc::mmsghdr]>,
     names: Box<[Name]>,
@@ -73,7 +79,7 @@ unsafe impl Send for BatchSender {}
 
 impl BatchSender {
     /// A sender in the best mode that the kernel knows. The kernel or the device may still refuse
-    /// runs when they are sent. Then the sender falls back to a simpler mode for good, and the log
+    /// runs when they are sent. Then the sender falls back to single packets on that path, and the log
     /// says so.
     pub fn new(socket: &UdpSocket) -> BatchSender {
         BatchSender::with_mode(if supports_segmentation(socket) { SendMode::Gso } else { SendMode::Mmsg })
@@ -84,6 +90,7 @@ impl BatchSender {
     pub fn with_mode(mode: SendMode) -> BatchSender {
         BatchSender {
             mode,
+            narrow: Vec::with_capacity(NARROW_MAX),
             iovecs: vec![NO_IOVEC; MESSAGES].into(),
             headers: vec![no_header(); MESSAGES].into(),
             names: vec![Name::from(PacketRun::NOTHING.to); MESSAGES].into(),
@@ -120,6 +127,7 @@ impl BatchSender {
         observe: SendObserver<'_>,
     ) -> SendCounts {
         self.patient = true;
+        self.narrow.retain(|(_, since)| since.elapsed() < NARROW_TIME);
         let mut sent = SendCounts::default();
         let mut messages = [PacketRun::NOTHING; MESSAGES];
         let mut count = 0;
@@ -127,7 +135,7 @@ impl BatchSender {
             assert!(run.segment > 0 || run.bytes.is_empty(), "packets of no length");
             let mut rest = run.bytes;
             while !rest.is_empty() {
-                let (bytes, tail) = rest.split_at(rest.len().min(self.message_bytes(run.segment)));
+                let (bytes, tail) = rest.split_at(rest.len().min(self.message_bytes(run)));
                 messages[count] = PacketRun { bytes, ..run };
                 count += 1;
                 rest = tail;
@@ -142,10 +150,12 @@ impl BatchSender {
     }
 
     /// Bytes of a run of such packets that fit a message.
-    fn message_bytes(&self, segment: usize) -> usize {
+    fn message_bytes(&self, PacketRun { to, segment, .. }: PacketRun) -> usize {
         match self.mode {
-            SendMode::Gso => segment * (RUN_BYTES_MAX / segment).clamp(1, SEGMENTS_MAX),
-            SendMode::Mmsg => segment,
+            SendMode::Gso if !self.is_narrow(to.ip()) => {
+                segment * (RUN_BYTES_MAX / segment).clamp(1, SEGMENTS_MAX)
+            }
+            _ => segment,
         }
     }
 
@@ -243,13 +253,24 @@ impl BatchSender {
         self.patient
     }
 
+    fn is_narrow(&self, host: IpAddr) -> bool {
+        self.narrow.iter().any(|(known, _)| *known == host)
+    }
+
     fn give_up_segmentation(&mut self, message: &PacketRun, error: &io::Error) {
-        if core::mem::replace(&mut self.mode, SendMode::Mmsg) == SendMode::Mmsg {
+        let host = message.to.ip();
+        if self.mode == SendMode::Mmsg || self.is_narrow(host) {
             return; // this run was cut before another one was refused
+        }
+        // The path to a group is the interface itself.
+        if host.is_multicast() || self.narrow.len() == NARROW_MAX {
+            self.mode = SendMode::Mmsg;
+        } else {
+            self.narrow.push((host, Instant::now()));
         }
         log::warn!(
             "the kernel refuses runs of {}-byte packets to {} (UDP_SEGMENT: {error}); sending single packets \
-             from now on, which is slower; if `mtu` is larger than that of the interface, lower it",
+             there, which is slower; `paxos doctor` tells whether `mtu` is too large for that path",
             message.segment,
             message.to
         );

@@ -157,6 +157,23 @@ fn a_kernel_that_refuses_segmentation_makes_the_mode_fall_and_nothing_is_lost() 
 }
 
 #[test]
+fn a_path_that_refuses_runs_does_not_slow_down_the_others() {
+    let [refusing, sound] = [(); 2].map(|()| sockets::unicast(&loopback(), 1, BUFFER).unwrap());
+    sockets::set_option(&socket2::SockRef::from(&refusing), libc::SOL_SOCKET, libc::SO_NO_CHECK, &1).unwrap();
+    let [narrow, wide] = ["127.0.0.2:0", "127.0.0.3:0"].map(|at| UdpSocket::bind(at).unwrap());
+    let mut sender = BatchSender::new(&sound);
+    let mut messages = |from: &UdpSocket, to: &UdpSocket| {
+        let (run, mut count) = (PacketRun { to: to.local_addr().unwrap(), bytes: &[0; 640], segment: 64 }, 0);
+        assert_eq!(sender.send_observed(from, [run].into_iter(), &mut |_, _| count += 1).packets, 10);
+        count
+    };
+    assert_eq!(
+        [messages(&refusing, &narrow), messages(&sound, &narrow), messages(&sound, &wide)],
+        [10, 10, 1]
+    );
+}
+
+#[test]
 fn a_refusal_for_other_reasons_costs_the_packets_and_not_the_mode() {
     let via = loopback();
     let socket = sockets::unicast(&via, 1, BUFFER).unwrap();

@@ -1,0 +1,88 @@
+//! Keeps traffic away from hosts that may be switched off.
+//!
+//! Linux queues packets for an address that does not answer ARP, for three seconds, and charges
+//! them to the sending socket. Two such queues fill its buffer, and then nothing reaches the living
+//! hosts either. So silent members get only a trickle. Under load the roster also probes its quiet
+//! listeners, and drops a dead one before the kernel can have forgotten its link address.
+
+use super::Roster;
+use crate::limits::{MS, PACKET_COST};
+use crate::protocol::{Nanos, Outbox, To};
+use wire::{Hello, flags};
+
+/// A silent member gets a byte of a group's traffic in this time, which is 4 kB/s as the kernel
+/// counts them, and bursts of 12 kB.
+const BYTE_TIME: Nanos = MS / 4;
+const BURST: Nanos = 12_000 * BYTE_TIME;
+const PROBE_INTERVAL: Nanos = 100 * MS;
+/// A listener of a busy group is probed after this silence, and dropped when it has left the probes
+/// unanswered for [`DEAD`].
+const QUIET: Nanos = 500 * MS;
+const DEAD: Nanos = 2_000 * MS;
+const PROBES_MIN: u32 = 8;
+/// How often silent members are greeted in place of the traffic that they do not get.
+const GREETING_INTERVAL: Nanos = 500 * MS;
+
+/// The token bucket of one group.
+#[derive(Clone, Copy, Default)]
+pub struct Trickle {
+    /// When the bucket is full again.
+    refilled: Nanos,
+    /// This turn's packets do not go to silent members.
+    pub is_shut: bool,
+    probe_at: Nanos,
+    greet_at: Nanos,
+}
+
+/// The probes that a listener has not answered.
+#[derive(Clone, Copy, Default)]
+pub struct Probes {
+    first: Nanos,
+    count: u32,
+}
+
+impl Roster {
+    /// Decides which of the packets in the outbox also go to silent members.
+    pub(super) fn ration(&mut self, now: Nanos, out: &mut Outbox) {
+        for (group, (packets, bytes)) in out.group_traffic().into_iter().enumerate() {
+            let trickle = &mut self.trickles[group];
+            let refilled = trickle.refilled.max(now) + (bytes + packets * PACKET_COST) * BYTE_TIME;
+            trickle.is_shut = refilled > now + BURST;
+            if !trickle.is_shut {
+                trickle.refilled = refilled;
+            } else if now >= trickle.probe_at {
+                trickle.probe_at = now + PROBE_INTERVAL;
+                self.probe(now, group, out);
+            }
+        }
+    }
+
+    fn probe(&mut self, now: Nanos, group: usize, out: &mut Outbox) {
+        let silent = &self.listeners[group][self.present[group]..];
+        if now >= self.trickles[group].greet_at {
+            self.trickles[group].greet_at = now + GREETING_INTERVAL;
+            for address in silent {
+                out.send(To::Peer(*address), &Hello::greeting(out.level), &[]);
+            }
+        }
+        let (before, is_unicast) = (self.heard.len(), self.multicast[group].is_none());
+        self.heard.retain_mut(|known| {
+            if !is_unicast
+                || now < known.at + QUIET
+                || !super::listens(known.sender.role, wire::Role::GROUPS[group])
+            {
+                return true;
+            }
+            if known.probes.first <= known.at {
+                known.probes = Probes { first: now, count: 0 };
+            }
+            known.probes.count += 1;
+            let question = Hello::question(known.sender.role, known.sender.id, 0, false);
+            out.send_flagged(To::Peer(known.address), flags::ASK, &question, &[]);
+            known.probes.count <= PROBES_MIN || now < known.probes.first + DEAD
+        });
+        if self.heard.len() < before {
+            self.list();
+        }
+    }
+}
