@@ -14,7 +14,14 @@ fi
 n=${1:-50000}
 scripts=$here
 ours=1
-"$here/start.sh" rebuild
+target=$(realpath -m "${CARGO_TARGET_DIR:-$here/../target}")
+if [[ ${PAXOS_BIN-} || -x $target/release/paxos ]] || ! command -v cargo >/dev/null; then
+    "$here/start.sh" rebuild
+else
+    note "building without optimization, which is quicker; the role scripts build the fast program"
+    (cd "$here/.." && CFLAGS=-O0 CARGO_TARGET_DIR=$target cargo build --profile demo -p paxos --bin paxos)
+    export PAXOS_BIN=$target/demo/paxos
+fi
 
 # Four ports in a row that nobody on this host has bound, below those the kernel hands out.
 free_ports() {
