@@ -7,17 +7,18 @@
 //! The highest bit of `length` marks this form. No packet is that long, so the usual parser fails
 //! first and pays nothing for it, and release 0.2.0 refuses such a batch.
 
-use crate::{Entry, MIGRATION};
+use crate::layout::record;
+use crate::{Entry, LISTED, MIGRATION};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// The bit of [`Entry::ends`] that a converted entry of the client [`MIGRATION`] has. For other
+/// The bit of [`Entry::ends`] that converted entries of the client [`MIGRATION`] have. For other
 /// clients the same bit is [`DIGESTED`](crate::DIGESTED).
 pub const CONVERTED: u16 = 1 << 14;
 /// What a converted entry costs beside its bytes.
 pub const OVERHEAD: usize = size_of::<ShortHeader>();
 /// The bit of [`ShortHeader::length`] that tells it from the usual header.
-const SHORT: u16 = 1 << 15;
+pub(crate) const SHORT: u16 = 1 << 15;
 
 const _: () = assert!(crate::PACKET_MAX < CONVERTED as usize && size_of::<OriginalHeader>() == OVERHEAD);
 
@@ -31,14 +32,20 @@ struct OriginalHeader {
     number: [u8; 6],
 }
 
-#[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
-#[repr(C)]
-struct ShortHeader {
-    client: U16,
-    length: U16,
-    ends: U16,
-    incarnation: U64,
-    number: U32,
+record! {
+    /// The header of a converted entry.
+    pub struct ShortHeader: 18 bytes {
+        /// The id of the client.
+        pub client: U16,
+        /// Bytes that follow, in the low 15 bits. The highest bit is set.
+        pub length: U16,
+        /// Newlines among them, in the low 14 bits. See [`CONVERTED`] for the next one.
+        pub ends: U16,
+        /// The number of the client's session.
+        pub incarnation: U64 as Hex,
+        /// Counts the entries of the session, from 0.
+        pub number: U32,
+    }
 }
 
 /// Converts a batch of release 0.1.0 in place. Returns `None` if it is malformed.
@@ -48,14 +55,14 @@ pub fn convert(mut batch: &mut [u8]) -> Option<()> {
     while !batch.is_empty() {
         let (original, rest) = OriginalHeader::read_from_prefix(batch).ok()?;
         let length = Some(original.length.get()).filter(|length| (1..CONVERTED).contains(length))?;
-        let values = memchr::memchr_iter(b'\n', rest.get(..length.into())?).count() as u16;
+        let piece = rest.get(..length.into())?;
         // A log had at most 64 GiB, which is less than 2^32 entries. So an entry with a higher
         // number followed a gap in its session, and still does.
         let number = u32::try_from(crate::header::sequence(original.number)).unwrap_or(u32::MAX);
         let header = ShortHeader {
             client: original.client,
             length: (SHORT | length).into(),
-            ends: if original.client == MIGRATION { CONVERTED | values } else { values }.into(),
+            ends: ends(original.client.get(), piece).into(),
             incarnation: original.incarnation.get().max(1).into(), // session 0 is the leader's now
             number: number.into(),
         };
@@ -63,6 +70,16 @@ pub fn convert(mut batch: &mut [u8]) -> Option<()> {
         batch = &mut batch[OVERHEAD + usize::from(length)..];
     }
     Some(())
+}
+
+/// [`Entry::ends`] for a piece of this client's stream.
+pub(crate) fn ends(client: u16, piece: &[u8]) -> u16 {
+    marks(client) | memchr::memchr_iter(b'\n', piece).count() as u16
+}
+
+/// The two highest bits of [`Entry::ends`].
+fn marks(client: u16) -> u16 {
+    if client == MIGRATION { CONVERTED } else { 0 }
 }
 
 /// Returns whether these bytes of a batch begin with a converted entry.
@@ -75,7 +92,7 @@ pub fn take_entry<'a>(batch: &mut &'a [u8]) -> Option<Entry<'a>> {
     let (header, after) = ShortHeader::ref_from_prefix(batch).ok()?;
     let (piece, rest) = after.split_at_checked(header.length.get().checked_sub(SHORT)?.into())?;
     let (client, incarnation, ends) = (header.client.get(), header.incarnation.get(), header.ends.get());
-    if incarnation == 0 {
+    if incarnation == 0 || ends & (LISTED | CONVERTED) != marks(client) {
         return None;
     }
     *batch = rest;
@@ -86,6 +103,6 @@ impl Entry<'_> {
     /// Returns whether this is part of a command for the log. In release 0.1.0, [`MIGRATION`] was
     /// the id of an ordinary client.
     pub fn is_migration(&self) -> bool {
-        self.client == MIGRATION && self.ends & CONVERTED == 0
+        self.client == MIGRATION && self.ends & (LISTED | CONVERTED) != CONVERTED
     }
 }

@@ -26,7 +26,6 @@ mod tests;
 pub use crate::judge::Rule;
 pub use report::{CheckReport, Violation};
 
-use crate::Packet;
 use crate::judge::{Judge, Place};
 use crate::tool::capture::CapturedDatagram;
 use crate::tool::dump::{CaptureInput, DatagramStream, Host, Merge, StreamItem};
@@ -59,10 +58,11 @@ pub fn look_up(report: &mut CheckReport, input: usize, mut stream: impl Datagram
     while next.peek().is_some() {
         let StreamItem::Datagram(datagram) = stream.next(&mut spare) else { return };
         while let Some(place) = next.next_if(|place| u64::from(place.frame) <= datagram.frame) {
-            let bytes = crate::split(&datagram.bytes).nth(place.part.into()).unwrap_or_default();
-            let line = Packet::parse(bytes).map(|packet| packet.to_string());
-            let cut = || Outline::of(bytes).map(|outline| outline.to_string());
-            if let Some(line) = line.ok().or_else(cut).filter(|_| u64::from(place.frame) == datagram.frame) {
+            let line = parts(&datagram).nth(place.part.into()).and_then(|(bytes, part)| match part {
+                Part::Packet(packet) => Some(packet.to_string()),
+                _ => Outline::of(bytes).map(|outline| outline.to_string()),
+            });
+            if let Some(line) = line.filter(|_| u64::from(place.frame) == datagram.frame) {
                 report.found(place, &line);
             }
         }

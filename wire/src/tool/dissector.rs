@@ -3,8 +3,10 @@
 //! This file prints tables of kinds and fields. `dissector/engine.lua` uses them to dissect packets.
 
 use crate::SessionStatus;
+use crate::converted::ShortHeader;
 use crate::layout::{Declared, Form, Parts, Struct, Tail, TailContent, plain};
 use crate::tool::text::TextBuffer;
+use crate::tool::version5;
 use crate::{HEADER_LEN, Header, Kind, Role, VERSION, flags};
 use std::collections::BTreeMap;
 
@@ -41,10 +43,15 @@ pub fn dissector() -> String {
     }
     lua.0.push_str("}\n\n-- { name, offset, length, form }\nlocal HEADER = ");
     fields(&mut lua, "paxos", &Header::LAYOUT, "");
-    lua.0.push_str("\n\nlocal KINDS = {\n");
+    write!(lua, "\n\nlocal CONVERTED_ENTRY = {{ size = {}, fields = ", ShortHeader::LAYOUT.size);
+    fields(&mut lua, "paxos.entry", &ShortHeader::LAYOUT, "");
+    lua.0.push_str(" }\n\nlocal KINDS = {\n");
     for kind in Kind::ALL {
-        write!(lua, "  [{}] = ", kind as u8);
-        self::kind(&mut lua, kind);
+        self::kind(&mut lua, kind, kind.parts());
+    }
+    writeln!(lua, "}}\n\nlocal KINDS_OF = {{ [VERSION] = KINDS }}\nKINDS_OF[{}] = {{", version5::VERSION);
+    for (kind, parts) in Kind::ALL.into_iter().filter_map(|kind| Some((kind, version5::parts(kind)?))) {
+        self::kind(&mut lua, kind, parts);
     }
     lua.0.push_str("}\n\n");
     lua.0 + include_str!("dissector/engine.lua")
@@ -55,8 +62,8 @@ fn text(doc: &str) -> String {
     format!("\"{}\"", plain(doc).replace('`', "").replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-fn kind(lua: &mut TextBuffer, kind: Kind) {
-    let Parts { body, tails } = kind.parts();
+fn kind(lua: &mut TextBuffer, kind: Kind, Parts { body, tails }: Parts) {
+    write!(lua, "  [{}] = ", kind as u8);
     let roles: Vec<String> = Role::ALL
         .into_iter()
         .filter(|role| kind.sent_by(*role))

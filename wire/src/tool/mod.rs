@@ -18,4 +18,5 @@ mod sighting;
 pub mod stat;
 pub mod story;
 mod text;
+mod version5;
 mod votes;

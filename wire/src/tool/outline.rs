@@ -1,6 +1,7 @@
 //! What is known of a packet whose end was not captured, or whose key is missing: its first fields.
 
 use super::capture::{CapturedDatagram, Truncated};
+use super::version5;
 use crate::header::MAGIC_ENCRYPTED;
 use crate::{
     Ballot, HEADER_LEN, Header, Kind, Packet, Phase2a, ProcessId, Refusal, Repair, Role, Submit, VERSION,
@@ -54,9 +55,15 @@ pub enum Part<'a> {
 /// The packets of a datagram in order, each with its bytes.
 pub fn parts(datagram: &CapturedDatagram) -> impl Iterator<Item = (&[u8], Part<'_>)> {
     let mut rest = datagram.bytes.len();
-    crate::split(&datagram.bytes).map(move |bytes| {
+    crate::split(&datagram.bytes).enumerate().map(move |(index, bytes)| {
         rest -= bytes.len();
-        let part = match (Packet::parse(bytes), datagram.truncated) {
+        let parsed = match Packet::parse(bytes) {
+            Err(Refusal::Version(version5::VERSION)) => {
+                datagram.translated.parse(&datagram.bytes, index, bytes)
+            }
+            parsed => parsed,
+        };
+        let part = match (parsed, datagram.truncated) {
             (Ok(packet), _) => Part::Packet(packet),
             (Err(_), Some(truncated)) if rest == 0 => Part::Cut((truncated, Outline::of(bytes))),
             (Err(refusal @ Refusal::Sealed { .. }), _) => {
@@ -72,7 +79,7 @@ impl Outline<'_> {
     /// `None` if the header is incomplete, or is none that a process sends.
     pub fn of(bytes: &[u8]) -> Option<Outline<'_>> {
         let (header, body) = Header::ref_from_prefix(bytes).ok()?;
-        if !header.is_ours() || header.version != VERSION {
+        if !header.is_ours() || ![VERSION, version5::VERSION].contains(&header.version) {
             return None;
         }
         let role = Role::from_wire(header.role)?;
@@ -89,6 +96,10 @@ impl Front {
     fn of(header: &Header, sender: ProcessId, kind: Kind, body: &[u8]) -> Option<Front> {
         let carried = usize::from(header.length.get()).saturating_sub(HEADER_LEN + header.trailer());
         Some(match kind {
+            Kind::Submit if header.version == version5::VERSION => Front::Submit {
+                session: sender.incarnation,
+                number: u64::from_be_bytes(*body.first_chunk()?),
+            },
             Kind::Submit if carried > size_of::<Submit>() => {
                 let (body, _) = Submit::ref_from_prefix(body).ok()?;
                 Front::Submit { session: body.session.get(), number: body.number() }

@@ -28,6 +28,8 @@ pub struct CapturedDatagram {
     pub truncated: Option<Truncated>,
     /// What the capture says about it. Traces of processes say most.
     pub note: Note,
+    /// Room for reading packets of an older version. It begins empty.
+    pub translated: super::TranslatedBodies,
 }
 
 /// What a capture adds to the bytes of a datagram. Traces of processes have all of it.
@@ -188,5 +190,6 @@ fn datagram(record: &Record, ip: &Ip, udp: &UdpSlice, spare: &mut Vec<u8>) -> So
         bytes: room,
         truncated,
         note: record.note.clone(),
+        translated: Default::default(),
     })
 }

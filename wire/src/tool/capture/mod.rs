@@ -23,6 +23,7 @@ pub(crate) mod samples;
 #[cfg(test)]
 mod tests;
 
+pub use super::version5::TranslatedBodies;
 pub use crate::pcapng::Direction;
 pub use datagram::{CapturedDatagram, Cause, Note, Truncated};
 pub use error::CaptureError;

@@ -101,6 +101,7 @@ impl Bench {
                 bytes: bytes[..captured].to_vec(),
                 truncated: (captured < sent).then_some(Truncated { cause, captured, sent }),
                 note: Default::default(),
+                translated: Default::default(),
             },
         );
     }

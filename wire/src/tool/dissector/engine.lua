@@ -79,6 +79,9 @@ local function add_flags(tree, name, range)
   end
 end
 
+-- The bit in the length of an entry that was converted from release 0.1.0.
+local CONVERTED = 0x8000
+
 -- Adds a field. Returns what it says for the info column, or nil where it says nothing to a reader in a hurry.
 local function add_field(tree, field, range, header)
   local name, form = field[1], field[4]
@@ -98,11 +101,15 @@ local function add_field(tree, field, range, header)
     local kind = KINDS[range:uint()]
     tree:add(fields[name], range, kind and kind.name or "unknown " .. range:uint())
     tree:add(fields["paxos.kind_number"], range)
-  elseif form == "number" and range:len() > 4 then
+  elseif form == "number" and (range:len() > 4 or name == "paxos.entry.number") then
     tree:add(fields[name], range, range:uint64()) -- of 6 bytes, too
     return tostring(range:uint64())
+  elseif name == "paxos.entry.length" then
+    local length = range:uint() % CONVERTED
+    tree:add(fields[name], range, length)
+    return tostring(length)
   elseif form == "address" then
-    local address = tostring(range:ipv6())
+    local address = tostring(range:len() == 4 and range:ipv4() or range:ipv6())
     address = address:match("^::ffff:(%d+%.%d+%.%d+%.%d+)$") or address
     tree:add(fields[name], range, address)
     return address
@@ -214,12 +221,14 @@ local function add_tail(tree, tail, packet, at, body, header, said)
   local index = 0
   while index < count and (tail.count or at < packet:len()) do
     if index == max then return nil, "more of a kind of record than may be" end
-    if at + tail.size > packet:len() then return nil, "a record that is not whole" end
-    local item = tree:add(packet(at, tail.size), short(tail.record))
-    local ranges, says = add_fields(item, tail.fields, packet(at, tail.size), header)
-    local size = tail.size
+    local is_converted = tail.length and at + 4 <= packet:len() and packet(at + 2, 2):uint() >= CONVERTED
+    local layout = is_converted and CONVERTED_ENTRY or tail
+    local size = layout.size
+    if at + size > packet:len() then return nil, "a record that is not whole" end
+    local item = tree:add(packet(at, size), short(tail.record))
+    local ranges, says = add_fields(item, layout.fields, packet(at, size), header)
     if tail.length then
-      local length = ranges[tail.length]:uint()
+      local length = ranges[tail.length]:uint() % CONVERTED
       if length == 0 then return nil, "an entry without bytes" end
       if at + size + length > packet:len() then return nil, "an entry that is not whole" end
       item:add(fields[tail.bytes], packet(at + size, length))
@@ -251,7 +260,7 @@ local function show_packet(packet, tree)
     return refuse(string.format("too short: %d of %d bytes", length, HEADER_LEN))
   end
   local version = packet(2, 1):uint()
-  if version ~= VERSION then
+  if not KINDS_OF[version] then
     tree:add(fields["paxos.version"], packet(2, 1))
     return refuse(string.format("version %d, not %d", version, VERSION))
   end
@@ -262,7 +271,7 @@ local function show_packet(packet, tree)
   end
   local sender = (LETTERS[role] or "?") .. header["paxos.id"]:uint()
   tree:add(fields["paxos.sender"], packet(6, 4), sender)
-  local kind = KINDS[number]
+  local kind = KINDS_OF[version][number]
   if not kind then return refuse("unknown kind " .. number) end
   local line = sender .. " " .. kind.name
   tree:append_text(": " .. line)

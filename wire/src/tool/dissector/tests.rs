@@ -269,3 +269,19 @@ fn no_bytes_make_an_error_in_the_dissector() {
     let Some(tshark) = Tshark::new(&datagrams) else { return };
     assert!(tshark.run(&["-V"]).contains("Paxos"));
 }
+
+#[test]
+fn packets_of_version_5_and_converted_entries_are_dissected() {
+    let mut packets: Vec<_> =
+        crate::tool::version5::tests::examples().into_iter().map(|(_, bytes)| bytes).collect();
+    let mut converted = packets.iter().find(|packet| packet[3] == crate::Kind::Repair as u8).unwrap().clone();
+    converted[2] = crate::VERSION;
+    crate::converted::convert(&mut converted[crate::BATCH_AT..]).unwrap();
+    assert_eq!(walk(&converted).last().unwrap().title, "entry 1");
+    packets.push(converted);
+    let Some(tshark) = Tshark::new(&packets) else { return };
+    let lines = tshark.lines();
+    assert!(lines.iter().all(|line| !line.contains("malformed")), "{lines:#?}");
+    assert_eq!(lines.iter().filter(|line| line.contains("C1#0 6 B, C2#5 3 B")).count(), 3, "{lines:#?}");
+    assert!(tshark.run(&["-V"]).contains("address: 127.0.0.1"));
+}

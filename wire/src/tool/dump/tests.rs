@@ -116,6 +116,7 @@ fn columns_grow_to_the_widest_address_and_times_may_run_backwards() {
         bytes: packet(0),
         truncated: None,
         note: Note::default(),
+        translated: Default::default(),
     };
     for (time_ns, source) in [(0, "10.0.0.1:1"), (-2_000, "192.168.100.100:65535"), (9_000, "10.0.0.1:1")] {
         datagram.source = source.parse().expect("an address");
@@ -206,7 +207,7 @@ fn captures_are_merged_by_time_and_each_keeps_its_own_order() {
     let second = at(at(at(file(), 20, 4), 5, 5), 40, 6).bytes;
     let (lines, summary, errors) = dumped_with(&[&first, &second], &DumpOptions::default());
     let told: Vec<_> =
-        lines.lines().map(|line| (&line[..10], line.split_once("start ").map(|(_, s)| &s[15..16]))).collect();
+        lines.lines().map(|line| (&line[..10], line.split_once("level ").map(|(_, s)| &s[..1]))).collect();
     let expected = [
         ("0.000000", "7"),
         ("0.000010", "4"),

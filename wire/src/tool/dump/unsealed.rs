@@ -4,24 +4,28 @@ use super::{DatagramStream, StreamItem};
 use crate::Keys;
 use crate::sealing::Opener;
 use crate::tool::capture::{CapturedDatagram, SkippedFrames};
+use crate::tool::version5;
 
 /// A stream whose sealed packets are replaced by what they would be without a key. Those that
 /// cannot be opened stay sealed.
 pub struct Unsealed<S> {
     stream: S,
     opener: Opener,
+    keys: Keys,
 }
 
 impl<S> Unsealed<S> {
     pub fn new(stream: S, keys: Keys) -> Unsealed<S> {
-        Unsealed { stream, opener: Opener::new(keys) }
+        Unsealed { stream, opener: Opener::new(keys.clone()), keys }
     }
 }
 
 impl<S: DatagramStream> DatagramStream for Unsealed<S> {
     fn next(&mut self, spare: &mut Vec<u8>) -> StreamItem {
         match self.stream.next(spare) {
-            StreamItem::Datagram(datagram) => StreamItem::Datagram(unsealed(&mut self.opener, datagram)),
+            StreamItem::Datagram(datagram) => {
+                StreamItem::Datagram(unsealed(&mut self.opener, &self.keys, datagram))
+            }
             other => other,
         }
     }
@@ -43,8 +47,13 @@ impl DatagramStream for Box<dyn DatagramStream + '_> {
 
 /// Opens the packets of a datagram. If the datagram was cut, its last packet stays sealed, because
 /// its proof is missing.
-fn unsealed(opener: &mut Opener, datagram: CapturedDatagram) -> CapturedDatagram {
+fn unsealed(opener: &mut Opener, keys: &Keys, datagram: CapturedDatagram) -> CapturedDatagram {
     let mut bytes = Vec::with_capacity(datagram.bytes.len());
-    opener.unseal(&datagram.bytes, &mut bytes);
+    for packet in crate::split(&datagram.bytes) {
+        match version5::unseal(packet, keys) {
+            Some(opened) => bytes.extend(opened),
+            None => opener.unseal(packet, &mut bytes),
+        }
+    }
     CapturedDatagram { bytes, ..datagram }
 }

@@ -4,9 +4,11 @@
 
 use crate::SessionStatus;
 use crate::address::address_of;
+use crate::converted::{SHORT, ShortHeader, is_converted};
 use crate::header::MAGIC_ENCRYPTED;
 use crate::layout::Declared;
 use crate::layout::{Field, Form, Parts, Struct, Tail, TailContent};
+use crate::tool::version5;
 use crate::{Ballot, HEADER_LEN, Header, Kind, Role, flags};
 use zerocopy::FromBytes;
 
@@ -70,7 +72,8 @@ impl<'a> Walker<'a> {
     fn packet(&mut self) -> Option<()> {
         let header = self.take("header".into(), &Header::LAYOUT)?;
         let kind = Kind::from_wire(number(field(&Header::LAYOUT, header, "kind")?) as u8)?;
-        let Parts { body, tails } = kind.parts();
+        let is_old = field(&Header::LAYOUT, header, "version")? == [version5::VERSION];
+        let Parts { body, tails } = if is_old { version5::parts(kind)? } else { kind.parts() };
         let body = (body, self.take(kind.name().into(), body)?);
         tails.iter().try_for_each(|tail| self.tail(tail, body))
     }
@@ -90,9 +93,11 @@ impl<'a> Walker<'a> {
             if self.at == self.packet.len() && counted_by.is_none() {
                 break;
             }
+            let is_short = then_bytes.is_some() && is_converted(&self.packet[self.at..]);
+            let of = if is_short { &ShortHeader::LAYOUT } else { of };
             let record = self.take(format!("{} {index}", tail.name), of)?;
             if let Some(name) = then_bytes {
-                let length = number(field(of, record, name)?) as usize;
+                let length = usize::from(number(field(of, record, name)?) as u16 & !SHORT);
                 let mut bytes = Vec::new();
                 self.piece(&mut bytes, "bytes".into(), Form::Bytes, self.at, length)?;
                 self.at += length;
@@ -170,6 +175,7 @@ pub(crate) fn value(form: Form, bytes: &[u8]) -> String {
             SessionStatus::ALL.into_iter().find(|s| *s as u64 == number(bytes)).map(SessionStatus::name),
         ),
         Form::Flags => words(number(bytes) as u8),
+        Form::Address if bytes.len() == 4 => core::net::Ipv4Addr::from(number(bytes) as u32).to_string(),
         Form::Address => {
             bytes.try_into().map_or_else(|_| String::new(), |field| address_of(field).to_string())
         }

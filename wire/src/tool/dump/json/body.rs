@@ -5,8 +5,8 @@ use crate::layout::{Declared, Form, Parts, Struct, Tail, TailContent};
 use crate::status::state;
 use crate::tool::dump::walk::{number, value};
 use crate::{
-    AckRecord, BEYOND_BITS, Ballot, BallotField, Batch, Body, Heard, Listener, Packet, ProcessStatus,
-    Purpose, Role,
+    AckRecord, BEYOND_BITS, Ballot, BallotField, Batch, Body, FoundingMember, Heard, Listener, Packet,
+    ProcessStatus, Purpose, Role,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromBytes, IntoBytes};
@@ -49,6 +49,13 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             fields(object, declared, bytes, &["address", "port"]);
             object.quoted("to", body.to());
             tail(object, &tails[0], ranges.as_bytes());
+        }
+        Body::NewLog(_, members) => {
+            fields(object, declared, bytes, &[]);
+            object.objects("members", members, |object, one| {
+                object.number("acceptor", one.id); // its name in release 0.1.0
+                fields(object, &FoundingMember::LAYOUT, one.as_bytes(), &[]);
+            });
         }
         Body::ProcessStatus(body) => status(object, body),
         Body::Probe(body, filling) => {
