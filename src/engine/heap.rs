@@ -1,7 +1,9 @@
 //! Memory from the system.
 
-use std::fs;
-use std::path::Path;
+mod cgroup;
+
+use cgroup::{ControlGroup, number_after};
+use std::fs::File;
 
 /// Makes the allocator take every block of 128 KiB or more from the system, and return it when it
 /// is freed. Benchmarks that drop processes need that, or later rounds would find their memory ready.
@@ -48,15 +50,35 @@ pub fn touch(bytes: &mut [u8]) {
 /// of its control groups.
 pub fn most() -> usize {
     let host = rustix::system::sysinfo();
-    let host = (host.totalram as usize).saturating_mul(host.mem_unit as usize);
-    // Version 2 has a line like `0::/system.slice/x.service`. Otherwise only the host counts.
-    let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    let group = groups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
-    let limits = Path::new(group).ancestors().filter_map(|group| {
-        let limit = fs::read_to_string(Path::new("/sys/fs/cgroup").join(group).join("memory.max")).ok()?;
-        limit.trim().parse().ok() // it may also be `max`
-    });
-    limits.fold(host, usize::min)
+    let groups = ControlGroup::of_this_process();
+    let limits = groups.iter().filter_map(ControlGroup::limit);
+    limits.fold(host.totalram.saturating_mul(host.mem_unit.into()), u64::min) as usize
+}
+
+/// Measures how much more memory this process can get. Measuring does not allocate.
+pub struct MemoryGauge {
+    /// `/proc/meminfo`, unless it is hidden, as by `ProcSubset=pid` of systemd.
+    meminfo: Option<File>,
+    groups: Vec<ControlGroup>,
+}
+
+impl MemoryGauge {
+    pub fn open() -> MemoryGauge {
+        MemoryGauge { meminfo: File::open("/proc/meminfo").ok(), groups: ControlGroup::of_this_process() }
+    }
+
+    /// In bytes: the least that the host or a control group has left.
+    pub fn available(&self) -> u64 {
+        let host = match self.meminfo.as_ref().and_then(|file| number_after(file, "MemAvailable:")) {
+            Some(kib) => kib << 10,
+            // Too little, because the kernel would give up its page cache as well.
+            None => {
+                let host = rustix::system::sysinfo();
+                (host.freeram + host.bufferram).saturating_mul(host.mem_unit.into())
+            }
+        };
+        self.groups.iter().filter_map(ControlGroup::available).fold(host, u64::min)
+    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! nanoseconds.
 
 use super::clock::nanos;
+use super::heap::MemoryGauge;
 use super::stats::Stats;
 use crate::conf::Conf;
 use hdrhistogram::Histogram;
@@ -32,8 +33,8 @@ pub struct Reporter {
     output_bytes: u64,
     /// `/proc/self/statm`, where it exists.
     statm: Option<File>,
-    /// `/proc/meminfo`, where it exists. Only for an acceptor.
-    meminfo: Option<File>,
+    /// Only for an acceptor without a disk.
+    gauge: Option<MemoryGauge>,
     /// The directory of its log.
     disk: Option<File>,
     page: u64,
@@ -61,7 +62,7 @@ impl Reporter {
             dropped: (0, None),
             output_bytes: 0,
             statm: File::open("/proc/self/statm").ok(),
-            meminfo: File::open("/proc/meminfo").ok().filter(|_| role == Role::Acceptor),
+            gauge: (role == Role::Acceptor && disk.is_none()).then(MemoryGauge::open),
             disk: disk.and_then(|directory| File::open(directory).ok()),
             page: rustix::param::page_size() as u64,
         }
@@ -122,12 +123,7 @@ impl Reporter {
         if let Some(directory) = &self.disk {
             return rustix::fs::fstatvfs(directory).map_or(0, |disk| disk.f_bavail * disk.f_frsize);
         }
-        let mut text = [0; 256];
-        let read = self.meminfo.as_ref().and_then(|file| file.read_at(&mut text, 0).ok()).unwrap_or(0);
-        let lines = std::str::from_utf8(&text[..read]).unwrap_or_default().lines();
-        let available = lines.into_iter().find_map(|line| line.strip_prefix("MemAvailable:"));
-        let memory = available.and_then(|line| line.trim().strip_suffix(" kB")?.parse::<u64>().ok());
-        memory.map_or(0, |kib| kib << 10)
+        self.gauge.as_ref().map_or(0, MemoryGauge::available)
     }
 
     /// Resident memory in bytes, or 0 where the system does not say.
