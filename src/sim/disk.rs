@@ -39,8 +39,10 @@ pub struct Disk {
     unsynced: Vec<Overwritten>,
     /// What stood where something was written and not synced.
     before: Vec<u8>,
-    /// Segments below are deleted after the next sync, if the process lives until then.
-    doomed: u64,
+    /// Segments whose deletion a crash may still interrupt. Nobody can read them any more.
+    deleted: BTreeMap<u64, Vec<u8>>,
+    /// For how many segments deletions have made space, although the disk is `full`.
+    freed: usize,
     /// What was made durable since this was last asked.
     synced: Vec<Synced>,
     /// What was synced last and is not zeros: those cut off what was torn.
@@ -66,7 +68,8 @@ impl Disk {
             segments: BTreeMap::new(),
             unsynced: Vec::new(),
             before: Vec::new(),
-            doomed: 0,
+            deleted: BTreeMap::new(),
+            freed: 0,
             synced: Vec::new(),
             newest: None,
             full: false,
@@ -86,7 +89,7 @@ impl Disk {
     /// there to the end of the segment. A frame may be readable though only a part of it was written.
     pub fn take_synced(&mut self, mut each: impl FnMut(Synced, &[u8])) {
         for synced in self.synced.drain(..) {
-            if let Some(bytes) = self.segments.get(&synced.segment) {
+            if let Some(bytes) = self.segments.get(&synced.segment).or(self.deleted.get(&synced.segment)) {
                 each(synced, &bytes[synced.at as usize..]);
             }
         }
@@ -100,9 +103,17 @@ impl Disk {
     /// The process that wrote to it ends. The next one looks at the disk and not at what the system
     /// still remembers of it, as the engine does: what failed to be written is not there.
     pub fn forget_failed(&mut self) {
-        (self.dies_before_sync, self.doomed) = (false, 0);
+        self.dies_before_sync = false;
         if self.unsynced.iter().any(|overwritten| overwritten.forgotten) {
             self.undo(|_| false);
+        }
+    }
+
+    /// The process ends while it deletes segments, the lowest first. It got to none, some or all.
+    pub fn interrupt_deletion(&mut self, chance: &mut Chance) {
+        if !self.deleted.is_empty() {
+            let gone = chance.below(self.deleted.len() as u64 + 1) as usize;
+            self.segments.extend(core::mem::take(&mut self.deleted).into_iter().skip(gone));
         }
     }
 
@@ -209,16 +220,17 @@ impl Medium for Disk {
     }
 
     fn prepare(&mut self, segment: u64) -> bool {
-        self.segments.contains_key(&segment) || !self.full
+        self.segments.contains_key(&segment) || !self.full || self.freed > 0
     }
 
     fn create(&mut self, segment: u64) -> io::Result<bool> {
         if self.segments.contains_key(&segment) {
             return Ok(true);
         }
-        if self.full {
+        if self.full && self.freed == 0 {
             return Ok(false);
         }
+        self.freed = self.freed.saturating_sub(1);
         self.segments.insert(segment, vec![0; self.segment_len as usize]);
         Ok(true)
     }
@@ -266,14 +278,16 @@ impl Medium for Disk {
         if self.unsynced.is_empty() {
             self.before.clear();
         }
-        if self.doomed > 0 {
-            self.segments = self.segments.split_off(&core::mem::take(&mut self.doomed));
-        }
+        self.deleted.pop_first(); // time passes
         Ok(())
     }
 
     fn delete(&mut self, below: u64) {
-        self.doomed = below;
+        let kept = self.segments.split_off(&below);
+        if self.full {
+            self.freed += self.segments.len();
+        }
+        self.deleted.append(&mut core::mem::replace(&mut self.segments, kept));
     }
 
     fn set_aside(&mut self, below: u64) -> io::Result<()> {
@@ -286,6 +300,21 @@ impl Medium for Disk {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn deleted_segments_are_gone_at_once_and_a_crash_brings_back_only_the_last_ones() {
+        let mut outcomes = std::collections::BTreeSet::new();
+        for seed in 0..20 {
+            let mut disk = Disk::new(4096);
+            (1..=3).for_each(|segment| assert!(disk.create(segment).unwrap()));
+            disk.full = true;
+            disk.delete(3);
+            assert!(disk.read(2).is_err() && disk.prepare(4));
+            disk.interrupt_deletion(&mut Chance::new(seed));
+            outcomes.insert(disk.segments().unwrap());
+        }
+        assert_eq!(Vec::from_iter(outcomes), [&[1, 2, 3][..], &[2, 3], &[3]]);
+    }
 
     /// A disk with one segment of eight sectors, the first of which holds ones, durably.
     fn disk() -> Disk {

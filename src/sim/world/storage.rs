@@ -128,6 +128,7 @@ impl World {
 
     /// Takes back the disk of an acceptor that ended.
     pub(super) fn shelve(&mut self, me: ProcessId, mut disk: Disk, power_lost: bool) {
+        disk.interrupt_deletion(&mut self.chance);
         disk.forget_failed();
         if power_lost {
             disk.lose_power(&mut self.chance);
