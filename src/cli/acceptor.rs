@@ -10,6 +10,7 @@ use crate::journal::Owner;
 use crate::protocol::acceptor::Acceptor;
 use crate::protocol::safety::memory::Memory;
 use clap::Args;
+use paxos_engine::disk::markers;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
@@ -29,7 +30,7 @@ pub struct AcceptorArgs {
 
 pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
     let RoleArgs { id, conf: ref path, .. } = args.role;
-    let conf = load(path)?;
+    let mut conf = load(path)?;
     if !conf.is_acceptor(id) {
         return Err(CommandError::configuration(not_an_acceptor(id, &conf)));
     }
@@ -50,13 +51,23 @@ pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
             })?)
         }
     };
+    let directory = journal.as_ref().map(|journal| journal.medium.directory());
+    if directory.is_some_and(markers::is_converted) && !conf.has_line("keep") {
+        log::info!(target: "paxos", "this log began with release 0.1.0, and is not trimmed until you write `keep`");
+        conf.keep = u64::MAX;
+    }
+    // Only warnings: an acceptor that is short of space must start, so that it can trim.
+    for (_, shortage) in check::space::shortages(&conf, directory) {
+        log::warn!(target: "paxos", "{shortage}");
+    }
     if conf.reserve > 0 {
         let start = Instant::now();
         memory.reserve(conf.reserve);
         let ms = start.elapsed().as_millis();
         log::info!(target: "paxos", "reserved {} of memory in {ms} ms", size_text(conf.reserve));
     }
-    let (mut reactor, setup) = Reactor::open(Role::Acceptor, id, &conf, journal, ReactorOwner::Program)?;
+    let (mut reactor, mut setup) = Reactor::open(Role::Acceptor, id, &conf, journal, ReactorOwner::Program)?;
+    setup.sizes.keep_converted = !conf.has_line("keep");
     let mut acceptor = Acceptor::remembering(setup, memory);
     roles::exit_code(roles::run(&args.role, &mut reactor, &mut acceptor, |_, _| NextTurn::Whenever)?)
 }

@@ -11,6 +11,7 @@ use crate::finding::{self, Finding, Findings, Severity};
 use crate::journal::{LogFault, LogPosition, LogRecord, OpenError, ScanReport, SegmentSource, scan};
 use anstream::AutoStream;
 use clap::Subcommand;
+use paxos_engine::disk::conversion::is_half_installed;
 use serde_json::{Value, json};
 use std::io::{self, BufWriter, ErrorKind, Write};
 use std::mem::discriminant;
@@ -66,6 +67,12 @@ fn scan_log(dir: &Path, each: Each<'_>) -> Result<ScanReport, OpenError> {
     let mut segments = Segments::of(dir);
     if segments.segments()?.is_empty() {
         return Err(io::Error::new(ErrorKind::NotFound, "no file of it").into());
+    }
+    segments.check_format()?;
+    if is_half_installed(dir)? {
+        let advice =
+            "the conversion from release 0.1.0 is not finished; start the acceptor, which finishes it";
+        return Err(io::Error::other(advice).into());
     }
     Ok(scan(&mut segments, None, each)?.0)
 }
@@ -127,6 +134,7 @@ fn json(report: &ScanReport, findings: &[Finding]) -> Value {
     json!({
         "acceptor": report.owner.map(|owner| owner.acceptor),
         "cluster": report.owner.map(|owner| format!("{:08x}", owner.cluster)),
+        "format": report.format,
         "segments": report.segments,
         "frames": report.frames,
         "records": report.records,

@@ -1,9 +1,12 @@
 //! `paxos check`: prints a configuration, and checks whether this host can run a process with it.
 
+pub mod space;
+
 use super::error::{CommandError, ExitStatus};
-use super::{load, print};
+use super::{complain, load, print};
 use crate::conf::{Conf, size_text};
 use crate::engine::{files, heap, interface};
+use crate::finding::Severity;
 use std::path::Path;
 use std::process::ExitCode;
 use wire::Keys;
@@ -13,7 +16,14 @@ pub fn run(path: &Path) -> Result<ExitCode, CommandError> {
     let conf = load(path)?;
     print(conf.to_string().as_bytes())?;
     let place = conf.path.display();
-    let problems: Vec<String> = problems(&conf).into_iter().map(|what| format!("{place}: {what}")).collect();
+    let mut problems = problems(&conf);
+    for (severity, what) in shortages(&conf) {
+        match severity {
+            Severity::Problem => problems.push(what),
+            Severity::Warning => complain(&format!("{place}: warning: {what}")),
+        }
+    }
+    let problems: Vec<String> = problems.into_iter().map(|what| format!("{place}: {what}")).collect();
     if problems.is_empty() {
         return Ok(ExitCode::SUCCESS);
     }
@@ -39,6 +49,20 @@ fn problems(conf: &Conf) -> Vec<String> {
     }
     problems.extend(unaffordable(conf.reserve).map(|what| format!("`reserve`: {what}")));
     problems
+}
+
+/// What the acceptors of this host lack. They are those whose directories exist, or else the first.
+fn shortages(conf: &Conf) -> Vec<(Severity, String)> {
+    let all: Vec<_> = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).collect();
+    let here: Vec<_> = all.iter().filter(|directory| directory.exists()).collect();
+    if here.is_empty() {
+        return space::shortages(conf, all.first().map(AsRef::as_ref));
+    }
+    let mut found: Vec<_> =
+        here.iter().flat_map(|directory| space::shortages(conf, Some(directory))).collect();
+    found.sort();
+    found.dedup();
+    found
 }
 
 /// Why this host cannot reserve so many bytes, if it cannot.

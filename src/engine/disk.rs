@@ -1,6 +1,10 @@
 //! An acceptor's disk: the files that hold its journal.
 
+pub mod conversion;
+pub mod device;
 pub(crate) mod direct_file;
 pub mod files;
+pub mod markers;
 pub mod segment_allocator;
+mod segment_deleter;
 pub mod storage;

@@ -5,11 +5,11 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use super::index::LogIndex;
-use super::medium::Medium;
+use super::medium::{Features, Medium};
 use super::reading::OldBatches;
-use super::segment::SegmentHeader;
+use super::segment::{LEVEL_2, SegmentHeader};
 use super::summary::{Summary, summary_max};
-use super::{Frame, LogPosition, Owner, SECTOR};
+use super::{FORMAT_EXTENDED, Frame, LogPosition, Owner, SECTOR};
 use crate::limits::SEGMENT_RESERVE;
 use crate::pure_std::io;
 use zerocopy::IntoBytes;
@@ -21,6 +21,10 @@ pub struct Journal<M> {
     pub(super) owner: Owner,
     /// The number that this use of the directory drew.
     pub epoch: u64,
+    /// The format of new segments.
+    pub(super) format: u32,
+    /// What the medium was told to [require](Medium::require) since the log was opened.
+    pub(super) features: Features,
     pub(super) segment: u64,
     /// The length of the segment, in bytes.
     pub(super) length: u64,
@@ -59,11 +63,14 @@ impl<M: Medium> Journal<M> {
     }
 
     pub(super) fn append(&mut self, frame: &mut Frame) -> io::Result<()> {
-        let length = frame.length() as u64;
-        if length > self.length - self.at {
+        self.require(frame.features())?;
+        let reserved = if frame.trims().is_some() { 0 } else { trim_reserve(self.length) };
+        if self.end_of(frame) + reserved > self.length {
             self.next_segment()?;
-            assert!(length <= self.length - self.at, "a turn brings less than a segment holds");
+            assert!(self.end_of(frame) <= self.length, "a turn brings less than a segment holds");
         }
+        let length = self.end_of(frame) - self.at;
+        frame.fill(length);
         let place = LogPosition { segment: self.segment, offset: self.at };
         self.index.add(place, length, frame.contents());
         // What a segment says of promises and the membership, the frame says again.
@@ -80,12 +87,30 @@ impl<M: Medium> Journal<M> {
         self.at += length;
         self.number += 1;
         self.chain = chain;
-        if let Some(needed) = needed
-            && self.index.trim(needed)
-        {
-            self.medium.delete(needed);
+        if let Some(needed) = needed {
+            self.delete_below(needed);
         }
         Ok(())
+    }
+
+    pub(super) fn require(&mut self, more: Features) -> io::Result<()> {
+        let features = self.features.with(more);
+        if features != self.features {
+            self.medium.require(features)?;
+            (self.features, self.format) = (features, FORMAT_EXTENDED);
+        }
+        Ok(())
+    }
+
+    /// Where the frame after this one would begin.
+    fn end_of(&self, frame: &Frame) -> u64 {
+        (self.at + frame.length() as u64).next_multiple_of(self.medium.physical_sector())
+    }
+
+    pub(super) fn delete_below(&mut self, segment: u64) {
+        if self.index.trim(segment) {
+            self.medium.delete(segment);
+        }
     }
 
     /// Continues in the next segment.
@@ -103,19 +128,48 @@ impl<M: Medium> Journal<M> {
         let length = self.medium.segment_len();
         let mut summary = self.summary.frame(segment, &self.index);
         summary = summary.filter(|frame| frame.length() as u64 <= summary_max(length));
-        let taken = summary.as_ref().map_or(0, |frame| frame.length() as u64);
+        let sector = self.medium.physical_sector() as usize;
+        let used = SECTOR + summary.as_ref().map_or(0, Frame::length);
+        let taken = (used.next_multiple_of(sector) - SECTOR) as u64;
         let (place, next) = ((segment, length), (self.number, self.chain));
         let header = SegmentHeader::new(self.owner, self.epoch, place, next, taken);
-        self.medium.write(segment, 0, header.as_bytes())?;
-        self.medium.sync(segment)?;
-        if let Some(frame) = &mut summary {
-            self.medium.write(segment, SECTOR as u64, frame.finish(self.epoch, 0, 0).0)?;
-            self.medium.sync(segment)?;
+        let flags = if self.features.level_2 { LEVEL_2 } else { 0 };
+        let header = SegmentHeader { flags: flags.into(), ..header }.in_format(self.format);
+        let mut bytes = header.as_bytes().to_vec();
+        bytes.resize(sector, 0);
+        self.write_durably(segment, 0, &bytes)?;
+        if taken > 0 {
+            let mut frame = summary.unwrap_or_else(|| Frame::with_capacity(0));
+            frame.fill(taken);
+            bytes.truncate(SECTOR);
+            bytes.extend_from_slice(frame.finish(self.epoch, 0, 0).0);
+            // A large sector holds the header and the start of the summary. It is written again
+            // while the segment has nothing else that could be lost with it.
+            let (shared, rest) = bytes.split_at(sector);
+            if sector > SECTOR {
+                self.write_durably(segment, 0, shared)?;
+            }
+            if !rest.is_empty() {
+                self.write_durably(segment, sector as u64, rest)?;
+            }
         }
         (self.segment, self.length, self.at) = (segment, length, SECTOR as u64 + taken);
         self.index.begin(segment);
         self.medium.prepare(segment + 1);
         Ok(())
+    }
+
+    fn write_durably(&mut self, segment: u64, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.medium.write(segment, offset, bytes)?;
+        self.medium.sync(segment)
+    }
+
+    /// Returns whether the next segment exists. Waits for it if this one is nearly used up: a disk
+    /// that is slow to make a segment is not full.
+    fn has_next_segment(&mut self) -> bool {
+        let (next, is_urgent) = (self.segment + 1, self.length - self.at < 3 * reserve(self.length));
+        self.medium.prepare(next)
+            || is_urgent && !self.medium.is_full() && self.medium.create(next).unwrap_or(false)
     }
 
     /// Returns how long a frame with accepted records may be, in bytes. [`Journal::commit`] takes
@@ -125,7 +179,7 @@ impl<M: Medium> Journal<M> {
         if self.failed.is_some() {
             return 0;
         }
-        let fresh = match self.medium.prepare(self.segment + 1) {
+        let fresh = match self.has_next_segment() {
             true => self.medium.segment_len() - SECTOR as u64 - summary_max(self.medium.segment_len()),
             false => 0,
         };
@@ -134,13 +188,19 @@ impl<M: Medium> Journal<M> {
 
     /// Bytes of the log until now, also of what was deleted.
     pub fn volume(&self) -> u64 {
-        self.segment * self.medium.segment_len() + self.at
+        self.segment.saturating_mul(self.medium.segment_len()).saturating_add(self.at)
     }
 
     /// Ends the journal. Everything committed is durable.
     pub fn into_medium(self) -> M {
         self.medium
     }
+}
+
+/// The part of the [`reserve`] that promises leave to a frame that trims the log, in bytes: 64 KiB
+/// of 64 MiB. So a full disk can be freed however long it has been full.
+fn trim_reserve(segment: u64) -> u64 {
+    reserve(segment) / 64 / SECTOR as u64 * SECTOR as u64
 }
 
 /// The part of a segment that accepted records leave to promises, in bytes.

@@ -2,12 +2,13 @@
 
 use super::aligned::Aligned;
 use super::index::{Contents, IndexBlock};
+use super::medium::Features;
 use super::record::{
-    DECIDED, LogCheckpoint, LogMembership, LogRecord, PlaceBody, RecordHeader, RecordKind, TRIMS, padded,
-    parse,
+    DECIDED, LogCheckpoint, LogMembership, LogRecord, PlaceBody, RECORD_LEN, RawRecord, RecordHeader,
+    RecordKind, TRIMS, padded, parse, split,
 };
 use super::summary::Summary;
-use super::{LogPosition, SECTOR};
+use super::{LogPosition, NUMBER_MAX, SECTOR};
 use wire::{Ballot, Batch};
 use zerocopy::byteorder::big_endian::{U32, U64};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -43,7 +44,9 @@ pub struct FrameHeader {
     /// The number of sectors after the first that are zeros but for at most one byte, before the
     /// checks are filled in.
     pub blank: U32,
-    pub reserved: [u8; 12],
+    /// How many of the records, at the end, only fill the last physical sector.
+    pub fillers: U32,
+    pub reserved: [u8; 8],
     /// The check of the rest of the header, seeded with the epoch.
     pub check: U64,
 }
@@ -67,6 +70,8 @@ pub struct Frame {
     /// Space for the header, then the records. Their checks are still missing.
     bytes: Aligned,
     records: u32,
+    fillers: u32,
+    features: Features,
     wanted: bool,
     contents: Contents,
     /// What the records say apart from batches.
@@ -92,6 +97,8 @@ impl Frame {
         Frame {
             bytes,
             records: 0,
+            fillers: 0,
+            features: Features::default(),
             wanted: false,
             contents: Contents::default(),
             summary: Summary::default(),
@@ -131,10 +138,20 @@ impl Frame {
     }
 
     pub fn accepted(&mut self, instance: u64, ballot: Ballot, decided: bool, batch: Batch<'_>) {
+        self.features = self.features.with(Features::of(batch));
+        self.vote(instance, ballot, decided, batch.as_bytes());
+    }
+
+    /// Copies a [`LogRecord::Damaged`] from another log.
+    pub(super) fn damaged(&mut self, instance: u64, ballot: Ballot, decided: bool) {
+        self.vote(instance, ballot, decided, b"damaged"); // too short for a batch
+    }
+
+    fn vote(&mut self, instance: u64, ballot: Ballot, decided: bool, batch: &[u8]) {
         self.contents.add(instance, decided);
         self.summary.take(&LogRecord::Promised { ballot });
         let flags = if decided { DECIDED } else { 0 };
-        self.push(RecordKind::Accepted, flags, instance, ballot, batch.as_bytes());
+        self.push(RecordKind::Accepted, flags, instance, ballot, batch);
     }
 
     pub fn decided(&mut self, until: u64) {
@@ -170,6 +187,22 @@ impl Frame {
     /// What a segment holds.
     pub(super) fn index(&mut self, segment: u64, blocks: &[IndexBlock]) {
         self.push(RecordKind::Index, 0, segment, Ballot::ZERO, blocks.as_bytes());
+    }
+
+    /// Extends the frame to `length` bytes, a multiple of [`SECTOR`]. No record may follow.
+    ///
+    /// Release 0.2.0 accepts less than one [`SECTOR`] of plain padding, so this adds records.
+    pub(super) fn fill(&mut self, length: u64) {
+        let is_short = (self.length() as u64) < length;
+        while is_short && (self.bytes.len() + RECORD_LEN) as u64 <= length {
+            self.bytes.extend_from_slice(RecordHeader::filler().as_bytes());
+            self.fillers += 1;
+        }
+    }
+
+    /// What a program must know to read its batches.
+    pub(super) fn features(&self) -> Features {
+        self.features
     }
 
     /// Which instances it accepts.
@@ -219,6 +252,7 @@ impl Frame {
     pub fn clear(&mut self) {
         self.bytes.truncate(FRAME_LEN);
         (self.records, self.wanted, self.trimmed) = (0, false, None);
+        (self.fillers, self.features) = (0, Features::default());
         self.contents = Contents::default();
         self.summary.clear();
     }
@@ -235,10 +269,11 @@ impl Frame {
             number: number.into(),
             chain: chain.into(),
             used: (used as u32).into(),
-            records: self.records.into(),
+            records: (self.records + self.fillers).into(),
             blank: (self.bytes[SECTOR..].chunks(SECTOR).filter(|sector| !holds(2, sector)).count() as u32)
                 .into(),
-            reserved: [0; 12],
+            fillers: self.fillers.into(),
+            reserved: [0; 8],
             check: 0.into(),
         };
         header.check = header.expected(epoch).into();
@@ -267,6 +302,7 @@ impl FrameHeader {
         let (header, _) = FrameHeader::ref_from_prefix(bytes).ok()?;
         let right = header.magic == FRAME_MAGIC
             && header.epoch.get() == epoch
+            && header.number.get() < NUMBER_MAX
             && header.check.get() == header.expected(epoch);
         right.then_some(header)
     }
@@ -296,21 +332,52 @@ impl FrameHeader {
         bytes: &'a [u8],
         mut each: impl FnMut(usize, LogRecord<'a>),
     ) -> Result<Condition, usize> {
+        self.walk(bytes, |at, raw| {
+            let record = parse(raw)?;
+            let damaged = record.is_damaged();
+            each(at, record);
+            Some(damaged)
+        })
+    }
+
+    /// Like [`FrameHeader::records`], but `read` decodes each record. It returns whether the record
+    /// is a damaged batch, or `None` if the record is lost.
+    pub(super) fn walk<'a>(
+        &self,
+        bytes: &'a [u8],
+        mut read: impl FnMut(usize, &RawRecord<'a>) -> Option<bool>,
+    ) -> Result<Condition, usize> {
         let epoch = self.epoch.get();
         let end = FRAME_LEN + self.used.get() as usize;
         let (mut rest, padding) = (&bytes[FRAME_LEN..end], &bytes[end..self.length.get() as usize]);
         let mut condition = Condition { chain: self.check.get(), bodies: 0, padded: true };
-        for _ in 0..self.records.get() {
+        for _ in self.fillers.get()..self.records.get() {
             let at = end - rest.len();
-            let parsed = parse(rest, epoch, condition.chain).ok_or(at)?;
-            (condition.chain, rest) = (parsed.check, parsed.rest);
-            condition.bodies += u32::from(matches!(parsed.record, LogRecord::Damaged { .. }));
-            condition.padded &= parsed.padded;
-            each(at, parsed.record);
+            let raw = split(rest, epoch, condition.chain).ok_or(at)?;
+            condition.bodies += u32::from(read(at, &raw).ok_or(at)?);
+            condition.padded &= raw.padded;
+            (condition.chain, rest) = (raw.header.check.get(), raw.rest);
         }
-        condition.padded &= consists_of(PADDING, padding);
-        if rest.is_empty() { Ok(condition) } else { Err(end - rest.len()) }
+        // Damage to fillers loses nothing, but a frame that lacks some was never durable.
+        let filled = check_fillers(rest, epoch, &mut condition.chain);
+        if rest.len() != self.fillers.get() as usize * RECORD_LEN || !filled && self.torn(bytes) {
+            return Err(end - rest.len());
+        }
+        condition.padded &= filled && consists_of(PADDING, padding);
+        Ok(condition)
     }
+}
+
+/// Advances `chain` over the fillers that `bytes` should hold. Returns whether it does hold them.
+fn check_fillers(bytes: &[u8], epoch: u64, chain: &mut u64) -> bool {
+    let mut filler = RecordHeader { body_check: wire::checksum(epoch, &[]).into(), ..RecordHeader::filler() };
+    let mut whole = true;
+    for found in bytes.chunks(RECORD_LEN) {
+        *chain = filler.expected(*chain);
+        filler.check = (*chain).into();
+        whole &= found == filler.as_bytes();
+    }
+    whole
 }
 
 /// Returns whether the journal began to write a frame in this sector, which was zeros before. A

@@ -99,7 +99,7 @@ pub struct IndexBlock {
 }
 
 impl IndexBlock {
-    fn end(&self) -> u64 {
+    pub(super) fn end(&self) -> u64 {
         u64::from(self.offset.get()) + u64::from(self.length.get())
     }
 }

@@ -3,6 +3,31 @@
 use alloc::vec::Vec;
 
 use crate::pure_std::io;
+use wire::Batch;
+
+/// Kinds of batches that release 0.2.0 would take for damage.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Features {
+    /// Batches of protocol level 2.
+    pub level_2: bool,
+    /// Batches that release 0.1.0 decided: see [`wire::converted`].
+    pub converted: bool,
+}
+
+impl Features {
+    pub(super) fn of(batch: Batch<'_>) -> Features {
+        // An acceptor may have missed the entry that raised the level.
+        let has_digests = || batch.entries().any(|entry| entry.input_digest().is_some());
+        Features {
+            level_2: batch.level() > wire::level::BASE || has_digests(),
+            converted: wire::converted::is_converted(batch.as_bytes()),
+        }
+    }
+
+    pub(super) fn with(self, other: Features) -> Features {
+        Features { level_2: self.level_2 || other.level_2, converted: self.converted || other.converted }
+    }
+}
 
 /// Segments to read. Code that only reads a log gets this, and so cannot write.
 pub trait SegmentSource {
@@ -18,6 +43,24 @@ pub trait SegmentSource {
 pub trait Medium: SegmentSource {
     /// The length of new segments in bytes, a multiple of [`super::SECTOR`].
     fn segment_len(&self) -> u64;
+
+    /// The bytes that the disk writes as one, a multiple of [`super::SECTOR`] that divides
+    /// [`Medium::segment_len`]. The journal begins each write in a new physical sector.
+    fn physical_sector(&self) -> u64 {
+        super::SECTOR as u64
+    }
+
+    /// Returns whether the last attempt to make a segment failed. If not, a segment that is not
+    /// prepared yet is worth waiting for.
+    fn is_full(&self) -> bool {
+        true
+    }
+
+    /// Makes sure, durably and for good, that releases without these features refuse the medium.
+    /// A medium that no other release can open need not do anything.
+    fn require(&mut self, _features: Features) -> io::Result<()> {
+        Ok(())
+    }
 
     /// Returns whether [`Medium::create`] of this segment would succeed at once. If not, begins to
     /// make space in the background. The caller asks in every turn, so this must be cheap.

@@ -20,7 +20,7 @@
 //!
 //! # Damage, or a power cut?
 //!
-//! Each frame begins at a multiple of [`SECTOR`], so the journal never writes a durable byte again.
+//! Each frame begins in a new physical sector, so the journal never writes a durable byte again.
 //! It writes a frame only once the one before is durable. That tells two cases apart:
 //!
 //! - **Damage.** A frame cannot be read, and a later frame is whole. The first one was durable
@@ -56,6 +56,7 @@
 
 pub mod aligned;
 mod append;
+pub mod format2;
 pub mod frame;
 pub mod index;
 pub mod medium;
@@ -69,16 +70,20 @@ pub mod summary;
 
 pub use append::Journal;
 pub use frame::{Frame, FrameHeader};
-pub use medium::{Medium, SegmentSource};
+pub use medium::{Features, Medium, SegmentSource};
 pub use reading::OldBatches;
 pub use record::{LogCheckpoint, LogMembership, LogRecord};
 pub use report::{Damage, LogFault, LogPosition, Loss, OpenError, ScanReport};
 pub use scan::{LogEnd, scan};
+pub use segment::{FORMAT, FORMAT_EXTENDED, format_marker, format_of, is_readable};
 
 use core::fmt;
 
 /// A disk writes this many bytes whole or not at all. Frames begin at multiples of it.
 pub const SECTOR: usize = 512;
+
+/// The numbers of frames are below this, so counting on from a stored one cannot overflow.
+const NUMBER_MAX: u64 = 1 << 63;
 
 /// The acceptor that a log belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,8 +105,18 @@ pub trait Recall {
     fn recall(&mut self, record: LogRecord<'_>);
     /// Forgets all records: some are lost, and nobody can tell which.
     fn forget(&mut self);
-    /// The log is open, and has taken so many bytes in all: see [`Journal::volume`].
-    fn opened(&mut self, _volume: u64) {}
+    /// The log is open.
+    fn opened(&mut self, _log: OpenedLog) {}
+}
+
+/// What is known of a log beside its records.
+#[derive(Clone, Copy, Debug)]
+pub struct OpenedLog {
+    /// See [`Journal::volume`].
+    pub volume: u64,
+    pub segment_len: u64,
+    /// See [`ScanReport::level_2`].
+    pub level_2: bool,
 }
 
 #[cfg(test)]

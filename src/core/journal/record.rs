@@ -5,7 +5,7 @@ use super::index::IndexBlock;
 use core::fmt;
 use wire::{Ballot, BallotField, Batch, LIVES_MAX, Life};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// Stands before the body of each record.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
@@ -162,6 +162,13 @@ pub enum LogRecord<'a> {
     Index { segment: u64, blocks: &'a [IndexBlock] },
 }
 
+impl LogRecord<'_> {
+    /// Whether this is an accepted batch that cannot be read.
+    pub(super) fn is_damaged(&self) -> bool {
+        matches!(self, LogRecord::Damaged { .. })
+    }
+}
+
 impl LogMembership {
     /// Writes the body of a record.
     pub(super) fn body(&self) -> heapless::Vec<u8, { size_of::<MembershipBody>() + LIVES_MAX * 16 }> {
@@ -201,6 +208,12 @@ impl LogMembership {
 }
 
 impl RecordHeader {
+    /// The header of a record that only takes space, without its checks. It says that everything
+    /// below instance 0 is decided, which every release can read.
+    pub(super) fn filler() -> RecordHeader {
+        RecordHeader { kind: RecordKind::Decided as u8, ..RecordHeader::new_zeroed() }
+    }
+
     /// Computes the check of this header from the check before it.
     pub(super) fn expected(&self, chain: u64) -> u64 {
         wire::checksum(chain, &self.as_bytes()[size_of::<U64>()..])
@@ -212,19 +225,19 @@ pub(super) const fn padded(body: usize) -> usize {
     RECORD_LEN + body.next_multiple_of(8)
 }
 
-/// A record that [`parse`] read, and what follows it.
-pub(super) struct Parsed<'a> {
-    pub record: LogRecord<'a>,
-    /// The check of this record. It seeds the next one.
-    pub check: u64,
+/// A record whose header is whole, and what follows it.
+pub(super) struct RawRecord<'a> {
+    pub header: &'a RecordHeader,
+    pub body: &'a [u8],
+    /// Whether the body matches its check.
+    pub whole: bool,
     /// Whether the bytes between the body and the next record are zeros, as they should be.
     pub padded: bool,
     pub rest: &'a [u8],
 }
 
-/// Reads the record at the front of `bytes`. Returns `None` when its header is damaged, or a body
-/// that no other acceptor has.
-pub(super) fn parse(bytes: &[u8], epoch: u64, chain: u64) -> Option<Parsed<'_>> {
+/// Checks the record at the front of `bytes`. Returns `None` when its header is damaged.
+pub(super) fn split(bytes: &[u8], epoch: u64, chain: u64) -> Option<RawRecord<'_>> {
     let (header, rest) = RecordHeader::ref_from_prefix(bytes).ok()?;
     if header.check.get() != header.expected(chain) {
         return None;
@@ -233,10 +246,19 @@ pub(super) fn parse(bytes: &[u8], epoch: u64, chain: u64) -> Option<Parsed<'_>> 
     let (body, rest) = rest.split_at_checked(length)?;
     let (padding, rest) = rest.split_at_checked(padded(length) - RECORD_LEN - length)?;
     let whole = header.body_check.get() == wire::checksum(epoch, body);
+    let padded = padding.iter().all(|byte| *byte == 0);
+    Some(RawRecord { header, body, whole, padded, rest })
+}
+
+/// Reads a record. Returns `None` when it makes no sense, or when a body is damaged that no other
+/// acceptor has.
+pub(super) fn parse<'a>(raw: &RawRecord<'a>) -> Option<LogRecord<'a>> {
+    let RawRecord { header, body, whole, .. } = *raw;
     let (instance, ballot) = (header.instance.get(), header.ballot.get());
+    instance.checked_add(1)?;
     let decided = header.flags & DECIDED != 0;
     let record = match RecordKind::from_log(header.kind)? {
-        RecordKind::Promised | RecordKind::Decided if length > 0 => return None,
+        RecordKind::Promised | RecordKind::Decided if !body.is_empty() => return None,
         RecordKind::Promised => LogRecord::Promised { ballot },
         RecordKind::Accepted => match Batch::parse(body).filter(|_| whole) {
             Some(batch) => LogRecord::Accepted { instance, ballot, decided, batch },
@@ -264,8 +286,7 @@ pub(super) fn parse(bytes: &[u8], epoch: u64, chain: u64) -> Option<Parsed<'_>> 
             LogRecord::Index { segment: instance, blocks }
         }
     };
-    let padded = padding.iter().all(|byte| *byte == 0);
-    Some(Parsed { record, check: header.check.get(), padded, rest })
+    Some(record)
 }
 
 /// One line, in the same words as for packets.

@@ -7,13 +7,13 @@ use alloc::vec::Vec;
 use super::append::Journal;
 use super::frame::{FRAME_LEN, FrameHeader};
 use super::index::LogIndex;
-use super::medium::{Medium, SegmentSource};
+use super::medium::{Features, Medium, SegmentSource};
 use super::reading::OldBatches;
 use super::report::{OpenError, ScanReport};
 use super::scan::{LogEnd, scan_from};
-use super::segment::SegmentHeader;
+use super::segment::{LENGTH_MAX, SegmentHeader};
 use super::summary::Summary;
-use super::{Frame, LogPosition, LogRecord, Owner, Recall, SECTOR};
+use super::{FORMAT, Frame, LogPosition, LogRecord, OpenedLog, Owner, Recall, SECTOR, format2};
 use crate::pure_std::io::{self, ErrorKind};
 
 impl<M: Medium> Journal<M> {
@@ -42,6 +42,8 @@ impl<M: Medium> Journal<M> {
             medium,
             owner,
             epoch: fresh_epoch,
+            format: FORMAT,
+            features: Features::default(),
             segment: 0,
             length: 0,
             at: 0,
@@ -65,6 +67,11 @@ impl<M: Medium> Journal<M> {
             recall(record);
             Ok(())
         })?;
+        if report.format == format2::FORMAT && !report.lost() {
+            return Err(OpenError::Version { found: report.format }); // it must be converted first
+        }
+        journal.format = report.format.max(FORMAT);
+        journal.require(Features { level_2: report.level_2, ..Features::default() })?;
         match end {
             Some(end) if !report.lost() => {
                 journal.resume(end)?;
@@ -73,7 +80,11 @@ impl<M: Medium> Journal<M> {
             }
             _ => journal.begin_anew(report.lost(), memory)?,
         }
-        memory.opened(journal.volume());
+        // The last process may have ended before it had deleted what it trimmed. On a full disk no
+        // later trim would make up for that.
+        journal.delete_below(journal.summary.first_needed_segment().min(journal.segment));
+        let (volume, segment_len) = (journal.volume(), journal.medium.segment_len());
+        memory.opened(OpenedLog { volume, segment_len, level_2: report.level_2 });
         Ok((journal, report))
     }
 
@@ -87,7 +98,10 @@ impl<M: Medium> Journal<M> {
                 && next.epoch == self.epoch
             {
                 next.records(|record| {
-                    if let LogRecord::Index { segment, blocks } = record {
+                    if let LogRecord::Index { segment, blocks } = record
+                        && segment == number
+                        && blocks.iter().all(|block| block.end() <= LENGTH_MAX)
+                    {
                         index.take(segment, blocks);
                         found = true;
                     }
@@ -159,7 +173,7 @@ fn latest_summary(
         let mut from = None;
         summary.records(|record| {
             if let LogRecord::Settled { place, .. } = record {
-                from = Some(place);
+                from = Some(place).filter(|place| place.segment <= *number && place.offset < LENGTH_MAX);
             }
         });
         // A segment of another log may have got between these. The scan says so, if it sees both.
@@ -169,8 +183,8 @@ fn latest_summary(
         let is_there = |from: &LogPosition| (from.segment..*number).all(|n| numbers.contains(&n));
         if let Some(mut from) = from.filter(|from| follows && is_there(from)) {
             let mut frame = [0; FRAME_LEN];
-            medium.read_at(from.segment, from.offset, &mut frame)?;
-            if FrameHeader::begins(&frame, summary.epoch).is_none() {
+            let is_read = is_present(medium.read_at(from.segment, from.offset, &mut frame))?;
+            if !is_read || FrameHeader::begins(&frame, summary.epoch).is_none() {
                 from.offset = 0; // it is damaged: the scan will say what that costs
             }
             summary.records(recall);
@@ -212,12 +226,12 @@ impl<M: Medium> SegmentSource for EndOfLog<'_, M> {
         }
         let header = SegmentHeader::read(&bytes, segment).ok().flatten();
         let skipped = if segment == self.from.segment { self.from.offset } else { 0 };
-        match header.filter(|header| skipped > header.frames_at() as u64) {
+        match header.filter(|header| skipped > header.frames_at() as u64 && skipped < header.length.get()) {
             Some(header) => {
                 let mut whole = vec![0; header.length.get() as usize];
                 whole[..SECTOR].copy_from_slice(&bytes[..SECTOR]);
-                self.medium.read_at(segment, skipped, &mut whole[skipped as usize..])?;
-                Ok(whole)
+                let read = self.medium.read_at(segment, skipped, &mut whole[skipped as usize..]);
+                if is_present(read)? { Ok(whole) } else { self.medium.read(segment) }
             }
             None => self.medium.read(segment),
         }
@@ -242,9 +256,15 @@ impl SegmentSummary {
 /// Reads the header of a segment. `None`: it is missing or not whole. The scan will say what is wrong.
 fn read_header(medium: &mut impl Medium, segment: u64) -> io::Result<Option<SegmentHeader>> {
     let mut bytes = [0; SECTOR];
-    match medium.read_at(segment, 0, &mut bytes) {
-        Ok(()) => Ok(SegmentHeader::read(&bytes, segment).ok().flatten()),
-        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => Ok(None),
+    let is_read = is_present(medium.read_at(segment, 0, &mut bytes))?;
+    Ok(SegmentHeader::read(&bytes, segment).ok().flatten().filter(|_| is_read))
+}
+
+/// Tells bytes that do not exist, which is damage to the log, from a disk that fails.
+fn is_present(read: io::Result<()>) -> io::Result<bool> {
+    match read {
+        Ok(()) => Ok(true),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => Ok(false),
         Err(error) => Err(error),
     }
 }
@@ -255,7 +275,9 @@ fn read_summary(medium: &mut impl Medium, segment: u64, owner: Owner) -> io::Res
         return Ok(None);
     };
     let mut bytes = vec![0; header.frames_at()];
-    medium.read_at(segment, 0, &mut bytes)?;
+    if !is_present(medium.read_at(segment, 0, &mut bytes))? {
+        return Ok(None);
+    }
     let (epoch, first) = (header.epoch.get(), header.first.get());
     Ok(header.summary(&bytes).map(|frame| SegmentSummary { epoch, first, frame: frame.to_vec() }))
 }

@@ -20,6 +20,10 @@ pub struct LogPosition {
 pub struct ScanReport {
     /// The owner of the log. `None`: no header names one, as in a new log.
     pub owner: Option<Owner>,
+    /// The format of the last segment. 0: there is none.
+    pub format: u32,
+    /// Whether the log has ever stored a batch of protocol level 2.
+    pub level_2: bool,
     /// The number that seeds the checks, drawn anew for each use of the directory. 0: none yet.
     pub epoch: u64,
     /// Segments that belong to the log. A segment that was made and not used yet does not count.
@@ -179,6 +183,12 @@ impl fmt::Display for OpenError {
                 f,
                 "this is the memory of {found}, and this is {expected}; name another directory, or go back to \
                  the groups, acceptors and mtu that it was written with"
+            ),
+            OpenError::Version { found } if *found > super::FORMAT_EXTENDED => write!(
+                f,
+                "a newer release wrote this log: it has format {found}, and this program knows formats up to {}; \
+                 nothing was changed, so install the newer release again",
+                super::FORMAT_EXTENDED
             ),
             OpenError::Version { found } => write!(
                 f,

@@ -12,10 +12,10 @@ use alloc::vec::Vec;
 
 use super::frame::{Condition, FrameHeader, begun};
 use super::index::{Contents, LogIndex};
-use super::medium::SegmentSource;
+use super::medium::{Features, SegmentSource};
 use super::report::{Damage, LogFault, LogPosition, Loss, OpenError, ScanReport};
-use super::segment::{OtherVersion, SegmentHeader};
-use super::{LogRecord, Owner, SECTOR};
+use super::segment::{LEVEL_2, OtherVersion, SegmentHeader};
+use super::{LogRecord, Owner, SECTOR, format2};
 use crate::pure_std::io;
 use alloc::collections::BTreeMap;
 use core::ops::Range;
@@ -143,7 +143,7 @@ impl<S: SegmentSource> Scan<'_, S> {
     fn run(&mut self) -> Result<Option<LogEnd>, OpenError> {
         let Some(mut cursor) = self.first()? else { return Ok(None) };
         loop {
-            let look = cursor.look(self.report.epoch);
+            let look = cursor.look(self.report.epoch, self.report.format);
             if let Candidate::Frame(condition, length) = look
                 && condition.bodies == 0
             {
@@ -197,7 +197,8 @@ impl<S: SegmentSource> Scan<'_, S> {
                 (header.frames_at(), header.first.get(), header.chain.get());
             let from = self.from.offset as usize;
             if from > at
-                && let Some(frame) = FrameHeader::begins(&segment.bytes[from..], self.report.epoch)
+                && let Some(bytes) = segment.bytes.get(from..)
+                && let Some(frame) = FrameHeader::begins(bytes, self.report.epoch)
             {
                 (at, number, chain) = (from, frame.number.get(), frame.chain.get());
             }
@@ -238,6 +239,8 @@ impl<S: SegmentSource> Scan<'_, S> {
         }
         self.index.begin(segment.number);
         self.report.segments += 1;
+        self.report.level_2 |= segment.header.is_some_and(|header| header.flags.get() & LEVEL_2 != 0);
+        self.report.format = segment.header.map_or(self.report.format, |header| header.version.get());
         if let Some(header) = &segment.header
             && header.length.get() > segment.bytes.len() as u64
         {
@@ -264,13 +267,16 @@ impl<S: SegmentSource> Scan<'_, S> {
         let bytes = &cursor.segment.bytes[cursor.at..];
         let header = FrameHeader::find(bytes, self.report.epoch).expect("it was looked at before");
         let mut taken = Ok(());
-        let result = header.records(bytes, |at, record| {
+        let result = records(self.report.format, header, bytes, |at, record| {
             if taken.is_err() {
                 return;
             }
             let place = LogPosition { offset: place.offset + at as u64, ..place };
             self.report.records += 1;
             self.note(place, &record);
+            if let LogRecord::Accepted { batch, .. } = record {
+                self.report.level_2 |= Features::of(batch).level_2;
+            }
             contents.note(&record);
             taken = (self.each)(place, record);
         });
@@ -404,6 +410,20 @@ impl<S: SegmentSource> Scan<'_, S> {
     }
 }
 
+/// [`FrameHeader::records`], in a segment of this format.
+fn records(
+    format: u32,
+    header: &FrameHeader,
+    bytes: &[u8],
+    each: impl FnMut(usize, LogRecord<'_>),
+) -> Result<Condition, usize> {
+    if format == format2::FORMAT {
+        format2::records(header, bytes, each)
+    } else {
+        header.records(bytes, each)
+    }
+}
+
 impl Continuation {
     /// Whether this is the next segment, and nothing is missing in between.
     fn follows(&self, cursor: &Cursor) -> bool {
@@ -430,13 +450,13 @@ impl Cursor {
         }
     }
 
-    fn look(&self, epoch: u64) -> Candidate {
+    fn look(&self, epoch: u64, format: u32) -> Candidate {
         let bytes = self.segment.bytes.get(self.at..).unwrap_or_default();
         let Some(header) = FrameHeader::find(bytes, epoch) else { return Candidate::Nothing };
         if (header.number.get(), header.chain.get()) != (self.number, self.chain) {
             return Candidate::Nothing;
         }
-        match header.records(bytes, |_, _| ()) {
+        match records(format, header, bytes, |_, _| ()) {
             Ok(condition) => Candidate::Frame(condition, header.length.get() as usize),
             Err(at) => Candidate::Record(at),
         }

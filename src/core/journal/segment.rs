@@ -1,15 +1,38 @@
 //! The header of a segment.
 
 use super::frame::FrameHeader;
-use super::{Owner, SECTOR};
+use super::{NUMBER_MAX, Owner, SECTOR, format2};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The first bytes of a segment, in every version of the format.
 pub const SEGMENT_MAGIC: [u8; 4] = *b"PXSG";
 /// The version of the format. The magic, the version and the check have the same offsets in all
 /// versions, so that recovery can tell another version from damage.
 pub const FORMAT: u32 = 8;
+/// The same layout, in a log with [`Features`](super::medium::Features).
+pub const FORMAT_EXTENDED: u32 = 9;
+/// A flag of a header: an earlier segment had a batch of protocol level 2. Format 2 used the bit below.
+pub(super) const LEVEL_2: u16 = 2;
+/// No segment has more bytes.
+pub(super) const LENGTH_MAX: u64 = 1 << 30;
+
+/// Returns the format of the segment that begins with `bytes`, if its header is whole.
+pub fn format_of(bytes: &[u8]) -> Option<u32> {
+    let (header, _) = SegmentHeader::ref_from_prefix(bytes).ok()?;
+    (header.magic == SEGMENT_MAGIC && header.check.get() == header.expected()).then(|| header.version.get())
+}
+
+/// A header that says nothing but a format. A release that does not know it refuses the log.
+pub fn format_marker(format: u32) -> [u8; SECTOR] {
+    let header = SegmentHeader { magic: SEGMENT_MAGIC, ..SegmentHeader::new_zeroed() };
+    zerocopy::transmute!(header.in_format(format))
+}
+
+/// Returns whether this program can read a segment of this format.
+pub fn is_readable(format: u32) -> bool {
+    [format2::FORMAT, FORMAT, FORMAT_EXTENDED].contains(&format)
+}
 
 /// The first sector of a segment. It is durable before the first frame of the segment is written.
 /// All frames of earlier segments are durable before that. So a header proves that they were there.
@@ -20,7 +43,8 @@ pub struct SegmentHeader {
     pub version: U32,
     pub cluster: U32,
     pub acceptor: U16,
-    pub reserved: U16,
+    /// See [`LEVEL_2`].
+    pub flags: U16,
     /// The use of the directory that the segment belongs to.
     pub epoch: U64,
     /// The number of the segment. A copy under another number does not pass for that one.
@@ -60,7 +84,7 @@ impl SegmentHeader {
             version: FORMAT.into(),
             cluster: owner.cluster.into(),
             acceptor: owner.acceptor.into(),
-            reserved: 0.into(),
+            flags: 0.into(),
             epoch: epoch.into(),
             number: number.into(),
             length: length.into(),
@@ -74,6 +98,13 @@ impl SegmentHeader {
         header
     }
 
+    /// The same header with another version.
+    pub fn in_format(mut self, format: u32) -> SegmentHeader {
+        self.version = format.into();
+        self.check = self.expected().into();
+        self
+    }
+
     fn expected(&self) -> u64 {
         wire::checksum(0, &self.as_bytes()[..SECTOR - size_of::<U64>()])
     }
@@ -85,13 +116,18 @@ impl SegmentHeader {
     /// When the header is whole and has another version.
     pub fn read(bytes: &[u8], number: u64) -> Result<Option<SegmentHeader>, OtherVersion> {
         let Ok((header, _)) = SegmentHeader::read_from_prefix(bytes) else { return Ok(None) };
-        if header.magic != SEGMENT_MAGIC || header.check.get() != header.expected() {
-            return Ok(None);
+        match format_of(bytes) {
+            Some(format) if !is_readable(format) => Err(OtherVersion(format)),
+            Some(_) if header.number.get() == number && header.is_plausible() => Ok(Some(header)),
+            _ => Ok(None),
         }
-        match header.version.get() {
-            FORMAT => Ok((header.number.get() == number).then_some(header)),
-            other => Err(OtherVersion(other)),
-        }
+    }
+
+    fn is_plausible(&self) -> bool {
+        let least = self.summary.get().saturating_add(SECTOR as u64);
+        (least..=LENGTH_MAX).contains(&self.length.get())
+            && least.is_multiple_of(SECTOR as u64)
+            && self.first.get() < NUMBER_MAX
     }
 
     /// Where the first frame begins, in bytes.

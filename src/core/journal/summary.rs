@@ -82,6 +82,11 @@ impl Summary {
         }
     }
 
+    /// Segments below this one are trimmed.
+    pub(super) fn first_needed_segment(&self) -> u64 {
+        self.trimmed.1
+    }
+
     /// Forgets everything.
     pub fn clear(&mut self) {
         let mut checkpoints = core::mem::take(&mut self.checkpoints);

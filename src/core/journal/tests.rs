@@ -3,8 +3,11 @@
 mod damage;
 mod faults;
 pub(crate) mod memory_disk;
+mod nonsense;
 mod old_batches;
+mod sectors;
 mod segments;
+mod space;
 mod torn;
 
 use super::*;

@@ -5,8 +5,10 @@
 //!
 //! - [`vote_timing`]: when it votes, and who hears that.
 //! - [`history`]: how fast it sends old instances to those who ask for them.
+//! - [`promise_budget`]: how long it promises on a full disk.
 
 mod history;
+mod promise_budget;
 mod vote_timing;
 
 use super::catch_up::CatchUpTimer;
@@ -24,6 +26,7 @@ use crate::limits::{MS, READ_INSTANCES};
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
 use history::History;
+use promise_budget::PromiseBudget;
 use vote_timing::VoteTiming;
 use wire::status::state;
 use wire::{Ballot, Body, CatchUp, Packet, ProcessStatus, Range, Role, flags};
@@ -81,6 +84,7 @@ pub struct Acceptor {
     refused: Option<usize>,
     /// It has had no space since its last heartbeat.
     stays_full: bool,
+    promise_budget: PromiseBudget,
     /// It was not blind when it was last looked at.
     sees: bool,
 }
@@ -94,6 +98,7 @@ impl Acceptor {
     /// With what its journal remembers.
     pub fn remembering(setup: Setup, memory: Memory) -> Acceptor {
         let unread = memory.only_on_disk();
+        let promise_budget = PromiseBudget::new(memory.segment_len);
         let state = AcceptorState::new(&setup, memory);
         Acceptor {
             unread,
@@ -111,6 +116,7 @@ impl Acceptor {
             frame_room: u64::MAX,
             refused: None,
             stays_full: false,
+            promise_budget,
             sees: true,
             setup,
         }
@@ -307,10 +313,11 @@ impl Process for Acceptor {
             return self.ask_how_far(out);
         }
         match packet.body {
+            Body::Phase1a(body) if self.promise_budget.is_spent() && body.ballot.get() > self.promised() => {}
             Body::Phase1a(body) => {
                 let to = if packet.has(flags::ASK) { To::Group(Role::Proposer) } else { To::Peer(from) };
                 let ballot = body.ballot.get();
-                if self.store().top() == 0 {
+                if self.store().top() == 0 && ballot >= self.promised() {
                     self.identity.answer(from, out); // the leader of a new log must know its founders' levels
                 }
                 if !self.state.prepare(ballot, body.from.get(), to, out) {
@@ -363,6 +370,11 @@ impl Process for Acceptor {
                 self.ask_how_far(out);
                 let change = self.state.start(now, out);
                 self.changed(now, change, out);
+                // Trim before anything else is written: there may be space for nothing else.
+                if self.frame_room == 0 && self.is_member() {
+                    self.stays_full = true;
+                    self.state.review_space(true, out);
+                }
             }
             HEARTBEAT => {
                 self.identity.hello(0, out);
@@ -371,7 +383,7 @@ impl Process for Acceptor {
                 if self.is_member() {
                     self.state.review_space(self.stays_full, out);
                 }
-                self.stays_full = self.refused.is_some();
+                self.stays_full = self.refused.is_some() || self.frame_room == 0;
                 let change = self.state.look_around(now, out);
                 self.changed(now, change, out);
                 out.arm(HEARTBEAT, now + self.setup.heartbeat);
@@ -422,6 +434,7 @@ impl Process for Acceptor {
 
     fn journal_space(&mut self, room: u64, volume: u64) {
         self.frame_room = room;
+        self.promise_budget.update(room, volume);
         self.state.set_journal_volume(volume);
     }
 
@@ -440,7 +453,7 @@ impl Process for Acceptor {
         status.known_until = self.state.known_until().max(self.complete_until()).into();
         status.mark(state::MEMBER, self.is_member());
         status.mark(state::BLIND, self.blind_until() > 0);
-        status.mark(state::FULL, self.refused.is_some());
+        status.mark(state::FULL, self.refused.is_some() || self.stays_full);
     }
 
     fn receive_space(&mut self, space: u32, drops: u32) {
@@ -476,6 +489,7 @@ impl Hash for Acceptor {
             frame_room: _,
             refused: _,
             stays_full: _,
+            promise_budget: _,
             sees: _,
         } = self;
         (state, vote_timing.due, settled, refusal_due, announce_due).hash(hasher);

@@ -44,8 +44,8 @@ impl DirectFile {
             // The disk needs larger sectors. It says so before it writes anything.
             Err(error) if error.kind() == ErrorKind::InvalidInput => {
                 set_direct(&self.file, false)?;
-                self.direct = false;
-                self.file.write_all_at(bytes, offset)
+                self.file.write_all_at(bytes, offset)?;
+                set_direct(&self.file, true)
             }
             result => result,
         }
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_whole_sector_for_the_disk_goes_by_way_of_the_cache_from_then_on() {
+    fn what_is_no_whole_sector_for_the_disk_goes_by_way_of_the_cache() {
         let directory = tempdir().unwrap();
         let path = directory.path().join("file");
         let mut uncached = DirectFile::new(File::create(&path).unwrap());

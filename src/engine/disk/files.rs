@@ -6,10 +6,14 @@
 //! DIR/next            the next segment in the making
 //! DIR/damaged-…/      segments that were set aside
 //! ```
+//!
+//! [`markers`] and [`conversion`](super::conversion) add a few more names.
 
 use super::direct_file::DirectFile;
+use super::markers::{self, FORMAT_SEGMENT};
 use super::segment_allocator::{SegmentAllocator, path};
-use paxos_core::journal::{Medium, SegmentSource};
+use super::segment_deleter::SegmentDeleter;
+use paxos_core::journal::{Features, Medium, OpenError, SECTOR, SegmentSource, format_of, is_readable};
 use rustix::fs::{Access, Advice, FlockOperation, access, fadvise, flock};
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -23,6 +27,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub struct Files {
     directory: PathBuf,
     segment_len: u64,
+    physical_sector: u64,
     /// Segments that exist with the right length.
     existing: BTreeSet<u64>,
     /// The segment that is written to.
@@ -30,6 +35,7 @@ pub struct Files {
     /// The segment that old batches were read from last.
     read: Option<(u64, File)>,
     allocator: SegmentAllocator,
+    deleter: SegmentDeleter,
     aside: Option<PathBuf>,
     /// Locks the directory as long as it is open.
     _lock: File,
@@ -45,22 +51,36 @@ impl Files {
     pub fn open(directory: &Path, segment_len: u64, who: &str) -> Result<Files, String> {
         make(directory).map_err(|error| refused("make this directory", &error))?;
         let lock = lock(directory, who)?;
-        let files = Segments { directory: directory.into() };
-        let found = files.list().map_err(|error| refused("read this directory", &error))?;
-        let right = |segment: &u64| {
-            fs::metadata(path(directory, *segment)).is_ok_and(|file| file.len() == segment_len)
-        };
-        Ok(Files {
+        let no_thread = |error| refused("start a thread", &error);
+        let mut files = Files {
             directory: directory.into(),
             segment_len,
-            existing: found.into_iter().filter(right).collect(),
+            physical_sector: SECTOR as u64,
+            existing: BTreeSet::new(),
             open: None,
             read: None,
-            allocator: SegmentAllocator::start(directory, segment_len)
-                .map_err(|error| refused("start a thread", &error))?,
+            allocator: SegmentAllocator::start(directory, segment_len).map_err(no_thread)?,
+            deleter: SegmentDeleter::start(directory).map_err(no_thread)?,
             aside: None,
             _lock: lock,
-        })
+        };
+        files.list_again().map_err(|error| refused("read this directory", &error))?;
+        Ok(files)
+    }
+
+    /// Finds out which segments exist.
+    pub(super) fn list_again(&mut self) -> io::Result<()> {
+        let found = self.segments()?;
+        let right = |segment: &u64| {
+            fs::metadata(path(&self.directory, *segment)).is_ok_and(|file| file.len() == self.segment_len)
+        };
+        self.existing = found.into_iter().filter(right).collect();
+        Ok(())
+    }
+
+    /// See [`Medium::physical_sector`].
+    pub fn set_physical_sector(&mut self, bytes: u64) {
+        self.physical_sector = bytes;
     }
 
     pub fn directory(&self) -> &Path {
@@ -79,10 +99,11 @@ impl Files {
         };
         Ok(&mut self.open.insert(open).1)
     }
+}
 
-    fn sync_directory(&self) -> io::Result<()> {
-        File::open(&self.directory)?.sync_all()
-    }
+/// Makes the names in a directory durable.
+pub(super) fn sync_directory(directory: &Path) -> io::Result<()> {
+    File::open(directory)?.sync_all()
 }
 
 fn writable(path: &Path) -> io::Result<File> {
@@ -103,6 +124,19 @@ pub fn usable(directory: &Path) -> Result<(), String> {
         return Err(refuse(ErrorKind::NotADirectory.into()));
     }
     access(there, Access::WRITE_OK | Access::EXEC_OK).map_err(|error| refuse(error.into()))
+}
+
+/// The bytes that a log in this directory can have: what it has, and what is free. The directory need
+/// not exist yet. `None`: the file system does not say.
+pub fn capacity(directory: &Path) -> Option<u64> {
+    let there = directory.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
+    let disk = rustix::fs::statvfs(there).ok().filter(|disk| disk.f_blocks > 0)?;
+    let files = match fs::read_dir(directory) {
+        Err(error) if error.kind() != ErrorKind::NotFound => return None,
+        files => files.into_iter().flatten(),
+    };
+    let used: u64 = files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum();
+    Some(used + disk.f_bavail * disk.f_frsize)
 }
 
 /// Creates a directory and its missing parents, durably.
@@ -199,6 +233,18 @@ impl Medium for Files {
         self.segment_len
     }
 
+    fn physical_sector(&self) -> u64 {
+        self.physical_sector
+    }
+
+    fn is_full(&self) -> bool {
+        self.allocator.has_failed()
+    }
+
+    fn require(&mut self, features: Features) -> io::Result<()> {
+        markers::require(&self.directory, features)
+    }
+
     fn prepare(&mut self, segment: u64) -> bool {
         if self.existing.contains(&segment) {
             return true;
@@ -244,19 +290,11 @@ impl Medium for Files {
         self.file(segment)?.sync_data()
     }
 
-    /// In a thread of its own: a file system takes milliseconds for it. What is left after an error
-    /// goes with the next ones.
     fn delete(&mut self, below: u64) {
-        let kept = self.existing.split_off(&below);
-        let doomed = core::mem::replace(&mut self.existing, kept);
-        let directory = self.directory.clone();
-        std::thread::spawn(move || {
-            for segment in doomed {
-                let gone = fs::remove_file(path(&directory, segment));
-                gone.and_then(|()| File::open(&directory)?.sync_all())?;
-            }
-            io::Result::Ok(())
-        });
+        self.existing = self.existing.split_off(&below);
+        // A deleted file keeps its space while it is open.
+        self.read.take_if(|(segment, _)| *segment < below);
+        self.deleter.delete(below);
     }
 
     fn set_aside(&mut self, below: u64) -> io::Result<()> {
@@ -277,7 +315,7 @@ impl Medium for Files {
             fs::rename(path(&self.directory, segment), path(&aside, segment))?;
         }
         File::open(&aside)?.sync_all()?;
-        self.sync_directory()?;
+        sync_directory(&self.directory)?;
         self.existing = self.existing.split_off(&below);
         (self.open, self.read, self.aside) = (None, None, Some(aside));
         Ok(())
@@ -295,12 +333,36 @@ impl Segments {
         Segments { directory: directory.into() }
     }
 
+    /// Refuses a log in a format that this program does not know. Writes nothing.
+    pub fn check_format(&self) -> Result<(), OpenError> {
+        let formats = self.formats()?.into_iter().chain(self.format(FORMAT_SEGMENT)?);
+        match formats.filter(|format| !is_readable(*format)).max() {
+            Some(found) => Err(OpenError::Version { found }),
+            None => Ok(()),
+        }
+    }
+
+    /// The formats of all segments with a whole header.
+    pub fn formats(&self) -> io::Result<Vec<u32>> {
+        self.list()?.into_iter().filter_map(|segment| self.format(segment).transpose()).collect()
+    }
+
+    pub(super) fn format(&self, segment: u64) -> io::Result<Option<u32>> {
+        let (path, mut header) = (path(&self.directory, segment), [0; SECTOR]);
+        match File::open(&path).and_then(|mut file| file.read_exact(&mut header)) {
+            Ok(()) => Ok(format_of(&header)),
+            Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => Ok(None),
+            Err(error) => Err(named(&path, error)),
+        }
+    }
+
     fn list(&self) -> io::Result<Vec<u64>> {
         let mut segments = Vec::new();
         for entry in fs::read_dir(&self.directory)? {
             let name = entry?.file_name();
             let number = name.to_str().and_then(|name| name.strip_suffix(".log"));
             if let Some(segment) = number.and_then(|number| number.parse().ok())
+                && segment < FORMAT_SEGMENT
                 && path(Path::new(""), segment).as_os_str() == name
             {
                 segments.push(segment);
@@ -416,6 +478,23 @@ mod tests {
         assert_eq!(fs::read(path(&aside, 2)).unwrap(), before);
         drop(journal);
         assert_eq!(open(directory.path()).1, [77]);
+    }
+
+    #[test]
+    fn a_trimmed_segment_is_closed_and_deleted_and_the_format_marker_stays() {
+        let directory = tempdir().unwrap();
+        let (mut journal, _) = open(directory.path());
+        let marker = || Segments::of(directory.path()).format(FORMAT_SEGMENT).unwrap();
+        promise(&mut journal, 1);
+        assert_eq!(marker(), None, "release 0.2.0 can read that");
+        journal.medium.require(Features { level_2: true, converted: false }).unwrap();
+        (2..20).for_each(|round| promise(&mut journal, round));
+        journal.medium.read_at(1, 0, &mut [0; 8]).unwrap();
+        journal.medium.delete(3);
+        assert!(journal.medium.read.is_none());
+        drop(journal);
+        assert_eq!(Segments::of(directory.path()).segments().unwrap()[0], 3);
+        assert_eq!(marker(), Some(9));
     }
 
     #[test]

@@ -98,6 +98,11 @@ impl SegmentAllocator {
         Ok(())
     }
 
+    /// Returns whether the last attempt failed.
+    pub fn has_failed(&self) -> bool {
+        self.failed.is_some()
+    }
+
     fn request(&mut self, segment: u64) {
         if let Some(requests) = self.requests.as_ref().filter(|_| !self.busy) {
             self.busy = requests.send(segment).is_ok(); // there is room, because the thread is idle
@@ -166,6 +171,7 @@ fn make(directory: &Path, segment: u64, length: u64, stopped: &AtomicBool) -> io
 
 fn fill(path: &Path, length: u64, stopped: &AtomicBool) -> io::Result<()> {
     let file = create_private(path)?;
+    super::device::overwrite_in_place(&file);
     // Reserve the space first, so that a full disk says so at once and the file lies in one piece.
     match fallocate(&file, FallocateFlags::empty(), 0, length) {
         Err(Errno::OPNOTSUPP) => {} // then the writes notice a full disk

@@ -1,6 +1,7 @@
 //! Opens an acceptor's journal and logs what it found.
 
-use super::files::Files;
+use super::files::{Files, Segments};
+use super::{conversion, device};
 use crate::clock::{Clock, random};
 use crate::text::grouped;
 use paxos_core::journal::{Journal, LogFault, OpenError, Owner, ScanReport};
@@ -20,7 +21,8 @@ pub struct Unopened {
     pub for_good: bool,
 }
 
-/// Opens the journal in `directory` and restores `memory` from it.
+/// Opens the journal in `directory` and restores `memory` from it. Converts a log of release 0.1.0
+/// first.
 ///
 /// # Errors
 /// When another process uses the directory, the disk fails, or the journal does not belong to this
@@ -29,13 +31,23 @@ pub fn open(directory: &Path, owner: Owner, memory: &mut Memory) -> Result<Journ
     let begun = Clock::start();
     let place = directory.display();
     let who = format!("acceptor {}", owner.acceptor);
-    let files = Files::open(directory, SEGMENT, &who)
-        .map_err(|error| Unopened { sentence: format!("{place}: {error}"), for_good: false })?;
-    // The epoch is random, so that nobody can submit a value that looks like a frame.
-    let (journal, report) = Journal::open(files, owner, random(), memory).map_err(|error| Unopened {
+    let unopened = |error: OpenError| Unopened {
         sentence: format!("{place}: {error}"),
         for_good: matches!(error, OpenError::Foreign { .. } | OpenError::Version { .. }),
-    })?;
+    };
+    // Before the lock file is written. Opening the directory explains other errors better.
+    if let Err(error @ OpenError::Version { .. }) = Segments::of(directory).check_format() {
+        return Err(unopened(error));
+    }
+    let mut files = Files::open(directory, SEGMENT, &who)
+        .map_err(|error| Unopened { sentence: format!("{place}: {error}"), for_good: false })?;
+    files.set_physical_sector(device::physical_sector(directory));
+    if let Some(warning) = device::reservation_warning(directory) {
+        log::warn!(target: "paxos", "data: {place}: {warning}");
+    }
+    conversion::convert(&mut files, owner).map_err(unopened)?;
+    // The epoch is random, so that nobody can submit a value that looks like a frame.
+    let (journal, report) = Journal::open(files, owner, random(), memory).map_err(unopened)?;
     let ms = begun.now() / 1_000_000;
     if report.is_new() {
         log::info!(target: "paxos", "data: {place} is new, and begun in {ms} ms");
@@ -95,6 +107,18 @@ mod tests {
             ScanReport { segments: 1, records: 1_234_567, bytes: 7_444_890, ..ScanReport::default() };
         assert_eq!(counts(&report), "1,234,567 records in 1 segment, 7.1 MiB");
         assert_eq!([grouped(0), grouped(999), grouped(1000)], ["0", "999", "1,000"]);
+    }
+
+    #[test]
+    fn a_log_of_a_newer_release_is_refused_before_anything_is_written() {
+        for name in ["00000007.log", "999999999999.log"] {
+            let directory = tempdir().unwrap();
+            std::fs::write(directory.path().join(name), paxos_core::journal::format_marker(99)).unwrap();
+            let error = open(directory.path(), Owner { cluster: 7, acceptor: 1 }, &mut Memory::default())
+                .unwrap_err();
+            assert!(error.sentence.contains("a newer release wrote this log") && error.for_good, "{error:?}");
+            assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 1);
+        }
     }
 
     #[test]

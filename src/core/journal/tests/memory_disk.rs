@@ -12,6 +12,10 @@ pub struct MemoryDisk {
     segments: BTreeMap<u64, StoredSegment>,
     /// The segments that were set aside, each time.
     pub aside: Vec<Vec<(u64, Vec<u8>)>>,
+    /// See [`Medium::physical_sector`].
+    pub physical_sector: u64,
+    /// Whether a segment is only ready when somebody waits for it.
+    pub slow: bool,
     /// Whether there is no space for another segment.
     pub full: bool,
     /// The number of writes and syncs that succeed before one fails. `None`: all succeed.
@@ -38,6 +42,8 @@ impl MemoryDisk {
             segment_len,
             segments: BTreeMap::new(),
             aside: Vec::new(),
+            physical_sector: SECTOR as u64,
+            slow: false,
             full: false,
             fails_after: None,
             operations: 0,
@@ -133,8 +139,16 @@ impl Medium for MemoryDisk {
         self.segment_len
     }
 
+    fn physical_sector(&self) -> u64 {
+        self.physical_sector
+    }
+
+    fn is_full(&self) -> bool {
+        self.full
+    }
+
     fn prepare(&mut self, segment: u64) -> bool {
-        self.is_whole(segment) || !self.full
+        self.is_whole(segment) || !self.full && !self.slow
     }
 
     fn create(&mut self, segment: u64) -> io::Result<bool> {
@@ -209,6 +223,14 @@ impl SegmentSource for &mut MemoryDisk {
 impl Medium for &mut MemoryDisk {
     fn segment_len(&self) -> u64 {
         (**self).segment_len()
+    }
+
+    fn physical_sector(&self) -> u64 {
+        (**self).physical_sector()
+    }
+
+    fn is_full(&self) -> bool {
+        (**self).is_full()
     }
 
     fn prepare(&mut self, segment: u64) -> bool {

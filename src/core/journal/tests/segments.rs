@@ -70,7 +70,7 @@ fn a_log_of_another_acceptor_or_cluster_is_refused_and_not_touched() {
 fn a_log_of_another_format_is_refused_and_not_touched() {
     let mut disk = written(MemoryDisk::new(SEGMENT), 2);
     let mut bytes = disk.remove(1).expect("it is there");
-    let other = FORMAT + 1;
+    let other = FORMAT - 1;
     bytes[4..8].copy_from_slice(&other.to_be_bytes());
     let check = twox_hash::XxHash3_64::oneshot(&bytes[..SECTOR - 8]);
     bytes[SECTOR - 8..SECTOR].copy_from_slice(&check.to_be_bytes());
@@ -157,4 +157,23 @@ fn a_segment_that_was_made_and_never_used_is_used() {
     }
     assert_eq!(disk.segments().unwrap(), [4, 5]);
     assert_eq!(open(&mut disk, 0xe2).2.records, lines_of(1..=6));
+}
+
+#[test]
+fn a_log_has_format_8_until_its_first_batch_of_level_2_and_remembers_that_after_trimming() {
+    let mut disk = written(MemoryDisk::new(SEGMENT), 12);
+    let (mut journal, report, _) = open(&mut disk, 0);
+    assert_eq!((report.format, report.level_2), (FORMAT, false));
+    let header = EntryHeader { ends: wire::DIGESTED.into(), ..EntryHeader::new(7, 99, 0, 9) };
+    let mut raised = Frame::with_capacity(0);
+    raised.accepted(13, ballot(13), true, Batch::parse(&[header.as_bytes(), &[1; 9]].concat()).unwrap());
+    journal.commit(&mut raised).unwrap();
+    let (mut journal, report, _) = open(&mut disk, 0);
+    assert!(report.level_2);
+    (14..30).for_each(|number| journal.commit(&mut frame(number)).unwrap());
+    let mut trim = frame(1);
+    trim.trimmed(1000);
+    journal.commit(&mut trim).unwrap();
+    let (_, report, _) = open(&mut disk, 0);
+    assert_eq!((report.segments, report.format, report.level_2), (1, FORMAT_EXTENDED, true));
 }

@@ -98,7 +98,9 @@ impl AcceptorState {
             membership,
         };
         state.checkpoints.keep_converted = setup.sizes.keep_converted;
-        state.checkpoints.need_report(state.written_until);
+        if !memory.is_level_1 {
+            state.checkpoints.need_report(state.written_until);
+        }
         state.recall(memory.summary.decided_until);
         state
     }

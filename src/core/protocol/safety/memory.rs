@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use super::batch_memory::Touch;
 use super::store::Store;
 use crate::journal::LogRecord;
-use crate::journal::Recall;
 use crate::journal::summary::Summary;
+use crate::journal::{OpenedLog, Recall};
 use alloc::collections::BTreeMap;
 use wire::{Ballot, Range};
 
@@ -17,6 +17,10 @@ pub struct Memory {
     pub(in crate::protocol) store: Store,
     /// Bytes that the journal has taken in all. `None`: there is no journal.
     pub volume: Option<u64>,
+    /// Bytes of a segment of the journal. 0: there is none.
+    pub(in crate::protocol) segment_len: u64,
+    /// The journal is known to hold no saved position of a replica.
+    pub(in crate::protocol) is_level_1: bool,
     /// By instance: the ballot of an accepted batch that is damaged.
     damaged: BTreeMap<u64, Ballot>,
 }
@@ -45,8 +49,9 @@ impl Recall for Memory {
         Memory::forget(self);
     }
 
-    fn opened(&mut self, volume: u64) {
-        self.volume = Some(volume);
+    fn opened(&mut self, log: OpenedLog) {
+        (self.volume, self.segment_len) = (Some(log.volume), log.segment_len);
+        self.is_level_1 = !log.level_2 && self.damaged.is_empty();
     }
 }
 

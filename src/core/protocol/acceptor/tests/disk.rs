@@ -194,3 +194,20 @@ fn an_instance_far_away_does_not_make_a_start_endless() {
     assert!(acceptor.store().decided(0) && acceptor.store().decided(1 << 62));
     assert!(acceptor.complete_until() == 1 && !acceptor.store().decided(u64::MAX - 2));
 }
+
+#[test]
+fn endless_campaigns_on_a_full_disk_leave_space_for_promises_after_a_restart() {
+    let mut durable = Durable::with(MemoryDisk::new(256 << 10), &standing(), usize::MAX);
+    durable.journal.medium.full = true;
+    let mut promised = Ballot::ZERO;
+    for rounds in [1..600, 600..700, 700..800] {
+        durable.turn();
+        for round in rounds {
+            durable.bench.prepare(ballot(round, P1), 0);
+            durable.turn();
+        }
+        assert!(durable.journal.room() == 0 && durable.bench.role.promised() > promised);
+        promised = durable.bench.role.promised();
+        durable = durable.restarted();
+    }
+}

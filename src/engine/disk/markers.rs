@@ -1,0 +1,56 @@
+//! Small files that say something about a whole data directory, and outlast trimming.
+//!
+//! Release 0.2.0 takes batches that it does not know for damage. It refuses a log, without changing
+//! it, only for a segment header of an unknown format. Rewriting a durable header is unsafe, and a
+//! new segment needs space and time. But that release reads the header of every segment after the
+//! end of the log. So one header under a number that no log reaches keeps it out.
+
+use super::files::{create_private, sync_directory};
+use super::segment_allocator::path;
+use paxos_core::journal::{FORMAT_EXTENDED, Features, format_marker};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::Path;
+
+/// The number of the file that looks like a segment, and only names a format.
+pub const FORMAT_SEGMENT: u64 = 999_999_999_999;
+/// An empty file: the log has values of release 0.1.0, which never trimmed.
+const CONVERTED: &str = "from-0.1.0";
+
+/// Returns whether the log in this directory began with release 0.1.0.
+pub fn is_converted(directory: &Path) -> bool {
+    directory.join(CONVERTED).exists()
+}
+
+/// Notes, durably, that the log began with release 0.1.0.
+pub(super) fn mark_converted(directory: &Path) -> io::Result<()> {
+    File::create(directory.join(CONVERTED))?;
+    sync_directory(directory)
+}
+
+/// See [`paxos_core::journal::Medium::require`].
+pub(super) fn require(directory: &Path, features: Features) -> io::Result<()> {
+    if features.converted {
+        mark_converted(directory)?;
+    }
+    let (draft, marker) = (directory.join("format.new"), path(directory, FORMAT_SEGMENT));
+    if !marker.exists() {
+        let _ = fs::remove_file(&draft); // only a crash leaves one
+        match write_format(&draft) {
+            // A short link takes no block. Older releases cannot open it, and so refuse the log too.
+            Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+                fs::remove_file(&draft).map_err(|_| error)?;
+                std::os::unix::fs::symlink("needs-a-newer-release", &draft)?;
+            }
+            result => result?,
+        }
+        fs::rename(draft, marker)?;
+    }
+    sync_directory(directory)
+}
+
+fn write_format(path: &Path) -> io::Result<()> {
+    let mut file = create_private(path)?;
+    file.write_all(&format_marker(FORMAT_EXTENDED))?;
+    file.sync_all()
+}
