@@ -5,7 +5,7 @@ pub mod space;
 use super::error::{CommandError, ExitStatus};
 use super::{complain, load, print};
 use crate::conf::{Conf, size_text};
-use crate::engine::{files, heap, interface};
+use crate::engine::{files, heap};
 use crate::finding::Severity;
 use std::path::Path;
 use std::process::ExitCode;
@@ -33,10 +33,7 @@ pub fn run(path: &Path) -> Result<ExitCode, CommandError> {
 }
 
 fn problems(conf: &Conf) -> Vec<String> {
-    let mut problems = Vec::new();
-    if let Err(error) = interface::find(&conf.interface, conf.ip_version()) {
-        problems.push(format!("`interface` on this host: {error}"));
-    }
+    let mut problems = crate::engine::placement::problems(conf);
     if let Some(Err(error)) = conf.key_file().map(|path| Keys::load(&path)) {
         problems.push(format!("`key`: {error}"));
     }
