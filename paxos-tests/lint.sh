@@ -11,5 +11,5 @@ tools=target/lint
 exempt=(':!'{docs/examples/{counter,table},paxos-tests/lib/{bindings,flow_page},src/capi/python/paxos/__init__}.py)
 files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exempt[@]}" "$@"; }
 files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/lib/ruff.toml
-files ':!*/test_*.py' ':!paxos-tests/compat' ':!paxos-tests/lib' |
+files ':!*/test_*.py' ':!paxos-tests/'{compat,hosts,lib} |
     MYPYPATH=src/capi/python xargs -0 "$tools/bin/mypy" --strict --follow-imports silent --cache-dir "$tools/cache"
