@@ -10,6 +10,7 @@ mod doctor;
 mod error;
 mod keygen;
 mod learner;
+mod log_reader;
 mod logger;
 mod manual;
 mod migrate;

@@ -2,6 +2,7 @@
 
 mod acked;
 mod display;
+mod resume;
 mod values;
 
 use super::error::CommandError;
@@ -14,6 +15,7 @@ use crate::text::counted;
 use acked::AckedFile;
 use clap::Args;
 use display::Display;
+use resume::DecidedLookup;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use values::StdinValues;
@@ -35,8 +37,8 @@ pub struct ClientArgs {
     /// Leave out the first lines of stdin, as many as earlier starts of this client have got decided
     ///
     /// So a client that was killed in the middle of a file can be started again with the same file, and
-    /// each line gets into the order once. Every start of this id must have had this option and this
-    /// input.
+    /// each line gets into the order once. Give every start of this id this option. The exit status
+    /// is 65 if the input does not begin with the decided lines.
     #[arg(long)]
     resume: bool,
 }
@@ -50,18 +52,24 @@ pub fn run(args: &ClientArgs) -> Result<ExitCode, CommandError> {
     let (mut reactor, setup) = Reactor::open(Role::Client, args.role.id, &conf, None, ReactorOwner::Program)?;
     reactor::widen_pipe(std::io::stdin());
     let mut driver = ClientDriver {
-        values: StdinValues::open(args.rate.or(conf.rate), args.resume, &reactor),
+        values: StdinValues::open(
+            args.rate.or(conf.rate),
+            args.resume.then(|| DecidedLookup::new(&conf, args.role.id)),
+            &reactor,
+        ),
         display: Display::new(setup.acceptors.clone(), conf.group(Role::Proposer)),
         acked,
     };
     let mut client = Client::new(setup);
-    let end = roles::run(&args.role, &mut reactor, &mut client, |now, client| driver.turn(now, client))?;
+    let end = roles::run(&args.role, &mut reactor, &mut client, |now, client| driver.turn(now, client));
     driver.display.clear();
     if let Some(acked) = &mut driver.acked {
-        let decided = driver.values.skipped + client.progress().decided;
+        let decided = driver.values.decided(&client);
         acked.finish(decided, |time| reactor.pause(time))?;
     }
-    exit_code(end, &driver.values, &client)
+    let decided = counted(client.progress().decided, "value", "values");
+    let end = end.map_err(|error| format!("{error}; {decided} decided"))?;
+    exit_code(end, driver.values, &client)
 }
 
 /// Feeds the client, and reports on it, once per turn of the reactor.
@@ -75,7 +83,10 @@ impl ClientDriver {
     fn turn(&mut self, now: Nanos, client: &mut Client) -> NextTurn {
         self.values.feed(client, |message| self.display.say(message));
         self.display.update(now, client, self.values.undecided(client));
-        let decided = self.values.skipped + client.progress().decided;
+        if self.values.refusal.is_some() {
+            return NextTurn::End;
+        }
+        let decided = self.values.decided(client);
         match self.acked.as_mut().map_or(NextTurn::Whenever, |acked| acked.update(now, decided)) {
             NextTurn::Whenever => NextTurn::Until(now + display::PERIOD),
             step => step,
@@ -84,11 +95,14 @@ impl ClientDriver {
 }
 
 /// Only a client that got every line of stdin decided succeeds.
-fn exit_code(end: End, values: &StdinValues, client: &Client) -> Result<ExitCode, CommandError> {
+fn exit_code(end: End, values: StdinValues, client: &Client) -> Result<ExitCode, CommandError> {
     let decided = counted(client.progress().decided, "value", "values");
     let undecided = values.undecided(client);
     if let Some(error) = &values.error {
         return Err(format!("stdin: {error}; {decided} read before it are decided").into());
+    }
+    if let Some(refusal) = values.refusal {
+        return Err(refusal);
     }
     match end {
         End::Role(Stop::Done) if values.refused == 0 => Ok(ExitCode::SUCCESS),

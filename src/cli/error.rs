@@ -19,7 +19,8 @@ pub enum ExitStatus {
     /// `status` or `doctor` could not look at anything.
     NotExamined = 2,
     /// The order that this process belongs to is over: the acceptors began a new log, or two values
-    /// came for one instance. EX_DATAERR of sysexits(3).
+    /// came for one instance. Also for a position, input or backup that does not match.
+    /// EX_DATAERR of sysexits(3).
     OrderOver = 65,
     /// The acceptors no longer keep what a learner must print next. EX_NOINPUT of sysexits(3).
     Trimmed = 66,
@@ -49,7 +50,10 @@ impl CommandError {
     /// A role stopped by itself.
     pub fn stopped(stop: Stop, sentence: String) -> CommandError {
         let status = match stop {
-            Stop::OtherLog { .. } | Stop::Conflict { .. } | Stop::Forgotten { .. } => ExitStatus::OrderOver,
+            Stop::OtherLog { .. }
+            | Stop::Misplaced { .. }
+            | Stop::Conflict { .. }
+            | Stop::Forgotten { .. } => ExitStatus::OrderOver,
             Stop::Trimmed { .. } | Stop::Missed { .. } => ExitStatus::Trimmed,
             Stop::Done
             | Stop::Moved

@@ -4,13 +4,18 @@ use super::error::{CommandError, ExitStatus};
 use super::roles::{self, RoleArgs};
 use super::{load, seconds};
 use crate::engine::clock;
+use crate::engine::output_file::OutputFile;
 use crate::engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
+use crate::engine::stdout::Stdout;
+use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::learner::{Lack, Learner};
 use crate::protocol::safety::deliver::ValueFormat;
+use crate::protocol::safety::succession::LogPhase;
 use crate::protocol::safety::value_list::Position;
 use clap::{Args, ValueEnum};
-use std::path::Path;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use wire::Role;
@@ -20,9 +25,9 @@ pub struct LearnerArgs {
     #[command(flatten)]
     role: RoleArgs,
     /// Print only the values decided in this instance and later ones, or `oldest`: all that the
-    /// acceptors still keep
-    #[arg(long, value_name = "INSTANCE", default_value = "0", value_parser = from)]
-    from: From,
+    /// acceptors still keep [default: 0]
+    #[arg(long, value_name = "INSTANCE", value_parser = from)]
+    from: Option<From>,
     /// Print only the values behind this position, which `--format json` tells
     #[arg(long, value_name = "POSITION", conflicts_with = "from")]
     after: Option<Position>,
@@ -34,11 +39,18 @@ pub struct LearnerArgs {
     /// Exit successfully once everything is printed that was decided at the start
     ///
     /// The exit status is 75 if values are missing, or if no leader says how far the order goes.
+    /// Without --from or --after it is 66 if earlier values are in the cluster before a migration.
     #[arg(long, conflicts_with = "until_idle")]
     until_now: bool,
     /// How to print a value
     #[arg(long, value_enum, default_value_t = FormatArg::Value)]
     format: FormatArg,
+    /// Append to this file instead of stdout, and resume where it ends after a restart
+    ///
+    /// Each value is written once, also after a crash. FILE.position records how far the file goes,
+    /// so --from and --after count only at the first start. To rotate the file, rename it.
+    #[arg(long, value_name = "FILE")]
+    output: Option<PathBuf>,
 }
 
 /// Where to begin. `None`: with the oldest instance that is left.
@@ -58,8 +70,8 @@ fn from(text: &str) -> Result<From, String> {
 enum FormatArg {
     /// The bytes as submitted, and a newline
     Value,
-    /// {"position":…,"client":…,"session":…,"sequence":…,"value":…}; values that are not UTF-8 as
-    /// "bytes" in hexadecimal
+    /// {"position":…,"client":…,"session":…,"sequence":…,"value":…,"instance":…}; values that are
+    /// not UTF-8 as "bytes" in hexadecimal
     Json,
 }
 
@@ -71,86 +83,105 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
     };
     let (mut reactor, setup) =
         Reactor::open(Role::Learner, args.role.id, &conf, None, ReactorOwner::Program)?;
-    reactor.print_to_stdout().map_err(|error| format!("paxos: no stdout: {error}"))?;
-    let patience = setup.suspect;
-    let mut learner = Learner::new(setup, format, args.after.map(Position::next).or(args.from));
-    if args.until_now {
-        let mut until_now = UntilNow { patience, end: None, last: None };
-        let end =
-            roles::run(&args.role, &mut reactor, &mut learner, |now, learner| until_now.turn(now, learner))?;
-        return match end {
-            End::Command if until_now.is_done(&learner) => Ok(ExitCode::SUCCESS),
-            _ => idle_exit_code(end, learner.lacks(), &conf.path),
-        };
-    }
-    let Some(idle) = args.until_idle else {
+    let resumed = match &args.output {
+        Some(path) => print_to_file(&mut reactor, path, format, args.after.is_some()).map_err(|error| {
+            let sentence = format!("{}: {error}", path.display());
+            if error.kind() == ErrorKind::InvalidData {
+                CommandError::configuration(sentence)
+            } else {
+                sentence.into()
+            }
+        })?,
+        None => {
+            reactor.print_to_stdout().map(|()| None).map_err(|error| format!("paxos: no stdout: {error}"))?
+        }
+    };
+    let from = resumed.or(args.after.map(Position::next)).or(args.from.unwrap_or(Some(Position::START)));
+    let mut finish = Finish {
+        idle: args.until_idle.map(clock::nanos),
+        timeout: setup.suspect,
+        last: None,
+        asked: None,
+        is_complete: false,
+    };
+    let mut learner = Learner::new(setup, format, from);
+    if !args.until_now && args.until_idle.is_none() {
         return roles::exit_code(roles::run(&args.role, &mut reactor, &mut learner, |_, _| {
             NextTurn::Whenever
         })?);
+    }
+    let end = roles::run(&args.role, &mut reactor, &mut learner, |now, learner| finish.turn(now, learner))?;
+    let (status, reason) = match (end, learner.omitted_log()) {
+        (End::Command, _) if *learner.phase() == LogPhase::Reserved => (
+            ExitStatus::Incomplete,
+            "a migration to this cluster is unfinished; run `paxos migrate` again".into(),
+        ),
+        (End::Command, Some(log_id)) if args.until_now && args.from.is_none() => (
+            ExitStatus::Trimmed,
+            format!(
+                "the values before the migration are in the old cluster, in log {log_id:08x}. Use its configuration to \
+                 print all, or `--from oldest` if the later ones are enough"
+            ),
+        ),
+        (End::Command, _) if finish.is_complete => return Ok(ExitCode::SUCCESS),
+        _ => return idle_exit_code(end, learner.lacks(), &conf.path),
     };
-    let mut until_idle = UntilIdle { idle: clock::nanos(idle), patience, last: None, asked: None };
-    let end =
-        roles::run(&args.role, &mut reactor, &mut learner, |now, learner| until_idle.turn(now, learner))?;
-    idle_exit_code(end, learner.lacks(), &conf.path)
+    Err(CommandError { status, sentence: format!("incomplete output: {reason}") })
 }
 
-/// Ends a learner that has printed nothing for some time, once the leader has confirmed that no
-/// value is missing.
-struct UntilIdle {
-    idle: Nanos,
+/// Returns the position at which the file ends, unless this is the first run with it.
+fn print_to_file(
+    reactor: &mut Reactor,
+    path: &Path,
+    format: ValueFormat,
+    appends: bool,
+) -> io::Result<Option<Position>> {
+    let file = OutputFile::open(path, format, appends)?;
+    let position = file.position();
+    reactor.print_to(Stdout::to_file(file)?);
+    Ok(position)
+}
+
+/// Ends a learner with `--until-now` or `--until-idle`.
+struct Finish {
+    /// How long nothing must come. `None`: the end of the log at the start is enough.
+    idle: Option<Nanos>,
     /// How long to wait for missing values, and for the leader's answer.
-    patience: Nanos,
-    /// When the learner last delivered something, and how far it was then.
-    last: Option<(Nanos, u64)>,
-    /// When the learner asked the leader how far the log goes.
+    timeout: Nanos,
+    /// When the learner last got further, and its log and instance then.
+    last: Option<(Nanos, (u32, u64))>,
+    /// When it asked the leader how far the log goes, after it had been idle.
     asked: Option<Nanos>,
+    /// The leader has confirmed that no value is missing.
+    is_complete: bool,
 }
 
-impl UntilIdle {
-    fn turn(&mut self, now: Nanos, role: &mut Learner) -> NextTurn {
-        let delivered = role.delivered_until();
-        let (at, until) = *self.last.get_or_insert((now, delivered));
-        if delivered > until {
-            (self.last, self.asked) = (Some((now, delivered)), None);
-            return NextTurn::Until(now + self.idle);
+impl Finish {
+    fn turn(&mut self, now: Nanos, learner: &mut Learner) -> NextTurn {
+        let reached = (learner.log_id(), learner.delivered_until());
+        if self.last.take_if(|(_, before)| *before != reached).is_some() {
+            self.asked = None;
         }
-        if now < at + self.idle {
-            return NextTurn::Until(at + self.idle);
+        let (mut since, _) = *self.last.get_or_insert((now, reached));
+        if let Some(idle) = self.idle {
+            if now < since + idle {
+                return NextTurn::Until(since + idle);
+            }
+            since = *self.asked.get_or_insert_with(|| {
+                learner.ask_for_end();
+                now
+            });
         }
-        let Some(asked) = self.asked else {
-            role.ask_for_end();
-            self.asked = Some(now);
-            return NextTurn::Until(now + self.patience);
-        };
-        let is_over = role.lacks() == Lack::Nothing || now >= asked + self.patience;
-        if is_over { NextTurn::End } else { NextTurn::Until(asked + self.patience) }
-    }
-}
-
-/// Ends a learner that has printed everything up to where the log went when it started.
-struct UntilNow {
-    /// How long to wait for missing values, and for a leader's answer.
-    patience: Nanos,
-    /// Where the log ended when a leader first said so.
-    end: Option<u64>,
-    /// When the learner last delivered something, and how far it was then.
-    last: Option<(Nanos, u64)>,
-}
-
-impl UntilNow {
-    fn turn(&mut self, now: Nanos, role: &Learner) -> NextTurn {
-        self.end = self.end.or(role.told_end());
-        let delivered = role.delivered_until();
-        let last = self.last.get_or_insert((now, delivered));
-        if delivered > last.1 {
-            *last = (now, delivered);
+        let has_all =
+            if self.idle.is_some() { learner.lacks() == Lack::Nothing } else { learner.has_read_to_end() };
+        self.is_complete = has_all && *learner.phase() == LogPhase::Open && learner.demand_start();
+        let deadline = since + self.timeout;
+        // The learner delivers after this call, so the last packet needs a turn after its own.
+        if self.is_complete || now >= deadline {
+            NextTurn::End
+        } else {
+            NextTurn::Until(deadline.min(now + 20 * MS))
         }
-        let until = last.0 + self.patience;
-        if self.is_done(role) || now >= until { NextTurn::End } else { NextTurn::Until(until) }
-    }
-
-    fn is_done(&self, role: &Learner) -> bool {
-        self.end.is_some_and(|end| role.delivered_until() >= end)
     }
 }
 
@@ -162,7 +193,7 @@ fn idle_exit_code(end: End, lack: Lack, conf: &Path) -> Result<ExitCode, Command
         (End::Role(_), _) => return roles::exit_code(end),
         // Whoever closed stdout knows that the output is cut off.
         (End::OutputClosed, _) => return Ok(ExitStatus::Incomplete.into()),
-        (End::Command, Lack::Nothing) => return Ok(ExitCode::SUCCESS),
+
         (End::Signal, Lack::Nothing | Lack::Leader) => {
             "a signal ended the learner before the leader confirmed that no value is missing".into()
         }
@@ -171,7 +202,7 @@ fn idle_exit_code(end: End, lack: Lack, conf: &Path) -> Result<ExitCode, Command
              see what is wrong",
             until - 1
         ),
-        (_, Lack::Leader) => format!(
+        (_, Lack::Nothing | Lack::Leader) => format!(
             "no leader says how far the order goes, so there may be more; run `paxos status {conf}` to see what is \
              wrong"
         ),

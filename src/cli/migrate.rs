@@ -2,17 +2,24 @@
 //!
 //! [`crate::protocol::safety::succession`] explains what happens to the two logs.
 
+use super::log_reader::{LogReader, TIMEOUT};
 use super::{CommandError, complain, load};
 use crate::conf::Conf;
-use crate::embed::{Client, Config, Error, Learner, Position};
-use crate::protocol::learner::Lack;
-use crate::protocol::safety::succession::{Command, LogPhase, SUCCESSOR_MAX};
+use crate::embed::{Client, Config};
+use crate::engine::reactor::ReactorOwner;
+use crate::protocol::learner::Learner;
+use crate::protocol::safety::deliver::ValueFormat;
+use crate::protocol::safety::migration::{
+    MigrationLog, MigrationRefusal, MigrationStep, next_step, with_noted_log,
+};
+use crate::protocol::safety::succession::{Command, SUCCESSOR_MAX};
+use crate::protocol::safety::value_list::HEAD;
 use crate::text::counted;
 use clap::Args;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
-use wire::MIGRATION;
+use std::time::Instant;
+use wire::{Control, MIGRATION};
 
 #[derive(Args, Debug)]
 pub struct MigrateArgs {
@@ -20,62 +27,92 @@ pub struct MigrateArgs {
     old: PathBuf,
     /// Configuration file of the cluster that shall go on, whose proposers and acceptors run already
     new: PathBuf,
+    /// Go on although the new cluster has lost its memory since the old log ended, and with it any
+    /// values that it had decided
+    #[arg(long)]
+    accept_loss: bool,
 }
-
-/// How long a cluster may take to answer.
-const PATIENCE: Duration = Duration::from_secs(20);
-/// How often this command looks whether a cluster does what it shall.
-const LOOK: Duration = Duration::from_millis(5);
 
 pub fn run(args: &MigrateArgs) -> Result<ExitCode, CommandError> {
     let (old, new) = (load(&args.old)?, load(&args.new)?);
     let successor = successor(&old, &new)?;
-    let (mut here, mut there) = (MigrationSide::open(old)?, MigrationSide::open(new)?);
-    let (left, goal) = (here.phase()?, there.phase()?);
-    let moves_there = left == LogPhase::Ended { successor: successor.clone() };
-    let sessions = there.learner.role().sessions();
-    match (&left, &goal) {
-        (LogPhase::Reserved, _) => {
-            return Err(here.failed("another cluster is moving there; finish that first").into());
-        }
-        (LogPhase::Ended { .. }, _) if !moves_there => {
-            return Err(here.failed("the cluster has moved elsewhere already").into());
-        }
-        (_, LogPhase::Reserved) => {}
-        (_, LogPhase::Open) if sessions.is_unused() && sessions.origin.is_none() => {
-            there.submit(Command::Reserve)?;
-            there.until("reserve its log", |phase| *phase == LogPhase::Reserved)?;
-        }
-        (LogPhase::Ended { .. }, LogPhase::Open) if sessions.origin.is_some() => {
-            complain("The order goes on there already.");
-            return Ok(ExitCode::SUCCESS);
-        }
-        _ => {
-            let sentence = "the cluster has an order of its own; start its acceptors anew, without memory";
-            return Err(there.failed(sentence).into());
+    let is_new_cluster = |text: &str| {
+        Conf::parse(text, "").is_ok_and(|told| told.agreed() == new.agreed() && told.groups == new.groups)
+    };
+    // The old cluster is busy, and would wait for a learner that does not read meanwhile.
+    let (mut there, mut here) = (MigrationSide::open(&new)?, MigrationSide::open(&old)?);
+    let begun = Instant::now();
+    loop {
+        match next_step(here.log(), there.log(), is_new_cluster, args.accept_loss) {
+            Ok(MigrationStep::Reserve) => there.decide(Command::Reserve)?,
+            Ok(MigrationStep::End) => {
+                here.decide(Command::End { successor: &with_noted_log(&successor, there.log().log_id) })?
+            }
+            Ok(MigrationStep::Begin) => break,
+            Ok(MigrationStep::Done) => {
+                complain(&format!("The order goes on there already. {}", advice(args)));
+                return Ok(ExitCode::SUCCESS);
+            }
+
+            Err(MigrationRefusal::LevelTooLow) if begun.elapsed() < 2 * new.suspect => {
+                there.reader.learner.request(Control::Raise { level: here.log().state.level });
+                there.reader.turn()?;
+            }
+            Err(refusal) => return Err(explain(refusal, args).into()),
         }
     }
-    if left == LogPhase::Open {
-        here.submit(Command::End { successor: &successor })?;
+    if there.log().state.level > here.log().state.level {
+        log::warn!(target: "paxos", "the new log has a higher protocol level: learners of older releases cannot follow");
     }
-    here.until("end its log", |phase| matches!(phase, LogPhase::Ended { .. }))?;
-    if *here.learner.role().phase() != (LogPhase::Ended { successor }) {
-        return Err(here.failed("the cluster has just moved elsewhere").into());
-    }
-    let (origin, state) = here.learner.role().take_state();
+    let (origin, state) = here.reader.learner.take_state();
     let mut bytes = Vec::new();
     state.copy_to(&mut bytes);
-    there.submit(Command::Begin { origin, state: &bytes })?;
-    there.until("go on with the order", |phase| *phase == LogPhase::Open)?;
+    there.decide(Command::Begin { origin, state: &bytes })?;
+    if !there.log().state.lineage.migrated_from(here.log().log_id) {
+        return Err(explain(MigrationRefusal::NewIsUsed, args).into());
+    }
     let sessions = state.sessions.opened().filter(|(client, _)| *client != MIGRATION).count();
-    let (old, new) = (args.old.display(), args.new.display());
     complain(&format!(
-        "The order goes on in the cluster of {new}, with the sessions of {}. Clients and learners that run go there by \
-         themselves. Stop the old proposers and acceptors once `paxos status {old}` shows no clients and learners. Start \
-         everything with the new file from now on.",
-        counted(sessions as u64, "client", "clients")
+        "The order goes on in the cluster of {}, with the sessions of {}. {}",
+        args.new.display(),
+        counted(sessions as u64, "client", "clients"),
+        advice(args)
     ));
     Ok(ExitCode::SUCCESS)
+}
+
+fn advice(args: &MigrateArgs) -> String {
+    format!(
+        "Clients, learners and replicas that run go there by themselves. Start everything with the new file from now on. \
+         Stop the old proposers and acceptors once `paxos status {}` shows no clients and learners, and your replicas \
+         have saved their state in the new cluster. Keep the old data: the new cluster does not hold the earlier values. \
+         Old acceptors without a disk must stay stopped, because a restart makes them forget the move.",
+        args.old.display()
+    )
+}
+
+fn explain(refusal: MigrationRefusal, args: &MigrateArgs) -> String {
+    let (old, new) = (args.old.display(), args.new.display());
+    match refusal {
+        MigrationRefusal::OldIsReserved => format!(
+            "{old}: another cluster is moving there; finish that first. If the files are swapped, run `paxos migrate {new} {old}`"
+        ),
+        MigrationRefusal::MovedElsewhere => format!("{old}: the cluster has moved elsewhere already"),
+        MigrationRefusal::Backwards => {
+            format!("{old}: this cluster continues the order of {new}; the files are swapped")
+        }
+        MigrationRefusal::NewIsUsed => format!(
+            "{new}: the cluster has an order of its own. Check that the old file comes first. The new one must describe \
+             a cluster that no client has used"
+        ),
+        MigrationRefusal::LevelTooLow => format!(
+            "{new}: the cluster has a lower protocol level than the old one; run `paxos upgrade {new}`, then this command again"
+        ),
+        MigrationRefusal::SuccessorLost { log_id } => format!(
+            "{new}: the order moved to log {log_id:08x}, which this cluster no longer has. Check that its disks are \
+             mounted, or restore a backup of it. To go on without the values decided since the move, add --accept-loss"
+        ),
+    }
 }
 
 /// The text of the new configuration, as the old cluster tells it to clients.
@@ -86,7 +123,7 @@ fn successor(old: &Conf, new: &Conf) -> Result<String, CommandError> {
             new.path.display()
         )));
     }
-    let text = new.text();
+    let text = new.successor_text(old);
     if text.len() > SUCCESSOR_MAX {
         return Err(CommandError::configuration(format!(
             "{}: {} bytes without comments, and {SUCCESSOR_MAX} fit a packet; shorten the names of hosts, or \
@@ -100,64 +137,40 @@ fn successor(old: &Conf, new: &Conf) -> Result<String, CommandError> {
 
 /// One of the two clusters.
 struct MigrationSide {
-    path: PathBuf,
     client: Client,
-    learner: Learner,
+    reader: LogReader,
 }
 
 impl MigrationSide {
-    fn open(conf: Conf) -> Result<MigrationSide, String> {
-        let path = conf.path.clone();
-        let config = Config::of(conf);
-        let failed = |error: Error| failed(&path, &error.to_string());
-        let client = Client::start(&config, MIGRATION).map_err(failed)?;
-        // It prints nothing, so it needs only the latest checkpoint, and what comes behind it.
-        let end = Position { instance: u64::MAX, ..Position::START };
-        let learner = Learner::open(&config, MIGRATION, end).map_err(failed)?;
-        Ok(MigrationSide { client, learner, path })
-    }
-
-    fn failed(&self, sentence: &str) -> String {
-        failed(&self.path, sentence)
-    }
-
-    /// Whether the log takes what clients submit, as soon as all of it is known.
-    fn phase(&mut self) -> Result<LogPhase, String> {
-        self.follow(
-            "answer; start its proposers and acceptors first, and let their answers through the firewall",
-            |learner| {
-                let role = learner.role();
-                let is_over = matches!(role.phase(), LogPhase::Ended { .. });
-                (is_over || role.lacks() == Lack::Nothing).then(|| role.phase().clone())
-            },
-        )
-    }
-
-    /// Waits until the log is in such a phase.
-    fn until(&mut self, what: &str, is: impl Fn(&LogPhase) -> bool) -> Result<(), String> {
-        self.follow(what, |learner| is(learner.role().phase()).then_some(()))
-    }
-
-    fn follow<T>(&mut self, what: &str, look: impl Fn(&mut Learner) -> Option<T>) -> Result<T, String> {
-        let begun = Instant::now();
-        loop {
-            if let Some(seen) = look(&mut self.learner) {
-                return Ok(seen);
-            }
-            if begun.elapsed() >= PATIENCE {
-                return Err(self.failed(&format!("the cluster does not {what}")));
-            }
-            self.learner.turn(Some(LOOK)).map_err(|error| failed(&self.path, &error.to_string()))?;
+    /// Reads the log to its end.
+    fn open(conf: &Conf) -> Result<MigrationSide, CommandError> {
+        let learner = |setup| Learner::new(setup, ValueFormat::Value, Some(HEAD));
+        let mut reader = LogReader::open(conf, MIGRATION, ReactorOwner::Embedder, learner)?;
+        let client =
+            Client::start(&Config::of(conf.clone()), MIGRATION).map_err(|error| reader.error(error))?;
+        while !reader.learner.has_read_to_end() {
+            reader.turn()?;
         }
+        Ok(MigrationSide { client, reader })
     }
 
-    fn submit(&self, command: Command<'_>) -> Result<(), String> {
-        self.client
-            .submit_long(&command.to_value(), PATIENCE)
-            .map_err(|error| self.failed(&error.to_string()))
+    fn log(&self) -> MigrationLog<'_> {
+        MigrationLog { log_id: self.reader.learner.log_id(), state: self.reader.learner.sessions() }
     }
-}
 
-fn failed(path: &Path, sentence: &str) -> String {
-    format!("{}: {sentence}", path.display())
+    /// Submits a command, and reads the log until the phase changes.
+    fn decide(&mut self, command: Command<'_>) -> Result<(), CommandError> {
+        const AGAIN: &str = "Keep both clusters running, and run this command again";
+
+        let submitted = self.client.submit_long(&command.to_value(), TIMEOUT);
+        submitted.map_err(|error| self.reader.error(format!("{error}. {AGAIN}")))?;
+        let (before, begun) = (self.reader.learner.phase().clone(), Instant::now());
+        while *self.reader.learner.phase() == before {
+            if begun.elapsed() >= TIMEOUT {
+                return Err(self.reader.error(format!("the cluster does not take the next step. {AGAIN}")));
+            }
+            self.reader.turn()?;
+        }
+        Ok(())
+    }
 }

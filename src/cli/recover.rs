@@ -3,16 +3,18 @@
 
 use super::acceptor::data_of;
 use super::{CommandError, load, print};
+use crate::conf::Conf;
 use crate::engine::clock::random;
+use crate::engine::files::Files;
 use crate::engine::storage;
-use crate::journal::{Frame, LogMembership, Owner};
+use crate::journal::{Journal, Owner};
 use crate::protocol::safety::memory::{Memory, Remains};
+use crate::protocol::safety::recovery::{Founding, NoRecovery, Recovery};
 use crate::text::grouped;
 use clap::Args;
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use wire::Batch;
 
 #[derive(Args, Debug)]
 pub struct RecoverArgs {
@@ -30,61 +32,79 @@ pub struct RecoverArgs {
 
 pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
     let conf = load(&args.conf)?;
-    if !conf.is_acceptor(args.id) {
-        let sentence = format!("{}: acceptor {} is not one of the acceptors", args.conf.display(), args.id);
-        return Err(CommandError::configuration(sentence));
+    let acceptor = StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?;
+    let (id, directory) = (args.id, acceptor.directory.display());
+    if !acceptor.directory.exists() {
+        return Err(format!("{directory}: no such directory").into());
     }
-    let Some(directory) = data_of(args.data.as_deref(), args.id, &conf)? else {
-        return Err(CommandError::configuration(format!(
-            "acceptor {} has no data directory in this configuration; name it with `--data DIR`",
-            args.id
-        )));
-    };
-    if !directory.exists() {
-        return Err(format!("{}: no such directory", directory.display()).into());
-    }
-    let owner = Owner { cluster: conf.layout().cluster, acceptor: args.id };
     let mut memory = Memory::default();
-    let mut journal = storage::open(&directory, owner, &mut memory).map_err(|error| error.sentence)?;
-    let mut remains = memory.remains();
-    let lost = journal.missing(memory.only_on_disk());
-    remains.missing.splice(0..0, lost);
-    let mut text = describe(args.id, &remains);
-    if remains.log == 0 {
-        return Err(format!("{}: acceptor {} remembers no log", directory.display(), args.id).into());
-    }
-    if args.yes {
-        let mut frame = Frame::default();
-        for instance in &remains.missing {
-            frame.accepted(*instance, remains.promised, true, Batch::NOOP);
+    let mut journal = acceptor.open(&mut memory)?;
+    let text = match Recovery::plan(&memory, &mut journal) {
+        Err(NoRecovery::NoLog) => return Err(format!("{directory}: acceptor {id} remembers no log").into()),
+        Err(NoRecovery::Done { log_id, until }) => format!(
+            "Acceptor {id} is recovered already, and holds the order up to instance {}. Nothing was changed.\n\n{}",
+            grouped(until),
+            next_steps(id, log_id)
+        ),
+        Ok(recovery) if args.yes => {
+            let founding = acceptor.founding();
+            recovery.commit(&mut journal, founding).map_err(|error| format!("{directory}: {error}"))?;
+            format!(
+                "{}\nDone. {}Below instance {} the order is what it was, and positions stay valid.\n",
+                describe(id, &recovery.remains),
+                next_steps(id, founding.log_id),
+                grouped(recovery.shared_until())
+            )
         }
-        frame.decided(remains.until);
-        let none: heapless::Vec<u64, _> = conf.acceptor_ids.iter().map(|_| 0).collect();
-        let founds = random() as u32 | 1;
-        frame.standing(&LogMembership {
-            founds,
-            lives: none.clone(),
-            helped: none,
-            ..LogMembership::default()
-        });
-        journal.commit(&mut frame).map_err(|error| format!("{}: {error}", directory.display()))?;
-        let _ = write!(
-            text,
-            "\nDone. Now restart acceptor {}, and every other acceptor with an empty data directory. Together they\n\
-             begin log {founds:08x} with the kept values. Then start proposers, learners and clients. Learners print\n\
-             the order from its beginning, or from where it was trimmed with `--from oldest`; up to instance {} it is\n\
-             what they printed before.\n",
-            args.id,
-            grouped(remains.decided_until)
-        );
-    } else {
-        text.push_str(
-            "\nNothing was changed. Run this for every acceptor that still has its memory, and choose the one that\n\
+        Ok(recovery) => format!(
+            "{}\nNothing was changed. Run this for every acceptor that still has its memory, and choose the one that\n\
              remembers most. Stop all processes of the cluster. Then run the same command with --yes.\n",
-        );
-    }
+            describe(id, &recovery.remains)
+        ),
+    };
     print(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// The acceptor whose journal a recovery or a restore writes.
+pub struct StoppedAcceptor<'a> {
+    conf: &'a Conf,
+    id: u16,
+    pub directory: PathBuf,
+}
+
+impl<'a> StoppedAcceptor<'a> {
+    /// `data` is the value of `--data`.
+    pub fn find(conf: &'a Conf, id: u16, data: Option<&Path>) -> Result<StoppedAcceptor<'a>, CommandError> {
+        Err(CommandError::configuration(match data_of(data, id, conf)? {
+            _ if !conf.is_acceptor(id) => {
+                format!("{}: acceptor {id} is not one of the acceptors", conf.path.display())
+            }
+            None => format!(
+                "acceptor {id} has no data directory in this configuration; name it with `--data DIR`"
+            ),
+            Some(directory) => return Ok(StoppedAcceptor { conf, id, directory }),
+        }))
+    }
+
+    pub fn open(&self, memory: &mut Memory) -> Result<Journal<Files>, String> {
+        let owner = Owner { cluster: self.conf.layout().cluster, acceptor: self.id };
+        storage::open(&self.directory, owner, memory).map_err(|error| error.sentence)
+    }
+
+    /// Draws the id of the new log.
+    pub fn founding(&self) -> Founding {
+        Founding { log_id: random() as u32 | 1, acceptors: self.conf.acceptor_ids.len() }
+    }
+}
+
+/// How to start the cluster whose log this acceptor holds.
+pub fn next_steps(id: u16, log_id: u32) -> String {
+    format!(
+        "Now start acceptor {id}, and every other acceptor with an empty data directory. Do not repeat this\n\
+         command for them. If they have old directories, move those aside and keep them. Together they begin\n\
+         log {log_id:08x} with the kept values. Then start proposers, learners, replicas and clients.\n"
+    )
 }
 
 /// What is kept, what is doubtful and what is lost.

@@ -1,4 +1,5 @@
 //! The standard streams: a client's input and a learner's output.
 
+pub mod output_file;
 pub mod stdin;
 pub mod stdout;

@@ -33,7 +33,8 @@ pub fn line(text: &str) -> Line {
         r#"{{"position":"{position}","client":{client},"session":"{session}","sequence":{sequence},"{key}":""#
     );
     assert!(text.starts_with(&begin), "{begin:?} expected in {text:?}");
-    assert_eq!(object.as_object().map(|object| object.len()), Some(5), "{text:?}");
+    assert_eq!(object.as_object().map(|object| object.len()), Some(6), "{text:?}");
+    assert_eq!(position.split('.').nth(1), Some(&*number("instance").to_string()), "{text:?}");
     let value = if hexadecimal { unhex(string(key)) } else { string(key).into() };
     Line {
         position: position.parse().expect("a position"),

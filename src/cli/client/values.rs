@@ -1,5 +1,7 @@
 //! From the lines of stdin to the client.
 
+use super::super::error::CommandError;
+use super::resume::{DecidedLookup, InputCheck};
 use crate::engine::reactor::Reactor;
 use crate::engine::stdin::{self, Chunk, Stdin, StdinInput, StdinSource};
 use crate::protocol::client::Client;
@@ -10,11 +12,14 @@ use std::sync::Arc;
 pub struct StdinValues {
     /// `None` until it is known how many lines to leave out.
     lines: Option<Stdin>,
-    resumes: bool,
+    /// The two stages of `--resume`, and why it has failed.
+    lookup: Option<DecidedLookup>,
+    check: Option<InputCheck>,
+    pub refusal: Option<CommandError>,
     rate: Option<u32>,
     poller: Arc<Poller>,
     /// Lines that are left out, because earlier starts of this client have got them decided.
-    pub skipped: u64,
+    skipped: u64,
     /// The lines that the client is taking, and how many bytes of them it has.
     chunk: Chunk,
     taken: usize,
@@ -26,12 +31,14 @@ pub struct StdinValues {
 }
 
 impl StdinValues {
-    /// `rate`: the most values per second. `resumes`: leaves out the lines that earlier starts of this
+    /// `rate`: the most values per second. `lookup`: leaves out the lines that earlier starts of this
     /// client have got decided.
-    pub fn open(rate: Option<u32>, resumes: bool, reactor: &Reactor) -> StdinValues {
+    pub fn open(rate: Option<u32>, lookup: Option<DecidedLookup>, reactor: &Reactor) -> StdinValues {
         StdinValues {
             lines: None,
-            resumes,
+            lookup,
+            check: None,
+            refusal: None,
             rate,
             poller: reactor.poller(),
             skipped: 0,
@@ -46,27 +53,49 @@ impl StdinValues {
     /// Gives the client as many values as it can take. `say` tells the user of lines that are
     /// refused.
     pub fn feed(&mut self, client: &mut Client, say: impl Fn(&str)) {
-        if self.lines.is_none() && self.resumes {
-            client.begin_session();
-            let Some(former) = client.former() else { return };
+        if self.refusal.is_none() {
+            self.refusal = self.try_feed(client, say).err();
+        }
+    }
+
+    /// Lines of stdin that are known to be decided. Skipped ones count once they are verified.
+    pub fn decided(&self, client: &Client) -> u64 {
+        if self.check.is_some() || self.refusal.is_some() {
+            0
+        } else {
+            self.skipped + client.progress().decided
+        }
+    }
+
+    fn try_feed(&mut self, client: &mut Client, say: impl Fn(&str)) -> Result<(), CommandError> {
+        if let Some(lookup) = &mut self.lookup {
+            let Some(check) = lookup.poll(client).transpose()? else { return Ok(()) };
+            let former = check.lines.end;
             log::info!(target: "paxos", "earlier starts have got {} decided", counted(former, "line", "lines"));
-            self.skipped = former;
+            (self.skipped, self.check, self.lookup) = (former, Some(check), None);
         }
         let lines = self.lines.get_or_insert_with(|| {
             stdin::start(StdinSource::stdin(), self.rate, self.skipped, Arc::clone(&self.poller))
         });
         lines.turn();
         loop {
+            if let Some(check) = self.check.take_if(|check| check.is_complete() || self.ended) {
+                client.resume(check.finish()?);
+            }
             if self.taken < self.chunk.len() {
                 self.taken += client.offer(&self.chunk[self.taken..]);
                 if self.taken < self.chunk.len() {
                     lines.full();
-                    return;
+                    return Ok(());
                 }
                 lines.give_back(std::mem::take(&mut self.chunk));
             }
             match lines.take() {
-                None => return,
+                None => return Ok(()),
+                Some(StdinInput::Skipped(chunk)) => {
+                    self.check.as_mut().expect("lines are skipped only for a check").skip(&chunk);
+                    lines.give_back(chunk);
+                }
                 Some(StdinInput::Lines(chunk)) => (self.chunk, self.taken) = (chunk, 0),
                 Some(StdinInput::TooLong { skip }) => {
                     self.refused += 1;

@@ -12,7 +12,10 @@
 
 mod acks;
 mod moving;
+mod resume;
 mod sending;
+
+pub use resume::{InputHasher, ResumePoint};
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -27,6 +30,7 @@ use super::safety::identity::IdentityCheck;
 use super::{Nanos, Process, Setup};
 use crate::limits::{CLIENT_BYTES, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
+use resume::Resumption;
 use wire::status::state;
 use wire::{AckRecord, Ballot, HEADER_LEN, LISTED, Packet, ProcessStatus, Role, Submit, flags};
 use zerocopy::FromZeros;
@@ -34,6 +38,7 @@ use zerocopy::FromZeros;
 const HEARTBEAT: usize = 0;
 const RETRANSMIT: usize = 1;
 const SETTLE: usize = 2;
+const QUESTION: usize = 3;
 
 /// How long a new client waits for an earlier one with its id to answer. Only then does it submit
 /// anything, which would replace the earlier session. A round trip on a LAN, generously.
@@ -104,6 +109,7 @@ pub struct Client {
     closed_until: u64,
     /// Values of earlier sessions that are in the order. Known once an entry of this one is decided.
     former: u64,
+    resumption: Resumption,
     /// What the present leader said last.
     ack: AckRecord,
     ack_sequence: (u64, u64),
@@ -157,6 +163,7 @@ impl Client {
             sent_until: 0,
             closed_until: 0,
             former: 0,
+            resumption: Resumption::default(),
             ack: AckRecord::new_zeroed(),
             ack_sequence: (0, 0),
             log_id: 0,
@@ -186,7 +193,7 @@ impl Client {
         }
         let mut taken = 0;
         while taken < bytes.len() && !self.is_full() {
-            let room = self.room - self.slots[self.slot(self.closed_until)].length;
+            let room = self.value_room() - self.slots[self.slot(self.closed_until)].length;
             let piece = &bytes[taken..bytes.len().min(taken + room)];
             self.append(piece, b"", memchr::memchr_iter(b'\n', piece).count());
             taken += piece.len();
@@ -213,7 +220,7 @@ impl Client {
             let list = if lists { END * (self.ends.len() + 1) } else { 0 };
             // An entry of lines can become one with a list only if every end is known.
             let room = (slot.values == self.ends.len() as u64 || !lists)
-                .then(|| self.room.checked_sub(slot.length + list))
+                .then(|| self.value_room().checked_sub(slot.length + list))
                 .flatten();
             let Some(room) = room else {
                 self.close_entry();
@@ -257,7 +264,7 @@ impl Client {
     pub fn has_room_for(&self, length: usize) -> bool {
         let free = self.slots.len() as u64 - (self.closed_until - self.decided_until);
         // One may be open, and almost full. A value that ends in an entry takes a list of one end.
-        free > 1 && (free as usize - 1) * (self.room - 2 * END) > length
+        free > 1 && (free as usize - 1) * (self.value_room() - 2 * END) > length
     }
 
     /// Whether an eighth of the packets that it can keep is free. To wait for more would let the cluster run dry.
@@ -331,6 +338,11 @@ impl Client {
         number as usize & (self.slots.len() - 1) // a power of two
     }
 
+    /// Bytes of an entry for values and the list of their ends.
+    fn value_room(&self) -> usize {
+        self.room - self.resumption.reserved()
+    }
+
     /// Bytes of a full packet, so that full ones adjoin.
     fn stride(&self) -> usize {
         FRONT + self.room + self.setup.layout.trailer
@@ -352,6 +364,7 @@ impl Client {
                 slot.length += END;
             }
         }
+        self.append_digest();
         self.ends.clear();
         self.closed_until += 1;
         if !self.is_full() {
@@ -388,6 +401,7 @@ impl Process for Client {
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {
         match timer {
             SETTLE => self.settled = true,
+            QUESTION => {} // the turn asks again
             HEARTBEAT => {
                 self.identity.hello(0, out);
                 out.arm(HEARTBEAT, now + self.setup.heartbeat);
@@ -446,6 +460,7 @@ impl Process for Client {
         } else if self.settled {
             self.timer_set &= self.sent_until > self.decided_until; // the next entry gets the whole timeout
 
+            self.ask_for_digest(now, out);
             self.send_missed(now, out);
             self.send_new(now, out);
         }

@@ -3,14 +3,17 @@
 //! [`LearnedLog`] decides what is delivered, in which order. This file decides only when the
 //! learner asks.
 
+mod log_end;
+
 use super::catch_up::CatchUpTimer;
 use super::flow::ReadReporter;
-use super::notice::Stop;
+use super::notice::{Notice, Stop};
 use super::outbox::{Outbox, To};
 use super::requests::Requests;
 use super::safety::deliver::ValueFormat;
 use super::safety::identity::IdentityCheck;
 use super::safety::learned_log::LearnedLog;
+use super::safety::lineage::{Extent, Place};
 use super::safety::log_follower::PacketAdmission;
 use super::safety::log_state::LogState;
 use super::safety::ranges::records;
@@ -20,7 +23,10 @@ use super::safety::value_list::{Position, ValueList};
 use super::{Nanos, Process, Setup};
 use crate::limits::{MS, READ_DELAY};
 use core::net::SocketAddr;
-use wire::{Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, RangeRecord, Role, flags};
+use log_end::LogEnd;
+use wire::{
+    Batch, Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, RangeRecord, Role, flags,
+};
 use zerocopy::IntoBytes;
 
 const HEARTBEAT: usize = 0;
@@ -45,8 +51,9 @@ pub struct Learner {
     /// The free space and the drops of its receive buffers.
     space: u32,
     drops: u32,
-    /// No leader has told yet how far the log goes, or this learner has asked again since.
-    curious: bool,
+    end: LogEnd,
+    /// An earlier log with values that this learner started without.
+    omitted_log: Option<u32>,
     /// The learner asks a leader in this turn.
     asks: bool,
     /// Since when a majority of the acceptors has trimmed the instance that must be delivered next.
@@ -86,7 +93,8 @@ impl Learner {
             controls: Requests::new(setup.me.id, None),
             space: 0,
             drops: 0,
-            curious: true,
+            end: LogEnd::new(&setup),
+            omitted_log: None,
             asks: false,
             trimmed: None,
             requests: 0,
@@ -94,6 +102,56 @@ impl Learner {
             peers: heapless::Vec::new(),
             setup,
         }
+    }
+
+    /// For a backup: delivers the batches of the kept log, see [`Learner::take_batches`].
+    pub fn copying(setup: Setup) -> Learner {
+        Learner { learned: LearnedLog::copying(&setup), ..Learner::new(setup, ValueFormat::Value, None) }
+    }
+
+    /// The batches that the last turn delivered, with their instances. Call it after every turn.
+    pub fn take_batches(&mut self) -> impl Iterator<Item = (u64, Batch<'_>)> {
+        self.learned.take_batches()
+    }
+
+    /// Whether the delivered batches are a complete backup of the kept log.
+    pub fn has_copied_all(&self) -> bool {
+        self.has_read_to_end() && self.learned.is_self_contained()
+    }
+
+    /// The part of the log that was delivered.
+    pub fn extent(&self) -> Extent {
+        self.learned.extent()
+    }
+
+    /// See [`LearnedLog::demand_whole_order`].
+    pub fn demand_whole_order(&mut self) {
+        self.learned.demand_whole_order();
+    }
+
+    /// See [`LearnedLog::demand_start`]. The next turn stops the learner if the position is wrong.
+    pub fn demand_start(&mut self) -> bool {
+        self.learned.demand_start()
+    }
+
+    /// See [`LearnedLog::position`].
+    pub fn position(&self) -> Option<Position> {
+        self.learned.position()
+    }
+
+    /// See [`LearnedLog::place`].
+    pub fn place(&self, position: Position) -> Place {
+        self.learned.place(position)
+    }
+
+    /// An earlier log with values that this learner started without.
+    pub fn omitted_log(&self) -> Option<u32> {
+        self.omitted_log
+    }
+
+    /// Whether this log is read as far as it went at the start, or at [`Learner::ask_for_end`].
+    pub fn has_read_to_end(&self) -> bool {
+        self.successor().is_some() || self.end.told().is_some_and(|end| self.delivered_until() >= end)
     }
 
     /// With [`ValueFormat::List`]: the values that were delivered since [`Learner::clear_values`], and
@@ -157,13 +215,14 @@ impl Learner {
 
     /// Asks the leader, in the next turn, how far the log goes now.
     pub fn ask_for_end(&mut self) {
-        (self.curious, self.asks) = (true, true);
+        self.end.ask_again();
+        self.asks = true;
     }
 
     /// One past the last instance that is known to be decided, if a leader has said how far the log
     /// goes.
     pub fn told_end(&self) -> Option<u64> {
-        (!self.curious).then(|| self.learned.window().known())
+        self.end.told().map(|end| end.max(self.learned.window().known()))
     }
 
     /// The replica that this learner feeds has a durable state up to this position. The acceptors
@@ -195,7 +254,7 @@ impl Learner {
         match self.log_id() {
             0 => Lack::Cluster,
             _ if from < until => Lack::Instances { from, until },
-            _ if self.curious => Lack::Leader,
+            _ if !self.has_read_to_end() => Lack::Leader,
             _ => Lack::Nothing,
         }
     }
@@ -205,18 +264,41 @@ impl Learner {
         let admission = self.learned.admit(now, packet, out);
         if admission == PacketAdmission::Restart {
             (self.catch_up, self.reader) = (CatchUpTimer::new(self.setup.seed), ReadReporter::default());
-            (self.curious, self.asks) = (true, false);
+            (self.end, self.asks) = (LogEnd::new(&self.setup), true);
             self.receive_space(self.space, self.drops);
         }
         admission != PacketAdmission::Refused
     }
 
+    /// Draws the conclusions about the start position that need the end of the log.
+    fn check_start(&mut self, out: &mut Outbox) {
+        if self.learned.is_searching() && self.has_read_to_end() {
+            self.learned.end_search();
+            if !self.learned.is_searching() {
+                out.again(); // the window may still hold what the search has read
+            }
+        }
+        if self.successor().is_some() {
+            self.learned.refuse_beyond(self.delivered_until());
+        }
+        if let Some(log_id) = self.learned.omitted_log()
+            && self.omitted_log.replace(log_id).is_none()
+            && self.learned.refusal().is_none()
+        {
+            out.notice(Notice::EarlierValues { log_id });
+        }
+    }
+
     /// Asks for decided instances that this learner misses.
     fn ask_for_missing(&mut self, now: Nanos, out: &mut Outbox) {
         let window = self.learned.window();
-        let (frontier, known) = (window.frontier(), window.known());
+        let unconfirmed = self.learned.unconfirmed();
+        let (frontier, known) = unconfirmed.map_or((window.frontier(), window.known()), |at| (at, at + 1));
         let Some(until) = self.catch_up.turn(now, CATCH_UP, frontier, known, out) else { return };
-        let missing = records(&window.missing::<RANGES_MAX>(until));
+        let missing = match unconfirmed {
+            Some(_) => records(&[Range::new(frontier, known)]),
+            None => records(&window.missing::<RANGES_MAX>(until)),
+        };
         if !missing.is_empty() {
             // To the learners' group: the proposers listen there, and the other learners need not
             // ask as well.
@@ -247,7 +329,6 @@ impl Process for Learner {
                 let ballot = body.ballot(packet.sender);
                 self.reader.heard(ballot, from);
                 self.reader.read(ballot, body.instance.get(), packet.header.length.get().into());
-                self.curious &= ballot < self.reader.ballot();
             }
             Body::Watermark(body) => {
                 let ballot = body.ballot.get();
@@ -255,7 +336,14 @@ impl Process for Learner {
                 if packet.has(flags::ASK) {
                     self.reader.asked_behind(ballot, body.proposed_until.get());
                 }
-                self.curious &= ballot < self.reader.ballot();
+                if ballot >= self.reader.ballot() {
+                    self.end.hears_leader(body);
+                }
+            }
+            Body::JoinAnswer(body, _) if packet.header.log.get() != 0 => {
+                if let Some(until) = self.end.hears_acceptor(now, packet.sender.id, body) {
+                    self.learned.refuse_beyond(until.max(self.learned.window().known()));
+                }
             }
             Body::Repair(body, _) if packet.has(flags::DECIDED) => {
                 self.catch_up.repaired(body.instance.get());
@@ -296,8 +384,11 @@ impl Process for Learner {
         }
         if timer == HEARTBEAT {
             let heartbeat = self.setup.heartbeat;
-            let (flags, wait) =
-                if self.curious { (flags::ASK, heartbeat.min(ASK_INTERVAL)) } else { (0, heartbeat) };
+            let (flags, wait) = if self.end.told().is_none() {
+                (flags::ASK, heartbeat.min(ASK_INTERVAL))
+            } else {
+                (0, heartbeat)
+            };
             self.identity.hello(flags, out);
             self.reader.asked();
             out.arm(HEARTBEAT, now + wait);
@@ -311,20 +402,15 @@ impl Process for Learner {
         let is_full =
             |learned: &LearnedLog, out: &mut Outbox| out.output().is_full() || learned.values().0.is_full();
         let stops = |learned: &LearnedLog, out: &mut Outbox| {
-            let delivers =
-                matches!(learned.phase(), LogPhase::Open | LogPhase::Reserved | LogPhase::Expected { .. });
+            let delivers = matches!(learned.phase(), LogPhase::Open | LogPhase::Reserved);
             !delivers || is_full(learned, out) || self.is_paused && learned.has_arrived()
         };
         while !stops(&self.learned, out) && self.learned.deliver(out.output()) {}
-        if let Some(instance) = self.learned.conflict() {
-            out.stop(Stop::Conflict { instance });
-            return;
-        }
-        match self.learned.phase() {
-            LogPhase::Ended { .. } => return out.stop(Stop::Moved),
-            LogPhase::Missed { own } => return out.stop(Stop::Missed { own: *own }),
-            LogPhase::Foreign { own } => return out.stop(Stop::OtherLog { own: *own, new: self.log_id() }),
-            _ => {}
+        self.check_start(out);
+        out.output().position = self.position();
+        let conflict = self.learned.conflict().map(|instance| Stop::Conflict { instance });
+        if let Some(stop) = conflict.or(self.learned.refusal()).or(self.successor().map(|_| Stop::Moved)) {
+            return out.stop(stop);
         }
         if is_full(&self.learned, out) {
             out.again();
@@ -345,9 +431,15 @@ impl Process for Learner {
 
     fn go_over(&mut self, setup: Setup) {
         let learned = self.learned.in_successor(&setup);
-        let is_paused = self.is_paused;
+        let (is_paused, omitted_log) = (self.is_paused, self.omitted_log);
         let controls = Requests::new(setup.me.id, self.controls.saved);
-        *self = Learner { controls, learned, is_paused, ..Learner::new(setup, ValueFormat::Value, None) };
+        *self = Learner {
+            controls,
+            learned,
+            is_paused,
+            omitted_log,
+            ..Learner::new(setup, ValueFormat::Value, None)
+        };
     }
 
     fn send_buffer(&self) -> &[u8] {
@@ -375,3 +467,6 @@ impl Process for Learner {
         self.delivered_until()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,5 +1,7 @@
 //! What a role tells a person, and why it wants its process to end.
 
+use super::safety::lineage::Place;
+use super::safety::value_list::Position;
 use core::fmt;
 use core::net::SocketAddr;
 use wire::{Ballot, Life, ProcessId, Role};
@@ -27,6 +29,8 @@ pub enum Stop {
     Trimmed { next: u64, kept_from: u64 },
     /// A learner: the order has moved here from an earlier cluster, and the process lacks values that only that one has.
     Missed { own: u32 },
+    /// A learner: its start position is lost, foreign or in the future.
+    Misplaced { position: Position, place: Place },
     /// This start has sent as many packets as it can number.
     Numbers,
     /// The acceptors began a new log, and this process belongs to the former one.
@@ -103,6 +107,8 @@ pub enum Notice {
     Sees { until: u64 },
     /// A process that had delivered nothing yet goes over to another log.
     Moved { log_id: u32 },
+    /// A learner has started in a log that continues this one, whose values it does not deliver.
+    EarlierValues { log_id: u32 },
 }
 
 /// How an acceptor became a member.
@@ -136,6 +142,7 @@ impl Notice {
             | Notice::Unreadable { .. }
             | Notice::SessionEnded { .. }
             | Notice::AwaitsSave
+            | Notice::EarlierValues { .. }
             | Notice::StillBlank { .. } => true,
             // The others remember what its disk does not. The disk may not be mounted.
             Notice::Member { how: MembershipOrigin::Joined { blind_until }, .. } => {
@@ -209,24 +216,42 @@ impl fmt::Display for Stop {
             Stop::Trimmed { next, kept_from } => write!(
                 f,
                 "the acceptors keep the log from instance {kept_from} on, and this learner needs it from instance \
-                 {next} on. Start it with `--from oldest` to print what is left, and see `keep` in the configuration"
+                 {next} on. A larger `keep` in the configuration gives slow learners more time. If a gap is \
+                 acceptable, `--from oldest` prints what is left"
             ),
             Stop::Numbers => f.write_str("this process has used up its 2^48 packet numbers; restart it"),
             Stop::OtherLog { own, new } => write!(
                 f,
-                "the acceptors lost their memory and began a new log, {new:08x}; this process belongs to the old log, \
-                 {own:08x}, which is over. Restart it to follow the new one"
+                "the acceptors began a new log, {new:08x}, because they lost their memory or were recovered or restored; \
+                 this process belongs to the old log, {own:08x}. Restart it to follow the new one. An acceptor needs an \
+                 empty data directory for that: move the present one aside and keep it, as it may be the last copy of \
+                 the old log"
             ),
             Stop::Conflict { instance } => write!(
                 f,
                 "instance {instance} has two different values, which must never happen; this process stops before it \
                  spreads a wrong order. Check whether two clusters share these groups, and whether an acceptor lost \
-                 its memory"
+                 its memory or had its disk set back to a copy"
             ),
             Stop::Missed { own } => write!(
                 f,
                 "the order has come here from another cluster, and this learner has not printed all that was decided there, \
                  in log {own:08x}. Start it with the old configuration, or with `--from oldest` to print what came after"
+            ),
+            Stop::Misplaced { position, place: Place::Lost { kept_until } } => write!(
+                f,
+                "position {position} was lost in a recovery or a restore, which vouches for that log only below instance \
+                 {kept_until}. Keep what was delivered from there on: it may be the last copy of those values"
+            ),
+            Stop::Misplaced { position, place: Place::Future } => write!(
+                f,
+                "position {position} lies beyond the end of the log. Check the position, and whether the acceptors' \
+                 disks were set back to copies"
+            ),
+            Stop::Misplaced { position, .. } => write!(
+                f,
+                "position {position} belongs to a log that this cluster does not continue. Either the configuration \
+                 is that of another cluster, or the acceptors lost their memory and began a new log"
             ),
             Stop::Forgotten { instance } => write!(
                 f,
@@ -325,6 +350,10 @@ impl fmt::Display for Notice {
             Notice::Sees { until } => {
                 write!(f, "caught up with instance {until}: everything that was forgotten is known again")
             }
+            Notice::EarlierValues { log_id } => write!(
+                f,
+                "the order has migrated here: its earlier values are only in the old cluster, in log {log_id:08x}"
+            ),
             Notice::Moved { log_id } => write!(f, "the acceptors follow log {log_id:08x}: following it too"),
             Notice::SessionExpired { client } => {
                 write!(f, "client {client} went silent in the middle of a value: session ended")

@@ -382,9 +382,7 @@ impl Process for Proposer {
                 self.acceptors.hears_blank(now, packet.sender.id);
             }
             Body::Hello(..)
-                if packet.sender.role == Role::Learner
-                    && packet.has(flags::ASK)
-                    && self.stage() == Stage::Leading =>
+                if packet.sender.role == Role::Learner && packet.has(flags::ASK) && self.leads() =>
             {
                 self.watermark(To::Peer(from), flags::ASK, out);
             }

@@ -233,6 +233,9 @@ impl SubmitQueue {
             let mut record = AckRecord::new_zeroed();
             (record.client, record.incarnation, record.status) =
                 (client.into(), incarnation.into(), status as u8);
+            if status == SessionStatus::Superseded {
+                record.beyond = sessions.input_note(client);
+            }
             add(record, out);
         }
         for &at in &self.due {

@@ -1,8 +1,11 @@
 //! How a process goes over to the cluster in which the order goes on.
 
+mod successor;
+
 use super::end::ReactorError;
 use super::{Reactor, unwatch};
 use crate::conf::Conf;
+use crate::net::interface;
 use paxos_core::protocol::{Nanos, Process};
 use std::mem;
 use std::sync::Arc;
@@ -25,9 +28,9 @@ impl Reactor {
         let path = self.conf.path.clone();
         let failed = |sentence| ReactorError::Successor { path: path.clone(), sentence };
         let text = role.successor().unwrap_or_default();
-        let conf = Conf::parse(text, &path.to_string_lossy());
-        let mut conf = conf.map_err(|problems| failed(problems.to_string()))?;
-        conf.path.clone_from(&path);
+        let has_interface = |conf: &Conf| interface::find(&conf.interface, conf.ip_version()).is_ok();
+        let conf =
+            self.conf.successor(text, has_interface).map_err(|problems| failed(problems.to_string()))?;
         let (role_name, id, is_program) = (self.me.role, self.me.id, self.is_program);
         let (stats, now) = (self.stats(), self.clock.now());
         // First, because the new sockets may need the same ports.

@@ -43,6 +43,8 @@ pub const KEY: usize = 1002;
 pub enum StdinInput {
     /// Whole lines, each with its newline.
     Lines(Chunk),
+    /// The same for lines that are left out at the beginning. No rate applies to them.
+    Skipped(Chunk),
     /// The next line was longer than a value may be, and was left out. `skip`: so many of the lines that
     /// are left out at the beginning come after it.
     TooLong { skip: u64 },
@@ -366,7 +368,11 @@ impl StdinReader {
             let ends = memchr::memchr_iter(b'\n', &chunk).take(most);
             let (count, end) = ends.fold((0, 0), |(count, _), at| (count + 1, at + 1));
             self.skip -= count;
+            let mut skipped = self.next_buffer();
+            skipped.clear();
+            skipped.extend_from_slice(&chunk[..end]);
             chunk.whole.start += end;
+            self.send(StdinInput::Skipped(Chunk { bytes: skipped, whole: 0..end }))?;
         }
         if chunk.is_empty() {
             return Ok(());

@@ -1,6 +1,7 @@
 //! Standard output of a learner. It waits while the disk is full, and notices when its reader has
 //! gone.
 
+use super::output_file::OutputFile;
 use paxos_core::protocol::safety::output::LineOutput;
 use polling::{Event, PollMode, Poller};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -31,6 +32,10 @@ pub struct Stdout {
     file: File,
     /// The last attempt found the disk full.
     is_full: bool,
+    /// With `--output`: keeps track of where the file ends.
+    tracker: Option<OutputFile>,
+    /// A turn was not written whole, so no later position describes the file.
+    is_cut: bool,
 }
 
 impl Stdout {
@@ -40,7 +45,14 @@ impl Stdout {
     }
 
     fn new(file: File) -> Stdout {
-        Stdout { file, is_full: false }
+        Stdout { file, is_full: false, tracker: None, is_cut: false }
+    }
+
+    /// Prints to this file instead.
+    pub fn to_file(file: OutputFile) -> io::Result<Stdout> {
+        let mut stdout = Stdout::new(file.handle()?);
+        stdout.tracker = Some(file);
+        Ok(stdout)
     }
 
     /// Makes the poller report this key when the reader goes away. The system refuses to watch
@@ -72,7 +84,25 @@ impl Stdout {
         held: &[u8],
         pause: impl FnMut(Duration) -> bool,
     ) -> io::Result<Written> {
-        self.write_all(output.whole(held), pause)
+        let Some(tracker) = self.tracker.as_mut().filter(|_| !self.is_cut) else {
+            return self.write_all(output.whole(held), pause);
+        };
+        if tracker.follow_rotation()? {
+            self.file = tracker.handle()?;
+        }
+        self.is_cut = true;
+        let mut present = if output.is_empty() { 0 } else { tracker.begin(output.whole(held))? };
+        let missing = output.whole(held).filter_map(|piece| {
+            let skipped = present.min(piece.len());
+            present -= skipped;
+            (skipped < piece.len()).then(|| &piece[skipped..])
+        });
+        let written = self.write_all(missing, pause)?;
+        if let (Written::All, Some(tracker)) = (written, &mut self.tracker) {
+            tracker.commit(output.len(), output.position)?;
+            self.is_cut = false;
+        }
+        Ok(written)
     }
 
     /// Writes all pieces. While the output is blocked or its disk is full, `pause` waits for the
@@ -125,6 +155,14 @@ impl Stdout {
             ErrorKind::BrokenPipe | ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted => true,
             // A terminal that was hung up reports this error. For a file it means a broken disk.
             _ => error.raw_os_error() == Some(libc::EIO) && self.is_closed(),
+        }
+    }
+}
+
+impl Drop for Stdout {
+    fn drop(&mut self) {
+        if let Some(Err(error)) = self.tracker.as_mut().map(OutputFile::sync) {
+            log::warn!(target: "paxos", "the end of the output may not be on the disk: {error}");
         }
     }
 }

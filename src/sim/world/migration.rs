@@ -6,11 +6,11 @@
 use super::World;
 use crate::budget::Budget;
 use crate::failure::Failure;
-use crate::node::Actor;
+use crate::node::{Actor, Node};
 use crate::stream::{Feed, Shape, Stream};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::succession::Command;
-use wire::{MIGRATION, Role};
+use wire::{Control, MIGRATION, Role};
 
 /// How long the old cluster waits for those who have not gone over yet.
 const PATIENCE: Nanos = 5_000_000_000;
@@ -23,9 +23,9 @@ pub(crate) enum Migration {
     /// The old log is to end.
     Ending,
     /// It has ended, at this time. The new one will begin with this value.
-    Ended { since: Nanos, begin: Vec<u8> },
-    /// The new cluster runs. Its log is to be reserved.
-    Reserving { begin: Vec<u8> },
+    Ended { since: Nanos, begin: Vec<u8>, level: u8 },
+    /// The new cluster runs. Its log is to be raised to this level, and then reserved.
+    Reserving { begin: Vec<u8>, raise_to: Option<u8> },
     /// It is to begin.
     Beginning,
 }
@@ -73,7 +73,7 @@ impl World {
             let mut bytes = Vec::new();
             state.copy_to(&mut bytes);
             let begin = Command::Begin { origin, state: &bytes }.to_value();
-            self.migration = Some(Migration::Ended { since: self.now, begin });
+            self.migration = Some(Migration::Ended { since: self.now, begin, level: state.sessions.level });
             return self.bury(start, false);
         }
         Ok(())
@@ -82,7 +82,7 @@ impl World {
     /// A command is decided.
     pub(super) fn commanded(&mut self) -> Result<(), Failure> {
         match self.migration.take() {
-            Some(Migration::Reserving { begin }) => {
+            Some(Migration::Reserving { begin, .. }) => {
                 for start in 0..self.nodes.len() {
                     self.go_over(start);
                 }
@@ -103,12 +103,14 @@ impl World {
 
     /// Starts the new cluster when everybody has left the old one, or had time to.
     pub(super) fn advance_migration(&mut self) -> Result<(), Failure> {
-        let Some(Migration::Ended { since, begin }) = &self.migration else { return Ok(()) };
+        let Some(Migration::Ended { since, begin, level }) = &self.migration else {
+            return self.raise_and_reserve();
+        };
         let stays = |role| self.alive().any(|node| node.me.role == role && !node.leaves);
         if (stays(Role::Client) || stays(Role::Learner)) && self.now < since + PATIENCE {
             return Ok(());
         }
-        let begin = begin.clone();
+        let (begin, raise_to) = (begin.clone(), Some(*level));
         let exceeded = self.budget.is_exceeded();
         let budget = Budget::new(self.acceptors.len(), self.budget.promised);
         self.budget.promised = false; // the old acceptors end
@@ -126,7 +128,7 @@ impl World {
             self.budget.exceed();
         }
         self.conditions.packet_length = self.chance.pick(&LENGTHS);
-        self.migration = Some(Migration::Reserving { begin });
+        self.migration = Some(Migration::Reserving { begin, raise_to });
         for id in self.acceptors.clone() {
             self.start(Role::Acceptor, id, None)?;
         }
@@ -134,6 +136,26 @@ impl World {
         for id in proposers.map(|(_, id)| *id).collect::<Vec<_>>() {
             self.start(Role::Proposer, id, None)?;
         }
+        self.start(Role::Learner, MIGRATION, None)
+    }
+
+    /// Asks for the level of the old log, and reserves the new one once it has that level.
+    fn raise_and_reserve(&mut self) -> Result<(), Failure> {
+        let Some(Migration::Reserving { raise_to, .. }) = &mut self.migration else { return Ok(()) };
+        let Some(level) = *raise_to else { return Ok(()) };
+        let tool = self.nodes.iter_mut().enumerate().find_map(|(start, node)| match node.as_deref_mut() {
+            Some(Node { me, actor: Actor::Learner(learner), .. }) if me.id == MIGRATION => {
+                Some((start, learner))
+            }
+            _ => None,
+        });
+        let Some((start, learner)) = tool else { return self.start(Role::Learner, MIGRATION, None) };
+        if learner.sessions().level < level {
+            learner.request(Control::Raise { level });
+            return Ok(());
+        }
+        *raise_to = None;
+        self.bury(start, false)?;
         self.command(Command::Reserve.to_value())
     }
 

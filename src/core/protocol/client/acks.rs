@@ -83,6 +83,9 @@ impl Client {
                 out.stop(Stop::Ended);
                 return;
             }
+            Some(SessionStatus::Superseded) if record.incarnation.get() == self.session => {
+                return self.hears_digest(record);
+            }
             Some(SessionStatus::Open) => {}
             _ => return, // of an earlier session of ours
         }
@@ -131,6 +134,7 @@ impl Client {
             let was_full = self.is_full();
             let at = self.slot(self.decided_until);
             self.progress.decided += self.slots[at].values;
+            self.hash_decided();
             self.decided_until += 1;
             if was_full {
                 let at = self.slot(self.closed_until);

@@ -46,7 +46,7 @@ impl Client {
         if self.open() {
             self.close_entry();
         }
-        let pieces = self.room.div_ceil(setup.fill().entry_room() - 2 * END);
+        let pieces = self.room.div_ceil(setup.fill().entry_room() - 2 * END - self.resumption.reserved());
         let entries = (self.closed_until - self.decided_until) as usize * pieces;
         let mut next = Client::with_window(setup, entries + 1);
         if self.knows_latest {
@@ -55,6 +55,7 @@ impl Client {
         let number = self.decided_until;
         (next.decided_until, next.sent_until, next.closed_until) = (number, number, number);
         next.former = self.former;
+        next.resumption = core::mem::take(&mut self.resumption).rewound();
         next.ended = self.ended;
         next.moves = self.moves + 1;
         next.progress = ClientProgress { offered: self.progress.decided, ..self.progress };

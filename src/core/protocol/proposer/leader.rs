@@ -121,6 +121,7 @@ impl Proposer {
         self.leader.early_entries = if is_early { self.leader.early_entries.saturating_add(1) } else { 0 };
         self.leader.client_heard = now;
         let migrates = client == MIGRATION;
+        self.levels.saw_migration |= migrates;
         if !migrates && self.tell_successor(To::Peer(from), client, out) {
             return;
         }
@@ -184,7 +185,7 @@ impl Proposer {
             return self.begin_phase1(now, out); // of the next span
         }
         if self.proposals.takes_new() && !core::mem::replace(&mut self.leader.announced, true) {
-            self.levels.saw_unused_log |= self.proposals.sessions().is_unused();
+            self.levels.saw_unused_log |= self.proposals.sessions().opened().next().is_none();
             self.announce(now, To::Group(Role::Client), flags::LEADING, out);
             self.watermark(To::Group(Role::Acceptor), 0, out);
         }

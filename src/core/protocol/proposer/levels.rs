@@ -14,6 +14,8 @@ pub(super) struct PeerLevels {
     current: u16,
     /// This proposer has led the log before any client used it.
     pub saw_unused_log: bool,
+    /// `paxos migrate` was heard. A migration keeps the level of the old log, whose learners follow it.
+    pub saw_migration: bool,
     /// Once releases were mixed, only an operator may end the chance to roll back.
     was_mixed: bool,
 }
@@ -51,6 +53,6 @@ impl PeerLevels {
 
     /// Whether the log is new and has known only this release, so that it needs no `paxos upgrade`.
     pub fn is_new_log(&self) -> bool {
-        self.saw_unused_log && !self.was_mixed
+        self.saw_unused_log && !self.was_mixed && !self.saw_migration
     }
 }

@@ -4,11 +4,11 @@ use alloc::vec::Vec;
 
 use super::log_state::{LogState, UnfinishedValues, empty};
 use super::output::LineOutput;
-use super::succession::{self, LogPhase};
+use super::succession;
 use super::value_list::{Position, ValueList, ValueOrigin};
 use crate::protocol::safety::sessions::{self, EntryVerdict, Sessions};
 use crate::pure_std::io::Write;
-use wire::{Batch, Entry, MIGRATION};
+use wire::{Batch, Entry};
 
 /// How values are delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -61,12 +61,6 @@ impl Deliver {
         self.tails = state.unfinished;
     }
 
-    /// See [`LogPhase::Expected`].
-    pub fn expect(&mut self, behind: Position) {
-        self.from = Position::START;
-        self.sessions.phase = LogPhase::Expected { behind, reserved: false };
-    }
-
     /// What the log amounts to, if nothing was printed: see [`LogState`]. This forgets it.
     pub fn take_state(&mut self) -> LogState {
         let (sessions, unfinished) = (core::mem::take(&mut self.sessions), core::mem::take(&mut self.tails));
@@ -88,7 +82,7 @@ impl Deliver {
         self.sessions.instance = instance;
         for (entry, tail) in sessions::entries(batch, tail) {
             match self.sessions.apply(&entry, tail) {
-                verdict if entry.client == MIGRATION => {
+                verdict if entry.is_migration() => {
                     succession::apply(&entry, verdict, &mut self.sessions, &mut self.tails);
                 }
                 EntryVerdict::Deliver { fresh } => {
@@ -190,6 +184,9 @@ impl Deliver {
     }
 }
 
+/// Where a line of JSON has the id of the log.
+pub const JSON_LOG_ID: core::ops::Range<usize> = r#"{"position":""#.len()..r#"{"position":"5f3c09aa"#.len();
+
 /// Prints one line of JSON. A value that is not UTF-8 comes as `"bytes"`, in hexadecimal, instead
 /// of `"value"`.
 fn json(output: &mut Vec<u8>, origin: &ValueOrigin, value: &[u8]) {
@@ -219,7 +216,8 @@ fn json(output: &mut Vec<u8>, origin: &ValueOrigin, value: &[u8]) {
             output.extend(value.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
         }
     }
-    output.extend_from_slice(b"\"}\n");
+    // Last, so that scripts which count fields find the others where they were.
+    let _ = writeln!(output, r#"","instance":{}}}"#, position.instance);
 }
 
 #[cfg(test)]
@@ -320,16 +318,19 @@ mod tests {
         assert_eq!(
             learner.prints(3, &[(1, 5, 0, b"a\"b\\\x01\tc\n\xff\xfe\npart")]),
             head("3.0", 5, 0)
-                + "\"value\":\"a\\\"b\\\\\\u0001\\tc\"}\n"
+                + "\"value\":\"a\\\"b\\\\\\u0001\\tc\",\"instance\":3}\n"
                 + &head("3.1", 5, 1)
-                + "\"bytes\":\"fffe\"}\n"
+                + "\"bytes\":\"fffe\",\"instance\":3}\n"
         );
         assert_eq!(
             learner.prints(4, &[(1, 5, 1, b"ial\nrest")]),
-            head("4.0", 5, 2) + "\"value\":\"partial\"}\n"
+            head("4.0", 5, 2) + "\"value\":\"partial\",\"instance\":4}\n"
         );
         // A later session goes on counting.
-        assert_eq!(learner.prints(5, &[(1, 6, 0, b"again\n")]), head("5.0", 6, 3) + "\"value\":\"again\"}\n");
+        assert_eq!(
+            learner.prints(5, &[(1, 6, 0, b"again\n")]),
+            head("5.0", 6, 3) + "\"value\":\"again\",\"instance\":5}\n"
+        );
     }
 
     #[test]

@@ -1,19 +1,25 @@
 //! What a learner knows decided, and delivers: every instance once, in their order.
 
+mod start;
+
 use super::checkpoint::{CheckpointPlace, CheckpointReader, NoCheckpoint};
+use super::continuity::ContinuityCheck;
 use super::deliver::{Deliver, ValueFormat};
 use super::digest::Digest;
+use super::lineage::{Ancestor, Extent};
 use super::log_follower::{LogFollower, PacketAdmission};
 use super::log_state::LogState;
 use super::output::LineOutput;
 use super::quorum::Acceptors;
 use super::sessions::{Session, Sessions};
 use super::succession::LogPhase;
-use super::value_list::{Position, ValueList};
+use super::value_list::{HEAD, Position, ValueList};
 use super::window::{InstanceWindow, SlotLayout};
 use crate::limits::ACCEPTORS_MAX;
 use crate::protocol::{Nanos, Outbox, Setup};
-use wire::{Body, Checkpoint, Packet};
+use core::ops::Range;
+use start::Start;
+use wire::{Batch, Body, Checkpoint, Packet, flags};
 
 pub struct LearnedLog {
     log: LogFollower,
@@ -31,10 +37,19 @@ pub struct LearnedLog {
     told: [bool; ACCEPTORS_MAX],
     /// The instance from which on it delivers.
     begins: u64,
+    /// Of that checkpoint: just after the last value before it, and one past its last piece.
+    skipped_end: Position,
+    pieces_until: u64,
     /// The checkpoint that is read. Until then the window holds the instances with its pieces.
     reader: Option<CheckpointReader>,
     /// By acceptor: it keeps nothing below this instance.
     kept_from: [u64; ACCEPTORS_MAX],
+    /// A value that must be delivered lies before the checkpoints from this instance on.
+    too_late_from: u64,
+    start: Start,
+    continuity: ContinuityCheck,
+    /// For a backup: the instances that were delivered and not taken yet.
+    copied: Option<Range<u64>>,
 }
 
 impl LearnedLog {
@@ -58,8 +73,14 @@ impl LearnedLog {
             oldest: None,
             told: [false; ACCEPTORS_MAX],
             begins: 0,
+            skipped_end: Position::START,
+            pieces_until: 0,
             reader: None,
             kept_from: [0; ACCEPTORS_MAX],
+            too_late_from: u64::MAX,
+            start: Start { position: from, ..Start::default() },
+            continuity: ContinuityCheck::default(),
+            copied: None,
         }
     }
 
@@ -81,28 +102,29 @@ impl LearnedLog {
         &self.deliver.sessions().phase
     }
 
-    /// The same for another cluster, in which the order goes on behind this log. Nothing is delivered
-    /// there before it does.
-    pub fn in_successor(&self, setup: &Setup) -> LearnedLog {
-        let mut log = LearnedLog::new(setup, self.deliver.format, Some(Position::START));
-        log.expect(self.deliver.sessions().order_end(self.log_id()));
+    /// Delivers batches instead of values, all that the acceptors still have.
+    pub fn copying(setup: &Setup) -> LearnedLog {
+        let mut log = LearnedLog::new(setup, ValueFormat::Value, None);
+        (log.deliver.from, log.copied) = (HEAD, Some(0..0));
         log
     }
 
-    /// The former log was delivered up to this position. Delivers nothing until this log is known to
-    /// continue from there.
-    fn expect(&mut self, behind: Position) {
-        self.from = Some(0);
-        self.deliver.expect(behind);
+    /// The batches that were delivered since the last call. Later packets may overwrite them.
+    pub fn take_batches(&mut self) -> impl Iterator<Item = (u64, Batch<'_>)> {
+        let instances = self.copied.as_mut().map(core::mem::take).unwrap_or_default();
+        instances.map(|instance| (instance, self.window.get(instance).expect("no packet came since").1))
+    }
+
+    /// A delivered instance that must be fetched again: see [`ContinuityCheck`].
+    pub fn unconfirmed(&self) -> Option<u64> {
+        self.continuity.wanted()
     }
 
     /// What the next log must know if nothing was printed here: the place behind the last value, and what this
     /// log amounts to. This forgets it.
     pub fn take_state(&mut self) -> (Position, LogState) {
         let (end, mut state) = (self.deliver.sessions().order_end(self.log_id()), self.deliver.take_state());
-        let ancestors = &mut state.sessions.ancestors;
-        ancestors.rotate_left(1);
-        ancestors[ancestors.len() - 1] = self.log_id();
+        state.sessions.lineage.push(Ancestor { log_id: self.log_id(), shared_until: None });
         (end, state)
     }
 
@@ -128,14 +150,15 @@ impl LearnedLog {
     /// Decides whether a packet may pass. On [`PacketAdmission::Restart`] this log has begun anew:
     /// nothing of the former one was delivered.
     pub fn admit(&mut self, now: Nanos, packet: &Packet<'_>, out: &mut Outbox) -> PacketAdmission {
-        let admission = self.log.admit(now, packet, self.delivered_until() > 0, out);
+        let (followed, has_delivered) = (self.log_id(), self.delivered_until() > 0 && !self.is_searching());
+        let admission = self.log.admit(now, packet, has_delivered, out);
+        if self.log_id() != followed {
+            self.aim();
+        }
         if admission == PacketAdmission::Restart {
-            if self.deliver.from.log_id != 0 {
-                // Perhaps the order goes on here, and nothing is missing between.
-                self.expect(self.deliver.from);
-            }
+            self.rewind();
             self.window.clear(&self.acceptors);
-            (self.reader, self.oldest, self.kept_from) = (None, None, [0; ACCEPTORS_MAX]);
+            (self.too_late_from, self.oldest, self.kept_from) = (u64::MAX, None, [0; ACCEPTORS_MAX]);
             self.told.fill(false);
         }
         admission
@@ -150,12 +173,17 @@ impl LearnedLog {
         } else {
             self.window.learn(packet);
         }
+        if let Body::Repair(body, batch) = packet.body
+            && packet.has(flags::DECIDED)
+        {
+            self.continuity.compare(body.instance.get(), batch);
+        }
     }
 
     /// An instance for which two batches came that cannot both be right, or a checkpoint of another
     /// order. The process must not go on.
     pub fn conflict(&self) -> Option<u64> {
-        self.window.conflict().or(self.digest.conflict())
+        self.window.conflict().or(self.digest.conflict()).or(self.continuity.conflict())
     }
 
     /// Every instance below is delivered, or was not to be.
@@ -166,6 +194,16 @@ impl LearnedLog {
     /// The instance from which on it delivers: 0, or that of the checkpoint with which it began.
     pub fn begins(&self) -> u64 {
         self.begins
+    }
+
+    /// The part of the log that was delivered.
+    pub fn extent(&self) -> Extent {
+        Extent { log_id: self.log_id(), trimmed_end: self.skipped_end, until: self.delivered_until() }
+    }
+
+    /// Whether that part holds the checkpoint with which it begins, if it begins with one.
+    pub fn is_self_contained(&self) -> bool {
+        self.delivered_until() >= self.pieces_until
     }
 
     /// Whether it is clear where to begin. Whoever wants all that is left first hears of a majority of
@@ -185,6 +223,7 @@ impl LearnedLog {
     /// Goes on from a checkpoint.
     fn read(&mut self, place: CheckpointPlace) {
         self.reader = Some(CheckpointReader::new(place, self.digest.interval()));
+        self.continuity = ContinuityCheck::default();
         self.window.go_to(place.first);
     }
 
@@ -199,9 +238,13 @@ impl LearnedLog {
             self.oldest = self.oldest.into_iter().chain(oldest).max_by_key(|place| place.at);
             return None;
         }
+        self.continuity.trim(body.kept_from.get());
+        self.kept_from[self.acceptors.index(acceptor)?] = body.kept_from.get();
         let begins = match self.from {
             Some(from) if latest.at <= from => Some(latest),
-            Some(from) => oldest.filter(|place| place.at <= from),
+            Some(from) => {
+                oldest.filter(|place| place.at <= from || self.is_trimmed() && self.may_try(place.at))
+            }
             None => oldest.filter(|_| next == self.begins), // nothing was delivered yet
         };
         if let Some(place) = begins.filter(|place| place.at > next)
@@ -209,19 +252,32 @@ impl LearnedLog {
         {
             self.read(place);
         }
-        self.kept_from[self.acceptors.index(acceptor)?] = body.kept_from.get();
-        let without = self.kept_from.iter().filter(|kept_from| **kept_from > self.needed());
-        (without.count() >= self.acceptors.majority()).then_some(body.kept_from.get())
+        self.is_trimmed().then_some(body.kept_from.get())
+    }
+
+    /// Whether a majority of the acceptors has trimmed what is needed next.
+    fn is_trimmed(&self) -> bool {
+        self.kept_from.iter().filter(|kept_from| **kept_from > self.needed()).count()
+            >= self.acceptors.majority()
+    }
+
+    /// Whether a checkpoint after the start position is worth reading. It serves if no value lies
+    /// in between, as after a long run of reads.
+    fn may_try(&self, at: u64) -> bool {
+        at < self.too_late_from
+            && (self.is_searching()
+                || self.from.is_some_and(|from| self.delivered_until() <= from.max(self.begins)))
     }
 
     /// Whether the next instance is one that is to be printed, and not one that only leads there.
     pub fn has_arrived(&self) -> bool {
-        self.reader.is_none() && self.delivered_until() >= self.from.unwrap_or(0)
+        let is_placed = !self.is_searching() && self.refusal().is_none();
+        is_placed && self.reader.is_none() && self.delivered_until() >= self.from.unwrap_or(0)
     }
 
     /// Whether no acceptor has the instance that must be delivered next.
     pub fn is_gone(&self) -> bool {
-        self.kept_from[..self.acceptors.len()].iter().all(|kept_from| *kept_from > self.needed())
+        self.kept_from[..self.acceptors.len()].iter().all(|at| *at > self.needed() && !self.may_try(*at))
     }
 
     /// The first instance that the acceptors must still have for this learner.
@@ -231,18 +287,19 @@ impl LearnedLog {
 
     /// Delivers the next instance, if it is decided.
     pub fn deliver(&mut self, output: &mut LineOutput) -> bool {
-        if !self.settled {
+        if !self.settled || self.refusal().is_some() {
             return false;
         }
         let Some(instance) = self.window.advance() else { return false };
-        let (_, batch) = self.window.get(instance).expect("what was decided is held");
+        let (ballot, batch) = self.window.get(instance).expect("what was decided is held");
         if let Some(reader) = &mut self.reader {
-            let mut next = self.digest.until();
+            let (mut next, CheckpointPlace { at, until, .. }) = (self.digest.until(), reader.place);
             match reader.instance(instance, batch) {
                 Ok(None) => return true,
+                Ok(Some(state)) if self.would_skip(&state) => self.too_late_from = at,
                 Ok(Some(state)) => {
-                    next = reader.place.at;
-                    self.begins = next;
+                    next = at;
+                    (self.begins, self.skipped_end, self.pieces_until) = (at, state.sessions.end, until);
                     self.digest = state.digest.clone();
                     self.deliver.resume(state);
                 }
@@ -250,12 +307,21 @@ impl LearnedLog {
             }
             self.reader = None;
             self.window.go_to(next);
+            self.check_start();
             return true;
+        }
+        if !self.continuity.admit(instance, ballot, batch) {
+            self.window.rewind(instance);
+            return false;
         }
         let (tail, held) = (self.window.tail(instance), self.window.memory());
         self.deliver.from.log_id = self.log.log_id();
         self.deliver.instance(instance, batch, tail, held, output);
         self.digest.instance(batch);
+        if let Some(copied) = &mut self.copied {
+            *copied = if Range::is_empty(copied) { instance } else { copied.start }..instance + 1;
+        }
+        self.check_start();
         true
     }
 }

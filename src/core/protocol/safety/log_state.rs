@@ -6,11 +6,12 @@
 use alloc::vec::Vec;
 
 use super::digest::{Digest, DigestRecord};
+use super::lineage::{self, Lineage};
 use super::saved::SavedPositions;
 use super::sessions::{self, EntryVerdict, Session, Sessions};
 use super::succession::{self, LogPhase, PositionRecord};
 use super::value_list::Position;
-use wire::{Batch, Entry, MIGRATION, level};
+use wire::{Batch, Entry, level};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -43,7 +44,7 @@ struct PhaseRecord {
     end: PositionRecord,
     /// Its log is 0 if no other log goes on in this one.
     origin: PositionRecord,
-    ancestors: [U32; 16],
+    ancestors: [U32; lineage::WORDS],
     /// Bytes of the successor's configuration, which follow; 0: the log has not ended.
     successor: U32,
     is_reserved: u8,
@@ -66,7 +67,7 @@ impl LogState {
         self.digest.instance(batch);
         for (entry, tail) in sessions::entries(batch, tail) {
             let verdict = self.sessions.apply(&entry, tail);
-            if entry.client == MIGRATION {
+            if entry.is_migration() {
                 succession::apply(&entry, verdict, &mut self.sessions, &mut self.unfinished);
             } else if matches!(verdict, EntryVerdict::Deliver { .. } | EntryVerdict::Breaks) {
                 let partial = self.sessions.get(entry.client).partial as usize;
@@ -88,7 +89,7 @@ impl LogState {
         let phase = PhaseRecord {
             end: self.sessions.end.into(),
             origin: self.sessions.origin.unwrap_or_default().into(),
-            ancestors: self.sessions.ancestors.map(U32::new),
+            ancestors: self.sessions.lineage.to_words().map(U32::new),
             successor: (successor.len() as u32).into(),
             is_reserved: (self.sessions.phase == LogPhase::Reserved).into(),
         };
@@ -117,6 +118,9 @@ impl LogState {
         if self.sessions.level >= level::CONTROLS {
             bytes.push(self.sessions.level);
             self.sessions.saved.copy_to(bytes);
+            for (_, session) in self.sessions.opened() {
+                bytes.extend_from_slice(&session.input_digest.to_be_bytes());
+            }
         }
     }
 
@@ -136,7 +140,7 @@ impl LogState {
             _ => LogPhase::Reserved,
         };
         state.sessions.end = phase.end.into();
-        state.sessions.ancestors = phase.ancestors.map(U32::get);
+        state.sessions.lineage = Lineage::from_words(phase.ancestors.map(U32::get));
         state.sessions.origin = Some(phase.origin.into()).filter(|origin: &Position| origin.log_id != 0);
         for record in records {
             let (client, partial) = (record.client.get(), record.partial.get());
@@ -150,12 +154,20 @@ impl LogState {
                 former: record.former.get(),
                 partial,
                 ended: record.ended != 0,
+                input_digest: 0,
             };
             state.sessions.resume(client, session);
         }
         if let Some((&level::CONTROLS, added)) = rest.split_first() {
             state.sessions.level = level::CONTROLS;
             (state.sessions.saved, rest) = SavedPositions::from_prefix(added)?;
+            for client in records.iter().map(|record| record.client.get()) {
+                let (digest, after) = U64::ref_from_prefix(rest).ok()?;
+                state
+                    .sessions
+                    .resume(client, Session { input_digest: digest.get(), ..*state.sessions.get(client) });
+                rest = after;
+            }
         }
         rest.is_empty().then_some(state)
     }

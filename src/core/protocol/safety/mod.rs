@@ -13,21 +13,25 @@
 //! | [`batch_copy`] | copies of decided batches, for processes that miss them |
 //! | [`batch_memory`] | the bytes of accepted batches |
 //! | [`checkpoint`] | where a process that starts late begins, instead of instance 0 |
+//! | [`continuity`] | a learner never appends another history to its own |
 //! | [`copy`] | how batches are copied |
 //! | [`deliver`] | which lines the decided entries make |
 //! | [`digest`] | how two processes compare what they know decided |
 //! | [`identity`] | whose packets count: those of the same configuration |
 //! | [`learned_log`] | what a learner delivers, and in which order |
+//! | [`lineage`] | which logs a log continues, and where that puts a position |
 //! | [`log_follower`] | which log a process follows, when the acceptors begin a new one |
 //! | [`log_state`] | what the log below an instance amounts to |
 //! | [`membership`] | which acceptors may vote, after one has lost its memory |
 //! | [`memory`] | what an acceptor knows again after a restart |
+//! | [`migration`] | the next step of `paxos migrate` |
 //! | [`output`] | the bytes that a learner prints |
 //! | [`persist`] | nothing leaves before what it says is durable |
 //! | [`phase1`] | which batch a new leader must propose |
 //! | [`proposals`] | what a leader proposes: one batch per instance in its ballot |
 //! | [`quorum`] | who the acceptors are, and whose votes count |
 //! | [`ranges`] | sets of instances |
+//! | [`recovery`] | what `paxos recover` and `paxos restore` write |
 //! | [`saved`] | how far the states of replicas are durable |
 //! | [`sessions`] | each client's entries exactly once, in their order |
 //! | [`store`] | what an acceptor has accepted: one batch per ballot and instance |
@@ -54,21 +58,25 @@ pub mod ballots;
 pub mod batch_copy;
 pub mod batch_memory;
 pub mod checkpoint;
+pub mod continuity;
 pub mod copy;
 pub mod deliver;
 pub mod digest;
 pub mod identity;
 pub mod learned_log;
+pub mod lineage;
 pub mod log_follower;
 pub mod log_state;
 pub mod membership;
 pub mod memory;
+pub mod migration;
 pub mod output;
 pub mod persist;
 pub mod phase1;
 pub mod proposals;
 pub mod quorum;
 pub mod ranges;
+pub mod recovery;
 pub mod saved;
 pub mod sessions;
 pub mod store;

@@ -7,6 +7,7 @@
 
 use alloc::vec::Vec;
 
+use super::value_list::Position;
 use crate::limits::OUTPUT_TURN;
 
 /// Shorter pieces are copied.
@@ -15,6 +16,8 @@ const SHORT: usize = 256;
 const PIECES: usize = OUTPUT_TURN / SHORT;
 
 pub struct LineOutput {
+    /// Where a learner resumes once these values are printed, if that is known.
+    pub position: Option<Position>,
     copies: Vec<u8>,
     /// In the order in which they are printed. None is empty.
     pieces: Vec<OutputPiece>,
@@ -39,6 +42,7 @@ struct OutputPiece {
 impl Default for LineOutput {
     fn default() -> LineOutput {
         LineOutput {
+            position: None,
             copies: Vec::with_capacity(2 * OUTPUT_TURN),
             pieces: Vec::with_capacity(2 * PIECES),
             length: 0,

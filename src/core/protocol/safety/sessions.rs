@@ -8,13 +8,15 @@ mod controls;
 
 use alloc::vec::Vec;
 
+use super::lineage::Lineage;
 use super::saved::SavedPositions;
-use super::succession::{Ancestors, LogPhase};
+use super::succession::LogPhase;
 use super::value_list::Position;
 use crate::limits::{PARTIAL_MAX, SESSIONS, STATE_MAX, VALUE_MAX};
 use core::cmp::Ordering;
 use wire::{AckRecord, Batch, Control, Entry, MIGRATION, SessionStatus, Successor, level};
-use zerocopy::FromZeros;
+use zerocopy::byteorder::big_endian::U64;
+use zerocopy::{FromBytes, FromZeros, IntoBytes};
 
 /// How a client's session stands at the frontier of the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -32,6 +34,21 @@ pub struct Session {
     pub partial: u32,
     /// The session broke a limit. Nothing more of it is delivered.
     pub ended: bool,
+    /// The client's own digest of its `values`; 0 if the last of them came without one.
+    pub input_digest: u64,
+}
+
+/// What [`AckRecord::beyond`] holds in the answer to a client that asks for its latest session.
+/// All zeros at protocol level 1.
+#[derive(Clone, Copy, FromBytes, IntoBytes)]
+#[repr(C)]
+pub struct InputNote {
+    pub takes_digests: u8,
+    padding: [u8; 7],
+    pub digest: U64,
+    /// How many values the digest covers.
+    pub values: U64,
+    reserved: [u8; 8],
 }
 
 /// What the log says about an entry.
@@ -74,7 +91,7 @@ pub struct Sessions {
     pub end: Position,
     /// Behind the last value of the log that goes on here, if one does.
     pub origin: Option<Position>,
-    pub ancestors: Ancestors,
+    pub lineage: Lineage,
 }
 
 impl Default for Sessions {
@@ -88,15 +105,22 @@ impl Default for Sessions {
             instance: 0,
             end: Position::START,
             origin: None,
-            ancestors: Ancestors::default(),
+            lineage: Lineage::default(),
         }
     }
 }
 
 impl Sessions {
     pub fn get(&self, client: u16) -> &Session {
-        const NONE: Session =
-            Session { incarnation: 0, next: 0, values: 0, former: 0, partial: 0, ended: false };
+        const NONE: Session = Session {
+            incarnation: 0,
+            next: 0,
+            values: 0,
+            former: 0,
+            partial: 0,
+            ended: false,
+            input_digest: 0,
+        };
         self.table.get(slot(client)).unwrap_or(&NONE)
     }
 
@@ -114,6 +138,7 @@ impl Sessions {
 
     /// Takes a session from a checkpoint.
     pub fn resume(&mut self, client: u16, session: Session) {
+        self.partial -= self.get(client).partial as usize;
         self.partial += session.partial as usize;
         self.make_slot(client);
         self.table[slot(client)] = session;
@@ -121,7 +146,7 @@ impl Sessions {
 
     /// Whether no client has submitted anything.
     pub fn is_unused(&self) -> bool {
-        self.opened().all(|(client, _)| client == MIGRATION)
+        self.end == Position::START && self.opened().all(|(client, _)| client == MIGRATION)
     }
 
     /// Behind the last value of the order, which may be in an earlier log than this one with `log_id`.
@@ -133,17 +158,7 @@ impl Sessions {
     /// Goes on with the sessions of another log, whose last value is before `origin`.
     pub fn go_on(&mut self, sessions: Sessions, origin: Position) {
         let (own, instance) = (*self.get(MIGRATION), self.instance);
-        let phase = match self.phase {
-            LogPhase::Expected { behind, .. } if behind.log_id != origin.log_id || behind < origin => {
-                let own = behind.log_id;
-                if sessions.ancestors.contains(&own) {
-                    LogPhase::Missed { own }
-                } else {
-                    LogPhase::Foreign { own }
-                }
-            }
-            _ => LogPhase::Open,
-        };
+        let phase = LogPhase::Open;
         let (level, saved) = (self.level, sessions.saved.in_successor());
         *self = Sessions {
             level,
@@ -154,7 +169,7 @@ impl Sessions {
             origin: Some(origin),
             ..sessions
         };
-        self.partial -= self.get(MIGRATION).partial as usize;
+
         self.resume(MIGRATION, own);
     }
 
@@ -176,6 +191,16 @@ impl Sessions {
             former_values: if decided_until > 0 { latest.former.into() } else { 0.into() },
             ..AckRecord::new_zeroed()
         }
+    }
+
+    /// The [`InputNote`] for this client.
+    pub fn input_note(&self, client: u16) -> [u8; size_of::<InputNote>()] {
+        let (mut note, session) = (InputNote::new_zeroed(), self.get(client));
+        if self.level >= level::CONTROLS {
+            (note.takes_digests, note.digest, note.values) =
+                (1, session.input_digest.into(), session.values.into());
+        }
+        zerocopy::transmute!(note)
     }
 
     /// What a client may be told of its entries when the log has ended. [`MIGRATION`] stands for all clients.
@@ -203,13 +228,9 @@ impl Sessions {
             return Control::of(entry)
                 .map_or(EntryVerdict::Checkpoint, |control| self.apply_control(control));
         }
-        let migrates = entry.client == MIGRATION;
+        let migrates = entry.is_migration();
         let is_open = matches!(self.phase, LogPhase::Open);
         if !is_open && !migrates {
-            if let LogPhase::Expected { behind, reserved: false } = self.phase {
-                // Clients are served, and no log has gone on here.
-                self.phase = LogPhase::Foreign { own: behind.log_id };
-            }
             return EntryVerdict::Closed;
         }
         self.make_slot(entry.client);
@@ -224,9 +245,14 @@ impl Sessions {
             }
             self.partial -= session.partial as usize;
 
-            let values = session.values;
-            *session =
-                Session { incarnation: entry.incarnation, values, former: values, ..Session::default() };
+            let Session { values, input_digest, .. } = *session;
+            *session = Session {
+                incarnation: entry.incarnation,
+                values,
+                former: values,
+                input_digest,
+                ..Session::default()
+            };
         }
         if session.ended {
             return EntryVerdict::Ended;
@@ -250,6 +276,7 @@ impl Sessions {
         session.partial = after as u32;
         session.values = session.values.wrapping_add(entry.count().into()); // a client may lie
         if entry.count() > 0 && !migrates {
+            session.input_digest = entry.input_digest().unwrap_or(0);
             let before = if self.end.instance == self.instance { self.end.index } else { 0 };
             let index = before.saturating_add(entry.count().into());
             self.end = Position { instance: self.instance, index, ..Position::START };

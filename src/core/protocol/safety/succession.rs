@@ -17,10 +17,11 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use super::lineage::Ancestor;
 use super::log_state::{LogState, UnfinishedValues};
 use super::sessions::{EntryVerdict, Sessions};
 use super::value_list::Position;
-use wire::{Entry, Layout, MIGRATION, PACKET_MIN, Successor, TRAILER_LEN};
+use wire::{Entry, EntryHeader, LISTED, Layout, MIGRATION, PACKET_MIN, Successor, TRAILER_LEN};
 use zerocopy::byteorder::big_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -34,18 +35,7 @@ pub enum LogPhase {
     Reserved,
     /// They do not count any more. The order goes on in the cluster with this configuration.
     Ended { successor: String },
-    /// For a process that comes from another log, and has got everything before this position there.
-    /// It does not know yet whether that log goes on in this one. `reserved`: some log will.
-    Expected { behind: Position, reserved: bool },
-    /// That log goes on here, but this process has not got all of it.
-    Missed { own: u32 },
-    /// That log does not go on here.
-    Foreign { own: u32 },
 }
-
-/// The logs from which the order has come to a log, the latest one last, behind zeros. A process that was away
-/// for more migrations than this takes the log for a foreign one.
-pub type Ancestors = [u32; 16];
 
 /// A value of `paxos migrate`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,13 +107,46 @@ impl<'a> Command<'a> {
     }
 }
 
-/// Applies an entry of `paxos migrate`. `unfinished` has the beginnings of values.
+/// The entry with which a recovered or restored log names its predecessor.
+///
+/// It has a number that no session reaches. So it needs no knowledge of the sessions, no client can
+/// get it proposed, and older releases skip it as an entry after a gap.
+#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+pub struct Fork {
+    log_id: U32,
+    shared_until: U64,
+}
+
+impl Fork {
+    const NUMBER: u64 = 1 << 47;
+
+    pub fn new(log_id: u32, shared_until: u64) -> Fork {
+        Fork { log_id: log_id.into(), shared_until: shared_until.into() }
+    }
+
+    /// The bytes of a batch with only this entry.
+    pub fn to_batch(self) -> Vec<u8> {
+        let header = EntryHeader::new(MIGRATION, 1, Fork::NUMBER, size_of::<Fork>());
+        [EntryHeader { ends: LISTED.into(), ..header }.as_bytes(), self.as_bytes()].concat()
+    }
+
+    fn ancestor(entry: &Entry<'_>) -> Option<Ancestor> {
+        let fork = Fork::ref_from_bytes(entry.piece).ok().filter(|_| entry.number == Fork::NUMBER)?;
+        Some(Ancestor { log_id: fork.log_id.get(), shared_until: Some(fork.shared_until.get()) })
+    }
+}
+
+/// Applies a [`Fork`] or an entry of `paxos migrate`. `unfinished` has the beginnings of values.
 pub fn apply(
     entry: &Entry<'_>,
     verdict: EntryVerdict,
     sessions: &mut Sessions,
     unfinished: &mut UnfinishedValues,
 ) {
+    if let Some(ancestor) = Fork::ancestor(entry) {
+        return sessions.lineage.push(ancestor);
+    }
     if matches!(verdict, EntryVerdict::Deliver { fresh: true } | EntryVerdict::Breaks) {
         unfinished.forget(MIGRATION);
     }
@@ -145,13 +168,10 @@ impl Command<'_> {
     fn apply(self, sessions: &mut Sessions, unfinished: &mut UnfinishedValues) {
         match (self, &sessions.phase) {
             (Command::Reserve, LogPhase::Open) if sessions.is_unused() => sessions.phase = LogPhase::Reserved,
-            (Command::Reserve, LogPhase::Expected { behind, .. }) if sessions.is_unused() => {
-                sessions.phase = LogPhase::Expected { behind: *behind, reserved: true };
-            }
             (Command::End { successor }, LogPhase::Open) if successor.len() <= SUCCESSOR_MAX => {
                 sessions.phase = LogPhase::Ended { successor: successor.into() };
             }
-            (Command::Begin { origin, state }, LogPhase::Reserved | LogPhase::Expected { .. }) => {
+            (Command::Begin { origin, state }, LogPhase::Reserved) => {
                 let Some(state) = LogState::from_bytes(state, 1) else { return };
                 if state.sessions.level > sessions.level {
                     return; // older processes of this log cannot read that state
@@ -168,7 +188,7 @@ impl Command<'_> {
 mod tests {
     use super::*;
     use crate::protocol::safety::sessions::last_tail;
-    use wire::{Batch, EntryHeader, LISTED};
+    use wire::Batch;
 
     const OLD: u32 = 7;
 
@@ -244,21 +264,16 @@ mod tests {
     }
 
     #[test]
-    fn whoever_comes_from_another_log_learns_whether_it_missed_anything() {
-        let (old, end) = ended();
-        let phase_from = |behind, ancestor| {
-            let mut new = LogState::new(1);
-            new.sessions.phase = LogPhase::Expected { behind, reserved: false };
-            let mut old = LogState::from_bytes(&copy(&old), 1).expect("a copy");
-            old.sessions.ancestors[15] = ancestor;
-            begin(&mut new, 0, &old, end)
-        };
-        assert_eq!(phase_from(end, OLD), LogPhase::Open);
-        let before = Position { index: 0, ..end };
-        assert_eq!(phase_from(before, OLD), LogPhase::Missed { own: OLD });
-        let earlier = Position { log_id: OLD - 1, ..end };
-        assert_eq!(phase_from(earlier, OLD - 1), LogPhase::Missed { own: OLD - 1 });
-        assert_eq!(phase_from(earlier, OLD), LogPhase::Foreign { own: OLD - 1 });
+    fn a_fork_is_recorded_in_any_phase_and_touches_no_session() {
+        let (mut state, _) = ended();
+        let before = *state.sessions.get(MIGRATION);
+        let bytes = Fork::new(OLD, 1).to_batch();
+        let batch = Batch::parse(&bytes).expect("it was just made");
+        state.instance(batch, last_tail(batch), |_, verdict| assert_eq!(verdict, EntryVerdict::Gap));
+        let state = LogState::from_bytes(&copy(&state), 1).expect("a copy");
+        let ancestor = Ancestor { log_id: OLD, shared_until: Some(1) };
+        assert_eq!(state.sessions.lineage.since(OLD), Some(&[ancestor][..]));
+        assert_eq!(*state.sessions.get(MIGRATION), before);
     }
 
     fn copy(state: &LogState) -> Vec<u8> {

@@ -24,14 +24,17 @@ pub struct ValueList {
 /// the last value that it has dealt with goes on behind it after a restart: with [`Position::next`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position {
-    /// The log that the acceptors keep. They only begin another one if a majority has lost its memory;
-    /// then the old positions mean nothing any more. 0: any log.
+    /// The log that the acceptors keep. A migration, a recovery and a restore begin another one, and
+    /// learners translate positions to it. Positions of different logs do not compare. 0: any log.
     pub log_id: u32,
     /// The instance in which the value ends.
     pub instance: u64,
     /// How many values end in that instance before this one.
     pub index: u32,
 }
+
+/// A learner that starts here delivers nothing. It only follows the state at the end of the log.
+pub const HEAD: Position = Position { instance: u64::MAX, ..Position::START };
 
 impl Position {
     /// That of the first value of all.
@@ -41,6 +44,11 @@ impl Position {
     #[must_use]
     pub fn next(self) -> Position {
         Position { index: self.index.saturating_add(1), ..self } // no instance has so many
+    }
+
+    /// The place within its log.
+    pub(crate) fn offset(self) -> (u64, u32) {
+        (self.instance, self.index)
     }
 }
 

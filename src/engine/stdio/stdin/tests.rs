@@ -54,6 +54,7 @@ impl Taken {
                 self.bytes.extend_from_slice(&chunk);
                 self.lines.give_back(chunk);
             }
+            StdinInput::Skipped(_) => {}
             StdinInput::TooLong { .. } => {
                 let lines = memchr::memchr_iter(b'\n', &self.bytes).count() + self.refused.len();
                 self.refused.push(lines as u64 + 1);

@@ -1,0 +1,58 @@
+//! What a learner hears about the end of the log.
+
+use super::super::safety::quorum::Acceptors;
+use super::super::{Nanos, Setup};
+use crate::limits::ACCEPTORS_MAX;
+use wire::{Ballot, JoinAnswer, Watermark};
+
+pub(super) struct LogEnd {
+    /// The first word of the latest leader since the learner asked.
+    told: Option<(Ballot, u64)>,
+    acceptors: Acceptors,
+    suspect: Nanos,
+    /// Packets that come earlier may have left before this learner started.
+    fresh_from: Option<Nanos>,
+    /// By acceptor: it had accepted nothing from this instance on.
+    tops: [u64; ACCEPTORS_MAX],
+}
+
+impl LogEnd {
+    pub fn new(setup: &Setup) -> LogEnd {
+        LogEnd {
+            told: None,
+            acceptors: Acceptors::new(&setup.acceptors),
+            suspect: setup.suspect,
+            fresh_from: None,
+            tops: [u64::MAX; ACCEPTORS_MAX],
+        }
+    }
+
+    /// Where the log ended when the learner asked, once a leader has answered.
+    pub fn told(&self) -> Option<u64> {
+        self.told.map(|(_, end)| end)
+    }
+
+    pub fn ask_again(&mut self) {
+        self.told = None;
+    }
+
+    /// Open proposals count: a new leader proposes again what its predecessor may have acknowledged.
+    pub fn hears_leader(&mut self, watermark: &Watermark) {
+        let ballot = watermark.ballot.get();
+        if self.told.is_none_or(|(known, _)| known < ballot) {
+            self.told = Some((ballot, watermark.proposed_until.get()));
+        }
+    }
+
+    /// Takes an acceptor's heartbeat. Returns an instance from which on nothing was chosen when the
+    /// learner started. A leader may be deposed without knowing it, but a majority cannot be wrong.
+    pub fn hears_acceptor(&mut self, now: Nanos, id: u16, body: &JoinAnswer) -> Option<u64> {
+        if now < *self.fresh_from.get_or_insert(now + self.suspect) || body.ballot.get().is_zero() {
+            return None;
+        }
+        self.tops[self.acceptors.index(id)?] = body.top.get().max(body.complete_until.get());
+        let mut tops = self.tops;
+        tops.sort_unstable();
+        Some(tops[self.acceptors.majority() - 1])
+    }
+}

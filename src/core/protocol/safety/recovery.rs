@@ -1,0 +1,220 @@
+//! What `paxos recover` and `paxos restore` write into the journal of one stopped acceptor.
+//!
+//! Both make a [fork](super::lineage): they end the log with an entry that names its former id, and
+//! let the acceptor found it anew, together with acceptors that start empty. The new id keeps the
+//! processes of the former log out. One frame does all that, so it happens whole or not at all.
+
+use alloc::vec::Vec;
+
+use super::checkpoint::{CheckpointFinder, CheckpointPlace, Piece};
+use super::memory::{Memory, Remains};
+use super::succession::Fork;
+use crate::journal::{Frame, Journal, LogCheckpoint, LogMembership, Medium};
+use crate::limits::CHECKPOINTS_KEPT;
+use crate::pure_std::io;
+use wire::{Ballot, Batch};
+
+/// The ballot of restored batches. Any will do, because all of them are decided.
+const RESTORED: Ballot = Ballot::new(1, 0, 1);
+/// A restore commits this share of a segment at a time.
+const FRAMES_PER_SEGMENT: u64 = 16;
+
+/// The log that an acceptor is to found.
+#[derive(Clone, Copy, Debug)]
+pub struct Founding {
+    /// Random and odd, as every log id.
+    pub log_id: u32,
+    /// How many acceptors the cluster has.
+    pub acceptors: usize,
+}
+
+/// What one acceptor can bring back after a majority has lost its memory.
+#[derive(Clone, Debug)]
+pub struct Recovery {
+    pub remains: Remains,
+    /// Undecided pieces of checkpoints that describe instances which are lost.
+    void_pieces: Vec<u64>,
+}
+
+/// Why there is nothing to recover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoRecovery {
+    /// The acceptor was never a member of a log.
+    NoLog,
+    /// It was recovered or restored already, and will found this log with these instances.
+    Done { log_id: u32, until: u64 },
+}
+
+impl Recovery {
+    /// Examines an acceptor's journal, from which `memory` was recalled. Changes nothing.
+    pub fn plan<M: Medium>(memory: &Memory, journal: &mut Journal<M>) -> Result<Recovery, NoRecovery> {
+        let mut remains = memory.remains();
+        match memory.summary.membership.as_ref().map_or(0, |membership| membership.founds) {
+            0 if remains.log == 0 => return Err(NoRecovery::NoLog),
+            0 => {}
+            log_id => return Err(NoRecovery::Done { log_id, until: remains.until }),
+        }
+        remains.missing.splice(0..0, journal.missing(memory.only_on_disk()));
+        let mut recovery = Recovery { remains, void_pieces: Vec::new() };
+        let shared_until = recovery.shared_until();
+        let is_void = |instance: &u64| {
+            let held = memory.store.get(*instance).filter(|held| !held.decided);
+            held.and_then(|held| Piece::of(held.bytes)).is_some_and(|piece| piece.at > shared_until)
+        };
+        let doubtful = recovery.remains.decided_until..recovery.remains.until;
+        recovery.void_pieces = doubtful.filter(is_void).collect();
+        Ok(recovery)
+    }
+
+    /// Below this instance the recovered log is certain to equal the former one.
+    pub fn shared_until(&self) -> u64 {
+        self.remains.missing.first().map_or(u64::MAX, |first| *first).min(self.remains.decided_until)
+    }
+
+    /// Fills the gaps with no-ops, declares everything decided, and forks the log.
+    pub fn commit<M: Medium>(&self, journal: &mut Journal<M>, founding: Founding) -> io::Result<()> {
+        // Only a higher ballot replaces an accepted batch.
+        let ballot = Ballot::new((self.remains.promised.round() + 1).min(Ballot::ROUND_MAX), 0, 1);
+        let mut frame = Frame::default();
+        for instance in self.remains.missing.iter().chain(&self.void_pieces) {
+            frame.accepted(*instance, ballot, true, Batch::NOOP);
+        }
+        let fork = Fork::new(self.remains.log, self.shared_until());
+        founding.append(&mut frame, fork, self.remains.until, ballot);
+        if frame.length() as u64 > journal.medium.segment_len() / 2 {
+            return Err(io::Error::other("too many instances are lost; recover another acceptor"));
+        }
+        journal.commit(&mut frame)
+    }
+}
+
+impl Founding {
+    fn append(self, frame: &mut Frame, fork: Fork, instance: u64, ballot: Ballot) {
+        frame.accepted(instance, ballot, true, Batch::parse(&fork.to_batch()).expect("it is one entry"));
+        frame.decided(instance + 1);
+        frame.standing(&LogMembership { founds: self.log_id, ..self.blank() });
+    }
+
+    fn blank(self) -> LogMembership {
+        let none: heapless::Vec<u64, _> = (0..self.acceptors).map(|_| 0).collect();
+        LogMembership { lives: none.clone(), helped: none, ..LogMembership::default() }
+    }
+}
+
+/// Writes the batches of a backup into an empty journal. No acceptor may use that journal before
+/// [`Restoration::finish`].
+pub struct Restoration {
+    founding: Founding,
+    frame: Frame,
+    next: u64,
+    finder: CheckpointFinder,
+    first: u64,
+    /// Instances between two checkpoints to which the acceptor may trim, so that it remembers all.
+    spacing: u64,
+    next_trim_point: u64,
+}
+
+impl Restoration {
+    /// The backup holds these instances. It begins at 0 or at a checkpoint.
+    pub fn new(instances: core::ops::Range<u64>, founding: Founding) -> Restoration {
+        let (first, mut frame) = (instances.start, Frame::default());
+        frame.promised(RESTORED);
+        frame.standing(&founding.blank());
+        if first > 0 {
+            frame.trimmed(first);
+        }
+        let spacing = (instances.end - first) / (CHECKPOINTS_KEPT as u64 / 2) + 1;
+        let finder = CheckpointFinder::default();
+        Restoration { founding, frame, next: first, finder, first, spacing, next_trim_point: first }
+    }
+
+    /// Takes the batch of the next instance.
+    pub fn push<M: Medium>(&mut self, journal: &mut Journal<M>, batch: Batch<'_>) -> io::Result<()> {
+        self.frame.accepted(self.next, RESTORED, true, batch);
+        let found = Piece::of(batch.as_bytes()).and_then(|piece| self.finder.piece(self.next, &piece));
+        self.next += 1;
+        if let Some(CheckpointPlace { at, first, until }) = found.filter(|place| place.at >= self.first) {
+            let trims = at >= self.next_trim_point;
+            if trims {
+                self.next_trim_point = at.saturating_add(self.spacing);
+            }
+            let volume = journal.volume() + self.frame.length() as u64;
+            self.frame.checkpoint(&LogCheckpoint { at, first, until, volume, trims });
+        }
+        if self.frame.length() as u64 >= journal.medium.segment_len() / FRAMES_PER_SEGMENT {
+            self.frame.decided(self.next);
+            journal.commit(&mut self.frame)?;
+            self.frame.clear();
+        }
+        Ok(())
+    }
+
+    /// Forks the log, whose id was `former_log` when the backup was taken.
+    pub fn finish<M: Medium>(mut self, journal: &mut Journal<M>, former_log: u32) -> io::Result<()> {
+        self.founding.append(&mut self.frame, Fork::new(former_log, self.next), self.next, RESTORED);
+        journal.commit(&mut self.frame)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::journal::Owner;
+    use crate::journal::tests::memory_disk::MemoryDisk;
+    use crate::protocol::tests::{LOG, batch};
+
+    const FOUNDING: Founding = Founding { log_id: 9, acceptors: 3 };
+
+    fn open(disk: MemoryDisk) -> (Memory, Journal<MemoryDisk>) {
+        let mut memory = Memory::default();
+        let (journal, _) = Journal::open(disk, Owner { cluster: 5, acceptor: 1 }, 77, &mut memory).unwrap();
+        (memory, journal)
+    }
+
+    /// Instances 0 and 1 are decided, 2 and 40 are doubtful, and those in between are lost.
+    fn survivor() -> MemoryDisk {
+        let (_, mut journal) = open(MemoryDisk::new(1 << 16));
+        let mut frame = Frame::default();
+        frame.standing(&LogMembership { log: LOG, life: 1, ..FOUNDING.blank() });
+        for instance in [0, 1, 2, 40] {
+            frame.accepted(instance, Ballot::new(3, 1, 1), false, Batch::parse(&batch("a\n")).unwrap());
+        }
+        frame.decided(2);
+        journal.commit(&mut frame).unwrap();
+        journal.into_medium()
+    }
+
+    #[test]
+    fn a_recovery_that_loses_power_is_repeated_with_the_same_result() {
+        for surviving_sectors in 0..8 {
+            let (memory, mut journal) = open(survivor());
+            let recovery = Recovery::plan(&memory, &mut journal).unwrap();
+            journal.medium.fails_after = Some(1);
+            recovery.commit(&mut journal, FOUNDING).unwrap_err();
+            let mut disk = journal.into_medium();
+            disk.lose_power(|sector| sector < surviving_sectors);
+            disk.fails_after = None;
+            let (memory, mut journal) = open(disk);
+            if let Ok(again) = Recovery::plan(&memory, &mut journal) {
+                again.commit(&mut journal, FOUNDING).unwrap();
+            }
+            let (memory, mut journal) = open(journal.into_medium());
+            let done = NoRecovery::Done { log_id: FOUNDING.log_id, until: 42 };
+            assert_eq!(Recovery::plan(&memory, &mut journal).unwrap_err(), done);
+            assert_eq!(memory.store.get(41).unwrap().bytes, Fork::new(LOG, 2).to_batch());
+        }
+    }
+
+    #[test]
+    fn a_restored_journal_holds_every_instance_of_a_trimmed_log() {
+        let (_, mut journal) = open(MemoryDisk::new(1 << 16));
+        let mut restoration = Restoration::new(500..900, FOUNDING);
+        for _ in 500..900 {
+            restoration.push(&mut journal, Batch::parse(&batch(&"a".repeat(999))).unwrap()).unwrap();
+        }
+        restoration.finish(&mut journal, LOG).unwrap();
+        let (memory, mut journal) = open(journal.into_medium());
+        assert_eq!((memory.only_on_disk().first, memory.remains().decided_until), (500, 901));
+        assert_eq!(journal.missing(wire::Range::new(500, 901)), [0; 0]);
+    }
+}
