@@ -22,21 +22,24 @@
 //! ```
 
 mod client;
+mod directory;
+mod error;
 mod learner;
 mod replica;
-mod snapshot;
+#[cfg(feature = "cli")]
+#[doc(hidden)]
+pub mod state;
 mod transfer;
 
 pub use crate::protocol::safety::value_list::{NoPosition, Position};
 pub use client::{Client, Ticket};
+pub use error::{CallError, Error, Failure, FailureKind};
 pub use learner::{Learner, Value};
 pub use replica::{Replica, Snapshot, StateMachine};
 
 use crate::conf::Conf;
-use crate::engine::reactor::{End, ReactorError};
-use crate::protocol::Stop;
-use std::fmt;
 use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 
 /// The configuration that all processes of a cluster share: `paxos.conf`.
@@ -59,63 +62,13 @@ impl Config {
     }
 }
 
-/// Why a client or a learner could not do what it was asked to.
-///
-/// After all but [`Error::TooLong`] and [`Error::TimedOut`] it does nothing any more, and every later
-/// call returns the same error.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Error {
-    /// The configuration is wrong. Each line names a place and a problem.
-    Configuration(String),
-    /// A value is longer than 1 MiB. It was not submitted.
-    TooLong,
-    /// Nothing came in the given time. It still may.
-    TimedOut,
-    /// The acceptors no longer keep what this learner needs next. They keep the log from this
-    /// instance on.
-    Trimmed {
-        /// Where a learner can begin.
-        kept_from: u64,
-    },
-    /// The client or learner has ended. The sentence says why, and what to do.
-    Ended(String),
-}
-
 /// Starts a thread. Its name begins with that of this crate.
-fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, Error> {
+fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, Failure> {
     let thread = thread::Builder::new().name(format!("paxos {name}")).spawn(work);
-    thread.map_err(|error| Error::Ended(format!("the system refuses a thread: {error}")))
+    thread.map_err(|error| Failure::new(FailureKind::System, format!("the system refuses a thread: {error}")))
 }
 
-fn system_fails(error: std::io::Error) -> Error {
-    Error::Ended(format!("the system fails: {error}"))
+/// Locks data that no panic leaves half changed.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
-
-/// Why a reactor has ended in this turn, if it has.
-fn ended(turn: Result<Option<End>, ReactorError>) -> Option<Error> {
-    Some(match turn {
-        Ok(None) => return None,
-        Ok(Some(End::Role(Stop::Trimmed { kept_from, .. }))) => Error::Trimmed { kept_from },
-        Ok(Some(End::Role(Stop::Missed { .. }))) => Error::Trimmed { kept_from: 0 },
-        Ok(Some(End::Role(stop))) => Error::Ended(stop.to_string()),
-        Ok(Some(End::Signal | End::OutputClosed | End::Command)) => Error::Ended("it was closed".into()),
-        Err(error) => Error::Ended(error.to_string()),
-    })
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Error::Configuration(sentence) | Error::Ended(sentence) => f.write_str(sentence),
-            Error::TooLong => f.write_str("a value is longer than 1 MiB"),
-            Error::TimedOut => f.write_str("nothing came in time"),
-            Error::Trimmed { kept_from } => write!(
-                f,
-                "the acceptors keep the log from instance {kept_from} on, and this learner needs what came before"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for Error {}

@@ -4,13 +4,25 @@
 #include <paxos.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
-static int apply(void *counter, const paxos_value *command, paxos_buffer *reply) {
+static int snapshot(void *counter, paxos_buffer *copy) {
     char text[32];
-    (void)command;
-    paxos_append(reply, text, sprintf(text, "%ld", ++*(long *)counter));
+    paxos_append(copy, text, sprintf(text, "%ld", *(long *)counter));
     return 0;
+}
+
+static int restore(void *counter, const uint8_t *copy, size_t length) {
+    char text[32] = "";
+    if (length >= sizeof text) return 1;
+    memcpy(text, copy, length);
+    return sscanf(text, "%ld", (long *)counter) != 1;
+}
+
+static int apply(void *counter, const paxos_value *command, paxos_buffer *reply) {
+    *(long *)counter += command->length == 5 && memcmp(command->bytes, "count", 5) == 0;
+    return snapshot(counter, reply);
 }
 
 int main(int count, char **arguments) {
@@ -18,7 +30,7 @@ int main(int count, char **arguments) {
     long counter = 0;
     char directory[32];
     snprintf(directory, sizeof directory, "counter-%s", arguments[1]);
-    paxos_machine machine = {.context = &counter, .apply = apply};
+    paxos_machine machine = {.context = &counter, .apply = apply, .snapshot = snapshot, .restore = restore};
     paxos_replica *replica = paxos_replica_open(arguments[2], atoi(arguments[1]), directory, machine);
     paxos_bytes reply;
     while (replica && paxos_call(replica, "count", 5, -1, &reply) == PAXOS_OK) {

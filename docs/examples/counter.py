@@ -10,8 +10,14 @@ class Counter(paxos.StateMachine):
     value = 0
 
     def apply(self, command):
-        self.value += 1
+        self.value += command.bytes == b"count"
         return str(self.value).encode()
+
+    def snapshot(self):
+        return str(self.value).encode()
+
+    def restore(self, state):
+        self.value = int(state)
 
 
 id, conf = sys.argv[1:]

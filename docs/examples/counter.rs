@@ -1,6 +1,7 @@
 //! A counter that has the same value everywhere: `cargo run --example counter ID paxos.conf`.
 
-use paxos::{Config, Replica, StateMachine, Value};
+use paxos::{Config, Replica, Snapshot, StateMachine, Value};
+use std::io;
 use std::time::Duration;
 
 struct Counter(u64);
@@ -9,6 +10,16 @@ impl StateMachine for Counter {
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
         self.0 += u64::from(command.bytes == b"count");
         reply.extend_from_slice(self.0.to_string().as_bytes());
+    }
+
+    fn snapshot(&self) -> Option<Snapshot> {
+        let count = self.0;
+        Some(Box::new(move |to| write!(to, "{count}")))
+    }
+
+    fn restore(&mut self, from: &mut dyn io::Read) -> io::Result<()> {
+        self.0 = io::read_to_string(from)?.parse().map_err(io::Error::other)?;
+        Ok(())
     }
 }
 

@@ -11,7 +11,10 @@ struct Tasks(VecDeque<String>);
 impl StateMachine for Tasks {
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
         match String::from_utf8_lossy(command.bytes).strip_prefix("add ") {
-            Some(task) => self.0.push_back(task.to_string()),
+            // A snapshot has a line for each task.
+            Some(tasks) => {
+                self.0.extend(tasks.split(['\r', '\n']).filter(|task| !task.is_empty()).map(String::from))
+            }
             // Only the worker whose command this is gets the reply.
             None => reply.extend(self.0.pop_front().unwrap_or_default().bytes()),
         }

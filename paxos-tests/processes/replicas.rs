@@ -1,11 +1,15 @@
 //! Replicas in this very program, with a cluster of real processes.
 
 use crate::cluster::{Cluster, PATIENCE};
-use paxos::{Config, Error, Learner, Position, Replica, Snapshot, StateMachine, Value};
+use paxos::{
+    CallError, Config, Error, FailureKind, Learner, Position, Replica, Snapshot, StateMachine, Value,
+};
 use std::io::{self, Read, Write};
 use std::process::Stdio;
+use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
-use std::thread::{self, ThreadId};
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread;
 use std::time::{Duration, Instant};
 
 /// Appends every command to a text, and replies how long that is then.
@@ -70,63 +74,106 @@ fn call_and_read<const NONBLOCKING: bool>() {
     let look = || replicas[0].read_local(|text| assert!(text.0.is_empty()));
     std::panic::catch_unwind(std::panic::AssertUnwindSafe(look)).expect_err("that is the reader's matter");
     let error = replicas[0].call(b"panic", PATIENCE).expect_err("there is no reply");
-    assert_eq!(error, Error::Ended("the state machine could not apply a command".into()));
+    let mut learner = Learner::open(&config, 9, Position::START).expect("it starts");
+    let position = loop {
+        if let Value { bytes: b"panic", position, .. } = learner.receive(PATIENCE).expect("it is decided") {
+            break position;
+        }
+    };
+    assert_eq!(
+        error,
+        Error::Ended(format!("the state machine could not apply a command, at position {position}"))
+    );
+    let failure = replicas[0].failure().expect("it has ended");
+    assert_eq!((failure.kind(), failure.position()), (FailureKind::StateMachine, Some(position)));
     assert_eq!(replicas[0].read(PATIENCE, |_| ()), Err(error));
     assert!(replicas[0].read_local(|_| ()).is_err(), "its state may be half changed");
     assert!(replicas[1].read(PATIENCE, |_| ()).is_err(), "it gets the same command before that");
 }
 
-/// Counts commands, and those among them that a certain thread applied. There "panic" makes it panic.
-struct Threads {
-    caller: ThreadId,
-    is_nonblocking: bool,
-    in_caller: usize,
-    all: usize,
+fn open_text(cluster: &Cluster, id: u16) -> Replica<Text<false>> {
+    let config = Config::load(cluster.conf()).expect("it is right");
+    let directory = cluster.conf().with_file_name(format!("replica-{id}"));
+    Replica::open(&config, id, directory, Text::default()).expect("it starts")
 }
 
-impl StateMachine for Threads {
-    fn apply(&mut self, command: &Value<'_>, _: &mut Vec<u8>) {
-        self.all += 1;
-        if thread::current().id() == self.caller {
-            assert_ne!(command.bytes, b"panic");
-            self.in_caller += 1;
+/// Polls a future again only after it has woken its task.
+fn block_on<T>(future: impl Future<Output = T> + Send + 'static) -> T {
+    struct Task(Sender<()>);
+    impl Wake for Task {
+        fn wake(self: Arc<Self>) {
+            let _ = self.0.send(());
         }
     }
-
-    fn is_nonblocking(&self) -> bool {
-        self.is_nonblocking
+    let (wake, woken) = channel();
+    let (waker, mut future) = (Waker::from(Arc::new(Task(wake))), Box::pin(future));
+    loop {
+        match future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(output) => return output,
+            Poll::Pending => woken.recv_timeout(PATIENCE).expect("it is woken"),
+        }
     }
 }
 
 #[test]
-fn a_caller_applies_commands_only_if_it_may_and_the_replica_goes_on_without_it() {
+fn async_calls_keep_their_order_beyond_the_window_and_can_be_withdrawn() {
+    let cluster = Cluster::quick();
+    let replica = open_text(&cluster, 1);
+    drop(replica.call_async(b"withdrawn"));
+    let calls: Vec<_> = (0..600).map(|_| replica.call_async(&[b'x'; 10_000])).collect();
+    let _servers = cluster.servers();
+    for (before, call) in calls.into_iter().enumerate().rev() {
+        assert_eq!(block_on(call), Ok(((before + 1) * 10_000).to_string().into_bytes()));
+    }
+    let panics = replica.read_async(|text| assert!(text.0.is_empty()));
+    thread::spawn(|| block_on(panics)).join().expect_err("that is the reader's matter");
+    assert_eq!(block_on(replica.read_async(|text| text.0.len())), Ok(6_000_000));
+}
+
+#[test]
+fn a_failed_call_tells_what_became_of_its_command() {
+    let cluster = Cluster::quick();
+    let (replica, moment) = (open_text(&cluster, 1), Duration::from_millis(5));
+    assert_eq!(replica.try_call(b"never", moment), Err(CallError::NotSubmitted(Error::TimedOut)));
+    let servers = cluster.servers();
+    assert_eq!(replica.try_call(b"x", PATIENCE), Ok(b"1".into()));
+    let nested = replica.read_local(|_| (replica.try_call(b"x", PATIENCE), replica.read_local(|_| ())));
+    assert_eq!(nested, Ok((Err(CallError::NotSubmitted(Error::Reentrant)), Err(Error::Reentrant))));
+
+    assert_eq!(replica.close(), Ok(()));
+    assert_eq!(replica.failure().map(|failure| failure.kind()), Some(FailureKind::Closed));
+    let closed = Error::Ended("it was closed".into());
+    assert_eq!(replica.try_call(b"x", PATIENCE), Err(CallError::NotSubmitted(closed.clone())));
+    let replica = open_text(&cluster, 1);
+    assert_eq!(replica.call(b"x", PATIENCE), Ok(b"2".into()), "its id and its directory are free again");
+
+    drop(servers);
+    assert_eq!(replica.call(b"x", moment), Err(Error::TimedOut));
+    let waiting = replica.call_async(b"x");
+    drop(replica);
+    assert_eq!(block_on(waiting), Err(CallError::OutcomeUnknown { ticket: 3.into(), cause: closed }));
+}
+
+#[test]
+fn a_failed_save_is_reported_and_closing_saves() {
     let cluster = Cluster::quick();
     let servers = cluster.servers();
-    let config = Config::load(cluster.conf()).expect("it is right");
-    let open = |id: u16, is_nonblocking| {
-        let machine = Threads { caller: thread::current().id(), is_nonblocking, in_caller: 0, all: 0 };
-        let directory = cluster.conf().with_file_name(format!("replica-{id}"));
-        Replica::open(&config, id, directory, machine).expect("it starts")
-    };
-    let (quick, slow) = (open(1, true), open(2, false));
-    for replica in [&quick, &slow] {
-        (0..300).for_each(|_| drop(replica.call(b"x", PATIENCE).expect("a reply")));
-    }
-    assert_eq!(slow.read_local(|threads| threads.in_caller), Ok(0));
-    assert_eq!(quick.read_local(|threads| threads.in_caller > 0), Ok(true));
-    let begun = Instant::now();
-    while quick.read_local(|threads| threads.all) != Ok(600) {
-        assert!(begun.elapsed() < PATIENCE, "nobody applies what others submit");
-        thread::yield_now();
-    }
+    let obstacle = cluster.conf().with_file_name("replica-1/snapshot.new");
+    std::fs::create_dir_all(&obstacle).expect("it is ours");
+    let replica = open_text(&cluster, 1);
+    replica.call(b"a", PATIENCE).expect("a reply");
+    assert!(matches!(replica.save(PATIENCE), Err(Error::NotSaved(_))));
+    std::fs::remove_dir(&obstacle).expect("it is ours");
+    assert_eq!(replica.save(PATIENCE), Ok(()));
+    replica.call(b"b", PATIENCE).expect("a reply");
+    drop((servers, replica));
+    assert_eq!(open_text(&cluster, 1).read_local(|text| text.0.clone()), Ok(b"ab".into()));
 
-    let error = (0..1000).find_map(|_| quick.call(b"panic", PATIENCE).err());
-    assert_eq!(error, Some(Error::Ended("the state machine could not apply a command".into())));
-    drop(quick);
-    let quick = open(1, true);
-    quick.call(b"x", PATIENCE).expect("its id is free again");
-    drop(servers);
-    assert_eq!(quick.call(b"x", Duration::from_millis(5)), Err(Error::TimedOut));
+    // The new acceptors have no memory, so their log is another order.
+    let _servers = cluster.servers();
+    let replica = open_text(&cluster, 1);
+    let refusal = replica.read(PATIENCE, |_| ()).expect_err("the state is foreign");
+    assert_eq!(replica.failure().map(|failure| failure.kind()), Some(FailureKind::OtherOrder), "{refusal}");
 }
 
 #[test]
@@ -151,8 +198,8 @@ fn a_replica_goes_on_behind_its_snapshot() {
     assert!(bytes.len() > 16 << 20);
     bytes[5 << 20] ^= 1;
     std::fs::write(&snapshot, bytes).expect("it is ours");
-    let refused = Replica::open(&config, 1, &directory, Text::<false>::default()).expect_err("it is damaged");
-    assert!(refused.to_string().contains("the snapshot is damaged"), "{refused}");
+    assert_eq!(open().read(PATIENCE, |text| text.0 == vec![b'v'; length]), Ok(true), "the older one serves");
+    assert!(directory.join("snapshot.damaged").exists());
 }
 
 /// Acceptors keep little.
@@ -252,7 +299,7 @@ fn a_late_replica_shows_no_half_state_and_answers_calls_after_one_that_it_skippe
         // It applies nothing while it is read. Acceptors keep four times as much for it.
         let skipped = late.read_local(|_| {
             outgrow_the_log(&first, &config, 880);
-            let skipped = scope.spawn(|| late.call(b"x", PATIENCE));
+            let skipped = scope.spawn(|| late.try_call(b"x", PATIENCE));
             while first.read(PATIENCE, |state| state.count).expect("it runs") < 881 {}
             skipped
         });
@@ -261,7 +308,10 @@ fn a_late_replica_shows_no_half_state_and_answers_calls_after_one_that_it_skippe
         verdict.send(false).expect("it waits");
         begun.recv_timeout(PATIENCE).expect("it tries again").send(true).expect("it waits");
         assert_eq!(seen.join().expect("no panic"), Ok(881));
-        assert_eq!(skipped.expect("it runs").join().expect("no panic"), Err(Error::TimedOut));
+        assert_eq!(
+            skipped.expect("it runs").join().expect("no panic"),
+            Err(CallError::AppliedWithoutReply(Error::TimedOut))
+        );
         assert!(asked.elapsed() < PATIENCE / 2, "the caller is told at once");
     });
     assert_eq!(late.call(b"x", PATIENCE), Ok(882_u64.to_be_bytes().into()));

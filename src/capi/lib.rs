@@ -14,7 +14,7 @@ pub use outcome::{
     PAXOS_CONFIGURATION, PAXOS_ENDED, PAXOS_TIMED_OUT, PAXOS_TOO_LONG, PAXOS_TRIMMED, paxos_error,
     paxos_error_number,
 };
-use outcome::{PAXOS_OK, told};
+use outcome::{PAXOS_OK, told, told_of_call, told_with};
 use paxos::{Client, Config, Error, Learner, Position, Replica, Value};
 use std::ffi::{CStr, OsStr, c_char, c_int, c_void};
 use std::os::fd::{AsFd, AsRawFd};
@@ -139,7 +139,7 @@ pub unsafe extern "C" fn paxos_submit(
         // SAFETY: as the caller promises.
         unsafe { *ticket = submitted.number() };
     }
-    told(submitted.map(drop))
+    told_with(submitted.map(drop), || client.failure())
 }
 
 /// Waits until a value is decided, and so are all before it. A negative timeout never ends.
@@ -147,7 +147,7 @@ pub unsafe extern "C" fn paxos_submit(
 pub unsafe extern "C" fn paxos_wait(client: *const paxos_client, ticket: u64, timeout_ms: i64) -> c_int {
     // SAFETY: as the caller promises.
     let client = unsafe { &(*client).0 };
-    told(client.wait(ticket.into(), patience(timeout_ms)))
+    told_with(client.wait(ticket.into(), patience(timeout_ms)), || client.failure())
 }
 
 /// Tells how many values of earlier clients with this id are in the order.
@@ -159,10 +159,11 @@ pub unsafe extern "C" fn paxos_resume_after(
 ) -> c_int {
     // SAFETY: as the caller promises.
     let client = unsafe { &(*client).0 };
-    told(client.resume_after(patience(timeout_ms)).map(|former| {
+    let result = client.resume_after(patience(timeout_ms)).map(|former| {
         // SAFETY: as the caller promises.
         unsafe { *values = former };
-    }))
+    });
+    told_with(result, || client.failure())
 }
 
 /// Waits until all submitted values are decided, and frees the client.
@@ -211,10 +212,11 @@ pub unsafe extern "C" fn paxos_receive(
 ) -> c_int {
     // SAFETY: as the caller promises.
     let learner = unsafe { &mut (*learner).0 };
-    told(learner.receive(patience(timeout_ms)).map(|received| {
+    let result = learner.receive(patience(timeout_ms)).map(|received| {
         // SAFETY: as the caller promises.
         unsafe { *value = paxos_value::of(&received) };
-    }))
+    });
+    told_with(result, || learner.failure())
 }
 
 /// A descriptor for poll(2) and its like. When it is readable, and every 100 ms at the latest, call
@@ -242,8 +244,14 @@ pub unsafe extern "C" fn paxos_replica_open(
 ) -> *mut paxos_replica {
     // SAFETY: as the caller promises.
     let (config, directory) = unsafe { (Config::load(path(conf)), path(directory)) };
-    let opened = config.and_then(|config| Replica::open(&config, id, directory, Machine(machine)));
-    boxed(opened.map(paxos_replica))
+    match config.map(|config| Replica::try_open(&config, id, directory, Machine(machine))) {
+        Ok(Ok(replica)) => boxed(Ok(paxos_replica(replica))),
+        Ok(Err(failure)) => {
+            told_with(Err(failure.clone().into_error()), || Some(failure));
+            std::ptr::null_mut()
+        }
+        Err(error) => boxed(Err(error)),
+    }
 }
 
 /// Submits a command, and waits for the reply of this replica's `apply`. Free it with `paxos_free`. A
@@ -258,11 +266,12 @@ pub unsafe extern "C" fn paxos_call(
 ) -> c_int {
     // SAFETY: as the caller promises.
     let (replica, command) = unsafe { (&(*replica).0, bytes(command, length)) };
-    told(replica.call(command, patience(timeout_ms)).map(|answer| {
+    let result = replica.try_call(command, patience(timeout_ms)).map(|answer| {
         let answer = Box::leak(answer.into_boxed_slice());
         // SAFETY: as the caller promises.
         unsafe { *reply = paxos_bytes { bytes: answer.as_mut_ptr(), length: answer.len() } };
-    }))
+    });
+    told_of_call(result, || replica.failure())
 }
 
 /// Bytes that belong to the caller.
@@ -292,10 +301,27 @@ pub unsafe extern "C" fn paxos_read(
 ) -> c_int {
     // SAFETY: as the caller promises.
     let replica = unsafe { &(*replica).0 };
-    told(replica.read(patience(timeout_ms), |machine| look(machine.0.context, argument)))
+    let result = replica.read(patience(timeout_ms), |machine| look(machine.0.context, argument));
+    told_with(result, || replica.failure())
 }
 
-/// Ends the replica, and frees it. Null is ignored.
+/// Makes everything durable that the replica has applied. A negative timeout never ends.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_replica_save(replica: *const paxos_replica, timeout_ms: i64) -> c_int {
+    // SAFETY: as the caller promises.
+    let replica = unsafe { &(*replica).0 };
+    told_with(replica.save(patience(timeout_ms)), || replica.failure())
+}
+
+/// Saves the state and ends the replica, without freeing it. Calls in other threads fail. Returns
+/// `PAXOS_NOT_SAVED` if the save failed.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_replica_stop(replica: *const paxos_replica) -> c_int {
+    // SAFETY: as the caller promises.
+    told(unsafe { &(*replica).0 }.close())
+}
+
+/// Stops the replica, which may call `snapshot` and `position`, and frees it. Null is ignored.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn paxos_replica_close(replica: *mut paxos_replica) {
     // SAFETY: the caller got it from `paxos_replica_open`, and does not use it again.

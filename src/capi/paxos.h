@@ -24,6 +24,51 @@
 // The client, learner or replica has ended.
 #define PAXOS_ENDED 5
 
+// The replica was used from within its own `apply` or read.
+#define PAXOS_REENTRANT 6
+
+// The replica could not save its state.
+#define PAXOS_NOT_SAVED 7
+
+// The command never left this process. It is safe to retry.
+#define PAXOS_OUTCOME_NOT_SUBMITTED 1
+
+// The command may be applied, now or later.
+#define PAXOS_OUTCOME_UNKNOWN 2
+
+// The command is applied, but its reply is lost.
+#define PAXOS_OUTCOME_APPLIED 3
+
+// The program closed it.
+#define PAXOS_KIND_CLOSED 1
+
+// The configuration or the key file is wrong.
+#define PAXOS_KIND_CONFIGURATION 2
+
+// Another process has the same id.
+#define PAXOS_KIND_DUPLICATE_ID 3
+
+// The cluster ended the client's session.
+#define PAXOS_KIND_SESSION_ENDED 4
+
+// The cluster no longer has the values that come next.
+#define PAXOS_KIND_TRIMMED 5
+
+// The cluster has another log, or the stored position is not part of its order.
+#define PAXOS_KIND_OTHER_ORDER 6
+
+// The state machine failed.
+#define PAXOS_KIND_STATE_MACHINE 7
+
+// The replica's directory or its snapshot cannot be used.
+#define PAXOS_KIND_STORAGE 8
+
+// The operating system refused something.
+#define PAXOS_KIND_SYSTEM 9
+
+// Processes contradict each other, or the library has a bug.
+#define PAXOS_KIND_INTERNAL 10
+
 // Bytes that a function of a state machine appends to.
 typedef struct paxos_buffer paxos_buffer;
 
@@ -156,17 +201,34 @@ int paxos_read(const struct paxos_replica *replica,
                void (*look)(void *context, void *argument),
                void *argument);
 
-// Ends the replica, and frees it. Null is ignored.
+// Makes everything durable that the replica has applied. A negative timeout never ends.
+int paxos_replica_save(const struct paxos_replica *replica, int64_t timeout_ms);
+
+// Saves the state and ends the replica, without freeing it. Calls in other threads fail. Returns
+// `PAXOS_NOT_SAVED` if the save failed.
+int paxos_replica_stop(const struct paxos_replica *replica);
+
+// Stops the replica, which may call `snapshot` and `position`, and frees it. Null is ignored.
 void paxos_replica_close(struct paxos_replica *replica);
 
 // Appends bytes.
 void paxos_append(struct paxos_buffer *buffer, const void *bytes, size_t length);
 
-// The last error in this thread, one of the numbers above.
+// The last error in this thread, from `PAXOS_TIMED_OUT` to `PAXOS_NOT_SAVED`.
 int paxos_error_number(void);
 
 // A sentence about the last error in this thread. It stays valid until the next one.
 const char *paxos_error(void);
+
+// After `paxos_call` has failed: a `PAXOS_OUTCOME_` number. After other errors 0.
+int paxos_error_outcome(void);
+
+// A `PAXOS_KIND_` number if the last error ended a client, learner or replica. Otherwise 0.
+int paxos_error_kind(void);
+
+// If the last error came from a failed `apply`, stores the position of that command and returns 1.
+// Otherwise returns 0.
+int paxos_error_position(struct paxos_position *position);
 
 #ifdef __cplusplus
 }  // extern "C"

@@ -1,1 +1,336 @@
 //! The decisions of a replicated state machine, without I/O.
+//!
+//! A host owns the state machine, a learner and a client. After each turn of the learner it
+//!
+//! 1. applies the delivered commands while [`Replica::is_following`], and tells
+//!    [`Replica::applied`] and then [`Replica::observe`];
+//! 2. performs each [`Action`] that [`Replica::poll`] returns;
+//! 3. lets [`calls::Calls`] advance, and hands out its answers while [`Replica::may_answer`].
+//!
+//! The library and the simulator are such hosts. `docs/internals/replica.md` has the whole picture.
+
+pub mod calls;
+mod saving;
+mod search;
+pub mod snapshot;
+pub mod store;
+
+pub use saving::{Capture, NoSave};
+pub use search::SILENCE_MAX;
+
+use crate::limits::MS;
+use crate::protocol::learner::Learner;
+use crate::protocol::safety::succession::LogPhase;
+use crate::protocol::safety::value_list::{HEAD, Position};
+use crate::protocol::{Nanos, Stop};
+use core::net::SocketAddr;
+use saving::{Persistence, SaveSchedule};
+use search::PeerSearch;
+use store::StoredState;
+
+/// How long a closing replica waits for the log to record its last save. The earlier record is safe, too.
+const LINGER: Nanos = 200 * MS;
+
+/// What the host must do. The learner's next turn is due at once after any of these.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// Close the learner, then open one that demands the whole order from this position on.
+    Reopen(Position),
+    /// Only take that turn.
+    Turn,
+    /// Ask the state machine for its position, and perhaps a snapshot. Tell [`Replica::captured`] at once.
+    Capture { with_snapshot: bool },
+    /// Ask a peer for its state. Tell [`Replica::offered`] or [`Replica::transfer_failed`].
+    Fetch { peer: SocketAddr, timeout: Nanos },
+    /// The replica cannot continue, because its learner stopped and no peer helped. It closes next.
+    Fail(Stop),
+    /// The replica has closed.
+    Exit,
+}
+
+/// The part of the order that a state holds.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Prefix {
+    /// The last command. It may belong to an earlier log.
+    last: Option<Position>,
+    /// The next instance to apply. It also advances over reads. `None`: the log has not confirmed
+    /// yet that the state belongs to its order.
+    until: Option<Position>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Phase {
+    Following,
+    Searching,
+    Fetching,
+    /// The state machine loads a peer's state, which ends with this command.
+    Restoring(Position),
+    Closing {
+        linger_until: Option<Nanos>,
+    },
+}
+
+/// Decides when a replica applies, saves, fetches and answers.
+pub struct Replica {
+    phase: Phase,
+    prefix: Prefix,
+    saves: SaveSchedule,
+    /// Lasts until the log has confirmed a peer's state, so that stale peers cause no busy loop.
+    search: Option<PeerSearch>,
+    /// The last command of the state at the start.
+    stored: Option<Position>,
+    has_fetched: bool,
+    /// The saved position that the present learner knows.
+    reported: Option<Position>,
+    /// The log has recorded a saved position of this run.
+    is_registered: bool,
+    /// The protocol level of the log. Level 1 records nothing, and every log begins there.
+    level: u8,
+    /// The first attempt to save a peer's state is not over. Once a replacement answers, its
+    /// operator may retire that peer.
+    awaits_save: bool,
+    reopen: Option<Position>,
+    stop: Option<Stop>,
+}
+
+impl Replica {
+    /// The host opens the first learner at [`StoredState::resume_at`]. `keep` is that of its configuration.
+    pub fn new(stored: StoredState, keep: u64) -> Replica {
+        Replica {
+            phase: Phase::Following,
+            prefix: Prefix { last: stored.last, until: None },
+            saves: SaveSchedule::new(stored, keep),
+            search: None,
+            stored: stored.last,
+            has_fetched: false,
+            reported: None,
+            is_registered: false,
+            level: 0,
+            awaits_save: false,
+            reopen: None,
+            stop: None,
+        }
+    }
+
+    /// Whether the learner's values continue the state. Otherwise the host drops them.
+    pub fn is_following(&self) -> bool {
+        self.phase == Phase::Following && self.reopen.is_none()
+    }
+
+    /// Whether the state holds everything that the learner's session table counts.
+    pub fn is_current(&self, learner: &Learner) -> bool {
+        self.is_following() && self.stop.is_none() && learner.position().is_some()
+    }
+
+    /// Whether callers may get answers. The first one waits until the acceptors keep the log for
+    /// this replica, or a crash right after it could lose an acknowledged command.
+    pub fn may_answer(&self) -> bool {
+        self.is_following()
+            && match self.saves.persistence {
+                Persistence::Unknown => self.prefix.last.is_none(),
+                Persistence::Volatile => true,
+                Persistence::Snapshots | Persistence::Database => self.is_registered && !self.awaits_save,
+            }
+    }
+
+    /// The position under which a peer may get a snapshot that is taken now.
+    pub fn offer(&self) -> Option<Position> {
+        self.prefix.last.filter(|_| self.is_following() && self.prefix.until.is_some())
+    }
+
+    /// The state machine has applied a command of this length.
+    #[inline]
+    pub fn applied(&mut self, position: Position, length: usize) {
+        if self.prefix.last.replace(position).is_none() && self.saves.persistence == Persistence::Unknown {
+            self.saves.request();
+        }
+        self.saves.grow(0, length as u64);
+    }
+
+    /// The learner has stopped. The host has applied all that it delivered.
+    pub fn learner_stopped(&mut self, stop: Stop) {
+        self.stop = Some(stop);
+    }
+
+    /// Returns the next thing to do. Call it at least every 100 ms.
+    pub fn poll(&mut self, now: Nanos, learner: &mut Learner) -> Option<Action> {
+        self.observe(learner);
+        if let Some(fatal) = self.handle_stop() {
+            return Some(Action::Fail(fatal));
+        }
+        if let Some(from) = self.reopen.take() {
+            (self.stop, self.reported) = (None, None);
+            return Some(Action::Reopen(from));
+        }
+        let is_recorded = self.reported.is_some() && learner.is_save_recorded();
+        self.is_registered |= is_recorded && learner.position().is_some();
+        // A paused learner still makes the acceptors keep what follows the peer's state.
+        let pauses = matches!(self.phase, Phase::Restoring(_));
+        if core::mem::replace(&mut learner.is_paused, pauses) != pauses || self.report(learner) {
+            return Some(Action::Turn);
+        }
+        let is_wanted = self.is_following() && learner.is_save_wanted();
+        if self.saves.is_due(now, self.prefix, is_wanted) {
+            return Some(Action::Capture { with_snapshot: self.saves.wants_snapshot(self.prefix) });
+        }
+        self.awaits_save &= self.prefix.until.is_none() || self.is_saving();
+        match &mut self.phase {
+            Phase::Searching => self.ask_peer(now, learner.peers()),
+            Phase::Closing { linger_until } if !self.saves.is_busy() => {
+                let lingers = self.reported.is_some() && !is_recorded && self.stop.is_none();
+                (!lingers || now >= *linger_until.get_or_insert(now + LINGER)).then_some(Action::Exit)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the position under which the host must write the snapshot, if it must. It then tells
+    /// [`Replica::snapshot_written`].
+    pub fn captured(&mut self, now: Nanos, capture: Capture) -> Result<Option<Position>, NoSave> {
+        self.saves.captured(now, self.prefix, capture)
+    }
+
+    /// The snapshot is durable and has this length. `None`: it failed, and will be retried.
+    pub fn snapshot_written(&mut self, now: Nanos, bytes: Option<u64>) {
+        self.saves.written(now, bytes);
+    }
+
+    /// Saves as soon as possible.
+    pub fn request_save(&mut self) {
+        self.saves.request();
+    }
+
+    /// Whether a requested or running save has no result yet.
+    pub fn is_saving(&self) -> bool {
+        self.saves.is_busy()
+    }
+
+    /// A peer offers the state after this command. Returns whether the host should restore it, and
+    /// then tell [`Replica::restored`] or [`Replica::transfer_failed`].
+    pub fn offered(&mut self, position: Position) -> bool {
+        if self.phase != Phase::Fetching {
+            return false;
+        }
+        if self.prefix.last.is_some_and(|own| own.log_id == position.log_id && own >= position) {
+            self.phase = Phase::Searching;
+            return false;
+        }
+        (self.phase, self.reopen) = (Phase::Restoring(position), Some(position.next()));
+        // Half a state, or one that the log refuses, must never replace the snapshot.
+        (self.prefix.until, self.has_fetched, self.awaits_save) = (None, true, true);
+        self.saves.saved = None;
+        true
+    }
+
+    pub fn restored(&mut self) {
+        if let Phase::Restoring(position) = self.phase {
+            (self.phase, self.prefix.last) = (Phase::Following, Some(position));
+        }
+    }
+
+    pub fn transfer_failed(&mut self, has_timed_out: bool) {
+        match self.phase {
+            Phase::Fetching => {}
+            Phase::Restoring(_) => self.reopen = Some(HEAD),
+            _ => return,
+        }
+        self.phase = Phase::Searching;
+        if let Some(search) = self.search.as_mut().filter(|_| has_timed_out) {
+            search.timed_out();
+        }
+    }
+
+    /// Stops applying, tries once more to save, and then exits.
+    pub fn close(&mut self) {
+        if !matches!(self.phase, Phase::Closing { .. }) {
+            (self.phase, self.reopen) = (Phase::Closing { linger_until: None }, None);
+            self.saves.request_last();
+        }
+    }
+
+    /// Closes without saving, because the state may be wrong.
+    pub fn abandon(&mut self) {
+        self.prefix.until = None;
+        self.close();
+    }
+
+    /// Takes note of how far the learner has come. The host has applied all that it delivered.
+    pub fn observe(&mut self, learner: &Learner) {
+        if !self.is_current(learner) {
+            return;
+        }
+        self.is_registered &= core::mem::replace(&mut self.level, learner.sessions().level) == self.level;
+        let at = |instance| Position { log_id: learner.log_id(), instance, index: 0 };
+        let until = at(learner.delivered_until());
+        match self.prefix.until.replace(until) {
+            Some(before) if before == until => return,
+            Some(before) if before.log_id == until.log_id => {
+                self.saves.grow(until.instance - before.instance, 0)
+            }
+            None if !self.has_fetched => {
+                // The learner has just shown that the stored state can resume from its checkpoint.
+                let own = self.stored.filter(|stored| stored.log_id == until.log_id);
+                self.saves.saved = Some(at(own.map_or(0, |own| own.instance).max(learner.begins())));
+                if own.is_none() {
+                    self.saves.request();
+                }
+            }
+            _ => self.saves.request(), // after a transfer, or in another log
+        }
+        self.search = None;
+        if matches!(learner.phase(), LogPhase::Ended { .. }) {
+            self.saves.request();
+        }
+    }
+
+    /// Looks for a peer if that can replace the missing log. Otherwise returns the reason to fail.
+    fn handle_stop(&mut self) -> Option<Stop> {
+        let stop = self.stop.filter(|_| self.reopen.is_none())?;
+        let is_late = matches!(stop, Stop::Trimmed { .. } | Stop::Missed { .. });
+        match self.phase {
+            Phase::Restoring(_) | Phase::Closing { .. } => return None,
+            Phase::Following if is_late => {
+                self.search.get_or_insert(PeerSearch::new(stop));
+                self.phase = Phase::Searching;
+            }
+            _ if is_late => {}
+            _ => {
+                if matches!(stop, Stop::Conflict { .. }) {
+                    self.abandon()
+                } else {
+                    self.close()
+                }
+                return Some(stop);
+            }
+        }
+        self.reopen = Some(HEAD); // a learner there hears peers, and follows migrations
+        None
+    }
+
+    /// Tells the learner the saved position, and returns whether that was news.
+    fn report(&mut self, learner: &mut Learner) -> bool {
+        let can_save = matches!(self.saves.persistence, Persistence::Snapshots | Persistence::Database);
+        let saved = self.saves.saved.unwrap_or(Position::START);
+        let is_news = match self.reported {
+            None => can_save && self.is_current(learner),
+            // A replica that keeps changing its first report might never see it recorded.
+            Some(reported) => reported != saved && (self.is_registered || learner.is_save_wanted()),
+        };
+        if is_news {
+            self.reported = Some(saved);
+            learner.set_saved(saved);
+        }
+        is_news
+    }
+
+    fn ask_peer(&mut self, now: Nanos, peers: &[SocketAddr]) -> Option<Action> {
+        let search = self.search.as_mut().expect("the phase began with a search");
+        if let Some(peer) = search.next(now, peers) {
+            self.phase = Phase::Fetching;
+            return Some(Action::Fetch { peer, timeout: search.timeout });
+        }
+        let cause = search.is_exhausted().then_some(search.cause)?;
+        self.close();
+        Some(Action::Fail(cause))
+    }
+}

@@ -1,6 +1,6 @@
 //! The client inside a program.
 
-use super::{Config, Error, ended, spawn, system_fails};
+use super::{Config, Error, Failure, FailureKind, spawn};
 use crate::engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use crate::limits::{ACK_DELAY, VALUE_MAX};
 use crate::protocol;
@@ -56,18 +56,19 @@ struct ClientShared {
 /// come and timers are due. A program that submits a value while little is on the way does so itself,
 /// which saves the value a wake-up.
 struct ClientState {
-    reactor: Reactor,
+    /// `None` once it is closed. The next client may need the port, while a handle still lives.
+    reactor: Option<Reactor>,
     role: protocol::client::Client,
     /// What a turn is told of that no event has caused.
     no_events: Events,
     finished: bool,
     /// How many threads wait for a change. Waking nobody would cost a system call, too.
     sleepers: usize,
-    /// See [`Client::expect_more`].
+    /// See [`Client::with_role`].
     expects_more: bool,
     /// Who waits for which value.
     wakers: BTreeMap<u64, Vec<Waker>>,
-    ended: Option<Error>,
+    ended: Option<Failure>,
 }
 
 impl Client {
@@ -90,7 +91,7 @@ impl Client {
         reactor.start(&mut role);
         let poller = reactor.poller();
         let state = ClientState {
-            reactor,
+            reactor: Some(reactor),
             role,
             no_events: Events::new(),
             finished: false,
@@ -109,7 +110,8 @@ impl Client {
         let thread = spawn(&format!("client {id}"), move || {
             let _ = panic::catch_unwind(AssertUnwindSafe(|| run.run())); // the lock knows of a panic
             run.tell(&mut run.lock());
-        })?;
+        })
+        .map_err(Failure::into_error)?;
         Ok(Client { shared, thread: Some(thread) })
     }
 
@@ -118,7 +120,7 @@ impl Client {
     /// # Errors
     /// [`Error::TooLong`] when the value has more than 1 MiB. Otherwise the client has ended.
     pub fn submit(&self, value: &[u8]) -> Result<Ticket, Error> {
-        self.submit_with(value, Duration::MAX, |_| {})
+        self.submit_with(value, Duration::MAX)
     }
 
     /// Submits a value if that is possible at once.
@@ -126,25 +128,17 @@ impl Client {
     /// # Errors
     /// [`Error::TimedOut`] when too many values are on the way. Otherwise as [`Client::submit`].
     pub fn try_submit(&self, value: &[u8]) -> Result<Ticket, Error> {
-        self.submit_with(value, Duration::ZERO, |_| {})
+        self.submit_with(value, Duration::ZERO)
     }
 
-    /// Calls `numbered` with the number of the value in its session, from 1, before the value leaves.
-    pub(super) fn submit_with(
-        &self,
-        value: &[u8],
-        patience: Duration,
-        numbered: impl FnOnce(u64),
-    ) -> Result<Ticket, Error> {
+    fn submit_with(&self, value: &[u8], patience: Duration) -> Result<Ticket, Error> {
         if value.len() > VALUE_MAX {
             return Err(Error::TooLong);
         }
         self.enter(value.len(), patience, |role| {
             let taken = role.offer_value(value);
             assert!(taken > value.len(), "there was room for it");
-            let number = role.progress().offered;
-            numbered(number);
-            Ticket(number)
+            Ticket(role.progress().offered)
         })
     }
 
@@ -160,7 +154,7 @@ impl Client {
     }
 
     /// Lets `work` hand something to the client, as soon as there is room for this many bytes.
-    pub(super) fn enter<T>(
+    fn enter<T>(
         &self,
         length: usize,
         patience: Duration,
@@ -172,7 +166,7 @@ impl Client {
             state = wait(&self.shared.has_room, state, patience, is_full);
         }
         if let Some(error) = &state.ended {
-            return Err(error.clone());
+            return Err(error.clone().into_error());
         }
         if is_full(&state) {
             return Err(Error::TimedOut);
@@ -199,29 +193,42 @@ impl Client {
         let state = wait(&self.shared.changed, self.shared.lock(), patience, is_unknown);
         match (state.role.former(), &state.ended) {
             (Some(former), _) => Ok(former),
-            (None, Some(error)) => Err(error.clone()),
+            (None, Some(error)) => Err(error.clone().into_error()),
             (None, None) => Err(Error::TimedOut),
         }
     }
 
-    /// Nobody will wait for the ack of the next value, and another value will probably follow. Whoever submits that one
-    /// reads the ack, so the client's thread need not wake for it.
-    pub(super) fn expect_more(&self) {
-        self.shared.lock().expects_more = true;
+    /// Runs `work` without waiting for room, and takes a turn if it says that it has offered something.
+    ///
+    /// `is_lone`: nobody waits for the ack, and another value will probably follow. Whoever submits
+    /// that one reads the ack, so the client's thread need not wake for it.
+    pub(super) fn with_role<T>(
+        &self,
+        is_lone: bool,
+        work: impl FnOnce(&mut protocol::client::Client) -> (T, bool),
+    ) -> Result<T, Failure> {
+        let mut state = self.shared.lock();
+        if let Some(failure) = &state.ended {
+            return Err(failure.clone());
+        }
+        let sends_at_once = state.role.sends_at_once();
+        let (result, has_offered) = work(&mut state.role);
+        if has_offered && sends_at_once {
+            state.expects_more = is_lone;
+            self.shared.turn(&mut state);
+        }
+        Ok(result)
     }
 
-    /// The number of its session, once that is certain.
-    pub(super) fn session(&self) -> Option<u64> {
-        self.shared.lock().role.certain_session()
-    }
-
-    /// How often it has gone over to another cluster.
-    pub(super) fn moves(&self) -> u32 {
-        self.shared.lock().role.moves()
+    /// Ends the client at once.
+    pub(super) fn close(&self) {
+        let mut state = self.shared.lock();
+        state.close();
+        self.shared.tell(&mut state);
     }
 
     /// Why the client has ended, if it has.
-    pub(super) fn error(&self) -> Option<Error> {
+    pub fn failure(&self) -> Option<Failure> {
         self.shared.lock().ended.clone()
     }
 
@@ -272,10 +279,7 @@ impl Client {
 impl Drop for Client {
     fn drop(&mut self) {
         if let Some(thread) = self.thread.take() {
-            let mut state = self.shared.lock();
-            state.close();
-            self.shared.tell(&mut state);
-            drop(state);
+            self.close();
             let _ = thread.join();
         }
     }
@@ -305,7 +309,9 @@ impl ClientShared {
     fn lock(&self) -> MutexGuard<'_, ClientState> {
         self.state.lock().unwrap_or_else(|poisoned| {
             let mut state = poisoned.into_inner();
-            state.ended.get_or_insert_with(|| Error::Ended("a thread has panicked in it".into()));
+            state
+                .ended
+                .get_or_insert_with(|| Failure::new(FailureKind::Internal, "a thread has panicked in it"));
             state
         })
     }
@@ -323,7 +329,7 @@ impl ClientShared {
             drop(state);
             events.clear();
             if let Err(error) = self.poller.wait(&mut events, None) {
-                self.lock().ended.get_or_insert(system_fails(error));
+                self.lock().ended.get_or_insert(Failure::system(error));
             }
         }
     }
@@ -357,9 +363,7 @@ impl ClientShared {
 
 impl ClientState {
     fn turn(&mut self, events: Option<&Events>) {
-        if self.ended.is_some() {
-            return;
-        }
+        let Some(reactor) = self.reactor.as_mut().filter(|_| self.ended.is_none()) else { return };
         let finished = self.finished;
         let mut command = |_, role: &mut protocol::client::Client| {
             if finished {
@@ -370,21 +374,26 @@ impl ClientState {
         let events = events.unwrap_or(&self.no_events);
         let may_wait =
             core::mem::take(&mut self.expects_more) && self.sleepers == 0 && self.wakers.is_empty();
-        self.reactor.read_delay = if may_wait { ACK_DELAY } else { 0 };
-        self.ended = ended(self.reactor.turn(events, &mut self.role, &mut command))
-            .or_else(|| self.reactor.set_alarm().err().map(system_fails));
+        reactor.read_delay = if may_wait { ACK_DELAY } else { 0 };
+        self.ended = Failure::of_turn(reactor.turn(events, &mut self.role, &mut command))
+            .or_else(|| reactor.set_alarm().err().map(Failure::system));
     }
 
     /// Ends the client, unless it has ended.
     fn close(&mut self) {
+        let Some(mut reactor) = self.reactor.take() else { return };
         if self.ended.is_none() {
-            self.ended = ended(self.reactor.finish(End::Command, &self.role).map(Some));
-            let _ = self.reactor.poller().notify();
+            self.ended = Failure::of_turn(reactor.finish(End::Command, &self.role).map(Some));
         }
+        let _ = reactor.poller().notify();
     }
 
     /// What has become of a value, if that is known.
     fn outcome(&self, ticket: Ticket) -> Option<Result<(), Error>> {
-        if self.role.progress().decided >= ticket.0 { Some(Ok(())) } else { self.ended.clone().map(Err) }
+        if self.role.progress().decided >= ticket.0 {
+            Some(Ok(()))
+        } else {
+            self.ended.clone().map(|failure| Err(failure.into_error()))
+        }
     }
 }

@@ -1,14 +1,13 @@
 //! The learner inside a program.
 
-use super::{Config, Error, ended, system_fails};
+use super::{Config, Error, Failure, FailureKind};
 use crate::engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use crate::protocol;
 use crate::protocol::safety::deliver::ValueFormat;
-use crate::protocol::safety::sessions::Session;
 use crate::protocol::safety::value_list::{Position, ValueCursor, ValueOrigin};
 use polling::{Events, Poller};
 use std::fmt;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -29,7 +28,7 @@ pub struct Learner {
     events: Events,
     /// How many of the delivered values the program has.
     taken: ValueCursor,
-    ended: Option<Error>,
+    ended: Option<Failure>,
 }
 
 /// A value that is decided.
@@ -54,7 +53,7 @@ impl Learner {
     /// # Errors
     /// [`Error::Ended`] when the system does not grant sockets.
     pub fn open(config: &Config, id: u16, from: Position) -> Result<Learner, Error> {
-        Learner::start(config, id, Some(from))
+        Learner::start(config, id, Some(from)).map_err(Failure::into_error)
     }
 
     /// Starts a learner that gets all values that the acceptors still keep.
@@ -62,12 +61,12 @@ impl Learner {
     /// # Errors
     /// As [`Learner::open`].
     pub fn open_oldest(config: &Config, id: u16) -> Result<Learner, Error> {
-        Learner::start(config, id, None)
+        Learner::start(config, id, None).map_err(Failure::into_error)
     }
 
-    fn start(config: &Config, id: u16, from: Option<Position>) -> Result<Learner, Error> {
+    pub(super) fn start(config: &Config, id: u16, from: Option<Position>) -> Result<Learner, Failure> {
         let opened = Reactor::open(Role::Learner, id, &config.0, None, ReactorOwner::Embedder);
-        let (mut reactor, setup) = opened.map_err(Error::Ended)?;
+        let (mut reactor, setup) = opened.map_err(|sentence| Failure::new(FailureKind::System, sentence))?;
         let mut role = protocol::learner::Learner::new(setup, ValueFormat::List, from);
         reactor.start(&mut role);
         let poller = reactor.poller();
@@ -104,7 +103,7 @@ impl Learner {
                 return Ok(());
             }
             if left == Some(Duration::ZERO) && self.ended.is_none() {
-                self.reactor.set_alarm().map_err(system_fails)?; // for a program that watches the descriptor
+                self.reactor.set_alarm().map_err(|error| Failure::system(error).into_error())?; // for a program that watches the descriptor
                 return Err(Error::TimedOut);
             }
         }
@@ -112,7 +111,7 @@ impl Learner {
 
     /// Whether the program has taken everything that was delivered.
     #[inline]
-    fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         !self.role.values().0.has_next(&self.taken)
     }
 
@@ -129,20 +128,22 @@ impl Learner {
     /// the last one.
     pub(crate) fn turn(&mut self, most: Option<Duration>) -> Result<(), Error> {
         if let Some(error) = &self.ended {
-            return Err(error.clone());
+            return Err(error.clone().into_error());
         }
         self.role.clear_values();
         self.taken = ValueCursor::default();
         self.ended = match self.reactor.wait(&mut self.events, most.unwrap_or(Duration::MAX)) {
-            Ok(()) => ended(self.reactor.turn(&self.events, &mut self.role, &mut |_, _| NextTurn::Whenever)),
-            Err(error) => ended(Err(error.into())),
+            Ok(()) => Failure::of_turn(
+                self.reactor.turn(&self.events, &mut self.role, &mut |_, _| NextTurn::Whenever),
+            ),
+            Err(error) => Failure::of_turn(Err(error.into())),
         };
         Ok(()) // what came before the end comes first
     }
 
-    /// Delivers nothing while it is paused. The acceptors keep what it will need.
-    pub(super) fn pause(&mut self, is_paused: bool) {
-        self.role.is_paused = is_paused;
+    /// Why the learner has ended, if it has.
+    pub fn failure(&self) -> Option<Failure> {
+        self.ended.clone()
     }
 
     /// That of the cluster in which it is now.
@@ -155,23 +156,12 @@ impl Learner {
         self.reactor.me.incarnation
     }
 
-    /// Where other learners are.
-    pub(super) fn peers(&self) -> Vec<SocketAddr> {
-        self.role.peers().to_vec()
-    }
-
-    /// Listens for connections at the address from which its packets leave, which other learners know.
-    pub(super) fn listen(&self) -> Option<TcpListener> {
-        let address = self.reactor.address()?;
-        let listener = TcpListener::bind(address);
-        let complain = |error| {
-            log::warn!(target: "paxos", "{address}: {error}: no other replica can get this one's state");
-        };
-        listener.map_err(complain).ok()
+    /// The address from which its packets leave, which other learners know.
+    pub(super) fn address(&self) -> Option<SocketAddr> {
+        self.reactor.address()
     }
 
     /// What it knows of the log.
-    #[cfg(feature = "cli")]
     pub(crate) fn role(&mut self) -> &mut protocol::learner::Learner {
         &mut self.role
     }
@@ -179,11 +169,6 @@ impl Learner {
     /// With this another thread ends a wait.
     pub(super) fn poller(&self) -> Arc<Poller> {
         Arc::clone(&self.poller)
-    }
-
-    /// How much of this session of a client is delivered, if it is the client's latest.
-    pub(super) fn session(&self, client: u16, session: u64) -> Option<&Session> {
-        Some(self.role.session(client)).filter(|latest| latest.incarnation == session)
     }
 }
 

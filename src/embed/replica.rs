@@ -1,186 +1,69 @@
-//! A replicated state machine.
+//! A replicated state machine: the methods that a program calls.
+//!
+//! [`paxos_core::replica`] makes the decisions, and [`worker`] carries them out.
+//! `docs/internals/replica.md` explains the threads.
 
-mod snapshots;
+mod advice;
+mod machine;
+mod peers;
+mod saver;
+mod shared;
+mod slot;
 mod worker;
 
-use super::snapshot::SnapshotDirectory;
-use super::{Client, Config, Error, Learner, Position, Value, spawn};
-use crate::limits::VALUE_MAX;
-use crate::protocol;
-use polling::Poller;
-use snapshots::Snapshots;
-use std::collections::VecDeque;
+pub use machine::{Snapshot, StateMachine};
+
+use super::{CallError, Client, Config, Error, Failure, lock, spawn};
+use shared::Shared;
 use std::fmt;
-use std::io::{self, Read, Write};
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
-use worker::{Worker, WorkerSlot};
-
-/// What a service does with the values of the cluster.
-///
-/// All replicas apply the same commands in the same order. So `apply` must depend on nothing but the
-/// state and the command: not on the time, on random numbers, or on the order of a hash map.
-pub trait StateMachine: Send + 'static {
-    /// Applies the next command. `reply` is empty. What is put there is what [`Replica::call`] returns
-    /// in the process that has submitted the command.
-    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>);
-
-    /// Returns a view of the state as it is now, for a snapshot. Another thread writes it while `apply`
-    /// goes on, so this should take little time. `None`: no snapshot now.
-    fn snapshot(&self) -> Option<Snapshot> {
-        None
-    }
-
-    /// Puts the state of a snapshot in the place of this one.
-    ///
-    /// # Errors
-    /// When the bytes cannot be read, or are no state.
-    fn restore(&mut self, _from: &mut dyn Read) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    /// The position of the last command that this state holds. Only a state machine that keeps it
-    /// itself, as a database does in the transaction of the command, has an answer. It needs no
-    /// snapshots to go on after a restart.
-    fn position(&self) -> Option<Position> {
-        None
-    }
-
-    /// Whether `apply` and `snapshot` never wait, and may run in any thread. Then a thread that waits in
-    /// [`Replica::call`] or [`Replica::read`] may apply commands itself, which makes a series of calls faster.
-    ///
-    /// Such a thread cannot time out while `apply` or the closure of a read runs, so neither may use the replica. And
-    /// after the last call, commands of other replicas wait up to 2 ms. [`Replica::open`] asks once.
-    fn is_nonblocking(&self) -> bool {
-        false
-    }
-}
-
-/// Writes a state to a snapshot.
-pub type Snapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
-
-/// How often a thread that waits for a reply sees whether the client still runs.
-const LOOK: Duration = Duration::from_millis(100);
-
-/// How long a wait may take now that must end at this time; [`LOOK`] if it need not end.
-fn left(deadline: Option<Instant>) -> Duration {
-    deadline.map_or(LOOK, |deadline| deadline.saturating_duration_since(Instant::now()))
-}
-
-/// The time until the deadline; [`Duration::MAX`] if there is none.
-fn timeout_for(deadline: Option<Instant>) -> Duration {
-    deadline.map_or(Duration::MAX, |_| left(deadline))
-}
+use std::time::Duration;
+use worker::{Event, TICK, Worker};
 
 /// A state machine that applies all commands of the cluster, and submits some.
 ///
-/// Threads can share it. Dropping it ends it.
+/// Threads can share it. Dropping it saves the state and ends it, as [`Replica::close`] does.
 pub struct Replica<M> {
     shared: Arc<Shared<M>>,
-    client: Arc<Client>,
-    worker: Arc<WorkerSlot<M>>,
-    /// Wakes the thread.
-    poller: Arc<Poller>,
-    thread: Option<JoinHandle<()>>,
-}
-
-struct Shared<M> {
-    state: Mutex<State<M>>,
-    progress: Mutex<Progress>,
-    /// More is applied, or the replica has ended.
-    changed: Condvar,
-    /// The replica's thread shall take the worker back.
-    recalled: Condvar,
-    is_nonblocking: bool,
-}
-
-struct State<M> {
-    machine: M,
-    /// That of the last command that was applied.
-    position: Option<Position>,
-    /// False after a `restore` that failed, until one succeeds. Nobody may see half a state.
-    is_whole: bool,
-}
-
-#[derive(Default)]
-struct Progress {
-    /// Who waits for the reply to which command of this session, in their order.
-    calls: VecDeque<(u64, SyncSender<Vec<u8>>)>,
-    /// Entries of this session below are applied.
-    entries: u64,
-    /// A read waits for more of them.
-    is_awaited: bool,
-    /// The worker was left to callers since the replica's thread last looked.
-    was_lent: bool,
-    closed: bool,
-    ended: Option<Error>,
-}
-
-impl Progress {
-    /// Tells the callers of earlier commands that no reply will come. Those commands were already applied in
-    /// the state that came from another replica.
-    fn drop_calls_below(&mut self, number: u64) {
-        while self.calls.front().is_some_and(|(first, _)| *first < number) {
-            self.calls.pop_front();
-        }
-    }
+    thread: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl<M: StateMachine> Replica<M> {
-    /// Starts a replica. It has this id among the clients and among the learners. It goes on behind
-    /// [`StateMachine::position`], or behind the snapshot in `directory`, or else begins with the first
-    /// command of all. If the acceptors have trimmed what it needs next, it gets the state of another
-    /// replica.
+    /// Starts a replica. It has this id among the clients and among the learners. It resumes after
+    /// [`StateMachine::position`], or after the newest intact snapshot in `directory`, or else begins
+    /// with the first command of the order. If the cluster no longer has what it needs next, it gets
+    /// the state of another replica.
     ///
     /// # Errors
-    /// When the directory cannot be used, its snapshot cannot be restored, or the system does not grant
-    /// sockets or threads.
+    /// When the directory cannot be used, its snapshot has a newer format or `restore` refuses it, or
+    /// the system does not grant sockets or threads.
     pub fn open(
         config: &Config,
         id: u16,
         directory: impl AsRef<Path>,
-        mut machine: M,
+        machine: M,
     ) -> Result<Replica<M>, Error> {
-        let path = directory.as_ref();
-        let failed = |error: io::Error| Error::Ended(format!("{}: {error}", path.display()));
-        let directory = SnapshotDirectory::open(path).map_err(failed)?;
-        let (mut position, mut last) = (machine.position(), 0);
-        if position.is_none() {
-            let restored = directory.read().and_then(|snapshot| {
-                let Some(mut snapshot) = snapshot else { return Ok(()) };
-                machine.restore(&mut snapshot)?;
-                (position, last) = (Some(snapshot.position), snapshot.length);
-                Ok(())
-            });
-            let broken = |error| {
-                let path = path.display();
-                Error::Ended(format!(
-                    "{path}: {error}; without this directory the replica gets another one's state"
-                ))
-            };
-            restored.map_err(broken)?;
-        }
-        let learner = Learner::open(config, id, position.map_or(Position::START, Position::next))?;
-        let poller = learner.poller();
-        let client = Arc::new(Client::open(config, id)?);
-        let shared = Arc::new(Shared {
-            is_nonblocking: machine.is_nonblocking(),
-            state: Mutex::new(State { machine, position, is_whole: true }),
-            progress: Mutex::new(Progress::default()),
-            changed: Condvar::new(),
-            recalled: Condvar::new(),
-        });
-        let mut snapshots = Snapshots::new(directory, config.0.keep);
-        snapshots.resume(position.unwrap_or_default(), last);
-        let worker = Worker::new(id, learner, Arc::clone(&client), Arc::clone(&shared), snapshots)?;
-        let worker = Arc::new(Mutex::new(Some(worker)));
-        let (slot, of_thread) = (Arc::clone(&worker), Arc::clone(&shared));
-        let thread = spawn(&format!("replica {id}"), move || worker::run(&slot, &of_thread))?;
-        Ok(Replica { shared, client, worker, poller, thread: Some(thread) })
+        Replica::try_open(config, id, directory, machine).map_err(Failure::into_error)
+    }
+
+    /// Like [`Replica::open`], but the error tells its [kind](Failure::kind).
+    ///
+    /// # Errors
+    /// As [`Replica::open`].
+    pub fn try_open(
+        config: &Config,
+        id: u16,
+        directory: impl AsRef<Path>,
+        machine: M,
+    ) -> Result<Replica<M>, Failure> {
+        let (worker, learner) = Worker::open(config, id, directory.as_ref(), machine)?;
+        let shared = Arc::clone(&worker.shared);
+        let thread = spawn(&format!("replica {id}"), move || worker.run(learner))?;
+        Ok(Replica { shared, thread: Mutex::new(Some(thread)) })
     }
 
     /// Submits a command, and returns the reply of this replica's `apply`. A new replica first catches up.
@@ -188,55 +71,30 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// [`Error::TooLong`] when the command has more than 1 MiB. [`Error::TimedOut`] when there is no
     /// reply within `patience`: the command may still be applied. That error comes sooner if this replica
-    /// falls behind the trimmed log, and loads a state that holds the command already. After any
-    /// other error the replica has ended.
+    /// falls behind the trimmed log, and loads a state that holds the command already.
+    /// [`Error::Reentrant`] within `apply` or a read. After any other error the replica has ended.
     pub fn call(&self, command: &[u8], patience: Duration) -> Result<Vec<u8>, Error> {
-        let deadline = Instant::now().checked_add(patience);
-        if self.shared.progress().entries == 0 && command.len() <= VALUE_MAX {
-            // It may have to load another replica's state. If that held this command, nobody would reply.
-            self.catch_up(deadline)?;
-        }
-        let (reply, told) = sync_channel(1);
-        if self.shared.is_nonblocking && self.worker.try_lock().is_ok() {
-            self.client.expect_more();
-        }
-        let ticket = self.client.submit_with(command, timeout_for(deadline), |number| {
-            let mut progress = self.shared.progress();
-            if progress.ended.is_none() {
-                progress.calls.push_back((number, reply));
-            }
-        })?;
-        self.help(deadline, |progress| {
-            progress.calls.front().is_none_or(|(first, _)| *first > ticket.number())
-        });
-        self.reply(&told, deadline)
+        self.try_call(command, patience).map_err(CallError::into_cause)
     }
 
-    /// Applies commands in this thread until `is_done`, if it may and no other thread does.
-    fn help(&self, deadline: Option<Instant>, is_done: impl Fn(&mut Progress) -> bool) {
-        if self.shared.is_nonblocking {
-            worker::help(&self.worker, &self.shared, deadline, || is_done(&mut self.shared.progress()));
-        }
+    /// Like [`Replica::call`], but the error tells whether it is safe to retry.
+    ///
+    /// # Errors
+    /// What became of the command, with the error that [`Replica::call`] would return.
+    pub fn try_call(&self, command: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
+        self.refuse_reentry().map_err(CallError::NotSubmitted)?;
+        self.shared.start(Some(command), |reply, _| reply).wait(timeout)
     }
 
-    fn reply(&self, told: &Receiver<Vec<u8>>, deadline: Option<Instant>) -> Result<Vec<u8>, Error> {
-        loop {
-            let left = left(deadline);
-            match told.recv_timeout(left.min(LOOK)) {
-                Ok(reply) => return Ok(reply),
-                Err(RecvTimeoutError::Disconnected) => {
-                    return Err(self.shared.progress().ended.clone().unwrap_or(Error::TimedOut));
-                }
-                Err(RecvTimeoutError::Timeout) => {
-                    if let Some(error) = self.client.error() {
-                        return Err(error);
-                    }
-                    if left.is_zero() {
-                        return Err(Error::TimedOut);
-                    }
-                }
-            }
-        }
+    /// Like [`Replica::try_call`], for any async runtime.
+    ///
+    /// The command is queued at once, so calls keep their order however they are polled. Dropping the
+    /// future withdraws a command that is still queued. A submitted one is applied regardless.
+    pub fn call_async(
+        &self,
+        command: &[u8],
+    ) -> impl Future<Output = Result<Vec<u8>, CallError>> + Send + use<M> {
+        self.shared.start(Some(command), |reply, _| reply)
     }
 
     /// Looks at the state, which holds everything that any replica had replied before this call. That
@@ -245,52 +103,22 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// As [`Replica::call`].
     pub fn read<T>(&self, patience: Duration, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
-        let deadline = Instant::now().checked_add(patience);
-        self.catch_up(deadline)?;
+        self.refuse_reentry()?;
+        self.shared.start(None, |_, _| ()).wait(patience).map_err(CallError::into_cause)?;
         self.read_local(look)
     }
 
-    /// Waits until everything is applied that was decided before this call.
-    fn catch_up(&self, deadline: Option<Instant>) -> Result<(), Error> {
-        // Its own entry gets into the order behind everything that was decided before. If the client goes over to
-        // another cluster meanwhile, its entries get other numbers, so it needs another one.
-        let mark = || {
-            let enter =
-                |role: &mut protocol::client::Client| (role.mark().expect("there is room"), role.moves());
-            self.client.enter(0, timeout_for(deadline), enter)
-        };
-        let (mut number, mut moves) = mark()?;
-        loop {
-            let is_done = |progress: &mut Progress| {
-                let is_done = progress.entries > number || progress.ended.is_some();
-                progress.is_awaited |= !is_done;
-                is_done
-            };
-            self.help(deadline, is_done);
-            let left = left(deadline);
-            let waits = |progress: &mut Progress| {
-                let waits = !is_done(progress);
-                if waits {
-                    self.shared.recall(progress);
-                }
-                waits
-            };
-            let progress = self.shared.progress();
-            let waited = self.shared.changed.wait_timeout_while(progress, left.min(LOOK), waits);
-            let progress = waited.unwrap_or_else(PoisonError::into_inner).0;
-            let (is_applied, ended) = (progress.entries > number, progress.ended.clone());
-            drop(progress); // whoever holds the client's lock may wait for this one
-            if self.client.moves() != moves {
-                (number, moves) = mark()?;
-            } else if is_applied {
-                return Ok(());
-            }
-            if let Some(error) = ended.or_else(|| self.client.error()) {
-                return Err(error);
-            }
-            if left.is_zero() {
-                return Err(Error::TimedOut);
-            }
+    /// Like [`Replica::read`], for any async runtime. `look` runs in the replica's thread, so a slow
+    /// `apply` never blocks the runtime. If `look` panics, so does the future.
+    pub fn read_async<T, F>(&self, look: F) -> impl Future<Output = Result<T, Error>> + Send + use<M, T, F>
+    where
+        T: Send + 'static,
+        F: FnOnce(&M) -> T + Send + 'static,
+    {
+        let read =
+            self.shared.start(None, |_, machine| panic::catch_unwind(AssertUnwindSafe(|| look(machine))));
+        async {
+            Ok(read.await.map_err(CallError::into_cause)?.unwrap_or_else(|panic| panic::resume_unwind(panic)))
         }
     }
 
@@ -298,37 +126,76 @@ impl<M: StateMachine> Replica<M> {
     /// while `apply` runs, and while the state of another replica is loaded.
     ///
     /// # Errors
-    /// When the replica has ended.
+    /// When the replica has ended, and [`Error::Reentrant`].
     pub fn read_local<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
-        let state = loop {
-            let state = self.shared.state.lock().map_err(|_| self.shared.why())?;
-            if let Some(error) = &self.shared.progress().ended {
-                return Err(error.clone());
-            }
+        self.refuse_reentry()?;
+        loop {
+            let state = self.shared.machine.lock();
+            self.shared.check_running()?;
             if state.is_whole {
-                break state;
+                return Ok(look(&state.machine));
             }
             drop(state);
-            thread::sleep(LOOK);
-        };
-        // If it panics, that is the caller's matter, and the replica goes on.
-        let seen = panic::catch_unwind(AssertUnwindSafe(|| look(&state.machine)));
-        drop(state);
-        Ok(seen.unwrap_or_else(|panic| panic::resume_unwind(panic)))
+            thread::sleep(TICK);
+        }
+    }
+
+    /// Makes everything durable that this replica has applied. It also saves by itself when needed.
+    ///
+    /// # Errors
+    /// [`Error::NotSaved`] with the reason. Otherwise as [`Replica::call`].
+    pub fn save(&self, timeout: Duration) -> Result<(), Error> {
+        self.refuse_reentry()?;
+        self.shared.check_running()?;
+        let (done, result) = mpsc::channel();
+        self.shared.mailbox.send(Event::Save(done));
+        match result.recv_timeout(timeout) {
+            Ok(saved) => saved,
+            Err(RecvTimeoutError::Timeout) => Err(Error::TimedOut),
+            Err(RecvTimeoutError::Disconnected) => {
+                Err(self.failure().unwrap_or_else(Failure::closed).into_error())
+            }
+        }
     }
 
     /// Submits commands without a reply, and tells what is decided. See also [`Client::resume_after`].
     pub fn client(&self) -> &Client {
-        &self.client
+        &self.shared.client
+    }
+}
+
+impl<M> Replica<M> {
+    /// Why the replica has ended, if it has.
+    pub fn failure(&self) -> Option<Failure> {
+        self.shared.failure.get().cloned()
+    }
+
+    /// Fails all waiting calls, saves the state, and releases the directory.
+    ///
+    /// # Errors
+    /// [`Error::NotSaved`] if the last save failed. The replica has ended anyway, and the next start
+    /// resumes from its earlier snapshot. [`Error::Reentrant`] within `apply` or a read.
+    pub fn close(&self) -> Result<(), Error> {
+        self.refuse_reentry()?;
+        self.shared.mailbox.send(Event::Close);
+        let mut thread = lock(&self.thread); // held, so that a second caller waits as well
+        if let Some(thread) = thread.take_if(|thread| thread.thread().id() != thread::current().id()) {
+            let _ = thread.join(); // it catches its panics
+        }
+        self.shared.client.close();
+        lock(&self.shared.save_error).clone().map_or(Ok(()), Err)
+    }
+
+    fn refuse_reentry(&self) -> Result<(), Error> {
+        if self.shared.machine.is_held_here() { Err(Error::Reentrant) } else { Ok(()) }
     }
 }
 
 impl<M> Drop for Replica<M> {
     fn drop(&mut self) {
-        self.shared.progress().closed = true;
-        let _ = self.poller.notify(); // if that fails, it looks soon
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join(); // if it has panicked, it has said so
+        // A failed save is logged. Within `apply`, the thread closes after that has returned.
+        if self.close() == Err(Error::Reentrant) {
+            self.shared.mailbox.send(Event::Close);
         }
     }
 }
@@ -336,49 +203,5 @@ impl<M> Drop for Replica<M> {
 impl<M> fmt::Debug for Replica<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Replica").finish_non_exhaustive()
-    }
-}
-
-impl<M: StateMachine> Shared<M> {
-    /// The present state, for another replica.
-    fn snapshot(&self) -> Option<(Position, Snapshot)> {
-        let state = self.state.lock().ok().filter(|state| state.is_whole)?;
-        Some((state.position?, state.machine.snapshot()?))
-    }
-}
-
-impl<M> Shared<M> {
-    fn progress(&self) -> MutexGuard<'_, Progress> {
-        // Nobody panics in the middle of a change.
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// A thread has let go of the worker. Leaves it to the next caller if the replica is quiet and nobody waits.
-    fn lend(&self, is_quiet: bool) {
-        let mut progress = self.progress();
-        if is_quiet && progress.calls.is_empty() && !progress.is_awaited {
-            progress.was_lent = true;
-        } else {
-            self.recall(&mut progress);
-        }
-    }
-
-    /// Makes the replica's thread take the worker back.
-    fn recall(&self, progress: &mut Progress) {
-        if self.is_nonblocking {
-            progress.was_lent = false;
-            self.recalled.notify_one();
-        }
-    }
-
-    fn end(&self, why: Error) {
-        let mut progress = self.progress();
-        progress.ended = Some(why);
-        progress.calls.clear(); // which tells those who wait
-        self.changed.notify_all();
-    }
-
-    fn why(&self) -> Error {
-        self.progress().ended.clone().unwrap_or_else(|| Error::Ended("it was closed".into()))
     }
 }

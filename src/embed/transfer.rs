@@ -14,20 +14,25 @@
 //! ones make each connection's keys unique. So whoever has no key can neither read a snapshot nor send
 //! one.
 
-use super::snapshot::{SnapshotReader, SnapshotWriter};
-use super::{Config, Error, Position, Snapshot};
+use super::{Position, Snapshot, lock};
+use crate::conf::Conf;
 use crate::engine::clock;
+use paxos_core::replica::SILENCE_MAX;
+use paxos_core::replica::snapshot::{SnapshotReader, SnapshotWriter};
+use rustix::net::sockopt;
 use rustix::net::{Shutdown, shutdown};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use wire::sealing::StreamCipher;
 use wire::{Keys, TRAILER_LEN};
 
 const MAGIC: &[u8; 16] = b"paxos snapshot 1";
-/// How long a peer may send or take nothing.
+/// How long a connection may take to open. A firewall in front of a plain learner never answers.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(3500);
+/// How long a peer may be silent during the handshake.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// How many replicas one serves at the same time.
 const PEERS: usize = 4;
@@ -45,9 +50,9 @@ pub struct Secrets {
 }
 
 impl Secrets {
-    pub fn of(config: &Config) -> Result<Secrets, Error> {
-        let keys = config.0.key_file().map(|path| Keys::load(&path)).transpose();
-        Ok(Secrets { cluster: config.0.layout().cluster, keys: keys.map_err(Error::Configuration)? })
+    pub fn of(conf: &Conf) -> Result<Secrets, String> {
+        let keys = conf.key_file().map(|path| Keys::load(&path)).transpose();
+        Ok(Secrets { cluster: conf.layout().cluster, keys: keys? })
     }
 
     /// The ciphers of what an asker and of what a replica sends.
@@ -98,10 +103,6 @@ struct Connections {
     served: Arc<()>,
 }
 
-fn lock(connections: &Mutex<Connections>) -> MutexGuard<'_, Connections> {
-    connections.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 fn serve(
     listener: TcpListener,
     secrets: Secrets,
@@ -150,6 +151,7 @@ fn answer(
     }
     let _served = Arc::clone(&open.served);
     drop(open);
+    allow_silence(stream, Duration::from_nanos(SILENCE_MAX))?; // the asker's `restore` may be slow
     let (position, state) = snapshot().ok_or_else(|| refused("there is none"))?;
     let mut writer = SnapshotWriter::new(Records::new(&**stream, cipher), position)?;
     state(&mut writer)?;
@@ -158,7 +160,7 @@ fn answer(
 
 /// Lets an asker prove that it knows the secrets. Returns the cipher for what it gets.
 fn prove(mut stream: &TcpStream, secrets: &Secrets) -> io::Result<Option<StreamCipher>> {
-    limit(stream)?;
+    limit(stream, PATIENCE)?;
     let mut hello = [0; 37];
     stream.read_exact(&mut hello)?;
     let (magic, rest) = hello.split_at(16);
@@ -173,30 +175,65 @@ fn prove(mut stream: &TcpStream, secrets: &Secrets) -> io::Result<Option<StreamC
     Ok(to)
 }
 
-/// Asks a replica for its state.
+/// A peer's state as it arrives.
+pub type Download = SnapshotReader<Records<TcpStream>>;
+
+/// Fails with [`ErrorKind::ConnectionRefused`] if no replica is at this address.
+pub fn connect(peer: SocketAddr) -> io::Result<TcpStream> {
+    TcpStream::connect_timeout(&peer, CONNECT_TIMEOUT).map_err(|error| match error.kind() {
+        ErrorKind::TimedOut => {
+            let sentence = format!("no answer; the firewall there must let in TCP port {}", peer.port());
+            io::Error::new(ErrorKind::HostUnreachable, sentence)
+        }
+        _ => error,
+    })
+}
+
+/// Asks a replica for its state. It may be silent for `timeout` while it takes the snapshot.
 ///
 /// # Errors
-/// When there is none at this address, or it has no snapshot.
-pub fn fetch(from: SocketAddr, secrets: &Secrets) -> io::Result<SnapshotReader<impl Read + Send + use<>>> {
-    let mut stream = TcpStream::connect_timeout(&from, PATIENCE)?;
-    limit(&stream)?;
+/// [`ErrorKind::NotFound`] when it offers none, and [`ErrorKind::TimedOut`] when it is too slow.
+pub fn fetch(stream: TcpStream, secrets: &Secrets, timeout: Duration) -> io::Result<Download> {
+    let cipher = greet(&stream, secrets).map_err(|error| match error.kind() {
+        ErrorKind::WouldBlock => refused("it does not answer"),
+        ErrorKind::UnexpectedEof => refused("it is of another cluster"),
+        _ => error,
+    })?;
+    allow_silence(&stream, timeout)?;
+    SnapshotReader::new(Records::new(stream, cipher)).map_err(|error| match error.kind() {
+        ErrorKind::UnexpectedEof => io::Error::new(ErrorKind::NotFound, "it offers no snapshot"),
+        _ => error,
+    })
+}
+
+/// The asker's side of [`prove`].
+fn greet(mut stream: &TcpStream, secrets: &Secrets) -> io::Result<Option<StreamCipher>> {
+    limit(stream, PATIENCE)?;
     let own = random()?;
     let key = secrets.keys.as_ref().map_or(0, |keys| keys.first().id());
     stream.write_all(&[&MAGIC[..], &secrets.cluster.to_be_bytes(), &[key], &own].concat())?;
     let mut told = [0; 16];
     stream.read_exact(&mut told)?;
     let [to, from] = secrets.ciphers(key, [own, told])?;
-    Records::new(&stream, to).send(&[])?;
-    SnapshotReader::new(Records::new(stream, from))
+    Records::new(stream, to).send(&[])?;
+    Ok(from)
 }
 
-fn limit(stream: &TcpStream) -> io::Result<()> {
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))
+fn limit(stream: &TcpStream, timeout: Duration) -> io::Result<()> {
+    stream.set_read_timeout(Some(timeout))?;
+    stream.set_write_timeout(Some(timeout))
+}
+
+/// Waits long for a slow peer. TCP keepalive still notices a dead host within seconds.
+fn allow_silence(stream: &TcpStream, timeout: Duration) -> io::Result<()> {
+    sockopt::set_socket_keepalive(stream, true)?;
+    sockopt::set_tcp_keepidle(stream, PATIENCE / 2)?;
+    sockopt::set_tcp_keepintvl(stream, Duration::from_secs(1))?;
+    limit(stream, timeout)
 }
 
 fn refused(why: &str) -> io::Error {
-    io::Error::new(ErrorKind::ConnectionRefused, why)
+    io::Error::new(ErrorKind::ConnectionAborted, why)
 }
 
 fn random() -> io::Result<[u8; 16]> {
@@ -205,7 +242,7 @@ fn random() -> io::Result<[u8; 16]> {
 }
 
 /// A connection on which records go in one direction.
-struct Records<S> {
+pub struct Records<S> {
     stream: S,
     cipher: Option<StreamCipher>,
     record: Vec<u8>,
@@ -269,7 +306,10 @@ impl<S: Write> Write for Records<S> {
 impl<S: Read> Read for Records<S> {
     fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
         if self.taken == self.record.len() {
-            self.next_record()?;
+            self.next_record().map_err(|error| match error.kind() {
+                ErrorKind::WouldBlock => io::Error::new(ErrorKind::TimedOut, "it was silent for too long"),
+                _ => error,
+            })?;
         }
         let taken = (&self.record[self.taken..]).read(to)?;
         self.taken += taken;
@@ -299,7 +339,7 @@ mod tests {
             let state: Snapshot = Box::new(|to: &mut dyn Write| to.write_all(&vec![b's'; 3 << 20]));
             Some((POSITION, state))
         })?;
-        let mut snapshot = fetch(address, ours)?;
+        let mut snapshot = fetch(connect(address)?, ours, PATIENCE)?;
         let mut state = Vec::new();
         snapshot.read_to_end(&mut state)?;
         Ok((snapshot.position, state))
@@ -322,7 +362,7 @@ mod tests {
         let _server = Server::start(listener, secrets.clone(), state).unwrap();
         let idle: Vec<TcpStream> = (0..3 * ASKERS).map(|_| TcpStream::connect(address).unwrap()).collect();
         let begun = std::time::Instant::now();
-        assert!(fetch(address, &secrets).is_ok());
+        assert!(fetch(connect(address).unwrap(), &secrets, PATIENCE).is_ok());
         assert!(begun.elapsed() < PATIENCE / 2);
         drop(idle);
     }

@@ -1,284 +1,329 @@
-//! Running a replica's learner, and applying what it delivers.
-//!
-//! The replica's thread does that. But then each reply must wake its caller, which takes time. So after a lone
-//! command for a [nonblocking](StateMachine::is_nonblocking) state machine the thread lends the [`Worker`] to the
-//! next caller. Only the worker's lock decides who applies: a wrong guess costs time, never the order.
+//! The replica's thread. It runs the learner, applies commands, and performs the core's actions.
 
-use super::super::snapshot::SnapshotReader;
-use super::super::transfer::{self, Secrets, Server};
-use super::super::{Client, Config, Error, Learner};
-use super::snapshots::Snapshots;
-use super::{LOOK, Shared, State, StateMachine, left};
-use std::io::Read;
+use super::machine::MachineLock;
+use super::peers::Peers;
+use super::saver::Saver;
+use super::shared::Shared;
+use super::{Snapshot, StateMachine, advice};
+use crate::embed::transfer::Download;
+use crate::embed::{CallError, Client, Config, Error, Failure, FailureKind, Learner, Position, Value, lock};
+use crate::engine::clock::Clock;
+use crate::protocol::safety::value_list::ValueOrigin;
+use paxos_core::replica::{self, Action, Capture, NoSave};
+use polling::Poller;
+use std::io::{self, ErrorKind};
+use std::net::TcpStream;
 use std::panic::{self, AssertUnwindSafe};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::path::Path;
+use std::sync::mpsc::{self, Receiver, Sender};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::time::Duration;
 
-/// How long the replica's thread leaves the worker to callers before it sees whether they still use it.
-const LOAN: Duration = Duration::from_millis(1);
-/// How long a replica that starts too late looks for another one.
-const SEARCH: Duration = Duration::from_secs(20);
-/// Why nobody finds the state in pieces.
-const WHOLE: &str = "only `apply` can panic while it changes the state, and then it is not called again";
+/// The longest time between two turns.
+pub const TICK: Duration = Duration::from_millis(100);
+/// The same while callers wait for room in the client, whose acks arrive in another thread.
+const ROOM_TICK: Duration = Duration::from_millis(1);
 
-/// Holds the worker until the replica ends.
-pub type WorkerSlot<M> = Mutex<Option<Worker<M>>>;
+const VOLATILE: &str = "the state machine offers neither `snapshot` nor `position`";
 
-/// What the replica's thread does.
-pub fn run<M: StateMachine>(slot: &WorkerSlot<M>, shared: &Shared<M>) {
-    loop {
-        let mut worker = slot.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_quiet = attempt(&mut worker, shared, Worker::run);
-        if shared.progress().ended.is_some() {
-            return drop(worker.take());
-        }
-        drop(worker);
-        shared.lend(is_quiet);
-        let mut progress = shared.progress();
-        while core::mem::take(&mut progress.was_lent) {
-            progress = shared.recalled.wait_timeout(progress, LOAN).unwrap_or_else(PoisonError::into_inner).0;
+/// What other threads tell the replica's thread.
+pub enum Event {
+    Close,
+    Save(Sender<Result<(), Error>>),
+    Written(io::Result<u64>),
+    /// A peer wants the state.
+    Asked(Sender<(Position, Snapshot)>),
+    Connected(TcpStream),
+    Offered(Box<Download>),
+    Transferred(io::Result<()>),
+    RestorePanicked,
+}
+
+#[derive(Clone)]
+pub struct Mailbox {
+    events: Sender<Event>,
+    /// That of the present learner, in which the thread sleeps.
+    poller: Arc<Mutex<Weak<Poller>>>,
+}
+
+impl Mailbox {
+    /// Drops the event if the thread has ended.
+    pub fn send(&self, event: Event) {
+        let _ = self.events.send(event);
+        self.wake();
+    }
+
+    pub fn wake(&self) {
+        if let Some(poller) = lock(&self.poller).upgrade() {
+            let _ = poller.notify(); // otherwise the thread wakes within a tick
         }
     }
 }
 
-/// If the worker is free, applies commands in this thread until `is_done` or until the deadline.
-pub fn help<M: StateMachine>(
-    slot: &WorkerSlot<M>,
-    shared: &Shared<M>,
-    deadline: Option<Instant>,
-    is_done: impl Fn() -> bool,
-) {
-    let Ok(mut worker) = slot.try_lock() else { return };
-    let is_quiet = attempt(&mut worker, shared, |worker| {
-        // Whatever takes long or fails is left to the replica's thread.
-        let until = Instant::now() + left(deadline).min(LOOK);
-        let mut is_quiet = true;
-        while !is_done() {
-            let left = left(Some(until));
-            if left.is_zero() || worker.has_moved() || worker.learner.turn(Some(left)).is_err() {
-                return Ok(false);
-            }
-            is_quiet = worker.apply();
-        }
-        Ok(is_quiet)
-    });
-    drop(worker);
-    shared.lend(is_quiet);
-}
-
-/// Does some work, unless the replica has ended. An error or a panic ends it, and counts as false.
-fn attempt<M>(
-    worker: &mut Option<Worker<M>>,
-    shared: &Shared<M>,
-    work: impl FnOnce(&mut Worker<M>) -> Result<bool, Error>,
-) -> bool {
-    let Some(worker) = worker.as_mut().filter(|_| shared.progress().ended.is_none()) else { return false };
-    let done = panic::catch_unwind(AssertUnwindSafe(|| work(worker)));
-    let done =
-        done.unwrap_or_else(|_| Err(Error::Ended("the state machine could not apply a command".into())));
-    done.map_err(|error| shared.end(error)).unwrap_or(false)
-}
-
-/// The learner, and what it takes to apply its values.
 pub struct Worker<M> {
-    learner: Learner,
-    client: Arc<Client>,
-    shared: Arc<Shared<M>>,
-    config: Config,
-    secrets: Secrets,
-    /// That of the learner when `config` was its configuration.
-    incarnation: u64,
-    /// Where other replicas ask for the state.
-    server: Option<Server>,
+    pub shared: Arc<Shared<M>>,
     id: u16,
-    /// That of this replica's client, as soon as it is certain.
-    session: Option<u64>,
-    snapshots: Snapshots,
+    core: replica::Replica,
+    clock: Clock,
+    events: Receiver<Event>,
+    peers: Peers,
+    saver: Saver,
+    /// Callers of [`super::Replica::save`].
+    save_waiters: Vec<Sender<Result<(), Error>>>,
+    /// The last capture found no way to save.
+    is_volatile: bool,
     reply: Vec<u8>,
 }
 
 impl<M: StateMachine> Worker<M> {
-    pub fn new(
+    pub fn open(
+        config: &Config,
         id: u16,
-        learner: Learner,
-        client: Arc<Client>,
-        shared: Arc<Shared<M>>,
-        snapshots: Snapshots,
-    ) -> Result<Worker<M>, Error> {
-        let config = learner.config();
-        let secrets = Secrets::of(&config)?;
-        Ok(Worker {
-            learner,
-            client,
-            shared,
-            config,
-            secrets,
-            incarnation: 0,
-            server: None,
+        directory: &Path,
+        mut machine: M,
+    ) -> Result<(Worker<M>, Learner), Failure> {
+        let (sender, events) = mpsc::channel();
+        let mailbox = Mailbox { events: sender, poller: Arc::default() };
+        let (saver, stored) = Saver::open(directory, &mut machine, mailbox.clone())?;
+        let client = Client::open(config, id).map_err(|error| match error {
+            Error::Configuration(sentence) => Failure::new(FailureKind::Configuration, sentence),
+            error => Failure::new(FailureKind::System, error.to_string()),
+        })?;
+        let worker = Worker {
+            peers: Peers::new(config, mailbox.clone())?,
+            shared: Arc::new(Shared {
+                machine: MachineLock::new(machine),
+                client,
+                calls: Mutex::default(),
+                failure: OnceLock::new(),
+                save_error: Mutex::default(),
+                mailbox,
+            }),
             id,
-            session: None,
-            snapshots,
+            core: replica::Replica::new(stored, config.0.keep),
+            clock: Clock::start(),
+            events,
+            saver,
+            save_waiters: Vec::new(),
+            is_volatile: false,
             reply: Vec::new(),
-        })
+        };
+        let learner = worker.open_learner(config, stored.resume_at())?;
+        Ok((worker, learner))
     }
 
-    /// Applies commands until the replica ends. Returns true earlier if callers may take over.
-    fn run(&mut self) -> Result<bool, Error> {
-        while !self.shared.progress().closed {
-            if self.has_moved() {
-                self.serve()?;
-            }
-            match self.learner.turn(Some(LOOK)) {
-                Err(trimmed @ Error::Trimmed { .. }) => {
-                    if !self.fetch()? {
-                        return Err(trimmed);
-                    }
-                }
-                Err(error) => return Err(error),
-                Ok(()) => {
-                    let is_quiet = self.apply();
-                    if is_quiet && self.shared.is_nonblocking {
-                        return Ok(true);
-                    }
-                }
-            }
+    pub fn run(mut self, learner: Learner) {
+        let result = panic::catch_unwind(AssertUnwindSafe(|| self.take_turns(learner)));
+        let panicked = |_| Err(Failure::new(FailureKind::Internal, "the replica's thread has panicked"));
+        if let Err(failure) = result.unwrap_or_else(panicked) {
+            self.fail(failure);
         }
-        Err(Error::Ended("it was closed".into()))
     }
 
-    /// Whether the learner is new, or in another cluster, since [`Worker::serve`].
-    fn has_moved(&self) -> bool {
-        self.incarnation != self.learner.incarnation()
+    fn take_turns(&mut self, mut learner: Learner) -> Result<(), Failure> {
+        let mut timeout = Duration::ZERO;
+        loop {
+            let mut event = None;
+            match learner.turn(Some(timeout)) {
+                Ok(()) => self.apply(&mut learner),
+                Err(_) => event = self.events.recv_timeout(timeout).ok(),
+            }
+            if let Err(failure) = self.watch(&learner) {
+                self.fail(failure);
+            }
+            self.core.observe(learner.role());
+            while let Some(event) = event.take().or_else(|| self.events.try_recv().ok()) {
+                self.handle(event)?;
+            }
+            timeout = TICK;
+            while let Some(action) = self.core.poll(self.clock.now(), learner.role()) {
+                timeout = Duration::ZERO;
+                match action {
+                    Action::Turn => {}
+                    Action::Reopen(from) => {
+                        let config = learner.config();
+                        drop(learner); // first, because a firewall may admit only its port
+                        learner = self.open_learner(&config, from)?;
+                    }
+                    Action::Capture { with_snapshot } => self.capture(with_snapshot),
+                    Action::Fetch { peer, timeout } => {
+                        self.peers.fetch(peer, Duration::from_nanos(timeout))?
+                    }
+                    Action::Fail(stop) => self.fail(advice::explain(stop, &self.saver, &self.peers.refusals)),
+                    Action::Exit => return Ok(()),
+                }
+            }
+            timeout = timeout.min(self.serve_callers(&mut learner));
+        }
     }
 
-    /// Lets other replicas get the state at the address from which the learner's packets come.
-    fn serve(&mut self) -> Result<(), Error> {
-        self.server = None;
-        (self.config, self.incarnation) = (self.learner.config(), self.learner.incarnation());
-        self.secrets = Secrets::of(&self.config)?;
-        let shared = Arc::clone(&self.shared);
-        let start = |listener| Server::start(listener, self.secrets.clone(), move || shared.snapshot());
-        self.server = self.learner.listen().and_then(|listener| start(listener).ok());
+    fn open_learner(&self, config: &Config, from: Position) -> Result<Learner, Failure> {
+        let mut learner = Learner::start(config, self.id, Some(from))?;
+        learner.role().demand_whole_order();
+        *lock(&self.shared.mailbox.poller) = Arc::downgrade(&learner.poller());
+        Ok(learner)
+    }
+
+    /// Notices that the learner has stopped, or has another address.
+    fn watch(&mut self, learner: &Learner) -> Result<(), Failure> {
+        match learner.failure() {
+            Some(failure) => self.core.learner_stopped(failure.stop.ok_or(failure)?),
+            None => self.peers.serve(learner)?,
+        }
         Ok(())
     }
 
-    /// Gets the state of another replica, and a learner that goes on behind it. Returns whether that
-    /// worked.
-    fn fetch(&mut self) -> Result<bool, Error> {
-        let begun = Instant::now();
-        while begun.elapsed() < SEARCH && !self.shared.progress().closed {
-            match self.learner.turn(Some(LOOK)) {
-                Err(Error::Trimmed { .. }) => {
-                    // Until it delivers something, the acceptors keep all that they have.
-                    self.learner = Learner::open_oldest(&self.config, self.id)?;
-                    self.learner.pause(true);
-                }
-                turned => turned?,
-            }
-            for peer in self.learner.peers() {
-                match transfer::fetch(peer, &self.secrets) {
-                    Ok(snapshot) => {
-                        log::info!(target: "paxos", "loading the state of the replica at {peer}");
-                        if self.restore(snapshot)? {
-                            return Ok(true);
-                        }
-                    }
-                    Err(error) => log::debug!(target: "paxos", "no snapshot from {peer}: {error}"),
-                }
-            }
+    /// Applies what the learner's last turn has delivered.
+    fn apply(&mut self, learner: &mut Learner) {
+        if learner.is_empty() || !self.core.is_following() {
+            return;
         }
-        Ok(false)
-    }
-
-    /// Restores a state in another thread, while the learner tells the acceptors that it is there.
-    fn restore(&mut self, mut snapshot: SnapshotReader<impl Read + Send>) -> Result<bool, Error> {
-        let position = snapshot.position;
-        let own = self.shared.state.lock().expect(WHOLE).position;
-        if own.is_some_and(|own| own.log_id == position.log_id && own >= position) {
-            return Ok(false); // that replica is late, too
-        }
-        // It begins now, so that the latest checkpoint leads it there.
-        self.learner = Learner::open(&self.config, self.id, position.next())?;
-        self.learner.pause(true);
-        let mut state = self.shared.state.lock().expect(WHOLE);
-        state.is_whole = false;
-        let machine = &mut state.machine;
-        let restored = thread::scope(|scope| {
-            let restoring = scope.spawn(move || machine.restore(&mut snapshot).map(|()| snapshot.length));
-            // A learner that ends meanwhile says so again in its next turn.
-            while !restoring.is_finished() && self.learner.turn(Some(LOOK)).is_ok() {}
-            restoring.join().unwrap_or_else(|panic| panic::resume_unwind(panic))
-        });
-        match restored {
-            Ok(length) => self.snapshots.resume(position, length),
-            Err(error) => {
-                log::warn!(target: "paxos", "the state of another replica cannot be restored: {error}");
-                return Ok(false);
-            }
-        }
-        (state.position, state.is_whole) = (Some(position), true);
-        drop(state);
-        self.learner.pause(false);
-        Ok(true)
-    }
-
-    /// Applies everything that the learner has. Returns whether the replica is quiet: a caller was waiting,
-    /// and at most one command came.
-    fn apply(&mut self) -> bool {
-        let shared = Arc::clone(&self.shared);
-        let mut state = shared.state.lock().expect(WHOLE);
-        let State { machine, position: last, .. } = &mut *state;
-        let (mut count, mut has_answered) = (0, false);
-        while let Some(value) = self.learner.next() {
-            count += 1;
+        let mut state = self.shared.machine.lock();
+        while let Some(value) = learner.next() {
+            let Value { position, client, session, sequence, bytes } = value;
             self.reply.clear();
-            machine.apply(&value, &mut self.reply);
-            self.snapshots.applied(&value);
-            *last = Some(value.position);
-            if value.client == self.id {
-                let (session, sequence) = (value.session, value.sequence);
-                has_answered |= self.answer(session, sequence);
+            if panic::catch_unwind(AssertUnwindSafe(|| state.machine.apply(&value, &mut self.reply))).is_err()
+            {
+                state.is_whole = false;
+                drop(state);
+                self.core.abandon();
+                return self.fail(Failure::of_command(position));
+            }
+            self.core.applied(position, bytes.len());
+            if client == self.id {
+                let origin = ValueOrigin { position, client, session, sequence };
+                lock(&self.shared.calls).applied(&origin, &mut self.reply);
+                self.answer(&state.machine);
             }
         }
-        if let Some(position) = last.filter(|_| count > 0) {
-            self.snapshots.turn(position, machine);
-        }
-        drop(state);
-        (self.tell() || has_answered) && count <= 1
     }
 
-    /// Hands the reply to whoever waits for it. Returns whether somebody does.
-    fn answer(&mut self, session: u64, sequence: u64) -> bool {
-        self.session = self.session.or_else(|| self.client.session());
-        if self.session != Some(session) {
-            return false; // of an earlier client with this id
+    /// Submits queued calls, and completes reads and saves. Returns how long the thread may sleep.
+    fn serve_callers(&mut self, learner: &mut Learner) -> Duration {
+        let is_current = self.core.is_current(learner.role());
+        let served = self.shared.client.with_role(false, |client| {
+            let mut calls = lock(&self.shared.calls);
+            if is_current {
+                calls.advance(learner.role().session(self.id), client);
+            }
+            let has_offered = calls.submit(client);
+            (calls.needs_room(), has_offered)
+        });
+        if self.core.may_answer() && lock(&self.shared.calls).has_answers() {
+            self.answer(&self.shared.machine.lock().machine);
         }
-        let Some(own) = self.learner.session(self.id, session) else { return false };
-        let number = sequence - own.former + 1;
-        let mut progress = self.shared.progress();
-        progress.drop_calls_below(number);
-        if progress.calls.front().is_some_and(|(first, _)| *first == number)
-            && let Some((_, waiting)) = progress.calls.pop_front()
-        {
-            return waiting.try_send(core::mem::take(&mut self.reply)).is_ok(); // unless it has lost patience
+        if is_current && !self.core.is_saving() {
+            for waiter in self.save_waiters.drain(..) {
+                let volatile = self.is_volatile.then(|| Error::NotSaved(VOLATILE.into()));
+                let error = volatile.or_else(|| lock(&self.shared.save_error).clone());
+                let _ = waiter.send(error.map_or(Ok(()), Err)); // it may have timed out
+            }
         }
-        false
+        match served {
+            Ok(true) => return ROOM_TICK,
+            Ok(false) => {}
+            Err(failure) => self.fail(failure),
+        }
+        TICK
     }
 
-    /// Tells those who wait for a mark how far this session is applied. Returns whether it told anybody.
-    fn tell(&mut self) -> bool {
-        let Some(session) = self.session.or_else(|| self.client.session()) else { return false };
-        self.session = Some(session);
-        let Some(own) = self.learner.session(self.id, session) else { return false };
-        let mut progress = self.shared.progress();
-        progress.drop_calls_below(own.values - own.former + 1);
-        if core::mem::replace(&mut progress.entries, own.next) != own.next
-            && core::mem::take(&mut progress.is_awaited)
-        {
-            self.shared.changed.notify_all();
-            return true;
+    fn answer(&self, machine: &M) {
+        while self.core.may_answer() {
+            let Some((waiter, answer)) = lock(&self.shared.calls).next_answer() else { return };
+            waiter(
+                answer
+                    .map(|reply| (reply, machine))
+                    .map_err(|outcome| CallError::new(outcome, Error::TimedOut)),
+            );
         }
-        false
+    }
+
+    fn handle(&mut self, event: Event) -> Result<(), Failure> {
+        match event {
+            Event::Close => self.fail(Failure::closed()),
+            Event::Save(waiter) => {
+                self.core.request_save();
+                self.save_waiters.push(waiter);
+            }
+            Event::Written(result) => {
+                self.core.snapshot_written(self.clock.now(), result.as_ref().ok().copied());
+                self.note_save(result.err().map(|error| error.to_string()));
+            }
+            Event::Asked(peer) => {
+                if let Some(position) = self.core.offer()
+                    && let Some(snapshot) = self.inspect(M::snapshot).flatten()
+                {
+                    let _ = peer.send((position, snapshot)); // its thread waits for nothing else
+                }
+            }
+            Event::Connected(connection) => self.peers.connection = Some(connection),
+            Event::Offered(download) => match self.core.offered(download.position) {
+                true => self.peers.restore(*download, Arc::clone(&self.shared))?,
+                false => self.peers.finish(&Ok(())),
+            },
+            Event::Transferred(result) => {
+                self.peers.finish(&result);
+                match result {
+                    Ok(()) => self.core.restored(),
+                    Err(error) => self.core.transfer_failed(error.kind() == ErrorKind::TimedOut),
+                }
+            }
+            Event::RestorePanicked => {
+                self.fail(Failure::new(FailureKind::StateMachine, "the state machine panicked in `restore`"));
+            }
+        }
+        Ok(())
+    }
+
+    fn capture(&mut self, with_snapshot: bool) {
+        let look = |machine: &M| (with_snapshot.then(|| machine.snapshot()).flatten(), machine.position());
+        let Some((snapshot, committed)) = self.inspect(look) else { return };
+        let plan =
+            self.core.captured(self.clock.now(), Capture { has_snapshot: snapshot.is_some(), committed });
+        let was_volatile = std::mem::replace(&mut self.is_volatile, plan == Err(NoSave::Unsupported));
+        match plan.map(|position| position.zip(snapshot)) {
+            Ok(Some((position, snapshot))) => self.saver.write(position, snapshot),
+            Ok(None) => self.note_save(None),
+            Err(NoSave::Declined) => self.note_save(Some("the state machine offers nothing to save".into())),
+            Err(NoSave::Unsupported) if was_volatile => {}
+            Err(NoSave::Unsupported) => log::warn!(
+                target: "paxos",
+                "{VOLATILE}, so replica {} cannot restart once the log is trimmed or migrated",
+                self.id
+            ),
+        }
+    }
+
+    /// Asks the state machine something. A panic ends the replica.
+    fn inspect<T>(&mut self, look: impl FnOnce(&M) -> T) -> Option<T> {
+        let result = panic::catch_unwind(AssertUnwindSafe(|| look(&self.shared.machine.lock().machine)));
+        if result.is_err() {
+            let sentence = "the state machine failed in `snapshot` or `position`";
+            self.note_save(Some(sentence.into()));
+            self.core.abandon();
+            self.fail(Failure::new(FailureKind::StateMachine, sentence));
+        }
+        result.ok()
+    }
+
+    /// Logs each new reason why saves fail, and their recovery.
+    fn note_save(&self, problem: Option<String>) {
+        let path = self.saver.path.display();
+        let error = problem.map(|problem| Error::NotSaved(format!("{path}: a snapshot failed: {problem}")));
+        if std::mem::replace(&mut *lock(&self.shared.save_error), error.clone()) != error {
+            match error {
+                Some(error) => log::warn!(target: "paxos", "{error}"),
+                None => log::info!(target: "paxos", "{path}: the state is saved again"),
+            }
+        }
+    }
+
+    /// Fails all callers. The thread goes on until the core has saved what it can.
+    fn fail(&mut self, failure: Failure) {
+        if self.shared.failure.get().is_none() && failure.kind() != FailureKind::Closed {
+            log::error!(target: "paxos", "replica {} ends: {failure}", self.id);
+        }
+        self.shared.fail(failure);
+        self.core.close();
     }
 }

@@ -8,7 +8,10 @@ have a form for asyncio.
 from __future__ import annotations
 
 import asyncio
+import enum
 import os
+import warnings
+import weakref
 from typing import Any, AsyncIterator, Callable, Iterator, NamedTuple, Optional, TypeVar, Union
 
 from .native import ffi, lib
@@ -17,8 +20,12 @@ __all__ = [
     "Client",
     "Ended",
     "Error",
+    "FailureKind",
     "Learner",
+    "NotSaved",
+    "Outcome",
     "Position",
+    "Reentrant",
     "Replica",
     "StateMachine",
     "TimedOut",
@@ -32,8 +39,38 @@ Path = Union[str, "os.PathLike[str]"]
 T = TypeVar("T")
 
 
+class Outcome(enum.Enum):
+    """What became of a command that got no reply."""
+
+    NOT_SUBMITTED = lib.PAXOS_OUTCOME_NOT_SUBMITTED
+    UNKNOWN = lib.PAXOS_OUTCOME_UNKNOWN
+    APPLIED = lib.PAXOS_OUTCOME_APPLIED
+
+
+class FailureKind(enum.Enum):
+    """Why a client, learner or replica has ended."""
+
+    CLOSED = lib.PAXOS_KIND_CLOSED
+    CONFIGURATION = lib.PAXOS_KIND_CONFIGURATION
+    DUPLICATE_ID = lib.PAXOS_KIND_DUPLICATE_ID
+    SESSION_ENDED = lib.PAXOS_KIND_SESSION_ENDED
+    TRIMMED = lib.PAXOS_KIND_TRIMMED
+    OTHER_ORDER = lib.PAXOS_KIND_OTHER_ORDER
+    STATE_MACHINE = lib.PAXOS_KIND_STATE_MACHINE
+    STORAGE = lib.PAXOS_KIND_STORAGE
+    SYSTEM = lib.PAXOS_KIND_SYSTEM
+    INTERNAL = lib.PAXOS_KIND_INTERNAL
+
+
 class Error(Exception):
     """What went wrong, in a sentence."""
+
+    outcome: Optional[Outcome] = None
+    """Set by Replica.call(). Only NOT_SUBMITTED is safe to retry."""
+    kind: Optional[FailureKind] = None
+    """Set if the client, learner or replica has ended."""
+    position: Optional[Position] = None
+    """The command for which apply() has raised."""
 
 
 class TimedOut(Error, TimeoutError):
@@ -56,7 +93,17 @@ class Ended(Error):
     """The client, learner or replica has ended."""
 
 
+class Reentrant(Error, RuntimeError):
+    """The replica was used from within its own apply() or read()."""
+
+
+class NotSaved(Error):
+    """The replica could not save its state."""
+
+
 _ERRORS = {
+    lib.PAXOS_REENTRANT: Reentrant,
+    lib.PAXOS_NOT_SAVED: NotSaved,
     lib.PAXOS_TIMED_OUT: TimedOut,
     lib.PAXOS_TOO_LONG: TooLong,
     lib.PAXOS_TRIMMED: Trimmed,
@@ -65,8 +112,20 @@ _ERRORS = {
 
 
 def _check(code: int) -> None:
-    if code != lib.PAXOS_OK:
-        raise _ERRORS.get(code, Ended)(ffi.string(lib.paxos_error()).decode())
+    if code == lib.PAXOS_OK:
+        return
+    error = _ERRORS.get(code, Ended)(ffi.string(lib.paxos_error()).decode())
+    if outcome := lib.paxos_error_outcome():
+        error.outcome = Outcome(outcome)
+    if kind := lib.paxos_error_kind():
+        error.kind = FailureKind(kind)
+    at = ffi.new("paxos_position *")
+    if lib.paxos_error_position(at):
+        error.position = Position(at.log_id, at.instance, at.index)
+    try:
+        raise error
+    finally:
+        del error  # a reference cycle would keep the callers' frames and their sockets alive
 
 
 def _opened(pointer: Any) -> Any:
@@ -242,6 +301,17 @@ def _append(buffer: Any, data: bytes) -> None:
     lib.paxos_append(buffer, ffi.from_buffer(data), len(data))
 
 
+def _finalizer(function: Callable[[Any], Any], callbacks: object) -> Callable[[Any], None]:
+    """A closing replica saves, so its callbacks must outlive it. A forked child lacks its threads."""
+    pid, getpid = os.getpid(), os.getpid
+
+    def finalize(replica: Any, _callbacks: object = callbacks) -> None:
+        if getpid() == pid:
+            function(replica)
+
+    return finalize
+
+
 class Replica:
     """A state machine that applies all commands of the cluster, and submits some."""
 
@@ -278,7 +348,9 @@ class Replica:
         self._functions = (apply, snapshot, restore, position)
         functions = ffi.new("paxos_machine *", [ffi.NULL, *self._functions])[0]
         replica = lib.paxos_replica_open(os.fsencode(conf), id, os.fsencode(directory), functions)
-        self._replica = ffi.gc(_opened(replica), lib.paxos_replica_close)
+        self._replica = ffi.gc(_opened(replica), _finalizer(lib.paxos_replica_close, self._functions))
+        # This also runs at exit, while the interpreter can still serve the callbacks.
+        self._stop = weakref.finalize(self, _finalizer(lib.paxos_replica_stop, None), self._replica)
 
     def call(self, command: bytes, timeout: Optional[float] = None) -> bytes:
         """Submits a command, and returns the reply of this replica's apply()."""
@@ -310,9 +382,18 @@ class Replica:
             raise error
         return result
 
+    def save(self, timeout: Optional[float] = None) -> None:
+        """Makes everything durable that this replica has applied, or raises NotSaved."""
+        _check(lib.paxos_replica_save(self._replica, _ms(timeout)))
+
     def close(self) -> None:
-        """Ends the replica."""
-        ffi.release(self._replica)
+        """Saves the state if it can, and ends the replica. Waiting and later calls raise Ended."""
+        code = lib.paxos_replica_stop(self._replica)
+        if code == lib.PAXOS_NOT_SAVED:
+            warnings.warn(ffi.string(lib.paxos_error()).decode(), RuntimeWarning, stacklevel=2)
+        else:
+            _check(code)
+        self._stop.detach()
 
     def __enter__(self) -> Replica:
         return self

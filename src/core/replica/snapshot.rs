@@ -1,16 +1,14 @@
-//! Snapshots of a replica's state: files that are whole or not there.
+//! The format of a snapshot, on disk and in a transfer.
 //!
 //! A snapshot is a sequence of frames, each with its length and a checksum that also covers its place
 //! in the sequence. The first one names the position behind which the replica goes on, and an empty one
 //! is the last.
 
-use super::Position;
-use crate::engine::files::create_private;
-use rustix::fs::{FlockOperation, flock};
-use rustix::io::Errno;
-use std::fs::{self, File};
-use std::io::{self, BufReader, ErrorKind, Read, Write};
-use std::path::{Path, PathBuf};
+use crate::protocol::safety::value_list::Position;
+use crate::pure_std::io::{self, ErrorKind, Read, Write};
+use alloc::string::ToString;
+use alloc::vec;
+use alloc::vec::Vec;
 use twox_hash::XxHash3_64;
 
 /// Bytes of a full frame.
@@ -19,54 +17,8 @@ const FRAME: usize = 1 << 20;
 const FRONT: usize = 12;
 /// The version of the format is the seed of the first checksum.
 const VERSION: u64 = 0x7061_786f_7300_0001;
-
-/// The directory in which a replica keeps its snapshot. One replica has it at a time.
-#[derive(Debug)]
-pub struct SnapshotDirectory {
-    path: PathBuf,
-    _lock: File,
-}
-
-impl SnapshotDirectory {
-    /// Makes the directory if it is not there.
-    pub fn open(path: &Path) -> io::Result<SnapshotDirectory> {
-        fs::create_dir_all(path)?;
-        let lock = File::options().write(true).create(true).truncate(false).open(path.join("lock"))?;
-        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
-            Errno::WOULDBLOCK => {
-                io::Error::new(ErrorKind::ResourceBusy, "another replica uses this directory")
-            }
-            error => error.into(),
-        })?;
-        Ok(SnapshotDirectory { path: path.into(), _lock: lock })
-    }
-
-    /// The snapshot that was written last, if there is one.
-    pub fn read(&self) -> io::Result<Option<SnapshotReader<File>>> {
-        match File::open(self.path.join("snapshot")) {
-            Ok(file) => SnapshotReader::new(file).map(Some),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Writes a snapshot aside, and puts it in the place of the former one when it is safe on the disk.
-    /// Returns its length.
-    pub fn write(
-        &self,
-        position: Position,
-        state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
-    ) -> io::Result<u64> {
-        let aside = self.path.join("snapshot.new");
-        let mut writer = SnapshotWriter::new(create_private(&aside)?, position)?;
-        state(&mut writer)?;
-        let file = writer.finish()?;
-        file.sync_all()?;
-        fs::rename(&aside, self.path.join("snapshot"))?;
-        File::open(&self.path)?.sync_all()?;
-        Ok(file.metadata()?.len())
-    }
-}
+/// How many later versions a reader tells from damage.
+const LATER_VERSIONS: u64 = 255;
 
 /// Writes the frames of a snapshot.
 pub struct SnapshotWriter<W> {
@@ -74,23 +26,26 @@ pub struct SnapshotWriter<W> {
     /// The next frame, behind room for what it begins with.
     frame: Vec<u8>,
     number: u64,
+    /// Part of a frame may be written. A state machine that ignores the error must not finish the snapshot.
+    failure: Option<ErrorKind>,
 }
 
 impl<W: Write> SnapshotWriter<W> {
     pub fn new(to: W, position: Position) -> io::Result<SnapshotWriter<W>> {
-        let mut frame = Vec::with_capacity(FRONT + FRAME);
-        frame.resize(FRONT, 0);
-        let mut writer = SnapshotWriter { to, frame, number: 0 };
+        let mut writer = SnapshotWriter { to, frame: vec![0; FRONT], number: 0, failure: None };
         writer.frame.extend_from_slice(position.to_string().as_bytes());
         writer.end_frame()?;
         Ok(writer)
     }
 
     fn end_frame(&mut self) -> io::Result<()> {
+        if let Some(kind) = self.failure {
+            return Err(kind.into());
+        }
         let (front, bytes) = self.frame.split_at_mut(FRONT);
         front[..4].copy_from_slice(&(bytes.len() as u32).to_be_bytes());
         front[4..].copy_from_slice(&checksum(self.number, bytes).to_be_bytes());
-        self.to.write_all(&self.frame)?;
+        self.to.write_all(&self.frame).inspect_err(|error| self.failure = Some(error.kind()))?;
         self.frame.truncate(FRONT);
         self.number += 1;
         Ok(())
@@ -123,36 +78,66 @@ impl<W: Write> Write for SnapshotWriter<W> {
 
 /// Reads a snapshot, and finds any damage before it hands out what is damaged.
 pub struct SnapshotReader<R> {
-    from: BufReader<R>,
+    from: R,
     /// The replica goes on behind this position.
     pub position: Position,
     frame: Vec<u8>,
     taken: usize,
     number: u64,
     ended: bool,
+    /// Every read after an error fails, too.
+    failure: Option<ErrorKind>,
     /// Bytes of the state that were read.
     pub length: u64,
 }
 
 impl<R: Read> SnapshotReader<R> {
+    /// Fails with [`ErrorKind::Unsupported`] if a later release wrote the snapshot.
     pub fn new(from: R) -> io::Result<SnapshotReader<R>> {
         let mut reader = SnapshotReader {
-            from: BufReader::new(from),
+            from,
             position: Position::START,
             frame: Vec::new(),
             taken: 0,
             number: 0,
             ended: false,
+            failure: None,
             length: 0,
         };
         reader.next_frame()?;
         let position = core::str::from_utf8(&reader.frame).ok().and_then(|text| text.parse().ok());
-        reader.position = position.ok_or_else(damaged)?;
+        reader.position = position.ok_or_else(too_new)?;
         reader.taken = reader.frame.len();
         Ok(reader)
     }
 
+    /// Verifies the rest of the snapshot, and returns the length of the state.
+    pub fn finish(mut self) -> io::Result<u64> {
+        while !self.ended {
+            self.length += self.frame.len().saturating_sub(self.taken) as u64;
+            self.next_frame()?;
+        }
+        Ok(self.length)
+    }
+
     fn next_frame(&mut self) -> io::Result<()> {
+        if let Some(kind) = self.failure {
+            return Err(kind.into());
+        }
+        self.read_frame().map_err(|error| {
+            // A state machine may take `UnexpectedEof` for the regular end of its records.
+            let error = match error.kind() {
+                ErrorKind::UnexpectedEof if self.number > 0 => {
+                    io::Error::new(ErrorKind::InvalidData, "the snapshot is incomplete")
+                }
+                _ => error,
+            };
+            (self.failure, self.taken) = (Some(error.kind()), self.frame.len());
+            error
+        })
+    }
+
+    fn read_frame(&mut self) -> io::Result<()> {
         let mut front = [0; FRONT];
         self.from.read_exact(&mut front)?;
         let length = u32::from_be_bytes([front[0], front[1], front[2], front[3]]) as usize;
@@ -161,8 +146,10 @@ impl<R: Read> SnapshotReader<R> {
         }
         self.frame.resize(length, 0);
         self.from.read_exact(&mut self.frame)?;
-        if front[4..] != checksum(self.number, &self.frame).to_be_bytes() {
-            return Err(damaged());
+        let matches = |number| front[4..] == checksum(number, &self.frame).to_be_bytes();
+        if !matches(self.number) {
+            let is_newer = self.number == 0 && (1..=LATER_VERSIONS).any(matches);
+            return Err(if is_newer { too_new() } else { damaged() });
         }
         (self.taken, self.number, self.ended) = (0, self.number + 1, length == 0);
         Ok(())
@@ -187,7 +174,11 @@ fn checksum(number: u64, frame: &[u8]) -> u64 {
 }
 
 fn damaged() -> io::Error {
-    io::Error::new(ErrorKind::InvalidData, "the snapshot is damaged, or of another version")
+    io::Error::new(ErrorKind::InvalidData, "the snapshot is damaged")
+}
+
+fn too_new() -> io::Error {
+    io::Error::new(ErrorKind::Unsupported, "the snapshot has a newer format; use the release that wrote it")
 }
 
 #[cfg(test)]
@@ -239,16 +230,18 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_has_one_replica_and_keeps_its_last_whole_snapshot() {
-        let path = tempfile::tempdir().unwrap();
-        let directory = SnapshotDirectory::open(path.path()).unwrap();
-        assert!(directory.read().unwrap().is_none());
-        assert_eq!(SnapshotDirectory::open(path.path()).unwrap_err().kind(), ErrorKind::ResourceBusy);
-        directory.write(POSITION, |to| to.write_all(b"first")).unwrap();
-        directory.write(POSITION.next(), |_| Err(ErrorKind::Other.into())).unwrap_err();
-        let mut reader = directory.read().unwrap().unwrap();
-        let mut state = String::new();
-        reader.read_to_string(&mut state).unwrap();
-        assert_eq!((reader.position, &state[..]), (POSITION, "first"));
+    fn ignored_errors_still_fail_the_snapshot() {
+        let mut changed = snapshot(b"some state");
+        let last = changed.len() - FRONT - 1;
+        changed[last] ^= 1;
+        let mut reader = SnapshotReader::new(&changed[..]).unwrap();
+        assert!(reader.read(&mut [0; 4]).is_err() && reader.read(&mut [0; 4]).is_err());
+        assert!(reader.finish().is_err());
+
+        let (mut small, mut large) = ([0; 100], vec![0; 2 * FRAME]);
+        let mut writer = SnapshotWriter::new(&mut small[..], POSITION).unwrap();
+        writer.write_all(&vec![1; FRAME + 1]).unwrap_err();
+        writer.to = &mut large;
+        assert!(writer.finish().is_err());
     }
 }

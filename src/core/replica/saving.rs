@@ -1,0 +1,243 @@
+//! When a replica saves its state, and which position is durable as a result.
+
+use super::Prefix;
+use super::store::StoredState;
+use crate::limits::MS;
+use crate::protocol::Nanos;
+use crate::protocol::safety::value_list::Position;
+
+/// Less growth of the log than this is not worth a snapshot, in bytes.
+const GROWTH_MIN: u64 = 16 << 20;
+/// A snapshot is due when the log has grown by this many times the length of the last one.
+const GROWTH_RATIO: u64 = 4;
+/// The most bytes that an instance takes in the log beside its values.
+const INSTANCE_BYTES: u64 = 1024;
+/// The pause after a save. It doubles with each failure, up to [`PAUSE_MAX`].
+const PAUSE_MIN: Nanos = 20 * MS;
+const PAUSE_MAX: Nanos = 2_000 * MS;
+
+/// What the state machine answered to [`super::Action::Capture`].
+#[derive(Clone, Copy, Debug)]
+pub struct Capture {
+    pub has_snapshot: bool,
+    /// The last command that the state machine has stored itself.
+    pub committed: Option<Position>,
+}
+
+/// Why a capture leads to no save.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoSave {
+    /// The state machine has never offered a snapshot or a position.
+    Unsupported,
+    /// It offers none at present. The replica will ask again.
+    Declined,
+}
+
+/// How a state machine keeps its state. Only its answers tell: a new database has no position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Persistence {
+    Unknown,
+    Volatile,
+    Snapshots,
+    Database,
+}
+
+pub(super) struct SaveSchedule {
+    pub persistence: Persistence,
+    /// A restart needs the log from this instance on.
+    pub saved: Option<Position>,
+    keep: u64,
+    /// The last command in the newest snapshot, and the length of that snapshot.
+    snapshot: Option<(Position, u64)>,
+    /// Roughly how many bytes the log has grown since the last capture.
+    growth: u64,
+    is_requested: bool,
+    is_closing: bool,
+    /// The last command in the snapshot that is being written, and the saved position after that.
+    writing: Option<(Position, Option<Position>)>,
+    /// Attempts that failed since the last success.
+    failures: u32,
+    not_before: Nanos,
+}
+
+impl SaveSchedule {
+    pub fn new(stored: StoredState, keep: u64) -> SaveSchedule {
+        let StoredState { last, snapshot_bytes } = stored;
+        SaveSchedule {
+            persistence: match (last, snapshot_bytes) {
+                (None, _) => Persistence::Unknown,
+                (Some(_), None) => Persistence::Database,
+                (Some(_), Some(_)) => Persistence::Snapshots,
+            },
+            saved: None,
+            keep,
+            snapshot: last.zip(snapshot_bytes),
+            growth: 0,
+            is_requested: false,
+            is_closing: false,
+            writing: None,
+            failures: 0,
+            not_before: 0,
+        }
+    }
+
+    pub fn grow(&mut self, instances: u64, bytes: u64) {
+        self.growth += instances * INSTANCE_BYTES + bytes;
+    }
+
+    /// Makes the next attempt due at once.
+    pub fn request(&mut self) {
+        self.is_requested = true;
+    }
+
+    /// The same, and no retry follows.
+    pub fn request_last(&mut self) {
+        (self.is_requested, self.is_closing) = (true, true);
+    }
+
+    /// Whether a requested or running attempt has no result yet.
+    pub fn is_busy(&self) -> bool {
+        self.is_requested || self.writing.is_some()
+    }
+
+    /// Whether to capture the state now. `is_wanted`: the acceptors wait for a save.
+    pub fn is_due(&mut self, now: Nanos, prefix: Prefix, is_wanted: bool) -> bool {
+        if self.writing.is_some() {
+            return false;
+        }
+        let has_reason = is_wanted || self.failures > 0 || self.has_outgrown_snapshot();
+        let is_time = now >= self.not_before && !self.is_closing;
+        let is_due = core::mem::take(&mut self.is_requested) || has_reason && is_time;
+        is_due && prefix.until.is_some() && (self.saved != prefix.until || self.wants_snapshot(prefix))
+    }
+
+    /// Whether a capture should include a snapshot. For a database it is only a spare copy.
+    pub fn wants_snapshot(&self, prefix: Prefix) -> bool {
+        match self.persistence {
+            Persistence::Unknown | Persistence::Volatile => true,
+            Persistence::Snapshots => !self.has_snapshot_of(prefix),
+            Persistence::Database => !self.has_snapshot_of(prefix) && self.has_outgrown_snapshot(),
+        }
+    }
+
+    /// Returns the position of the snapshot to write, if the save needs one.
+    pub fn captured(
+        &mut self,
+        now: Nanos,
+        prefix: Prefix,
+        capture: Capture,
+    ) -> Result<Option<Position>, NoSave> {
+        self.growth = 0;
+        if matches!(self.persistence, Persistence::Unknown | Persistence::Volatile) {
+            // A state machine with both may keep its position only in its snapshots.
+            self.persistence = match capture {
+                Capture { has_snapshot: true, .. } => Persistence::Snapshots,
+                Capture { committed: Some(_), .. } => Persistence::Database,
+                _ if prefix.last.is_none() => return Ok(None),
+                _ => Persistence::Volatile,
+            };
+        }
+        let is_covered = match self.persistence {
+            Persistence::Snapshots => capture.has_snapshot || self.has_snapshot_of(prefix),
+            Persistence::Database => capture.committed.is_some(),
+            _ => return Err(NoSave::Unsupported),
+        };
+        if !is_covered {
+            self.failed(now);
+            return Err(NoSave::Declined);
+        }
+        // A database that commits late restarts from its own position, whatever the snapshot holds.
+        let lagging = capture.committed.filter(|committed| Some(*committed) != prefix.last);
+        let saved = lagging.or(prefix.until);
+        let last = prefix.last.filter(|_| capture.has_snapshot);
+        self.writing = last.map(|last| (last, saved));
+        if last.is_none() {
+            self.succeeded(now, saved);
+        }
+        Ok(last)
+    }
+
+    pub fn written(&mut self, now: Nanos, bytes: Option<u64>) {
+        let (last, saved) = self.writing.take().expect("a write was begun");
+        let Some(bytes) = bytes else { return self.failed(now) };
+        self.snapshot = Some((last, bytes));
+        self.succeeded(now, saved);
+    }
+
+    fn succeeded(&mut self, now: Nanos, saved: Option<Position>) {
+        (self.saved, self.failures, self.not_before) = (saved, 0, now + PAUSE_MIN);
+    }
+
+    fn failed(&mut self, now: Nanos) {
+        self.failures = self.failures.saturating_add(1);
+        self.not_before = now + (PAUSE_MIN << self.failures.min(16)).min(PAUSE_MAX);
+    }
+
+    /// The empty state needs no snapshot.
+    fn has_snapshot_of(&self, prefix: Prefix) -> bool {
+        self.snapshot.map(|(last, _)| last) == prefix.last
+    }
+
+    /// Half of `keep` leaves time to write before the acceptors want to trim.
+    fn has_outgrown_snapshot(&self) -> bool {
+        let bytes = self.snapshot.map_or(0, |(_, bytes)| bytes);
+        self.growth >= (GROWTH_RATIO * bytes).max(GROWTH_MIN).min(self.keep / 2)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SNAPSHOT: Capture = Capture { has_snapshot: true, committed: None };
+    const NOTHING: Capture = Capture { has_snapshot: false, committed: None };
+
+    fn at(instance: u64) -> Option<Position> {
+        Some(Position { log_id: 7, instance, index: 0 })
+    }
+
+    fn resumed(snapshot_bytes: Option<u64>) -> SaveSchedule {
+        SaveSchedule::new(StoredState { last: at(1), snapshot_bytes }, 1 << 30)
+    }
+
+    #[test]
+    fn a_snapshot_is_due_before_the_log_behind_the_last_one_is_trimmed() {
+        let mebibytes = |bytes| {
+            let mut saves = resumed(Some(bytes));
+            (1..1000).find(|_| {
+                saves.grow(1, 1 << 20);
+                saves.is_due(0, Prefix { last: at(2), until: at(3) }, false)
+            })
+        };
+        assert_eq!([0, 10 << 20, 1 << 30].map(mebibytes), [16, 40, 512].map(Some));
+    }
+
+    #[test]
+    fn reads_advance_the_saved_position_without_a_snapshot() {
+        let (mut saves, prefix) = (resumed(Some(5)), Prefix { last: at(1), until: at(9) });
+        assert!(saves.is_due(0, prefix, true) && !saves.wants_snapshot(prefix));
+        assert_eq!(saves.captured(0, prefix, NOTHING), Ok(None));
+        assert_eq!(saves.saved, at(9));
+    }
+
+    #[test]
+    fn a_failed_or_declined_save_is_retried_after_a_growing_pause() {
+        let (mut saves, prefix) = (resumed(Some(5)), Prefix { last: at(2), until: at(3) });
+        let due = |saves: &mut SaveSchedule| (0..1000).find(|ms| saves.is_due(ms * MS, prefix, false));
+        saves.captured(0, prefix, SNAPSHOT).unwrap();
+        saves.written(0, None);
+        assert_eq!(due(&mut saves), Some(40));
+        assert_eq!(saves.captured(0, prefix, NOTHING), Err(NoSave::Declined));
+        assert_eq!((due(&mut saves), saves.saved), (Some(80), None));
+    }
+
+    #[test]
+    fn a_database_is_saved_only_as_far_as_it_has_committed() {
+        let (mut saves, prefix) = (resumed(None), Prefix { last: at(5), until: at(9) });
+        for (committed, saved) in [(at(3), at(3)), (at(5), at(9))] {
+            saves.captured(0, prefix, Capture { committed, ..SNAPSHOT }).unwrap();
+            saves.written(0, Some(5));
+            assert_eq!(saves.saved, saved);
+        }
+    }
+}

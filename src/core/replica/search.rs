@@ -1,0 +1,87 @@
+//! Which peer a late replica asks for its state, and when it gives up.
+
+use crate::limits::MS;
+use crate::protocol::{Nanos, Stop};
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+/// A replica gives up after pausing this long in total. Transfers do not count, however slow.
+const SEARCH_TIME: Nanos = 20_000 * MS;
+/// The pause between two rounds over all peers doubles, up to [`PAUSE_MAX`].
+const PAUSE_MIN: Nanos = 100 * MS;
+const PAUSE_MAX: Nanos = 3_200 * MS;
+/// How long a peer may be silent while it takes its snapshot. Each timeout doubles this, up to
+/// [`SILENCE_MAX`], so a stuck peer is passed over and a slow one still gets through.
+const SILENCE_MIN: Nanos = 60_000 * MS;
+pub const SILENCE_MAX: Nanos = 16 * SILENCE_MIN;
+
+pub(super) struct PeerSearch {
+    /// Why the log is not enough.
+    pub cause: Stop,
+    pub timeout: Nanos,
+    /// The peers that were asked in this round.
+    asked: Vec<SocketAddr>,
+    /// When the next round begins, once this one has run out of peers.
+    next_round: Option<Nanos>,
+    pause: Nanos,
+    paused: Nanos,
+}
+
+impl PeerSearch {
+    pub fn new(cause: Stop) -> PeerSearch {
+        PeerSearch {
+            cause,
+            timeout: SILENCE_MIN,
+            asked: Vec::new(),
+            next_round: None,
+            pause: PAUSE_MIN,
+            paused: 0,
+        }
+    }
+
+    /// The peer to ask now.
+    pub fn next(&mut self, now: Nanos, peers: &[SocketAddr]) -> Option<SocketAddr> {
+        if self.next_round.take_if(|begin| now >= *begin).is_some() {
+            self.asked.clear();
+            self.paused += self.pause;
+            self.pause = (2 * self.pause).min(PAUSE_MAX).min(SEARCH_TIME.saturating_sub(self.paused));
+        }
+        let peer = peers.iter().copied().find(|peer| !self.asked.contains(peer));
+        self.asked.extend(peer);
+        // A peer that is heard during a pause restarts it, so that a slow attempt cannot end the round.
+        self.next_round = peer.is_none().then(|| self.next_round.unwrap_or(now + self.pause));
+        peer
+    }
+
+    pub fn timed_out(&mut self) {
+        self.timeout = (2 * self.timeout).min(SILENCE_MAX);
+    }
+
+    pub fn is_exhausted(&self) -> bool {
+        self.paused >= SEARCH_TIME
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_peer_is_asked_a_few_times_however_long_the_attempts_take() {
+        let peers = [1, 2].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        for attempt in [0, SILENCE_MIN] {
+            let (mut search, mut now, mut asked) = (PeerSearch::new(Stop::Done), 0, Vec::new());
+            loop {
+                match search.next(now, &peers) {
+                    Some(peer) => {
+                        asked.push(peer);
+                        now += attempt;
+                    }
+                    None if search.is_exhausted() => break,
+                    None => now += MS,
+                }
+            }
+            assert_eq!((asked, now), (peers.repeat(12), SEARCH_TIME + 24 * attempt));
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! A replica's two snapshots, and the order of writes that makes them survive a power cut.
+
+use super::snapshot::{SnapshotReader, SnapshotWriter};
+use crate::protocol::safety::value_list::Position;
+use crate::pure_std::io::{self, ErrorKind, Read, Write};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+const CURRENT: &str = "snapshot";
+const PREVIOUS: &str = "snapshot.old";
+const UNFINISHED: &str = "snapshot.new";
+const DAMAGED: &str = "snapshot.damaged";
+
+/// A directory of a real or simulated file system. A missing file is [`ErrorKind::NotFound`].
+pub trait Directory {
+    type File: Read + Write;
+
+    fn open(&mut self, name: &str) -> io::Result<Self::File>;
+    /// Creates or truncates a file.
+    fn create(&mut self, name: &str) -> io::Result<Self::File>;
+    /// Makes the contents of a file durable, and returns their length.
+    fn sync_file(&mut self, file: Self::File) -> io::Result<u64>;
+    fn rename(&mut self, from: &str, to: &str) -> io::Result<()>;
+    fn remove(&mut self, name: &str) -> io::Result<()>;
+    /// Makes the names durable.
+    fn sync(&mut self) -> io::Result<()>;
+}
+
+/// What a replica has saved.
+pub struct SnapshotStore<D> {
+    directory: D,
+    /// Files that failed verification, and why.
+    damage: Vec<(&'static str, io::Error)>,
+}
+
+/// The state with which a replica starts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StoredState {
+    /// Its last command.
+    pub last: Option<Position>,
+    /// The length of its snapshot. `None`: the state is empty, or the state machine stores it.
+    pub snapshot_bytes: Option<u64>,
+}
+
+impl StoredState {
+    pub fn resume_at(&self) -> Position {
+        self.last.map_or(Position::START, Position::next)
+    }
+}
+
+impl<D: Directory> SnapshotStore<D> {
+    pub fn new(directory: D) -> SnapshotStore<D> {
+        SnapshotStore { directory, damage: Vec::new() }
+    }
+
+    /// Restores the newest intact snapshot, unless the state machine has `committed` a position
+    /// itself. Changes no file.
+    ///
+    /// # Errors
+    /// When a file has a newer format or cannot be opened, or `restore` refuses an intact snapshot.
+    pub fn load(
+        &mut self,
+        committed: Option<Position>,
+        restore: impl FnOnce(&mut dyn Read) -> io::Result<()>,
+    ) -> io::Result<StoredState> {
+        // The previous run may have died between a rename and its sync.
+        self.directory.sync()?;
+        let mut intact = None;
+        for name in [CURRENT, PREVIOUS] {
+            if committed.is_some() || intact.is_some() {
+                self.read(name, |_| Ok(()))?; // only to refuse a newer format
+            } else {
+                // A separate pass, because a failed `restore` cannot be undone.
+                intact = self.read(name, |reader| Ok((name, reader.position, reader.finish()?)))?;
+            }
+        }
+        let last = committed.or(intact.map(|(_, position, _)| position));
+        if let Some((name, ..)) = intact {
+            let mut reader = SnapshotReader::new(self.directory.open(name)?)?;
+            let restored = restore(&mut reader).and_then(|()| reader.finish());
+            restored.map_err(|error| about(&format!("the state machine cannot restore `{name}`"), &error))?;
+        }
+        Ok(StoredState { last, snapshot_bytes: intact.map(|(.., bytes)| bytes) })
+    }
+
+    /// Describes each damaged file that [`SnapshotStore::load`] passed over.
+    pub fn damage(&self) -> impl Iterator<Item = String> {
+        self.damage.iter().map(|(name, error)| format!("`{name}` is unusable: {error}"))
+    }
+
+    /// Writes a snapshot, and returns its length. The newest intact one survives a crash at any step.
+    pub fn save(
+        &mut self,
+        position: Position,
+        state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+    ) -> io::Result<u64> {
+        let bytes = self.write(position, state).inspect_err(|error| {
+            let _ = self.directory.remove(UNFINISHED); // otherwise the next attempt truncates it
+            if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
+                let _ = self.remove_previous(); // a disk with room for two snapshots must suffice
+            }
+        })?;
+        let is_damaged = self.damage.iter().any(|(name, _)| *name == CURRENT);
+        if_present(self.directory.rename(CURRENT, if is_damaged { DAMAGED } else { PREVIOUS }))?;
+        self.damage.clear();
+        self.directory.rename(UNFINISHED, CURRENT)?;
+        self.directory.sync()?;
+        Ok(bytes)
+    }
+
+    /// Writes the first snapshot of a directory.
+    pub fn install(
+        &mut self,
+        position: Position,
+        state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+    ) -> io::Result<()> {
+        for name in [CURRENT, PREVIOUS] {
+            if if_present(self.directory.open(name))?.is_some() {
+                let sentence = "the directory already has a snapshot; name an empty one";
+                return Err(io::Error::new(ErrorKind::AlreadyExists, sentence));
+            }
+        }
+        self.save(position, state).map(drop)
+    }
+
+    /// `None`: the file is missing or damaged.
+    fn read<T>(
+        &mut self,
+        name: &'static str,
+        parse: impl FnOnce(SnapshotReader<D::File>) -> io::Result<T>,
+    ) -> io::Result<Option<T>> {
+        let file = if_present(self.directory.open(name)).map_err(|error| about(name, &error))?;
+        match file.map(|file| SnapshotReader::new(file).and_then(parse)).transpose() {
+            Err(error) if error.kind() == ErrorKind::Unsupported => Err(about(name, &error)),
+            Err(error) => {
+                self.damage.push((name, error));
+                Ok(None)
+            }
+            parsed => parsed,
+        }
+    }
+
+    fn write(
+        &mut self,
+        position: Position,
+        state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+    ) -> io::Result<u64> {
+        let mut writer = SnapshotWriter::new(self.directory.create(UNFINISHED)?, position)?;
+        state(&mut writer)?;
+        self.directory.sync_file(writer.finish()?)
+    }
+
+    /// Fails unless the current snapshot is intact and durable.
+    fn remove_previous(&mut self) -> io::Result<()> {
+        self.directory.open(PREVIOUS)?;
+        SnapshotReader::new(self.directory.open(CURRENT)?)?.finish()?;
+        self.directory.sync()?;
+        self.directory.remove(PREVIOUS)
+    }
+}
+
+fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn about(subject: &str, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{subject}: {error}"))
+}

@@ -1,0 +1,44 @@
+//! Why a replica cannot continue, and a remedy that destroys nothing.
+
+use super::saver::Saver;
+use crate::embed::Failure;
+use crate::protocol::Stop;
+use crate::protocol::safety::lineage::Place;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+/// A learner's own sentences advise command-line flags, and know nothing of snapshots or peers.
+pub fn explain(stop: Stop, saver: &Saver, refusals: &BTreeMap<SocketAddr, String>) -> Failure {
+    let refusals: Vec<String> = refusals.iter().map(|(peer, reason)| format!("{peer}: {reason}")).collect();
+    let peers = match refusals.is_empty() {
+        true => "No other replica was heard".into(),
+        false => format!("No other replica supplied a state ({})", refusals.join("; ")),
+    };
+    let reason = match stop {
+        Stop::Trimmed { kept_from, .. } => format!(
+            "the state lacks commands from before instance {kept_from}, which the acceptors have trimmed. {peers}. \
+             Start a replica with a newer state, and then this one again"
+        ),
+        Stop::Missed { .. } => format!(
+            "the state lacks commands from a cluster that has migrated to this one. {peers}. Start a replica that \
+             has followed the migration, or start this one with the old configuration while the old cluster runs"
+        ),
+        Stop::Misplaced { position, place: Place::Lost { kept_until } } => format!(
+            "the state continues at {position}, but a recovery or restore kept that log only below instance \
+             {kept_until}. Keep this state: it may be the last copy of the lost commands. To rejoin, start with an \
+             older snapshot, or with an empty directory and state"
+        ),
+        Stop::Misplaced { position, place: Place::Future } => format!(
+            "the state continues at {position}, beyond the end of the log. Keep it, and check whether the acceptors \
+             were started from old copies of their data"
+        ),
+        Stop::Misplaced { position, .. } => format!(
+            "the state continues at {position}, in a log that this cluster does not continue. Either the \
+             configuration names another cluster, or the acceptors have lost their memory. Keep the state; to start \
+             over, use another directory"
+        ),
+        _ => return Failure::of_stop(stop, stop.to_string()),
+    };
+    let damage: String = saver.damage.iter().flat_map(|damage| [damage, "; "]).collect();
+    Failure::of_stop(stop, format!("{}: {damage}{reason}", saver.path.display()))
+}

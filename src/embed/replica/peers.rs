@@ -1,0 +1,147 @@
+//! Serves a replica's state to its peers, and fetches theirs. Each transfer has a thread.
+
+use super::StateMachine;
+use super::shared::Shared;
+use super::worker::{Event, Mailbox};
+use crate::embed::transfer::{self, Download, Secrets, Server};
+use crate::embed::{Config, Failure, FailureKind, Learner, spawn};
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::panic::{self, AssertUnwindSafe};
+use std::sync::{Arc, mpsc};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+pub struct Peers {
+    mailbox: Mailbox,
+    secrets: Secrets,
+    server: Option<Server>,
+    /// The incarnation and the address of the learner for which the server listens.
+    serves: Option<(u64, SocketAddr)>,
+    /// The peer that was asked last.
+    asked: Option<SocketAddr>,
+    /// The connection to it. Shutting it down ends the transfer's thread.
+    pub connection: Option<TcpStream>,
+    restoring: Option<JoinHandle<()>>,
+    /// Why each peer has supplied no state.
+    pub refusals: BTreeMap<SocketAddr, String>,
+}
+
+impl Peers {
+    pub fn new(config: &Config, mailbox: Mailbox) -> Result<Peers, Failure> {
+        Ok(Peers {
+            mailbox,
+            secrets: secrets(config)?,
+            server: None,
+            serves: None,
+            asked: None,
+            connection: None,
+            restoring: None,
+            refusals: BTreeMap::new(),
+        })
+    }
+
+    /// Listens at the address from which the learner's packets come. A new learner, a migration or
+    /// the host's network may have changed it.
+    pub fn serve(&mut self, learner: &Learner) -> Result<(), Failure> {
+        let Some(address) = learner.address() else { return Ok(()) };
+        let serves = (learner.incarnation(), address);
+        if self.serves.replace(serves) == Some(serves) {
+            return Ok(());
+        }
+        (self.server, self.secrets) = (None, secrets(&learner.config())?);
+        let mailbox = self.mailbox.clone();
+        let snapshot = move || {
+            let (asker, answer) = mpsc::channel();
+            mailbox.send(Event::Asked(asker));
+            answer.recv().ok()
+        };
+        match TcpListener::bind(address)
+            .and_then(|listener| Server::start(listener, self.secrets.clone(), snapshot))
+        {
+            Ok(server) => self.server = Some(server),
+            Err(error) => {
+                log::warn!(target: "paxos", "{address}: {error}: no other replica can get this one's state")
+            }
+        }
+        Ok(())
+    }
+
+    /// [`Event::Offered`] or [`Event::Transferred`] follows.
+    pub fn fetch(&mut self, peer: SocketAddr, timeout: Duration) -> Result<(), Failure> {
+        self.asked = Some(peer);
+        let (mailbox, secrets) = (self.mailbox.clone(), self.secrets.clone());
+        let fetch = move || {
+            let download = transfer::connect(peer).and_then(|stream| {
+                mailbox.send(Event::Connected(stream.try_clone()?));
+                transfer::fetch(stream, &secrets, timeout)
+            });
+            mailbox.send(match download {
+                Ok(download) => Event::Offered(Box::new(download)),
+                Err(error) => Event::Transferred(Err(error)),
+            });
+        };
+        spawn("fetch", fetch).map(drop)
+    }
+
+    /// [`Event::Transferred`] follows, or [`Event::RestorePanicked`].
+    pub fn restore<M: StateMachine>(
+        &mut self,
+        mut download: Download,
+        shared: Arc<Shared<M>>,
+    ) -> Result<(), Failure> {
+        if let Some(peer) = self.asked {
+            log::info!(target: "paxos", "loading the state of the replica at {peer}");
+        }
+        let restore = move || {
+            let restored = panic::catch_unwind(AssertUnwindSafe(|| {
+                let mut state = shared.machine.lock();
+                state.is_whole = false;
+                state.machine.restore(&mut download)?;
+                download.finish()?;
+                state.is_whole = true;
+                Ok(())
+            }));
+            shared.mailbox.send(restored.map_or(Event::RestorePanicked, Event::Transferred));
+        };
+        self.restoring = Some(spawn("restore", restore)?);
+        Ok(())
+    }
+
+    /// Ends the transfer, and notes its result in case the search fails.
+    pub fn finish(&mut self, result: &io::Result<()>) {
+        self.disconnect();
+        let Some(peer) = self.asked.take() else { return };
+        let (level, reason) = match result {
+            Ok(()) => (log::Level::Trace, "its state is too old".into()),
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+                (log::Level::Debug, "no replica accepts TCP connections there".into())
+            }
+            Err(error) => (log::Level::Warn, error.to_string()),
+        };
+        if result.is_err() && self.refusals.get(&peer) != Some(&reason) {
+            log::log!(target: "paxos", level, "no state from {peer}: {reason}");
+        }
+        self.refusals.insert(peer, reason);
+    }
+
+    fn disconnect(&mut self) {
+        if let Some(connection) = self.connection.take() {
+            let _ = connection.shutdown(Shutdown::Both); // the peer may have closed it
+        }
+        if let Some(thread) = self.restoring.take() {
+            let _ = thread.join(); // it catches its panics
+        }
+    }
+}
+
+impl Drop for Peers {
+    fn drop(&mut self) {
+        self.disconnect();
+    }
+}
+
+fn secrets(config: &Config) -> Result<Secrets, Failure> {
+    Secrets::of(&config.0).map_err(|sentence| Failure::new(FailureKind::Configuration, sentence))
+}

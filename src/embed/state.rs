@@ -1,0 +1,33 @@
+//! A replica's state as a stream, for `paxos backup` and `paxos restore`.
+
+use super::Position;
+use super::directory::SnapshotDirectory;
+use super::transfer::{self, Secrets};
+use crate::conf::Conf;
+use paxos_core::replica::SILENCE_MAX;
+use paxos_core::replica::store::SnapshotStore;
+use std::io::{self, ErrorKind, Read};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+/// Asks the learner at `peer` for its replica's state, and the position of the last command in it.
+/// Reading fails unless the state is complete. `None`: it has no replica, or that offers no snapshot.
+pub fn fetch_state(
+    conf: &Conf,
+    peer: SocketAddr,
+) -> io::Result<Option<(Position, impl Read + Send + use<>)>> {
+    let secrets = Secrets::of(conf).map_err(io::Error::other)?;
+    let fetch = |stream| transfer::fetch(stream, &secrets, Duration::from_nanos(SILENCE_MAX));
+    match transfer::connect(peer).and_then(fetch) {
+        Ok(download) => Ok(Some((download.position, download))),
+        Err(error) if matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::NotFound) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Makes such a state the snapshot of a directory that has none.
+pub fn install_state(directory: &Path, position: Position, state: &mut dyn Read) -> io::Result<()> {
+    let mut store = SnapshotStore::new(SnapshotDirectory::lock(directory)?);
+    store.install(position, |to| io::copy(state, to).map(drop))
+}
