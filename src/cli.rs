@@ -2,6 +2,7 @@
 
 mod acceptor;
 mod acceptor_log;
+mod backup;
 mod bench;
 mod check;
 mod client;
@@ -17,6 +18,7 @@ mod migrate;
 mod proposer;
 mod ready;
 mod recover;
+mod restore;
 mod roles;
 mod sim;
 mod watch;
@@ -32,6 +34,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+use wire::syntax::duration::Span;
 
 /// Total-order broadcast for a LAN: Multi-Paxos over UDP/IP multicast
 ///
@@ -99,6 +102,15 @@ enum PaxosCommand {
     /// Inspect the log of an acceptor, which may be running
     #[command(subcommand)]
     Log(acceptor_log::LogCommand),
+    /// Write the kept log, the client sessions and a replica's state of a running cluster to a file
+    ///
+    /// The exit status is 66 if the backup would lack a state that it needs, 75 if the cluster does
+    /// not answer, and 65 if --verify finds damage.
+    Backup(backup::BackupArgs),
+    /// Start a new cluster from a backup, after all disks are lost
+    ///
+    /// Run it for one acceptor only. If it fails or is killed, run it again.
+    Restore(restore::RestoreArgs),
     /// Revive a cluster from the memory of one acceptor, after a majority lost theirs for good
     ///
     /// Says what is kept, what is doubtful and what is lost. Changes nothing without --yes.
@@ -171,6 +183,8 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Top { conf } => watch::top(conf),
         PaxosCommand::Keygen(args) => keygen::run(args),
         PaxosCommand::Check { conf } => check::run(conf),
+        PaxosCommand::Backup(args) => backup::run(args),
+        PaxosCommand::Restore(args) => restore::run(args),
         PaxosCommand::Recover(args) => recover::run(args),
         PaxosCommand::Migrate(args) => migrate::run(args),
         PaxosCommand::Upgrade { conf } => control::upgrade(conf),
@@ -187,8 +201,8 @@ fn load(path: &Path) -> Result<Conf, CommandError> {
 
 /// Reads a number of seconds in this range.
 fn seconds(range: RangeInclusive<f64>) -> impl Fn(&str) -> Result<Duration, String> + Clone {
-    move |word| match word.parse::<f64>() {
-        Ok(seconds) if range.contains(&seconds) => Ok(Duration::from_secs_f64(seconds)),
+    move |word| match Span::parse(word).ok().and_then(|span| span.duration()) {
+        Some(time) if range.contains(&time.as_secs_f64()) => Ok(time),
         _ => Err(format!("write a number of seconds from {} to {}", range.start(), range.end())),
     }
 }

@@ -43,6 +43,7 @@ pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
     let journal = match data_of(args.data.as_deref(), id, &conf)? {
         None => None,
         Some(directory) => {
+            super::restore::refuse_unfinished(&directory)?;
             let owner = Owner { cluster: conf.layout().cluster, acceptor: id };
             let journal = storage::open(&directory, owner, &mut memory);
             Some(journal.map_err(|error| {

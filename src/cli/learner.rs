@@ -8,11 +8,11 @@ use crate::engine::output_file::OutputFile;
 use crate::engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use crate::engine::stdout::Stdout;
 use crate::limits::MS;
-use crate::protocol::Nanos;
 use crate::protocol::learner::{Lack, Learner};
 use crate::protocol::safety::deliver::ValueFormat;
 use crate::protocol::safety::succession::LogPhase;
 use crate::protocol::safety::value_list::Position;
+use crate::protocol::{Nanos, Stop};
 use clap::{Args, ValueEnum};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -105,13 +105,13 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         is_complete: false,
     };
     let mut learner = Learner::new(setup, format, from);
-    if !args.until_now && args.until_idle.is_none() {
-        return roles::exit_code(roles::run(&args.role, &mut reactor, &mut learner, |_, _| {
-            NextTurn::Whenever
-        })?);
-    }
-    let end = roles::run(&args.role, &mut reactor, &mut learner, |now, learner| finish.turn(now, learner))?;
+    let is_finite = args.until_now || args.until_idle.is_some();
+    let end = roles::run(&args.role, &mut reactor, &mut learner, |now, learner| {
+        if is_finite { finish.turn(now, learner) } else { NextTurn::Whenever }
+    })?;
     let (status, reason) = match (end, learner.omitted_log()) {
+        (End::Role(stop), _) => return Err(CommandError::stopped(stop, explain(stop, args))),
+        _ if !is_finite => return roles::exit_code(end),
         (End::Command, _) if *learner.phase() == LogPhase::Reserved => (
             ExitStatus::Incomplete,
             "a migration to this cluster is unfinished; run `paxos migrate` again".into(),
@@ -127,6 +127,21 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         _ => return idle_exit_code(end, learner.lacks(), &conf.path),
     };
     Err(CommandError { status, sentence: format!("incomplete output: {reason}") })
+}
+
+/// Why the learner has stopped, with advice that fits its options.
+fn explain(stop: Stop, args: &LearnerArgs) -> String {
+    match (stop, &args.output) {
+        (Stop::Trimmed { .. } | Stop::Missed { .. } | Stop::Misplaced { .. }, Some(path)) => format!(
+            "{stop}. To start at another position, first move {0} and {0}.position aside",
+            path.display()
+        ),
+        (Stop::Trimmed { next, .. }, None) if args.from == Some(None) => format!(
+            "the acceptors trimmed instance {next} before this learner could read it. Raise `keep` in the \
+             configuration, lower the load, or read the output faster"
+        ),
+        _ => stop.to_string(),
+    }
 }
 
 /// Returns the position at which the file ends, unless this is the first run with it.

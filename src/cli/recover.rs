@@ -37,6 +37,7 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
     if !acceptor.directory.exists() {
         return Err(format!("{directory}: no such directory").into());
     }
+    super::restore::refuse_unfinished(&acceptor.directory)?;
     let mut memory = Memory::default();
     let mut journal = acceptor.open(&mut memory)?;
     let text = match Recovery::plan(&memory, &mut journal) {

@@ -1,0 +1,212 @@
+//! One order across migrations, recoveries and restores.
+
+use crate::cluster::process::Ended;
+use crate::cluster::values::unique;
+use crate::cluster::{Cluster, PATIENCE, Proc, json, until};
+use paxos::{Config, Replica, Snapshot, StateMachine, Value};
+use std::fs;
+use std::io::{self, Read};
+use std::process::Stdio;
+
+const TIMES: &str = "heartbeat 100ms\nsuspect 2s\n";
+
+/// One acceptor, because each takes two segments of disk space.
+fn durable() -> Cluster {
+    Cluster::with("1", &format!("{TIMES}data d%i\nkeep 16MiB\n"))
+}
+
+fn start(cluster: &Cluster) -> [Proc; 2] {
+    ["acceptor", "proposer"].map(|role| cluster.role(role, 1, &[]))
+}
+
+fn path(cluster: &Cluster, name: &str) -> String {
+    cluster.conf().with_file_name(name).to_str().expect("a path of ours").into()
+}
+
+fn until_now(cluster: &Cluster, more: &[&str]) -> Ended {
+    cluster.role("learner", 9, &[&["--until-now"], more].concat()).ends()
+}
+
+/// Submits one value, and returns its position.
+fn submit(cluster: &Cluster, value: &str) -> String {
+    cluster.client(1, value, &[]).succeeds();
+    let printed =
+        String::from_utf8(until_now(cluster, &["--format", "json", "--from", "0"]).stdout).expect("text");
+    json::line(printed.lines().last().expect("the value")).position.to_string()
+}
+
+fn migrate(old: &Cluster, new: &Cluster, more: &[&str]) -> Proc {
+    old.run(
+        &["migrate"],
+        old.conf(),
+        &[&[new.conf().to_str().expect("a path of ours")], more].concat(),
+        Stdio::null(),
+    )
+}
+
+fn backup(cluster: &Cluster, more: &[&str]) -> Proc {
+    cluster.run(&["backup"], cluster.conf(), more, Stdio::null())
+}
+
+#[track_caller]
+fn prints(ended: Ended, text: &str) {
+    assert!(ended.code == Some(0) && ended.stdout == text.as_bytes(), "{ended:?}");
+}
+
+#[track_caller]
+fn refuses(ended: Ended, status: i32, words: &str) {
+    assert!(ended.code == Some(status) && ended.stderr.contains(words), "{:?}: {}", ended.code, ended.stderr);
+}
+
+#[test]
+fn positions_and_backups_cross_a_migration_or_fail_with_the_reason() {
+    let [old, new] = [(); 2].map(|()| Cluster::with("1", TIMES));
+    let (_old_servers, new_servers) = (start(&old), start(&new));
+    let [a, b] = ["a", "b"].map(|value| submit(&old, value));
+    refuses(migrate(&new, &old, &[]).ends(), 1, "the old file comes first");
+    migrate(&old, &new, &[]).succeeds();
+    migrate(&old, &new, &[]).succeeds();
+    let [c, _] = ["c", "d"].map(|value| submit(&new, value));
+
+    prints(until_now(&old, &[]), "a\nb\nc\nd\n");
+    prints(until_now(&old, &["--after", &a]), "b\nc\nd\n");
+    prints(until_now(&old, &["--after", &c]), "d\n");
+    prints(until_now(&new, &["--after", &b]), "c\nd\n");
+    refuses(until_now(&new, &[]), 66, "before the migration");
+    refuses(until_now(&new, &["--after", &a]), 66, "from another cluster");
+    refuses(until_now(&new, &["--after", "2.0.0"]), 65, "does not continue");
+    for position in [a, c] {
+        refuses(until_now(&old, &["--after", &format!("{}.99999.0", &position[..8])]), 65, "beyond the end");
+    }
+    let file = path(&old, "backup");
+    backup(&old, &[&file, "--log-only"]).succeeds();
+    let before = fs::read(&file).expect("it was written");
+    refuses(backup(&old, &[&file]).ends(), 66, "has moved");
+    refuses(backup(&new, &[&file]).ends(), 66, "before the migration");
+    assert_eq!(fs::read(&file).expect("it is kept"), before);
+
+    drop(new_servers);
+    let _forgetful = start(&new);
+    refuses(migrate(&old, &new, &[]).ends(), 1, "no longer has");
+    migrate(&old, &new, &["--accept-loss"]).succeeds();
+}
+
+#[test]
+fn positions_survive_a_restore_and_a_recovery_unless_their_values_were_lost() {
+    let cluster = durable();
+    let (servers, file) = (start(&cluster), path(&cluster, "backup"));
+    let [a, _] = ["a", "b"].map(|value| submit(&cluster, value));
+    backup(&cluster, &[&file]).succeeds();
+    let lost = submit(&cluster, "lost");
+    let mut survivor = cluster.role("learner", 1, &[]);
+    survivor.prints(3);
+    drop(servers);
+    refuses(cluster.role("restore", 1, &[&file]).ends(), 1, "not empty");
+    cluster.write("d1/unfinished-restore", ""); // as if a restore had been killed
+    refuses(cluster.role("acceptor", 1, &[]).ends(), 78, "has not finished");
+    cluster.role("restore", 1, &[&file]).succeeds();
+    let servers = start(&cluster);
+    submit(&cluster, "c");
+    refuses(survivor.ends(), 65, "began a new log");
+    drop(servers);
+
+    cluster.role("recover", 1, &["--yes"]).succeeds();
+    assert!(
+        cluster
+            .role("recover", 1, &["--yes"])
+            .succeeds()
+            .stdout
+            .starts_with(b"Acceptor 1 is recovered already")
+    );
+    let _servers = start(&cluster);
+    // These values have no digest, so the client compares with the log.
+    refuses(cluster.client(1, "a\nb\nlost\nd\n", &["--resume"]).ends(), 65, "other lines");
+    cluster.client(1, "a\nb\nc\nd\n", &["--resume"]).succeeds();
+    prints(until_now(&cluster, &["--after", &a]), "b\nc\nd\n");
+    refuses(until_now(&cluster, &["--after", &lost]), 65, "lost in a recovery");
+}
+
+/// Counts commands.
+struct Counter(u64);
+
+impl StateMachine for Counter {
+    fn apply(&mut self, _: &Value<'_>, _: &mut Vec<u8>) {
+        self.0 += 1;
+    }
+
+    fn snapshot(&self) -> Option<Snapshot> {
+        let count = self.0;
+        Some(Box::new(move |to| write!(to, "{count}")))
+    }
+
+    fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
+        self.0 = io::read_to_string(from)?.parse().map_err(io::Error::other)?;
+        Ok(())
+    }
+}
+
+#[test]
+fn a_backup_of_a_trimmed_log_brings_back_the_state_and_the_sessions() {
+    let open = |cluster: &Cluster| {
+        let config = Config::load(cluster.conf()).expect("it is right");
+        Replica::open(&config, 5, path(cluster, "state"), Counter(0)).expect("it starts")
+    };
+    let count = |replica: &Replica<Counter>| replica.read(PATIENCE, |counter| counter.0).expect("it runs");
+    let (old, new) = (Cluster::with("1", &format!("{TIMES}keep 16MiB\n")), durable());
+    let (servers, replica, file) = (start(&old), open(&old), path(&old, "backup"));
+    assert_eq!(count(&replica), 0);
+    old.client(1, "a\nb\n", &["--resume"]).succeeds();
+    let filler = ("x".repeat(99_999) + "\n").repeat(250);
+    until(|| {
+        old.client(2, &filler, &[]).succeeds();
+        let described = String::from_utf8(backup(&old, &[&file]).succeeds().stdout).expect("text");
+        if described.contains("no longer had") { Ok(()) } else { Err(described) }
+    });
+    let before = count(&replica);
+    drop(replica);
+    refuses(backup(&old, &[&file]).ends(), 66, "no replica gave its state");
+    drop(servers);
+
+    old.run(&["backup", "--verify"], file.as_ref(), &[], Stdio::null()).succeeds();
+    refuses(new.role("restore", 1, &[&file]).ends(), 78, "--state");
+    new.role("restore", 1, &[&file, "--state", &path(&new, "state")]).succeeds();
+    let _servers = start(&new);
+    refuses(new.client(1, "a\n", &["--resume"]).ends(), 65, "has only 1");
+    refuses(new.client(1, "x\nb\nc\n", &["--resume"]).ends(), 65, "other lines");
+    new.client(1, "a\nb\nc\n", &["--resume"]).succeeds();
+    assert_eq!(count(&open(&new)), before + 1);
+    assert!(until_now(&new, &["--from", "oldest"]).stdout.ends_with(b"x\nc\n"));
+    refuses(until_now(&new, &["--after", "2.0.0"]), 65, "does not continue");
+}
+
+#[test]
+fn an_output_file_gets_each_value_once_across_kills_rotations_and_a_migration() {
+    let [old, new] = [(); 2].map(|()| Cluster::with("1", TIMES));
+    let _servers = (start(&old), start(&new));
+    let (file, mut expected) = (path(&old, "order"), String::new());
+    let rotated = |round| format!("{file}.{round}");
+    for round in 0..6 {
+        let input = unique(round, 2000);
+        let mut learner = old.role("learner", 1, &["--output", &file]);
+        let mut client = old.client(round, &input, &["--rate", "10000"]);
+        until(|| fs::metadata(&file).ok().filter(|file| file.len() > 0).ok_or("no output".into()));
+        if round % 2 == 0 {
+            learner.kill();
+        }
+        fs::rename(&file, rotated(round)).expect("it exists");
+        if round == 3 {
+            migrate(&old, &new, &[]).succeeds();
+        }
+        client.succeeds();
+        expected += &input;
+    }
+    let read = |path: String| fs::read_to_string(path).expect("it exists");
+    prints(until_now(&old, &["--output", &file]), "");
+    assert!((0..6).map(rotated).chain([file.clone()]).map(read).collect::<String>() == expected);
+    for value in ["emptied\n", "twice\n"] {
+        old.write("order", "");
+        submit(&new, value);
+        prints(until_now(&new, &["--output", &file]), "");
+        assert_eq!(read(file.clone()), value);
+    }
+}

@@ -1,0 +1,129 @@
+//! `paxos restore`: starts a new cluster from a backup.
+
+use super::backup::file::Manifest;
+use super::backup::{self, file_error};
+use super::recover::{StoppedAcceptor, next_steps};
+use super::{CommandError, load, print};
+use crate::conf::Conf;
+use crate::embed::state::install_state;
+use crate::engine::output_file::sync_parent;
+use crate::protocol::safety::memory::Memory;
+use crate::protocol::safety::recovery::Restoration;
+use clap::Args;
+use rustix::fs::{FlockOperation, flock};
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// While a data directory has this file, its journal is incomplete. The directory may be a mount
+/// point, so it cannot be written aside and renamed. The file lists the states that are installed.
+const MARKER: &str = "unfinished-restore";
+
+#[derive(Args, Debug)]
+pub struct RestoreArgs {
+    /// Id of the one acceptor that gets the log; the others start empty and copy it
+    id: u16,
+    /// Configuration file of the new cluster
+    conf: PathBuf,
+    /// File that `paxos backup` wrote
+    file: PathBuf,
+    /// The acceptor's data directory, as in `paxos acceptor --data`; it must be empty or missing
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Put the replica's state into this empty snapshot directory; may be repeated
+    #[arg(long, value_name = "DIR")]
+    state: Vec<PathBuf>,
+    /// Leave out the replica's state that the backup holds
+    #[arg(long, conflicts_with = "state")]
+    log_only: bool,
+}
+
+pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
+    let conf = load(&args.conf)?;
+    let acceptor = StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?;
+    let manifest = backup::verify(&args.file)?;
+    check_fit(args, &conf, &manifest)?;
+    let failed = file_error(&acceptor.directory);
+    let marker = claim(&acceptor.directory).map_err(&failed)?;
+    let installed = io::read_to_string(&marker).map_err(&failed)?;
+    let position = manifest.state_position.into();
+    for directory in args.state.iter().filter(|_| manifest.has_state != 0) {
+        let line = format!("{position} {}\n", directory.display());
+        match install_state(directory, position, &mut backup::open(&args.file, "restoring the state")?) {
+            Ok(()) => (&marker).write_all(line.as_bytes()).map_err(&failed)?,
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists && installed.contains(&line) => {}
+            Err(error) => return Err(file_error(directory)(error)),
+        }
+    }
+
+    let (mut journal, founding) = (acceptor.open(&mut Memory::default())?, acceptor.founding());
+    let mut restoration = Restoration::new(manifest.first.get()..manifest.until.get(), founding);
+    let mut reader = backup::open(&args.file, "restoring the log")?;
+    while let Some(batch) = reader.next_batch().map_err(file_error(&args.file))? {
+        restoration.push(&mut journal, batch).map_err(&failed)?;
+    }
+    drop(reader);
+    restoration.finish(&mut journal, manifest.log_id.get()).map_err(&failed)?;
+    let path = acceptor.directory.join(MARKER);
+    fs::remove_file(&path).and_then(|()| sync_parent(&path)).map_err(&failed)?;
+    print(
+        format!("{}\nDone. {}", backup::describe(&manifest), next_steps(args.id, founding.log_id)).as_bytes(),
+    )?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Keeps other commands away from half a log.
+pub fn refuse_unfinished(directory: &Path) -> Result<(), CommandError> {
+    if !directory.join(MARKER).exists() {
+        return Ok(());
+    }
+    Err(CommandError::configuration(format!(
+        "{}: `paxos restore` has not finished here; run it again",
+        directory.display()
+    )))
+}
+
+fn check_fit(args: &RestoreArgs, conf: &Conf, manifest: &Manifest) -> Result<(), CommandError> {
+    let excess = usize::from(manifest.longest_batch.get()).saturating_sub(conf.layout().batch_room());
+    let sentence = if excess > 0 {
+        format!(
+            "its batches need {excess} bytes more than the packets of {} have. Restore it with the `mtu` and `key` \
+             settings of the old cluster, then change them with `paxos migrate`",
+            conf.path.display()
+        )
+    } else if manifest.has_state != 0 && args.state.is_empty() && !args.log_only {
+        "it holds a replica's state. Name an empty snapshot directory with --state DIR, or add --log-only"
+            .into()
+    } else if manifest.has_state == 0 && manifest.is_whole == 0 && !args.state.is_empty() {
+        "it holds neither a replica's state nor the whole order, so it cannot start a replica".into()
+    } else {
+        return Ok(());
+    };
+    Err(CommandError::configuration(format!("{}: {sentence}", args.file.display())))
+}
+
+/// Marks an empty directory, or clears what an interrupted restore has left. Returns the locked marker.
+fn claim(directory: &Path) -> io::Result<File> {
+    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    let path = directory.join(MARKER);
+    let mut files =
+        fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    files.retain(|file| !file.is_dir());
+    if !files.is_empty() && !files.contains(&path) {
+        return Err(io::Error::other(
+            "this directory is not empty. If it was restored already, start its acceptor. Otherwise move it aside and \
+             keep it: it may hold values that the backup lacks",
+        ));
+    }
+    let marker = File::options().read(true).append(true).create(true).open(&path)?;
+    flock(&marker, FlockOperation::NonBlockingLockExclusive)
+        .map_err(|_| io::Error::other("another restore is running here"))?;
+    files
+        .iter()
+        .filter(|file| file.extension().is_some_and(|extension| extension == "log"))
+        .try_for_each(fs::remove_file)?;
+    sync_parent(&path).and_then(|()| sync_parent(directory))?;
+    Ok(marker)
+}
