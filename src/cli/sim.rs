@@ -1,5 +1,7 @@
 //! `paxos sim`: tells one run as a story, or makes many runs in parallel.
 
+mod service;
+
 use crate::engine::heap;
 use crate::sim::failure::{Failure, Rule};
 use crate::sim::shrink::shrink;
@@ -45,6 +47,9 @@ pub struct SimArgs {
     /// Stop at the first seed that fails, and print one line about it
     #[arg(long, conflicts_with = "seed")]
     first: bool,
+    /// Run life cycles of a replicated service: snapshots, migrations, recoveries, backups
+    #[arg(long, conflicts_with_all = ["script", "trace", "minutes"])]
+    service: bool,
 }
 
 /// A sweep ends after this many failed seeds.
@@ -58,6 +63,9 @@ const LAST_LINES: usize = 40;
 
 pub fn run(args: &SimArgs, quiet: bool) -> Result<ExitCode, String> {
     heap::keep_freed_blocks();
+    if args.service {
+        return Ok(service::run(args, quiet));
+    }
     let script = args.script.as_deref().map(parse).transpose()?;
     match args.seed {
         Some(seed) => run_one(seed, script.as_ref(), quiet, args),

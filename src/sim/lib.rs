@@ -31,6 +31,7 @@ pub mod packets;
 mod perform;
 pub mod queue;
 pub mod script;
+pub mod service;
 pub mod shrink;
 pub mod story;
 pub mod stream;

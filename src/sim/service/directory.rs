@@ -1,0 +1,155 @@
+//! A directory that keeps only what was synced when the power fails.
+
+use crate::Chance;
+use paxos_core::replica::store::Directory;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind, Read, Write};
+use std::rc::Rc;
+
+/// Clones share the files.
+#[derive(Clone, Default)]
+pub struct SimulatedDirectory(Rc<RefCell<FileSystem>>);
+
+#[derive(Default)]
+struct FileSystem {
+    names: BTreeMap<String, usize>,
+    /// The names before each change since the last sync. A power cut returns to any of them.
+    unsynced: Vec<BTreeMap<String, usize>>,
+    inodes: Vec<Inode>,
+    is_full: bool,
+    /// The process dies after this many more changes.
+    changes_left: Option<u64>,
+}
+
+#[derive(Default)]
+struct Inode {
+    bytes: Vec<u8>,
+    synced: usize,
+}
+
+pub struct SimulatedFile {
+    directory: SimulatedDirectory,
+    inode: usize,
+    offset: usize,
+}
+
+impl SimulatedDirectory {
+    /// A separate directory with what is readable now.
+    pub fn copy(&self) -> SimulatedDirectory {
+        let (system, mut copy) = (self.0.borrow(), FileSystem::default());
+        for (name, inode) in &system.names {
+            copy.names.insert(name.clone(), copy.inodes.len());
+            copy.inodes.push(Inode { bytes: system.inodes[*inode].bytes.clone(), synced: 0 });
+        }
+        SimulatedDirectory(Rc::new(RefCell::new(copy)))
+    }
+
+    pub fn set_full(&self, is_full: bool) {
+        self.0.borrow_mut().is_full = is_full;
+    }
+
+    pub fn fail_after(&self, changes: Option<u64>) {
+        self.0.borrow_mut().changes_left = changes;
+    }
+
+    pub fn lose_power(&self, chance: &mut Chance) {
+        let system = &mut *self.0.borrow_mut();
+        let kept = chance.below(system.unsynced.len() as u64 + 1) as usize;
+        if let Some(names) = system.unsynced.drain(..).nth(kept) {
+            system.names = names;
+        }
+        for inode in &mut system.inodes {
+            inode.synced = chance.between(inode.synced as u64, inode.bytes.len() as u64 + 1) as usize;
+            inode.bytes.truncate(inode.synced);
+        }
+    }
+
+    pub fn damage(&self, name: &str, chance: &mut Chance) {
+        let system = &mut *self.0.borrow_mut();
+        let Some(inode) = system.names.get(name) else { return };
+        let bytes = &mut system.inodes[*inode].bytes;
+        let at = chance.below(bytes.len() as u64) as usize;
+        bytes[at] = bytes[at].wrapping_add(1);
+    }
+
+    fn change<T>(&self, change: impl FnOnce(&mut FileSystem) -> T) -> io::Result<T> {
+        let system = &mut *self.0.borrow_mut();
+        if let Some(left) = &mut system.changes_left {
+            *left = left.checked_sub(1).ok_or(ErrorKind::Other)?;
+        }
+        Ok(change(system))
+    }
+}
+
+impl FileSystem {
+    fn change_names(&mut self) -> &mut BTreeMap<String, usize> {
+        self.unsynced.push(self.names.clone());
+        &mut self.names
+    }
+}
+
+impl Directory for SimulatedDirectory {
+    type File = SimulatedFile;
+
+    fn open(&mut self, name: &str) -> io::Result<SimulatedFile> {
+        let inode = *self.0.borrow().names.get(name).ok_or(ErrorKind::NotFound)?;
+        Ok(SimulatedFile { directory: self.clone(), inode, offset: 0 })
+    }
+
+    fn create(&mut self, name: &str) -> io::Result<SimulatedFile> {
+        self.change(|system| {
+            let fresh = system.inodes.len();
+            system.inodes.push(Inode::default());
+            let inode = *system.change_names().entry(name.into()).or_insert(fresh);
+            system.inodes[inode] = Inode::default();
+        })?;
+        self.open(name)
+    }
+
+    fn sync_file(&mut self, file: SimulatedFile) -> io::Result<u64> {
+        self.change(|system| {
+            let inode = &mut system.inodes[file.inode];
+            inode.synced = inode.bytes.len();
+            inode.synced as u64
+        })
+    }
+
+    fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
+        let inode = self.open(from)?.inode;
+        self.change(|system| {
+            system.change_names().remove(from);
+            system.names.insert(to.into(), inode);
+        })
+    }
+
+    fn remove(&mut self, name: &str) -> io::Result<()> {
+        self.open(name)?;
+        self.change(|system| _ = system.change_names().remove(name))
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        self.change(|system| system.unsynced.clear())
+    }
+}
+
+impl Read for SimulatedFile {
+    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
+        let length = (&self.directory.0.borrow().inodes[self.inode].bytes[self.offset..]).read(to)?;
+        self.offset += length;
+        Ok(length)
+    }
+}
+
+impl Write for SimulatedFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.directory.change(|system| match system.is_full {
+            true => Err(ErrorKind::StorageFull.into()),
+            false => system.inodes[self.inode].bytes.write(bytes),
+        })?
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
