@@ -256,7 +256,8 @@ impl Replica {
 
     /// Takes note of how far the learner has come. The host has applied all that it delivered.
     pub fn observe(&mut self, learner: &Learner) {
-        if !self.is_current(learner) {
+        // At instance 0 a new replica may still turn out to be late, and a snapshot would only delay it.
+        if !self.is_current(learner) || learner.delivered_until() == 0 {
             return;
         }
         self.is_registered &= core::mem::replace(&mut self.level, learner.sessions().level) == self.level;
