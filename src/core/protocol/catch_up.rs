@@ -11,6 +11,7 @@
 
 use super::flow::{cost, share};
 use super::random::Random;
+use super::rto::PROBE_PACKETS;
 use super::{Nanos, Notice, Outbox};
 use crate::limits::{CATCH_UP_MAX, MS, US};
 
@@ -144,6 +145,7 @@ impl CatchUpTimer {
                 return None;
             }
         }
+        let has_asked = waiting.asked.is_some();
         let in_vain = waiting.silent && frontier == waiting.frontier;
         let doublings = if in_vain { waiting.doublings + 1 } else { 0 };
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
@@ -151,7 +153,12 @@ impl CatchUpTimer {
         }
         let until = known.min(frontier + self.limit);
         self.wait(now, frontier, Some(until), doublings);
-        Some(until)
+        // Over a long path a late answer is likelier than a lost one, and a second copy is expensive.
+        Some(if in_vain && has_asked && self.path > 0 {
+            until.min(frontier + PROBE_PACKETS as u64)
+        } else {
+            until
+        })
     }
 
     fn wait(&mut self, now: Nanos, frontier: u64, asked: Option<u64>, doublings: u32) {
@@ -247,6 +254,19 @@ mod tests {
             let now = waits(&mut catch_up, 0, 0, 10_000, &mut out);
             assert_eq!(catch_up.step(now, 0, 10_000, &mut out), Some(limit), "{space} bytes");
         }
+    }
+
+    #[test]
+    fn over_a_long_path_the_answer_gets_its_time_and_a_timeout_only_probes() {
+        let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+        out.round_trips.farthest = 30 * MS;
+        let now = waits(&mut catch_up, 0, 0, 1000, &mut out);
+        assert_eq!(catch_up.step(now, 0, 1000, &mut out), Some(16));
+        let now = waits(&mut catch_up, now + 60 * MS, 0, 1000, &mut out);
+        assert_eq!(catch_up.step(now, 0, 1000, &mut out), Some(4));
+        catch_up.repaired(3);
+        let now = waits(&mut catch_up, now + 30 * MS, 4, 1000, &mut out);
+        assert_eq!(catch_up.step(now, 4, 1000, &mut out), Some(20), "the first request was lost");
     }
 
     #[test]
