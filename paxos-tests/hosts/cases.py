@@ -1,0 +1,149 @@
+"""Single faults of names, neighbours and paths."""
+
+import os
+import subprocess
+import sys
+import time
+
+from lab import FAST, PAXOS, TIMEOUT, Lab, await_members, start_cluster, start_member, values
+
+OLD = os.environ.get("OLD_PAXOS_BIN", PAXOS)
+SILENT_SERVER = """import socket, sys, time
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("127.0.0.1", 53))
+print("listening", file=sys.stderr, flush=True)
+time.sleep(600)"""
+
+
+def neighbour(lab, program=PAXOS):
+    """A host passes from one cluster to another. Both go on, each with its own values."""
+    hosts = [lab.host().plug() for _ in range(5)]
+    red, blue = hosts[:3], [hosts[0], *hosts[3:]]
+    ours, theirs = (lab.conf([host.v4 for host in some]) for some in (red, blue))
+    members = start_cluster(red, ours)
+    await_members(members)
+    order = red[2].submit(ours, "first\n")
+    red[0].kill()
+    members = members[2:] + start_cluster(blue, theirs, program)
+    foreign = blue[2].submit(theirs, "blue\n", program)
+    for n in range(5):
+        order += red[2].submit(ours, f"red {n}\n")
+    members[0].logs("belongs to another cluster")
+    red[2].start("learner", 1, ours).prints(order)
+    blue[2].start("learner", 1, theirs).prints(foreign)
+    assert all(member.runs() for member in members), "a process has ended"
+
+
+def old_neighbour(lab):
+    """The same beside a cluster of the previous release."""
+    neighbour(lab, OLD)
+
+
+def named(lab):
+    """A name keeps clusters apart even if they list the same addresses."""
+    hosts = [lab.host().plug() for _ in range(3)]
+    red, blue = (lab.conf([host.v4 for host in hosts], f"cluster {name}") for name in "ab")
+    start_cluster(hosts, red)
+    stranger = hosts[0].start("learner", 2, blue)
+    hosts[1].start("learner", 1, red).prints(hosts[2].submit(red, "red\n"))
+    hosts[0].processes[0].logs("configuration")
+    assert not stranger.out.read_text()
+
+
+def spelling(lab):
+    """A log stays usable when addresses become names, and the other way round."""
+    hosts, order = [lab.host().plug() for _ in range(3)], ""
+    lab.publish_names()
+    for how in ["v4", "name", "v4"]:
+        conf = lab.conf([getattr(host, how) for host in hosts], FAST + "data data%i\n")
+        start_cluster(hosts, conf)
+        order += hosts[1].submit(conf, values(how, 500))
+        hosts[2].start("learner", 1, conf).prints(order)
+        for host in hosts:
+            host.kill()
+
+
+def upgrade(lab):
+    """Both releases serve each other while the hosts of a cluster with names are upgraded."""
+    hosts, order = [lab.host().plug() for _ in range(3)], ""
+    outside = lab.host().plug()
+    lab.publish_names()
+    conf = lab.conf([host.name for host in hosts], FAST + "data data%i\n")
+    await_members(start_cluster(hosts, conf, OLD))
+    for n in range(4):
+        if n:
+            hosts[n - 1].kill()
+            start_member(hosts[n - 1], n, conf)
+        for writer, reader in [(PAXOS, OLD), (OLD, PAXOS)]:
+            order += outside.submit(conf, values(n, 500), writer)
+            learner = outside.start("learner", 1, conf, program=reader)
+            learner.prints(order)
+            learner.stop()
+
+
+def silent_resolver(lab):
+    """A name that gets no answer costs only its own host, and the log blames the resolver."""
+    hosts = [lab.host().plug() for _ in range(2)]
+    lab.publish_names()
+    conf = lab.conf(["gone.test", *(host.name for host in hosts)])
+    for n, host in enumerate(hosts, 2):
+        host.etc("resolv.conf", "nameserver 127.0.0.1\noptions timeout:30 attempts:5\n")
+        host.start("-c", SILENT_SERVER, program=sys.executable).logs("listening")
+        start_member(host, n, conf)
+    learner = hosts[0].start("learner", 1, conf)
+    learner.prints(hosts[1].submit(conf, "value\n"))
+    learner.logs("the resolver does not answer for gone.test")
+    learner.stop()
+
+
+def link_local(lab):
+    """Hosts have only link-local addresses. One with two links must be told which to use."""
+    *hosts, outside = [lab.host().plug([f"fe80::{n}"]) for n in range(1, 5)]
+    conf = lab.conf([f"[fe80::{host.number}]" for host in hosts])
+    start_cluster(hosts, conf)
+    hosts[0].start("learner", 1, conf).prints(outside.submit(conf, values("local", 100)))
+    outside.sh("ip link add side0 up type veth; ip address add fe80::9/64 dev side0 nodad")
+    outside.start("check", conf).logs("write `interface NAME`")
+
+
+def longest_pause(host, conf, learner, seconds):
+    client = host.start("client", 1, conf, stdin=subprocess.PIPE).child
+    size, longest, last = learner.out.stat().st_size, 0, None
+    end = time.monotonic() + seconds
+    while (now := time.monotonic()) < end:
+        os.write(client.stdin.fileno(), b"x" * 200 + b"\n")
+        time.sleep(0.002)
+        longest = max(longest, now - (last or now))
+        if size != (size := learner.out.stat().st_size):
+            last = now
+    client.communicate(timeout=TIMEOUT)
+    assert last and client.returncode == 0, "the values are not delivered"
+    return round(longest * 1000)
+
+
+def power_off(lab):
+    """Hosts that do not answer ARP never fill the leader's send buffer."""
+    hosts = [lab.host().plug() for _ in range(5)]
+    conf = lab.conf([host.v4 for host in hosts], "")
+    members = start_cluster(hosts, conf)
+    await_members(members)
+    learner = hosts[2].start("learner", 1, conf)
+    learner.prints(hosts[2].submit(conf, "first\n"))
+    for host in hosts[3:]:
+        host.kill()
+    killed = longest_pause(hosts[2], conf, learner, 7)
+    for host in hosts[3:]:
+        host.power_off()
+    for host in hosts[:3]:
+        host.sh("ip neighbour flush dev eth0")  # as the kernel does within a minute
+    off = longest_pause(hosts[2], conf, learner, 7)
+    print(f"longest pause: {killed} ms with two acceptors killed, {off} ms with their hosts off")
+    assert all("packets not sent" not in member.err.read_text() for member in members)
+
+
+CASES = [neighbour, old_neighbour, named, spelling, upgrade, silent_resolver, link_local, power_off]
+BY_NAME = {case.__name__: case for case in CASES}
+for name in sys.argv[1:] or BY_NAME:
+    with Lab() as lab:
+        BY_NAME[name](lab)
+    print(f"{name}: ok")

@@ -1,0 +1,163 @@
+"""Hosts on one bridge, each with its own network and its own resolver files."""
+
+import itertools
+import os
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+PAXOS = os.environ["PAXOS_BIN"]
+TIMEOUT = 40
+FAST = "heartbeat 200ms\nsuspect 1s\n"
+SERIAL = itertools.count()
+
+assert os.getpid() == 1, "start this through run.sh, which makes the namespaces"
+
+
+def sh(script, prefix=()):
+    subprocess.run([*prefix, "sh", "-ec", script], check=True)
+
+
+def wait_for(what, condition):
+    end = time.monotonic() + TIMEOUT
+    while not condition():
+        assert time.monotonic() < end, f"timed out waiting until {what}"
+        time.sleep(0.01)
+
+
+def values(tag, count, width=200):
+    return "".join(f"{tag} {n}".ljust(width - 1, ".") + "\n" for n in range(count))
+
+
+class Process:
+    def __init__(self, host, words, stdin, program):
+        name = f"{next(SERIAL):04}-h{host.number}-{words[0]}"
+        self.out, self.err = (host.lab.dir / f"{name}.{end}" for end in ("out", "err"))
+        with self.out.open("w") as out, self.err.open("w") as err:
+            command = [*host.enter, program, *map(str, words)]
+            self.child = subprocess.Popen(command, stdin=stdin, stdout=out, stderr=err)
+
+    def runs(self):
+        return self.child.poll() is None
+
+    def stop(self):
+        self.child.terminate()
+        self.child.wait(TIMEOUT)
+
+    def prints(self, text):
+        wait_for(f"{self.out.name} is complete", lambda: self.out.stat().st_size >= len(text))
+        assert self.out.read_text() == text, f"{self.out.name} has other values"
+
+    def logs(self, text):
+        wait_for(f"{self.err.name} says {text!r}", lambda: text in self.err.read_text())
+
+
+class Host:
+    def __init__(self, lab, number):
+        self.lab, self.number, self.processes = lab, number, []
+        self.v4, self.v6 = f"10.9.0.{number}", f"fd00::{number}"
+        self.name, self.port = f"h{number}.test", f"port{next(SERIAL)}"
+        hold = ["unshare", "--net", "--mount", "sh", "-c", "echo; exec sleep infinity"]
+        self.holder = subprocess.Popen(hold, stdout=subprocess.PIPE)
+        self.holder.stdout.readline()
+        self.enter = ["nsenter", f"--target={self.holder.pid}", "--net", "--mount"]
+        for name, text in {
+            "hosts": "",
+            "resolv.conf": "nameserver 127.0.0.1\n",
+            "nsswitch.conf": "hosts: files dns\n",
+        }.items():
+            self.sh(f"mount --bind {self.etc(name, text)} /etc/{name}")
+        self.sh("ip link set lo up")
+
+    def sh(self, script):
+        sh(script, self.enter)
+
+    def etc(self, name, text):
+        path = self.lab.dir / f"h{self.number}-{name}"
+        path.write_text(text)
+        return path
+
+    def plug(self, addresses=None, mtu=1500):
+        sh(f"""ip link add {self.port} mtu {mtu} type veth peer name eth0 netns {self.holder.pid}
+               ip link set {self.port} master {self.lab.bridge} up""")
+        for address in addresses or [self.v4]:
+            self.sh(f"ip address add dev eth0 {address}/{'64 nodad' if ':' in address else 24}")
+        self.sh(f"ip link set eth0 mtu {mtu} addrgenmode none; ip link set eth0 up")
+        return self
+
+    def start(self, *words, stdin=subprocess.DEVNULL, program=PAXOS):
+        self.processes.append(Process(self, words, stdin, program))
+        return self.processes[-1]
+
+    def submit(self, conf, text, program=PAXOS):
+        client = self.start("client", next(SERIAL), conf, stdin=subprocess.PIPE, program=program)
+        client.child.communicate(text.encode(), TIMEOUT)
+        assert client.child.returncode == 0, f"{client.err.name}: the client failed"
+        return text
+
+    def kill(self):
+        for process in self.processes:
+            process.child.kill()
+            process.child.wait()
+
+    def power_off(self):
+        sh(f"ip link set {self.port} down")
+        self.kill()
+
+
+class Lab:
+    def __enter__(self):
+        os.environ["RESOLV_MULTI"] = "on"  # all lines of a name in /etc/hosts count
+        self.temporary = tempfile.TemporaryDirectory()
+        self.dir, self.hosts = Path(self.temporary.name), []
+        self.bridge = f"br{next(SERIAL)}"
+        sh(f"ip link add {self.bridge} up type bridge mcast_snooping 0")
+        return self
+
+    def __exit__(self, failure, *_):
+        for host in self.hosts:
+            host.kill()
+            host.holder.kill()
+            host.holder.communicate()
+        sh(f"ip link delete {self.bridge}")
+        for log in sorted(self.dir.glob("*.err")) if failure else []:
+            print(log.name, *log.read_text().splitlines()[-6:], sep="\n    ")
+        self.temporary.cleanup()
+
+    def host(self):
+        self.hosts.append(Host(self, len(self.hosts) + 1))
+        return self.hosts[-1]
+
+    def publish_names(self):
+        for host in self.hosts:
+            host.etc("hosts", "".join(f"{one.v4} {one.name}\n" for one in self.hosts))
+
+    def conf(self, spellings, more=FAST):
+        """A file with an acceptor on each of these hosts, and a proposer on the first two."""
+
+        def listed(hosts, port):
+            return " ".join(f"{n}={host}:{port}" for n, host in enumerate(hosts, 1))
+
+        path = self.dir / f"{next(SERIAL)}.conf"
+        path.write_text(
+            "clients unicast 5000\nlearners unicast 8000\n"
+            f"proposers unicast {listed(spellings[:2], 6000)}\n"
+            f"acceptors unicast {listed(spellings, 7000)}\n{more}"
+        )
+        return path
+
+
+def start_member(host, n, conf, program=PAXOS):
+    roles = ["acceptor", "proposer"] if n <= 2 else ["acceptor"]
+    return [host.start(role, n, conf, program=program) for role in roles]
+
+
+def start_cluster(hosts, conf, program=PAXOS):
+    return [one for n, host in enumerate(hosts, 1) for one in start_member(host, n, conf, program)]
+
+
+def await_members(processes):
+    for process in processes:
+        if "acceptor" in process.err.name:
+            process.logs("member of log")

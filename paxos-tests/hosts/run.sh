@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# Clusters on hosts like those that people have. Everything runs in namespaces that end with it.
+#   run.sh draws COUNT [FIRST_SEED]   seeded host set-ups, in which a minority then loses power
+#   run.sh cases [NAME...]            single faults of names, neighbours and paths
+#   run.sh distance [MS...]           bytes sent at these round trips
+# PAXOS_BIN names the program. With OLD_PAXOS_BIN, the case `upgrade` starts from that release.
+# ci: plain draws 3
+# ci: plain cases neighbour spelling silent_resolver link_local
+# long: plain draws 100
+# long: plain cases
+# long: plain distance
+set -euo pipefail
+here=$(dirname "$(readlink -f "$0")")
+PAXOS_BIN=$(readlink -f "${PAXOS_BIN:-$here/../../target/release/paxos}")
+export PAXOS_BIN
+private=(unshare --net --mount --pid --fork --kill-child --mount-proc)
+if ((EUID != 0)); then private+=(--map-root-user); fi
+if ! "${private[@]}" sh -c 'ip link add br0 type bridge && iptables -nL' >/dev/null 2>&1; then
+    echo "skipped: this needs network namespaces, iproute2 and iptables"
+    exit 77
+fi
+exec "${private[@]}" python3 -B -u "$here/${1:?draws, cases or distance}.py" "${@:2}"
