@@ -1,0 +1,141 @@
+"""Clusters whose processes come from different builds."""
+
+import os
+import signal
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+FIXTURES = HERE / "fixtures"
+# A build is a directory with paxos, wire and libpaxos_c.so.
+CURRENT = Path(os.environ["PAXOS_BIN"]).parent
+RELEASES = {
+    version: Path(os.environ["PAXOS_RELEASES"], commit, "target/release")
+    for version, commit in map(str.split, (HERE / "releases.txt").read_text().splitlines())
+}
+MULTICAST = """\
+clients 239.0.0.1 5000
+proposers 239.0.0.1 6000
+acceptors 239.0.0.1 7000
+learners 239.0.0.1 8000
+"""
+DURABLE = MULTICAST + "data d%i\n"
+TIMEOUT = 180
+
+
+def wait_for(condition, what):
+    deadline = time.monotonic() + TIMEOUT
+    while not condition():
+        assert time.monotonic() < deadline, f"waited in vain for {what}"
+        time.sleep(0.01)
+
+
+def lines(prefix, count):
+    return b"".join(b"%s %d\n" % (prefix, number) for number in range(count))
+
+
+def digest(path):
+    with open(path, "rb") as file:
+        return subprocess.check_output(["cksum"], stdin=file)
+
+
+def contents(directory):
+    """A digest of each file of a data directory, apart from its lock."""
+    return {path.name: digest(path) for path in directory.iterdir() if path.name != "lock"}
+
+
+class Cluster:
+    """A temporary directory with a paxos.conf, and the processes that run in it."""
+
+    def __init__(self, conf=None, fixture=None):
+        self.temporary = tempfile.TemporaryDirectory(prefix="paxos-compat-")
+        self.path = Path(self.temporary.name)
+        self.processes = {}
+        if fixture:
+            archive = FIXTURES / f"{fixture}.tar.gz"
+            subprocess.run(["tar", "--no-same-owner", "-xf", archive], cwd=self.path, check=True)
+        else:
+            (self.path / "paxos.conf").write_text(conf)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, failure, *_):
+        self.stop(how=signal.SIGKILL)
+        if failure:
+            for log in sorted(self.path.glob("*.err")):
+                print(f"--- {log.name}", *log.read_text().splitlines()[-6:], sep="\n")
+        self.temporary.cleanup()
+
+    def read(self, name):
+        return (self.path / name).read_bytes()
+
+    def spawn(self, name, command, **options):
+        """Starts a process, which prints to NAME.out and NAME.err."""
+        with open(self.path / f"{name}.out", "wb") as out, open(self.path / f"{name}.err", "wb") as err:
+            options = {"stdin": subprocess.DEVNULL, "stdout": out, "stderr": err} | options
+            self.processes[name] = subprocess.Popen(command, cwd=self.path, **options)
+        return self.processes[name]
+
+    def start(self, build, role, number, *arguments, **options):
+        command = [build / "paxos", role, str(number), "paxos.conf", *arguments]
+        return self.spawn(f"{role}{number}", command, **options)
+
+    def serve(self, build, acceptors=(1, 2, 3)):
+        for number in acceptors:
+            self.start(build, "acceptor", number)
+        for number in acceptors:
+            self.says(f"acceptor{number}", b"member of log")
+        self.start(build, "proposer", 1)
+
+    def says(self, name, text, stream="err"):
+        def has_said():
+            status = self.processes[name].poll()
+            found = text in self.read(f"{name}.{stream}")
+            assert found or status is None, f"{name} exited with {status} before it said {text}"
+            return found
+
+        wait_for(has_said, f"{name} to say {text}")
+
+    def stop(self, *names, how=signal.SIGTERM):
+        """Stops these processes, or all."""
+        stopped = [self.processes.pop(name) for name in names or list(self.processes)]
+        for process in stopped:
+            process.send_signal(how)
+        for process in stopped:
+            process.wait(TIMEOUT)
+            if process.stdin:
+                process.stdin.close()
+
+    def run(self, build, line, status=0, **options):
+        """Runs a command line to its end. With `status=None` it may exit as it likes."""
+        program, *arguments = line.split()
+        options = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "timeout": TIMEOUT} | options
+        if "stdin" not in options:
+            options.setdefault("input", b"")
+        result = subprocess.run([build / program, *arguments], cwd=self.path, check=False, **options)
+        assert status in (None, result.returncode), f"{line}: {result.returncode}: {result.stderr[-2000:]}"
+        return result
+
+    def submit(self, build, client, values):
+        self.run(build, f"paxos client {client} paxos.conf", input=values)
+
+    def order(self, build, arguments="", **options):
+        until = "--until-idle 2" if build == RELEASES["0.1.0"] else "--until-now"
+        return self.run(build, f"paxos learner 9 paxos.conf {until} {arguments}", **options).stdout
+
+    def compile(self, name, build, headers=FIXTURES / "0.2.0"):
+        """Links a C program with the library of `build`."""
+        source, program = HERE / f"programs/{name}.c", self.path / name
+        library = [f"-L{self.path}", "-lpaxos", f"-Wl,-rpath,{self.path}"]
+        for link in self.path / "libpaxos.so", self.path / "libpaxos.so.0":
+            link.unlink(missing_ok=True)
+            link.symlink_to(build / "libpaxos_c.so")
+        subprocess.run(["cc", f"-I{headers}", source, *library, "-o", program], check=True)
+        return program
+
+    def counter(self, build, calls, size=1):
+        command = [self.compile("counter", build), "paxos.conf", "50", "state", str(calls), str(size)]
+        return self.spawn("counter", command, stdin=subprocess.PIPE)

@@ -1,0 +1,197 @@
+"""Large logs of the releases, conversions under kills and on full disks, and rollbacks."""
+
+import collections
+import contextlib
+import random
+import re
+import shutil
+import signal
+import subprocess
+import time
+import unittest
+from pathlib import Path
+
+from harness import CURRENT, DURABLE, RELEASES, Cluster, contents, digest, wait_for
+
+FIRST, PREVIOUS = RELEASES["0.1.0"], RELEASES["0.2.0"]
+# Nobody can repair what a lone acceptor loses.
+ALONE = DURABLE.replace("7000", "7000 1")
+
+
+def store(cluster, build, count, acceptors=(1,)):
+    """Has `build` decide values of 100 bytes, which stay in the file `input`."""
+    with open(cluster.path / "input", "w+b") as values:
+        for first in range(0, count, 10_000):
+            values.write(b"".join(b"%099d\n" % number for number in range(first, first + 10_000)))
+        values.seek(0)
+        cluster.serve(build, acceptors)
+        cluster.run(build, "paxos client 1 paxos.conf", stdin=values)
+    cluster.stop(how=signal.SIGKILL)
+
+
+@contextlib.contextmanager
+def small_disk(data):
+    """Mounts a file system. The function that it yields leaves this many MiB of it free."""
+
+    def leave(free):
+        size = shutil.disk_usage(data).used + (free << 20)
+        subprocess.run(["mount", "-o", f"remount,size={size}", data], check=True)
+
+    data.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", data], check=True)
+    try:
+        yield leave
+    finally:
+        subprocess.run(["umount", "--lazy", data], check=True)
+
+
+class Data(unittest.TestCase):
+    def continues(self, cluster, build, acceptors=(1,)):
+        """`build` prints all of `input` byte for byte, and one more value."""
+        cluster.serve(build, acceptors)
+        cluster.submit(build, 1, b"more\n")
+        with open(cluster.path / "input", "ab") as values, open(cluster.path / "output", "wb") as output:
+            values.write(b"more\n")
+            cluster.order(build, stdout=output)
+        self.assertEqual(digest(cluster.path / "output"), digest(cluster.path / "input"))
+        cluster.stop()
+
+    def refuses(self, cluster, build):
+        before = contents(cluster.path / "d1")
+        self.assertIn(b"log of format", cluster.run(build, "paxos acceptor 1 paxos.conf", status=78).stderr)
+        self.assertEqual(contents(cluster.path / "d1"), before)
+
+    def test_a_million_values_of_each_release(self):
+        for version, build in RELEASES.items():
+            with self.subTest(version), Cluster(DURABLE) as cluster:
+                store(cluster, build, 1_000_000, (1, 2, 3))
+                self.continues(cluster, CURRENT, (1, 2, 3))
+
+    def test_conversion_needs_bounded_memory(self):
+        for count in 1_000_000, 10_000_000:
+            with Cluster(ALONE) as cluster:
+                store(cluster, FIRST, count)
+                begin = time.monotonic()
+                process = Path(f"/proc/{cluster.start(CURRENT, 'acceptor', 1).pid}")
+                cluster.says("acceptor1", b"is converted")
+                seconds = time.monotonic() - begin
+                busy = sum(map(int, (process / "stat").read_text().split()[13:15])) / 100
+                peak = int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1]) >> 10
+                print(f"{count:,} values: {seconds:.1f} s, {busy:.1f} s of CPU, {peak} MiB")
+                self.assertLess(peak, 200)
+                cluster.stop()
+                self.continues(cluster, CURRENT)
+
+    def test_a_hundred_kills_during_conversions(self):
+        chance, kills = random.Random(1), collections.Counter()
+        with Cluster(ALONE) as cluster:
+            store(cluster, FIRST, 700_000)  # two segments
+            data, original = cluster.path / "d1", cluster.path / "original"
+            shutil.copytree(data, original)
+            begin = time.monotonic()
+            cluster.start(CURRENT, "acceptor", 1)
+            cluster.says("acceptor1", b"is converted")
+            duration = time.monotonic() - begin
+            cluster.stop()
+            expected = self.votes(cluster, FIRST, "original")
+            while kills.total() < 100:
+                shutil.rmtree(data)
+                shutil.copytree(original, data)
+                while stage := self.kill_conversion(cluster, chance, duration):
+                    kills[stage] += 1
+                self.assertTrue(self.votes(cluster, CURRENT, "d1") == expected)
+            print("kills:", dict(kills))
+            self.continues(cluster, CURRENT)
+            for build in FIRST, PREVIOUS:
+                self.refuses(cluster, build)
+
+    def kill_conversion(self, cluster, chance, duration):
+        """Returns the stage that the kill interrupted, or None if the conversion was done."""
+        data = cluster.path / "d1"
+        acceptor = cluster.start(CURRENT, "acceptor", 1)
+
+        def is_verified():
+            self.assertIsNone(acceptor.poll())
+            return (data / "converted").exists() or b"recovered in" in cluster.read("acceptor1.err")
+
+        cluster.says("acceptor1", b"data: ")
+        # The renames at the end are too brief for a random time to hit them often.
+        deadline = time.monotonic() + chance.uniform(0, 1.5 * duration)
+        wait_for(lambda: is_verified() or time.monotonic() > deadline, "the time to kill")
+        if is_verified():
+            time.sleep(chance.uniform(0, 0.03))
+        cluster.stop(how=signal.SIGKILL)
+        return next((name for name in ("converting", "converted") if (data / name).exists()), None)
+
+    def votes(self, cluster, build, directory):
+        return re.findall(
+            rb" (?:accepted|promised) .*", cluster.run(build, f"paxos log dump {directory}").stdout
+        )
+
+    def test_a_full_disk_leaves_the_log_to_its_release(self):
+        with Cluster(ALONE) as cluster, small_disk(cluster.path / "d1") as leave:
+            store(cluster, FIRST, 1_400_000)  # three segments
+            before = contents(cluster.path / "d1")
+            for free in 0, 70, 140:
+                leave(free)
+                result = cluster.run(CURRENT, "paxos acceptor 1 paxos.conf", status=1)
+                self.assertIn(b"no space for its copy", result.stderr)
+                self.assertEqual(contents(cluster.path / "d1"), before)
+            self.continues(cluster, FIRST)
+            leave(193)
+            self.continues(cluster, CURRENT)
+
+    def test_a_full_disk_is_freed_by_a_smaller_keep_at_both_levels(self):
+        for build in PREVIOUS, CURRENT:
+            with Cluster(ALONE) as cluster, small_disk(cluster.path / "d1") as leave:
+                leave(129)
+                cluster.serve(build, [1])
+                (cluster.path / "input").write_bytes((b"x" * 999 + b"\n") * 140_000)
+                with open(cluster.path / "input") as values:
+                    cluster.start(build, "client", 1, stdin=values)
+                cluster.says("acceptor1", b"No space left on device")
+                cluster.says("proposer1", b"unfit to lead")
+                cluster.stop(how=signal.SIGKILL)
+                leave(0)
+                (cluster.path / "paxos.conf").write_text(ALONE + "keep 16MiB\n")
+                cluster.serve(CURRENT, [1])
+                cluster.submit(CURRENT, 2, b"more\n" * 100_000)
+                self.assertFalse((cluster.path / "d1/00000001.log").exists())
+
+    def test_a_full_disk_can_raise_its_level(self):
+        with Cluster(ALONE) as cluster, small_disk(cluster.path / "d1") as leave:
+            leave(65)
+            store(cluster, PREVIOUS, 10_000)
+            leave(0)
+            cluster.serve(CURRENT, [1])
+            cluster.run(CURRENT, "paxos upgrade paxos.conf")
+            cluster.stop(how=signal.SIGKILL)
+            self.assertIn(b"999.log", cluster.run(PREVIOUS, "paxos acceptor 1 paxos.conf", status=1).stderr)
+            self.continues(cluster, CURRENT)
+
+    def test_a_converted_log_can_be_raised_and_migrated(self):
+        with Cluster(fixture="0.1.0/stopped") as old, Cluster(ALONE.replace(".0.0.1", ".0.0.2")) as new:
+            old.serve(CURRENT)
+            new.serve(CURRENT, [1])
+            old.run(CURRENT, "paxos upgrade paxos.conf")
+            old.run(CURRENT, f"paxos migrate paxos.conf {new.path}/paxos.conf")
+            new.submit(CURRENT, 0, b"more\n")
+            self.assertEqual(old.order(CURRENT), old.read("order") + b"more\n")
+
+    def test_the_previous_release_opens_a_log_until_its_level_is_raised(self):
+        with Cluster(ALONE) as cluster:
+            store(cluster, PREVIOUS, 10_000)
+            earlier = cluster.read("input")
+            store(cluster, CURRENT, 1_400_000)
+            (cluster.path / "input").write_bytes(earlier + cluster.read("input"))
+            self.continues(cluster, PREVIOUS)
+            cluster.run(PREVIOUS, "paxos log verify d1")
+            cluster.serve(CURRENT, [1])
+            cluster.submit(CURRENT, 1, b"before\n")
+            cluster.run(CURRENT, "paxos upgrade paxos.conf")
+            cluster.stop(how=signal.SIGKILL)
+            self.refuses(cluster, PREVIOUS)
+            (cluster.path / "paxos.conf").write_text(ALONE + "keep 16MiB\n")
+            store(cluster, CURRENT, 1_400_000)
+            self.assertFalse((cluster.path / "d1/00000003.log").exists(), "the raise is trimmed")
+            self.refuses(cluster, PREVIOUS)

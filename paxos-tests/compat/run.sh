@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# run.sh TEST...: tests the promises to users of earlier releases. A TEST is a module in this directory, or one of
+# its tests, such as long_rolling.Rolling.test_multicast.
+# run.sh record VERSION: writes the fixtures of a release in releases.txt, once.
+# run.sh build: only builds the releases.
+#
+# PAXOS_BIN names the program under test; wire and libpaxos_c.so lie beside it. The modules long_* and `record` run
+# the releases in PAXOS_RELEASES/COMMIT/target/release, and first build the missing ones from git.
+# ci: plain test_fixtures test_surface
+# long: plain long_data long_surface
+# long: plain long_rolling
+set -euo pipefail
+here=$(dirname "$(readlink -f "$0")")
+# shellcheck source-path=SCRIPTDIR source=../lib/run.sh
+. "$here/../lib/run.sh"
+(($#)) || die "usage: run.sh TEST... | run.sh record VERSION | run.sh build"
+root=$(dirname "$suite")
+PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"
+PAXOS_RELEASES=$(realpath -m -- "${PAXOS_RELEASES:-$root/target/releases}")
+export PAXOS_BIN PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1
+
+if [[ $* == *long_* || $1 == record || $1 == build ]]; then
+    while read -r _ commit; do
+        release=$PAXOS_RELEASES/$commit
+        [[ ! -x $release/target/release/paxos ]] || continue
+        git -C "$root" cat-file -e "$commit" || skip "this checkout lacks the commit $commit"
+        mkdir -p -- "$release"
+        git -C "$root" archive "$commit" | tar -x -C "$release"
+        (cd "$release" && cargo build --release --workspace --locked --target-dir target)
+    done <"$here/releases.txt"
+fi
+
+[[ $1 != build ]] || exit 0
+required=1 enter_private_net
+# Each acceptor fills 128 MiB with zeros, which is most of the time that the quick tests would take on a disk.
+if [[ $* != *long_* ]] && mount -t tmpfs -o size=8g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
+cd "$here"
+if [[ $1 == record ]]; then exec python3 record.py "${@:2}"; fi
+exec python3 -m unittest -v "$@"

@@ -1,0 +1,201 @@
+"""Lists what scripts can rely on in a build, one fact per line, by running it."""
+
+import http.client
+import json
+import re
+import subprocess
+
+from harness import CURRENT, DURABLE, FIXTURES, MULTICAST, Cluster, lines, wait_for
+
+# Every key of every release, in each of its forms.
+SETTINGS = [
+    "interface lo",
+    "interface 127.0.0.1",
+    "interface loopback",
+    "ttl 255",
+    "mtu 1280",
+    "mtu 9216",
+    "heartbeat 1500us",
+    "heartbeat 0.5s",
+    "suspect 2m",
+    "rate 1000",
+    "rate none",
+    "buffer 64KiB",
+    "buffer 4M",
+    "status off",
+    "status 10ms",
+    "reserve 1MiB",
+    "reserve 0",
+    "data d%i",
+    "data none",
+    "key keys",
+    "key none",
+    "encrypt no",
+    "keep all",
+    "keep 16MiB",
+    "cache 1MiB",
+]
+# Command lines that end at once, while no cluster runs.
+ENDINGS = [
+    "paxos nonsense",
+    "paxos check none.conf",
+    "paxos check bad.conf",
+    "paxos acceptor 9 paxos.conf",
+    "paxos acceptor 2 paxos.conf --data d1",
+    "paxos acceptor 1 paxos.conf --data keys",
+    "paxos proposer 1 bad.conf",
+    "paxos learner 1 bad.conf",
+    "paxos client 1 bad.conf",
+    "paxos status bad.conf",
+    "paxos doctor bad.conf",
+    "paxos exporter bad.conf",
+    "paxos status paxos.conf --wait 100ms",
+    "paxos keygen keys",
+    "paxos keygen keys --append",
+    "paxos log verify d1",
+    "paxos log verify none",
+    "paxos log dump d1",
+    "paxos completions bash",
+    "wire dump none",
+    "wire check none",
+    "wire stat bad.conf",
+    "wire story trace --instance 0",
+    "wire story trace --instance 99999",
+    "wire flow trace -o flow.svg",
+]
+BENCHMARKS = {
+    "": "--duration 0.5 --no-raw --data .",
+    "raw": "--data .",
+    "failover": "--kills 1 --heartbeat 100ms --suspect 500ms",
+    "catch-up": "--behind 10000",
+    "link": "--duration 0.5",
+    "library": "--duration 0.5",
+    "snapshot": "--state 1MiB",
+}
+
+
+def missing(listing, collect):
+    """The facts that releases have in their file `listing`, and that the current build lacks."""
+    promised = {fact for path in FIXTURES.glob(f"*/{listing}") for fact in path.read_text().splitlines()}
+    assert promised, f"no release has a {listing}"
+    return sorted(promised - collect(CURRENT))
+
+
+def everything(build):
+    with Cluster(DURABLE + "status 100ms\n") as cluster:
+        cluster.run(build, "paxos keygen keys")
+        return {
+            *flags(cluster, build, "paxos"),
+            *flags(cluster, build, "wire"),
+            *symbols(build),
+            *settings(cluster, build),
+            *outputs(cluster, build),
+            *statuses(cluster, build),
+        }
+
+
+def benchmarks(build):
+    with Cluster(MULTICAST) as cluster:
+        facts = set()
+        for name, arguments in BENCHMARKS.items():
+            result = cluster.run(build, f"paxos bench {name} --runs 1 --json {arguments}", status=None)
+            facts.update(fields(f"bench {name}".strip(), result.stdout))
+        return facts
+
+
+def flags(cluster, build, command):
+    text = cluster.run(build, f"{command} --help").stdout.decode()
+    for both in re.findall(r"^ {2,6}(?:(-\w), )?(--[\w-]+)", text, re.MULTILINE):
+        yield from (f"flag {command} {flag}" for flag in both if flag)
+    commands = "".join(re.findall(r"^Commands:\n(.*?)\n\n", text, re.MULTILINE | re.DOTALL))
+    for name in re.findall(r"^  (?!help )(\S+)", commands, re.MULTILINE):
+        yield from flags(cluster, build, f"{command} {name}")
+
+
+def symbols(build):
+    if (build / "libpaxos_c.so").exists():
+        table = subprocess.check_output(["nm", "-D", "--defined-only", build / "libpaxos_c.so"], text=True)
+        yield from (f"symbol {name}" for name in re.findall(r" T (paxos_\w+)", table))
+
+
+def settings(cluster, build):
+    for setting in SETTINGS:
+        (cluster.path / "other.conf").write_text(f"{MULTICAST}{setting}\n")
+        result = cluster.run(build, "paxos check other.conf", status=None)
+        if result.returncode == 0:
+            for line in result.stdout.decode().splitlines():
+                words = " ".join(line.split("#")[0].split())
+                if line.endswith("# default"):
+                    yield f"default {words}"
+                elif words.split()[:1] == setting.split()[:1]:
+                    yield f"setting {setting}: {words}"
+
+
+def statuses(cluster, build):
+    (cluster.path / "bad.conf").write_text("nonsense\n")
+    for line in ENDINGS:
+        yield f"exit {line}: {cluster.run(build, line, status=None).returncode}"
+
+
+def outputs(cluster, build):
+    cluster.serve(build)
+    cluster.spawn("exporter", [build / "paxos", "exporter", "paxos.conf", "--listen", "127.0.0.1:9100"])
+    cluster.start(build, "learner", 1, "--format", "json", "--stats", "stats", "--trace", "trace")
+    client = cluster.start(build, "client", 1, stdin=subprocess.PIPE, bufsize=0)
+    client.stdin.write(lines(b"value", 10) + b"\xff\n")
+    cluster.says("learner1", b'"bytes"', "out")
+    samples = set()
+
+    def has_seen_everything():
+        client.stdin.write(b"more\n")  # quantiles exist only while acceptors write
+        samples.update(metrics())
+        wanted = ("quantile", "paxos_compared", "role=client,id", "role=learner,id", "role=proposer,id")
+        return all(any(part in sample for sample in samples) for part in wanted)
+
+    wait_for(has_seen_everything, "metrics of all roles")
+    yield from samples
+    for line in "status paxos.conf", "doctor paxos.conf --seconds 1", "log verify d1":
+        yield from fields(line.split()[0], cluster.run(build, f"paxos {line} --json", status=None).stdout)
+    cluster.stop()
+    yield from fields("learner", cluster.read("learner1.out"))
+    # Which reasons occur is a matter of chance.
+    yield from (fact for fact in fields("stats", cluster.read("stats")) if ".refused." not in fact)
+    for name in re.findall(
+        r'\["(paxos\.[\w.]+)"\] = ProtoField', cluster.run(build, "wire dissector").stdout.decode()
+    ):
+        yield f"filter {name}"
+
+
+def metrics():
+    connection = http.client.HTTPConnection("127.0.0.1", 9100, timeout=10)
+    try:
+        connection.request("GET", "/metrics")
+        page = connection.getresponse().read().decode()
+    except ConnectionError:
+        return
+    finally:
+        connection.close()
+    yield from (f"metric {name} is a {kind}" for name, kind in re.findall(r"# TYPE (\w+) (\w+)", page))
+    for name, text in re.findall(r"^(\w+)\{(.*)\}", page, re.MULTILINE):
+        labels = dict(re.findall(r'(\w+)="(.*?)"', text))
+        role = f"role={labels.pop('role')}," if "role" in labels else ""
+        yield f"metric {name} {role}".strip(" ,")
+        for label, value in labels.items():
+            yield f"metric {name} {role}{label}" + (
+                f"={value}" if label in ("code", "kind", "quantile") else ""
+            )
+
+
+def fields(command, output):
+    for line in output.splitlines():
+        yield from paths(f"json {command} ", json.loads(line))
+
+
+def paths(path, value):
+    if isinstance(value, dict):
+        for name, inner in value.items():
+            yield f"{path}.{name}"
+            yield from paths(f"{path}.{name}", inner)
+    elif isinstance(value, list):
+        for inner in value:
+            yield from paths(f"{path}[]", inner)
