@@ -54,6 +54,7 @@ start_unit() {
 }
 for id in 1 2 3; do start_unit acceptor "$id"; done
 start_unit proposer 1
+echo "from an earlier release" >"$place/state/learner-1.values"
 start_unit learner 1
 "$suite/generate.sh" 1 "$n" >"$RESULTS/prop1"
 timeout "$time_limit" "$place/bin/paxos" client 1 "$place/etc/paxos.conf" <"$RESULTS/prop1" >>"$RESULTS/logs/client1.log" 2>&1 ||
@@ -61,10 +62,14 @@ timeout "$time_limit" "$place/bin/paxos" client 1 "$place/etc/paxos.conf" <"$RES
 # shellcheck disable=SC2317 # called by await
 all_there() { cmp -s "$RESULTS/prop1" "$place/state/learner-1.values"; }
 await all_there
+# After a rotation and a restart the learner writes only the new value.
 stop learner1
+mv "$place"/state/learner-1.values{,.1}
 start_unit learner 1
-await cmp -s "$RESULTS/prop1" "$place/state/learner-1.values.old"
+echo "one more" >"$RESULTS/prop1"
+timeout "$time_limit" "$paxos" -q client 2 "$place/etc/paxos.conf" <"$RESULTS/prop1" || fail "the second client failed"
 await all_there
+grep -qx "from an earlier release" "$place/state/learner-1.values.old" || problem "the file of an earlier release is lost"
 stop_all
 as="this user"
 if ((${#as_nobody[@]})); then as="nobody, without capabilities"; fi

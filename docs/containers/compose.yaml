@@ -1,5 +1,5 @@
 # A cluster on one machine: `docker compose -f docs/containers/compose.yaml up --build`.
-# It takes values from: seq 1000 | docker compose -f docs/containers/compose.yaml run --rm -T client
+# Submit values with: seq 1000 | docker compose -f docs/containers/compose.yaml run --rm -T client
 name: paxos
 
 configs:
@@ -9,36 +9,65 @@ configs:
       proposers unicast 1=proposer-1:6000 2=proposer-2:6000
       acceptors unicast 1=acceptor-1:7000 2=acceptor-2:7000 3=acceptor-3:7000
       learners  unicast
+      cluster   example
       data      /data
+      key       /etc/paxos-key/paxos.key
+      mtu       1300
 
 volumes:
   data-1:
   data-2:
   data-3:
+  values:
+  key:
 
 x-paxos: &paxos
   image: paxos
-  build:
-    context: ../..
-    dockerfile: docs/containers/Containerfile
+  pull_policy: never
+  depends_on:
+    keygen: {condition: service_completed_successfully}
   configs:
     - source: paxos
       target: /etc/paxos.conf
+  volumes: [&key "key:/etc/paxos-key:ro"]
+  cap_drop: [ALL]
   restart: unless-stopped
 
+x-healthcheck: &healthcheck
+  interval: 10s
+  timeout: 8s
+
 services:
+  # Builds the image for all services, and creates the key once.
+  keygen:
+    image: paxos
+    pull_policy: build
+    build:
+      context: ../..
+      dockerfile: docs/containers/Containerfile
+    entrypoint: [sh, -c, "test -e /etc/paxos-key/paxos.key || paxos keygen /etc/paxos-key/paxos.key"]
+    volumes: ["key:/etc/paxos-key"]
   acceptor-1:
     <<: *paxos
     command: [acceptor, "1", /etc/paxos.conf]
-    volumes: ["data-1:/data"]
+    volumes: [*key, "data-1:/data"]
+    healthcheck:
+      <<: *healthcheck
+      test: [CMD, paxos, ready, "1", /etc/paxos.conf]
   acceptor-2:
     <<: *paxos
     command: [acceptor, "2", /etc/paxos.conf]
-    volumes: ["data-2:/data"]
+    volumes: [*key, "data-2:/data"]
+    healthcheck:
+      <<: *healthcheck
+      test: [CMD, paxos, ready, "2", /etc/paxos.conf]
   acceptor-3:
     <<: *paxos
     command: [acceptor, "3", /etc/paxos.conf]
-    volumes: ["data-3:/data"]
+    volumes: [*key, "data-3:/data"]
+    healthcheck:
+      <<: *healthcheck
+      test: [CMD, paxos, ready, "3", /etc/paxos.conf]
   proposer-1:
     <<: *paxos
     command: [proposer, "1", /etc/paxos.conf]
@@ -47,7 +76,8 @@ services:
     command: [proposer, "2", /etc/paxos.conf]
   learner:
     <<: *paxos
-    command: [learner, "1", /etc/paxos.conf]
+    command: [learner, "1", /etc/paxos.conf, --output, /data/values]
+    volumes: [*key, "values:/data"]
   client:
     <<: *paxos
     command: [client, "1", /etc/paxos.conf]

@@ -1,5 +1,7 @@
-# A cluster with three acceptors, two proposers and a learner: `kubectl apply -f docs/containers/kubernetes.yaml`.
-# The image `paxos` is that of the Containerfile; name it as your registry does.
+# Three acceptors, two proposers and a learner. docs/operate/containers.md explains the choices.
+#   paxos keygen paxos.key && kubectl create secret generic paxos --from-file=paxos.key
+#   kubectl apply -f docs/containers/kubernetes.yaml
+# Replace the image `paxos` by the name under which you pushed the Containerfile's image.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -10,7 +12,10 @@ data:
     proposers unicast 0=proposer-0.paxos:6000 1=proposer-1.paxos:6000
     acceptors unicast 0=acceptor-0.paxos:7000 1=acceptor-1.paxos:7000 2=acceptor-2.paxos:7000
     learners  unicast 8000
+    cluster   example
     data      /data
+    key       /etc/paxos-key/paxos.key
+    mtu       1300
 ---
 # Gives each pod its name. They need the names before they are ready.
 apiVersion: v1
@@ -37,8 +42,16 @@ spec:
     metadata:
       labels: {app: paxos, role: acceptor}
     spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       affinity:
-        podAntiAffinity: # a host takes only one acceptor with it
+        podAntiAffinity: # at most one acceptor on a node
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
@@ -47,19 +60,42 @@ spec:
         - name: acceptor
           image: paxos
           command: [sh, -c, 'exec paxos acceptor "${HOSTNAME##*-}" /etc/paxos/paxos.conf']
+          readinessProbe:
+            exec:
+              command: [sh, -c, 'exec paxos ready "${HOSTNAME##*-}" /etc/paxos/paxos.conf --wait 5s']
+            periodSeconds: 10
+            timeoutSeconds: 8
+          resources:
+            requests: {cpu: 100m, memory: 512Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: conf, mountPath: /etc/paxos}
+            - {name: key, mountPath: /etc/paxos-key}
             - {name: data, mountPath: /data}
       volumes:
         - name: conf
           configMap: {name: paxos}
+        - name: key
+          secret: {secretName: paxos, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 4Gi}
+          requests: {storage: 8Gi} # four times `keep`, spare segments, and a margin
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: acceptor
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: paxos, role: acceptor}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -69,23 +105,56 @@ spec:
   serviceName: paxos
   replicas: 2
   podManagementPolicy: Parallel
+  minReadySeconds: 10 # a restarted proposer is trusted after `suspect`
   selector:
     matchLabels: {app: paxos, role: proposer}
   template:
     metadata:
       labels: {app: paxos, role: proposer}
     spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity: # at most one proposer on a node
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: paxos, role: proposer}
       containers:
         - name: proposer
           image: paxos
           command: [sh, -c, 'exec paxos proposer "${HOSTNAME##*-}" /etc/paxos/paxos.conf']
+          resources:
+            requests: {cpu: 100m, memory: 320Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: conf, mountPath: /etc/paxos}
+            - {name: key, mountPath: /etc/paxos-key}
       volumes:
         - name: conf
           configMap: {name: paxos}
+        - name: key
+          secret: {secretName: paxos, defaultMode: 0440}
 ---
-# Prints the values. Replace it by what needs them.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: proposer
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: paxos, role: proposer}
+---
+# Appends the values to a file. Replace it by the program that needs them.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -99,12 +168,37 @@ spec:
     metadata:
       labels: {app: paxos, role: learner}
     spec:
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
       containers:
         - name: learner
           image: paxos
-          command: [sh, -c, 'exec paxos learner "${HOSTNAME##*-}" /etc/paxos/paxos.conf']
+          command: [sh, -c, 'exec paxos learner "${HOSTNAME##*-}" /etc/paxos/paxos.conf --output /data/values']
+          resources:
+            requests: {cpu: 100m, memory: 320Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: conf, mountPath: /etc/paxos}
+            - {name: key, mountPath: /etc/paxos-key}
+            - {name: data, mountPath: /data}
       volumes:
         - name: conf
           configMap: {name: paxos}
+        - name: key
+          secret: {secretName: paxos, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 8Gi} # the file grows until you rotate it
