@@ -1,0 +1,116 @@
+"""The manual agrees with itself, with the workspace and with the programs."""
+
+import os
+import re
+import subprocess
+import unittest
+from functools import cache
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def output(*command):
+    return subprocess.check_output(command, cwd=ROOT, text=True)
+
+
+def files(*patterns):
+    names = output("git", "ls-files", "--cached", "--others", "--exclude-standard", *patterns)
+    return [ROOT / name for name in names.splitlines() if (ROOT / name).exists()]
+
+
+def prose(page):
+    return re.sub(r"(?ms)^```.*?^```", "", page.read_text())
+
+
+def links(page):
+    """The file and the anchor of each relative link."""
+    for target in re.findall(r"\]\(([^):\s]+)\)", prose(page)):
+        path, _, anchor = target.partition("#")
+        yield (page.parent / path).resolve() if path else page, anchor
+
+
+def anchors(page):
+    headings = re.findall(r"(?m)^#+ (.*)", prose(page))
+    slugs = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings]
+    return slugs + re.findall(r'<a (?:id|name)="([^"]+)"', prose(page))
+
+
+@cache
+def help_text(program, *commands):
+    path = os.environ.get(f"{program.upper()}_BIN", ROOT / "target/release" / program)
+    if not Path(path).exists():
+        raise unittest.SkipTest(f"{path} is missing")
+    return output(path, *commands, "--help")
+
+
+def subcommands(*words):
+    section = help_text(*words).partition("Commands:\n")[2].partition("\n\n")[0]
+    return set(re.findall(r"(?m)^  ([a-z-]+)", section)) - {"help"}
+
+
+def command_lines(page):
+    """The calls of `paxos` and `wire` in code spans and indented blocks, as lists of words."""
+    calls = re.findall(r"(?m)(?:`|^ {4,}(?:.*[|&;] )?)((?:paxos|wire) [a-z][^`|&;#\"\n]*)", prose(page))
+    return [call.split() for call in calls]
+
+
+class Docs(unittest.TestCase):
+    maxDiff = None
+
+    def test_links_lead_to_files_and_headings(self):
+        broken = [
+            f"{page.relative_to(ROOT)}: {os.path.relpath(path, ROOT)}#{anchor}"
+            for page in files("*.md")
+            for path, anchor in links(page)
+            if not path.exists() or (anchor and anchor not in anchors(path))
+        ]
+        self.assertFalse(broken)
+
+    def test_pages_that_the_code_names_exist(self):
+        sources = ["*.rs", "*.sh", "*.py", "*.h", "*.yaml", "*.toml", "*.[15]", "scripts"]
+        broken = [
+            f"{file.relative_to(ROOT)}: {page}"
+            for file in files(*sources, ":!paxos-tests/compat/fixtures")
+            for page in re.findall(r"(?:docs|doc/paxos)/([\w/-]+\.md)", file.read_text())
+            if not (ROOT / "docs" / page).exists()
+        ]
+        self.assertFalse(broken)
+
+    def test_the_index_lists_every_page(self):
+        index = ROOT / "docs/README.md"
+        self.assertFalse(set(files("docs/*.md")) - {index} - {path for path, _ in links(index)})
+
+    def test_the_dependency_picture_matches_cargo_tree(self):
+        page = (ROOT / "docs/internals/architecture.md").read_text()
+        rows = re.findall(r"(?m)^    ([\w-]+) +──► (.*)", page)
+        drawn = {(crate, used) for crate, all_used in rows for used in all_used.split(", ")}
+        options = ["--workspace", "--edges=normal", "--depth=1", "--prefix=depth", "--no-dedupe"]
+        real = set()
+        for depth, name in re.findall(r"(?m)^(\d)(\S+) \S+ \(/", output("cargo", "tree", *options)):
+            if depth == "0":
+                crate = name
+            else:
+                real.add((crate, name))
+        self.assertTrue(real)
+        self.assertEqual(drawn, real)
+
+    def test_the_readme_shows_the_example_that_is_run(self):
+        code = (ROOT / "paxos-tests/docs/readme.rs").read_text().partition("\n\n")[2]
+        self.assertIn(f"```rust\n{code}```", (ROOT / "README.md").read_text())
+
+    def test_the_reference_lists_every_command(self):
+        listed = {words[1] for words in command_lines(ROOT / "docs/reference/commands.md")}
+        self.assertFalse((subcommands("paxos") | subcommands("wire")) - listed)
+
+    def test_documented_commands_and_options_exist(self):
+        unknown = []
+        for page in files("*.md", ":!docs/internals/planted.md"):  # that one describes a patched build
+            for words in command_lines(page):
+                depth = 1
+                while depth < len(words) and words[depth] in subcommands(*words[:depth]):
+                    depth += 1
+                known = re.findall(r"--[a-z-]+", help_text(*words[:depth]))
+                if depth == 1 or set(re.findall(r"--[a-z-]+", " ".join(words))) - set(known):
+                    unknown.append(f"{page.relative_to(ROOT)}: {' '.join(words)}")
+        self.assertFalse(unknown)

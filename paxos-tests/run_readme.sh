@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# run_readme.sh DIR: runs the shell blocks of the README in one shell, and checks what their comments promise.
+# It leaves out all.sh, which calls this script, and `cargo install`. `cargo run` starts the example that is already built.
+# ci: scenario
+set -euo pipefail
+# shellcheck source-path=SCRIPTDIR source=lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
+usage='run_readme.sh DIR, where DIR holds the role scripts'
+root=$(dirname "$suite")
+if [[ -z ${PAXOS_TESTS_OUTSIDE-} && ! -x $root/target/debug/examples/readme ]]; then
+    (cd "$root" && cargo build --profile test --example readme)
+fi
+required=1 # the README's configuration names the usual ports
+begin "$@" 1000
+
+export PAXOS_BIN
+PAXOS_BIN=$(readlink -f "$paxos")
+cd "$RESULTS"
+ln -s "$root"/{scripts,paxos.conf,target} .
+# shellcheck disable=SC2016 # Markdown, not a command substitution
+sed -n '/^```sh$/,/^```$/p' "$root/README.md" |
+    sed -E '/^(```|paxos-tests\/all.sh |cargo install )/d; s#^cargo run --example #target/debug/examples/#p' >commands
+echo wait >>commands
+setsid -- timeout "$time_limit" "$BASH" -euo pipefail commands >printed 2>logs/commands.log 8<&- &
+groups+=("$!")
+wait "$!" || fail "a command failed, or the cluster did not stop"
+grep -q '^demo.sh: the same order .*: yes$' printed || fail "the demo gave no verdict"
+grep -v '^demo.sh: ' printed | cmp - <(seq "$n" && seq 2) || fail "expected 1 to $n from the learner, then 1 and 2 from the counter"
+say "the demo, the cluster and the counter work as the README says"
