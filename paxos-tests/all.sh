@@ -184,7 +184,7 @@ packages=()
 if [[ ! $quick ]]; then
     for pair in iptables:iptables ip:iproute2 tshark:tshark shellcheck:shellcheck perl:perl mkfs.ext4:e2fsprogs \
         tcpdump:tcpdump python3:python3 chromium:chromium systemd-analyze:systemd groff:groff-base tmux:tmux \
-        prometheus:prometheus faketime:faketime pkg-config:pkg-config; do
+        prometheus:prometheus faketime:faketime pkg-config:pkg-config /usr/bin/time:time; do
         command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
     done
     python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
@@ -219,7 +219,10 @@ else
         echo "$passed passed, $failures failed, $skips skipped"
         exit 1
     fi
-    export PAXOS_BIN=$root/target/debug/paxos WIRE_BIN=$root/target/debug/wire FORGE_BIN=$root/target/debug/examples/forge
+    # Copies, because run_bindings.sh rebuilds the library while other steps use it.
+    install -D -t target/tested target/debug/{paxos,wire,libpaxos_c.so}
+    ln -sfn ../debug/examples target/tested/examples
+    export PAXOS_BIN=$root/target/tested/paxos WIRE_BIN=$root/target/tested/wire FORGE_BIN=$root/target/debug/examples/forge
     if cargo fmt --version >/dev/null 2>&1; then
         beside "cargo fmt --all --check" 60 cargo fmt --all --check
         # cargo fmt does not see the modules that a macro declares.
@@ -314,11 +317,15 @@ if [[ $long ]]; then
     alone "cargo clippy" 900 cargo clippy --workspace --all-targets -- -D warnings
     alone "cargo build --release --workspace" 900 cargo build --release --workspace
     beside "paxos sim --seeds 10000" 900 target/release/paxos -qq sim --seeds 10000
+    beside "paxos sim --service --seeds 5000" 1800 target/release/paxos -qq sim --service --seeds 5000
     beside "run_package.sh" 900 "$suite/run_package.sh"
     beside "run_survivors.sh 1000" 900 "$suite/run_survivors.sh" "$scripts" 1000
     beside "chaos.sh 600" 900 "$suite/chaos.sh" 600
     beside "chaos.sh 300, IPv6 unicast" 600 env CONF="$suite/unicast6.conf" "$suite/chaos.sh" 300
     beside "chaos.sh 300, DATA=0" 600 env DATA=0 "$suite/chaos.sh" 300
+    alone "build the earlier releases" 1800 "$suite/compat/run.sh" build
+    previous=${PAXOS_RELEASES:-$root/target/releases}/$(awk 'END { print $2 }' "$suite/compat/releases.txt")/target/release/paxos
+    if [[ -x $previous ]]; then export OLD_PAXOS_BIN=$previous; fi
     declared long
     checked run.sh 100000
     checked run.sh 500000

@@ -15,7 +15,9 @@ if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
     CARGO_PROFILE_DEV_OPT_LEVEL=0 PROFILE=dev "$root/scripts/capi.sh" "$installed"
     python3 -m venv "$installed/python" || skip "python3 has no venv"
     CARGO_PROFILE_DEV_OPT_LEVEL=0 MATURIN_PEP517_ARGS='--profile dev' "$python" -m pip install -q --disable-pip-version-check "$root/src/capi"
-    [[ -x $root/target/debug/examples/counter ]] || (cd "$root" && cargo build --profile test --example counter)
+    [[ -x $root/target/debug/examples/counter && -x $root/target/debug/examples/api && -x $root/target/debug/paxos ]] ||
+        (cd "$root" && cargo build --profile test --example counter --example api --bin paxos)
+    PAXOS_BIN=$root/target/debug/paxos PAXOS_PYTHON=$python "$suite/compat/run.sh" test_programs || (($? == SKIPPED))
 fi
 begin "$@" 1000
 
