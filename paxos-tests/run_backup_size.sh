@@ -17,6 +17,8 @@ begin "$@"
 [[ -x /usr/bin/time ]] || skip "GNU time is missing"
 cd "$RESULTS"
 mkdir large
+cp "$CONF" sized.conf
+CONF=$RESULTS/sized.conf
 printf '%s\n' "keep ${n}MiB" 'cache 16MiB' 'heartbeat 100ms' 'suspect 2s' >>"$CONF"
 
 # within_limit WHAT KIB [TEXT]
@@ -42,7 +44,7 @@ start_servers() {
 # submit MIB: that many values of 1 MiB.
 values=0
 submit() {
-    head -c "$1M" /dev/zero | tr '\0' x | fold -b -w $((1 << 20)) | "$paxos" client 1 "$CONF" -q
+    head -c "$1M" /dev/zero | tr '\0' x | fold -b -w $((1 << 20)) | "$paxos" client 9 "$CONF" -q
     values=$((values + $1))
 }
 
@@ -53,7 +55,7 @@ groups+=("$source")
 await test -s source.out
 submit "$n"
 # Only a trimmed log makes the second replica fetch the state.
-while [[ $("$paxos" learner 9 "$CONF" --until-now -qq 2>/dev/null | head -c 1) ]]; do
+while "$paxos" learner 9 "$CONF" --until-now &>/dev/null; do
     ((values < 5 * n + 200)) || fail "the log is not trimmed"
     submit 25
 done

@@ -230,7 +230,7 @@ fn a_learner_ended_in_mid_stream_has_printed_whole_lines_that_are_the_beginning_
 #[test]
 fn stdout_is_data_and_stderr_is_talk() {
     let cluster = Cluster::new();
-    let (mut acceptors, mut proposers) = cluster.servers();
+    let (mut acceptors, mut proposers) = (cluster.acceptors([1, 2, 3]), cluster.proposers([1]));
     let mut learner = cluster.role("learner", 1, &["-v"]);
     let mut client = cluster.run(&["client", "1", "-v"], cluster.conf(), &[], Stdio::null());
     assert!(client.succeeds().stdout.is_empty());

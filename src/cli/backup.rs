@@ -8,7 +8,7 @@ mod progress;
 mod state;
 
 use super::error::{CommandError, ExitStatus};
-use super::log_reader::{LogReader, spare_id};
+use super::log_reader::{LogReader, TIMEOUT, spare_id};
 use super::{load, print};
 use crate::conf::Conf;
 use crate::embed::Position;
@@ -135,9 +135,8 @@ struct Backup<'a> {
 }
 
 impl Backup<'_> {
-    /// Copies the log as far as it goes now.
+    /// Copies the log as far as it went at the start.
     fn copy_log(&mut self) -> Result<(), CommandError> {
-        self.reader.learner.ask_for_end();
         while !self.reader.learner.has_copied_all() {
             self.turn()?;
         }
@@ -215,9 +214,16 @@ impl Backup<'_> {
 
     /// Copies the log up to the state, and checks that a replica can go on from there.
     fn join_state(&mut self, position: Position) -> Result<(), CommandError> {
-        self.copy_log()?;
-        let learner = &self.reader.learner;
-        let Place::Here(_) = place(position.next(), learner.sessions(), learner.extent()) else {
+        let place = |learner: &Learner| place(position.next(), learner.sessions(), learner.extent());
+        let mut deadline = Instant::now() + TIMEOUT;
+        while place(&self.reader.learner) == Place::Future && Instant::now() < deadline {
+            let before = self.reader.learner.delivered_until();
+            self.turn()?;
+            if self.reader.learner.delivered_until() > before {
+                deadline = Instant::now() + TIMEOUT;
+            }
+        }
+        let Place::Here(_) = place(&self.reader.learner) else {
             return Err(self.partial(&format!(
                 "the kept log does not continue the replica's state at position {position}; try again when it has caught up"
             )));
