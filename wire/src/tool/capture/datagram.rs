@@ -74,6 +74,7 @@ impl fmt::Display for Truncated {
 }
 
 /// What a frame contains.
+#[allow(clippy::large_enum_variant, reason = "one at a time is looked at, and none is kept")]
 pub enum Sorted {
     Ours(CapturedDatagram),
     /// Something else.
