@@ -225,7 +225,7 @@ impl Reactor {
         }
         match self.flush(now, role)? {
             Written::All => {}
-            Written::Closed => return Ok(Some(End::OutputClosed)),
+            Written::Closed => return self.finish(End::OutputClosed, role).map(Some),
             Written::Interrupted => return self.finish(End::Signal, role).map(Some),
         }
         if self.driver.out.stopping() == Some(Stop::Moved) {
