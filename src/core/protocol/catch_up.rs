@@ -22,6 +22,10 @@ pub struct CatchUpTimer {
     path: Nanos,
     /// A repair came since the last step.
     flows: bool,
+    /// The highest instance that was repaired since the last request.
+    highest: u64,
+    /// Where the last request ended, if it was only a probe.
+    probed: Option<u64>,
     waiting: Option<Waiting>,
     /// A person was told that this process catches up.
     announced: bool,
@@ -54,6 +58,8 @@ impl CatchUpTimer {
             limit: 16,
             path: 0,
             flows: false,
+            highest: 0,
+            probed: None,
             waiting: None,
             announced: false,
         }
@@ -91,7 +97,9 @@ impl CatchUpTimer {
             let near = instance.saturating_add(self.limit) >= waiting.frontier;
             near && waiting.asked.is_some_and(|asked| instance < asked)
         };
-        self.flows |= self.waiting.as_ref().is_some_and(ours);
+        if self.waiting.as_ref().is_some_and(ours) {
+            (self.flows, self.highest) = (true, self.highest.max(instance));
+        }
     }
 
     /// The end of a turn. `frontier` is the first missing instance, and everything below `known` is
@@ -145,20 +153,20 @@ impl CatchUpTimer {
                 return None;
             }
         }
-        let has_asked = waiting.asked.is_some();
+        let overdue = waiting.asked.filter(|_| !answered);
         let in_vain = waiting.silent && frontier == waiting.frontier;
         let doublings = if in_vain { waiting.doublings + 1 } else { 0 };
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
             out.notice(Notice::CatchingUp { from: frontier, until: known });
         }
         let until = known.min(frontier + self.limit);
-        self.wait(now, frontier, Some(until), doublings);
         // Over a long path a late answer is likelier than a lost one, and a second copy is expensive.
-        Some(if in_vain && has_asked && self.path > 0 {
-            until.min(frontier + PROBE_PACKETS as u64)
-        } else {
-            until
-        })
+        // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.
+        let is_lost = core::mem::take(&mut self.highest) > frontier || self.probed == Some(frontier);
+        let late = overdue.filter(|_| self.path > 0 && !is_lost);
+        self.probed = late.map(|_| until.min(frontier + PROBE_PACKETS as u64));
+        self.wait(now, frontier, late.or(Some(until)), doublings);
+        self.probed.or(Some(until))
     }
 
     fn wait(&mut self, now: Nanos, frontier: u64, asked: Option<u64>, doublings: u32) {
@@ -267,6 +275,12 @@ mod tests {
         catch_up.repaired(3);
         let now = waits(&mut catch_up, now + 30 * MS, 4, 1000, &mut out);
         assert_eq!(catch_up.step(now, 4, 1000, &mut out), Some(20), "the first request was lost");
+        catch_up.repaired(7);
+        let now = waits(&mut catch_up, now + 30 * MS, 8, 1000, &mut out);
+        assert_eq!(catch_up.step(now, 8, 1000, &mut out), Some(12), "the sender may only pause");
+        catch_up.repaired(19);
+        let now = waits(&mut catch_up, now + 30 * MS, 15, 1000, &mut out);
+        assert_eq!(catch_up.step(now, 15, 1000, &mut out), Some(31), "a hole");
     }
 
     #[test]
