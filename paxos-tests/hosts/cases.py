@@ -1,6 +1,7 @@
 """Single faults of names, neighbours and paths."""
 
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -24,8 +25,16 @@ def neighbour(lab, program=PAXOS):
     await_members(members)
     order = red[2].submit(ours, "first\n")
     red[0].kill()
+    # A process of the previous release joins the first log that it hears of.
+    paused = members[2:] if program != PAXOS else []
+    for member in paused:
+        member.child.send_signal(signal.SIGSTOP)
     members = members[2:] + start_cluster(blue, theirs, program)
     foreign = blue[2].submit(theirs, "blue\n", program)
+    await_members(members)
+    red[0].processes[-1].logs("in ballot")
+    for member in paused:
+        member.child.send_signal(signal.SIGCONT)
     for n in range(5):
         order += red[2].submit(ours, f"red {n}\n")
     members[0].logs("belongs to another cluster")
@@ -35,7 +44,7 @@ def neighbour(lab, program=PAXOS):
 
 
 def old_neighbour(lab):
-    """The same beside a cluster of the previous release."""
+    """The same beside an established cluster of the previous release."""
     neighbour(lab, OLD)
 
 

@@ -115,7 +115,8 @@ impl Neighbours {
         // A new log begins with one acceptor, so blank ones cannot wait for a majority. An observer
         // must show a cluster that has lost its majority.
         let may_be_founder = listed.is_some() && self.role == Role::Acceptor && own_log == 0;
-        let is_plausible = !disagrees && (log == 0 || may_be_founder || self.role == Role::Observer);
+        let may_be_new = log == 0 && !roster.is_namesake(sender, from);
+        let is_plausible = !disagrees && (may_be_new || may_be_founder || self.role == Role::Observer);
         if has_agreed || is_plausible || log != 0 && [own_log, self.confirmed].contains(&log) {
             return true;
         }
@@ -189,7 +190,7 @@ mod tests {
             heartbeat: MS,
             suspect: MS,
         };
-        Roster::new(&directory, ProcessId { role: Role::Client, id: 1, incarnation: 1 })
+        Roster::new(&directory, ProcessId { role: Role::Acceptor, id: 2, incarnation: 1 })
     }
 
     struct Receiver(Neighbours, u32);
@@ -243,5 +244,8 @@ mod tests {
         assert!(client.admits((Role::Proposer, 2, 12), 7, None));
         assert!(!client.admits((Role::Proposer, 1, 11), 8, None));
         assert!(Receiver::new(Role::Acceptor, 0).admits((Role::Acceptor, 2, 2), 7, None), "a founder");
+        let mut second = Receiver::new(Role::Acceptor, 7);
+        assert!(second.admits((Role::Acceptor, 3, 9), 0, None), "it replaces a silent member");
+        assert!(!second.admits((Role::Acceptor, 2, 5), 0, None), "one of the two would end");
     }
 }

@@ -103,6 +103,17 @@ impl Roster {
         })
     }
 
+    /// Whether this sender claims the id of a member that runs elsewhere, from an unlisted address.
+    pub fn is_namesake(&self, sender: ProcessId, from: SocketAddr) -> bool {
+        let name = (sender.role, sender.id);
+        let heard = place(&self.heard, sender.role, sender.id).map(|at| self.heard[at].address);
+        (name == (self.me.role, self.me.id) || heard.is_ok_and(|address| address != from))
+            && self
+                .listed
+                .iter()
+                .any(|member| (member.role, member.id) == name && !member.addresses.contains(&from))
+    }
+
     /// The member with this index has these addresses now.
     pub fn resolved(&mut self, member: usize, addresses: &[SocketAddr]) {
         let known = &mut self.listed[member];
