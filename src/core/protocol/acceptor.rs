@@ -76,6 +76,8 @@ pub struct Acceptor {
     refusal_due: Option<(SocketAddr, Ballot)>,
     /// The other acceptors should be told of this one's life and promise.
     announce_due: bool,
+    /// How far the log was complete at the end of the last turn.
+    completed: u64,
     /// It has asked the others how far they have come since its last heartbeat.
     asked_how_far: bool,
     /// How many bytes of accepted batches this turn's frame may still take.
@@ -101,6 +103,7 @@ impl Acceptor {
         let promise_budget = PromiseBudget::new(memory.segment_len);
         let state = AcceptorState::new(&setup, memory);
         Acceptor {
+            completed: state.complete_until(),
             unread,
             told_lost: false,
             healing: CatchUpTimer::new(setup.seed ^ 1),
@@ -427,7 +430,10 @@ impl Process for Acceptor {
         self.notice_lost(out);
         self.ask_for_missing(now, out);
         self.history.send(&self.state, out);
-        if self.state.write_progress(out) {
+        // A decision may come after the last frame. `paxos recover` trusts only those on the disk.
+        let complete = self.state.complete_until();
+        let has_advanced = core::mem::replace(&mut self.completed, complete) < complete;
+        if self.state.write_progress(out) || has_advanced && out.is_durable() {
             out.arm(CONFIRM, now + CONFIRM_AFTER);
         }
     }
@@ -486,6 +492,7 @@ impl Hash for Acceptor {
             healing: _,
             told_lost: _,
             unread: _,
+            completed: _,
             frame_room: _,
             refused: _,
             stays_full: _,

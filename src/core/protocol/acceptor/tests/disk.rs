@@ -211,3 +211,19 @@ fn endless_campaigns_on_a_full_disk_leave_space_for_promises_after_a_restart() {
         durable = durable.restarted();
     }
 }
+
+#[test]
+fn a_decision_that_comes_long_after_the_last_vote_reaches_the_disk() {
+    let idle = |durable: &mut Durable, until| {
+        durable.turn();
+        while durable.bench.fire_next_timer(until).is_some() {
+            durable.turn();
+        }
+    };
+    let mut durable = Durable::new();
+    durable.bench.propose(ballot(1, P1), 0, 0, "a");
+    idle(&mut durable, 10 * CONFIRM_AFTER);
+    durable.bench.watermark(ballot(1, P1), 1);
+    idle(&mut durable, 20 * CONFIRM_AFTER);
+    assert_eq!(durable.restarted().bench.role.state.complete_until(), 1);
+}
