@@ -156,6 +156,10 @@ impl<W> Calls<W> {
         answers.chain(submitted).chain(queued).chain(reads).collect()
     }
 
+    pub fn has_queued(&self) -> bool {
+        !self.queued.is_empty()
+    }
+
     pub fn has_answers(&self) -> bool {
         !self.answers.is_empty()
     }
@@ -163,6 +167,13 @@ impl<W> Calls<W> {
     /// Whether no caller waits for the cluster.
     pub fn is_idle(&self) -> bool {
         self.queued.is_empty() && self.submitted.is_empty() && self.reads.is_empty()
+    }
+
+    /// Whether [`Calls::advance`] or [`Calls::submit`] may have work. A plain call needs neither.
+    pub fn needs_client(&self, latest: &Session) -> bool {
+        let is_skipped =
+            self.submitted.front().is_some_and(|call| call.data <= latest.values - latest.former);
+        is_skipped || !self.queued.is_empty() || !self.reads.is_empty()
     }
 
     /// Whether a caller waits for room in the client.

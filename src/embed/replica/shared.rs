@@ -59,12 +59,12 @@ impl<M> Shared<M> {
         let is_lone = calls.is_idle();
         let id = calls.push(command, waiter);
         drop(calls);
-        let needs_room = self.client.with_role(is_lone, |client| {
+        let needs_help = self.client.with_role(is_lone, |client| {
             let mut calls = lock(&self.calls);
             let has_offered = calls.submit(client);
-            (calls.needs_room(), has_offered)
+            (calls.needs_room() || calls.has_queued(), has_offered)
         });
-        if needs_room != Ok(false) {
+        if needs_help != Ok(false) {
             self.mailbox.wake(); // the replica's thread submits the rest, or finds that the client has ended
         }
         Ok(id)

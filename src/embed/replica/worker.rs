@@ -8,6 +8,7 @@ use super::{Snapshot, StateMachine, advice};
 use crate::embed::transfer::Download;
 use crate::embed::{CallError, Client, Config, Error, Failure, FailureKind, Learner, Position, Value, lock};
 use crate::engine::clock::Clock;
+use crate::protocol::safety::sessions::Session;
 use crate::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::{self, Action, Capture, NoSave};
 use polling::Poller;
@@ -17,7 +18,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The longest time between two turns.
 pub const TICK: Duration = Duration::from_millis(100);
@@ -65,6 +66,8 @@ pub struct Worker<M> {
     id: u16,
     core: replica::Replica,
     clock: Clock,
+    /// When the client was last seen running.
+    client_checked: Instant,
     events: Receiver<Event>,
     peers: Peers,
     saver: Saver,
@@ -102,6 +105,7 @@ impl<M: StateMachine> Worker<M> {
             id,
             core: replica::Replica::new(stored, config.0.keep),
             clock: Clock::start(),
+            client_checked: Instant::now(),
             events,
             saver,
             save_waiters: Vec::new(),
@@ -201,14 +205,7 @@ impl<M: StateMachine> Worker<M> {
     /// Submits queued calls, and completes reads and saves. Returns how long the thread may sleep.
     fn serve_callers(&mut self, learner: &mut Learner) -> Duration {
         let is_current = self.core.is_current(learner.role());
-        let served = self.shared.client.with_role(false, |client| {
-            let mut calls = lock(&self.shared.calls);
-            if is_current {
-                calls.advance(learner.role().session(self.id), client);
-            }
-            let has_offered = calls.submit(client);
-            (calls.needs_room(), has_offered)
-        });
+        let served = self.advance_calls(learner.role().session(self.id), is_current);
         if self.core.may_answer() && lock(&self.shared.calls).has_answers() {
             self.answer(&self.shared.machine.lock().machine);
         }
@@ -225,6 +222,23 @@ impl<M: StateMachine> Worker<M> {
             Err(failure) => self.fail(failure),
         }
         TICK
+    }
+
+    /// Returns whether callers wait for room, or why the client has ended.
+    fn advance_calls(&mut self, session: &Session, is_current: bool) -> Result<bool, Failure> {
+        // A caller holds the client's lock while it sends, so this thread avoids it between ticks.
+        if self.client_checked.elapsed() < TICK && !lock(&self.shared.calls).needs_client(session) {
+            return Ok(false);
+        }
+        self.client_checked = Instant::now();
+        self.shared.client.with_role(false, |client| {
+            let mut calls = lock(&self.shared.calls);
+            if is_current {
+                calls.advance(session, client);
+            }
+            let has_offered = calls.submit(client);
+            (calls.needs_room(), has_offered)
+        })
     }
 
     fn answer(&self, machine: &M) {

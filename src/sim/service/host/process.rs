@@ -133,10 +133,13 @@ impl ReplicaProcess {
             self.perform(action, disk, peers, network, model);
             self.learner.is_due = true;
         }
-        if self.core.is_current(&self.learner.role) {
-            self.calls.advance(self.learner.role.session(self.id), &self.client.role);
+        let session = self.learner.role.session(self.id);
+        if self.calls.needs_client(session) {
+            if self.core.is_current(&self.learner.role) {
+                self.calls.advance(session, &self.client.role);
+            }
+            self.client.is_due |= self.calls.submit(&mut self.client.role);
         }
-        self.client.is_due |= self.calls.submit(&mut self.client.role);
         self.client.turn(network);
         assert_eq!(self.client.stop, None, "the client of replica {} stops", self.id);
         while self.core.may_answer()
