@@ -15,7 +15,7 @@ use zerocopy::FromZeros;
 
 pub const S: Nanos = 1_000_000_000;
 pub const ID: u32 = 0xC1;
-const LOG: u32 = 0x10;
+pub const LOG: u32 = 0x10;
 
 pub struct Scene {
     pub now: Nanos,
@@ -133,11 +133,11 @@ impl Scene {
         self.packet(ProcessId { role, id, incarnation }, ID, LOG, &status);
     }
 
-    /// Any packet of a status.
-    pub fn packet(&mut self, sender: ProcessId, cluster: u32, log: u32, status: &ProcessStatus) {
+    /// Any packet without a tail.
+    pub fn packet(&mut self, sender: ProcessId, cluster: u32, log: u32, body: &impl wire::FixedBody) {
         let mut bytes = [0; 1472];
         let layout = Layout { packet: 1472, cluster, trailer: 0 };
-        let length = wire::encode(&mut bytes, layout, sender, Stamp { log, ..Stamp::default() }, status, &[]);
+        let length = wire::encode(&mut bytes, layout, sender, Stamp { log, ..Stamp::default() }, body, &[]);
         let key = self.keys.get(&sender.role).copied();
         self.bytes_from(if self.hosts { sender.id as u8 } else { 1 }, key, &bytes[..length]);
     }

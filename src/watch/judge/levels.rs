@@ -44,3 +44,31 @@ impl ClusterJudge<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::watch::tests::{ID, LOG, S, Scene};
+    use wire::{ProcessId, Retention, Role};
+    use zerocopy::FromZeros;
+
+    #[test]
+    fn an_old_process_holds_the_level_back_and_is_outdated_once_it_has_risen() {
+        let mut scene = Scene::healthy();
+        for key in scene.cluster.processes().map(|process| process.key()).collect::<Vec<_>>() {
+            scene.change(key, |status| status.version_minor = 3.into());
+        }
+        scene.pass(S);
+        assert_eq!(scene.warnings(), ["upgrade-ready"]);
+
+        scene.change(scene.key(Role::Learner, 2), |status| status.version_minor = 2.into());
+        scene.pass(S);
+        let mut table = String::new();
+        crate::watch::table::write(&mut table, None, &scene.cluster, &[], scene.now).unwrap();
+        assert!(table.contains("level 1, held back by L2\n"), "{table}");
+        assert_eq!((scene.problems(), scene.warnings()), (vec![], vec!["versions-differ"]));
+
+        let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: 11 };
+        scene.packet(leader, ID, LOG, &Retention { level: 2, ..Retention::new_zeroed() });
+        assert!(scene.told("outdated").0.contains("which L2 cannot read"));
+    }
+}

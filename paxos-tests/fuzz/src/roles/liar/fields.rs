@@ -103,7 +103,11 @@ impl Liar {
     /// Zero to three entries of any session, mostly in order.
     pub(super) fn batch(&mut self, input: &mut Input<'_>) -> Vec<u8> {
         let mut bytes = Vec::new();
-        for _ in 0..input.byte() % 4 {
+        let shape = input.byte();
+        if shape >> 4 == 0xc {
+            bytes.extend_from_slice(&self.control(input).to_batch());
+        }
+        for _ in 0..shape % 4 {
             let choice = usize::from(input.byte());
             let (id, incarnation) = (choice & 7, choice >> 3 & 7);
             let number = if choice < 0xc0 {
@@ -118,6 +122,16 @@ impl Liar {
             bytes.extend_from_slice(&piece);
         }
         bytes
+    }
+
+    pub(super) fn control(&self, input: &mut Input<'_>) -> wire::Control {
+        let (id, number) = (input.one_of(&IDS), self.instance(input));
+        match input.byte() % 4 {
+            0 => wire::Control::Raise { level: 2 },
+            1 => wire::Control::Saved { replica: id, until: number },
+            2 => wire::Control::Release { before: number },
+            _ => wire::Control::Expire { client: id, session: input.one_of(&INCARNATIONS), next: number },
+        }
     }
 
     /// Of a stream: up to a packet full, with newlines or without.

@@ -7,6 +7,7 @@ use wire::{
     Kind, Nack, NewLog, Phase1a, Phase2a, Probe, ProbeTarget, ProcessId, ProcessStatus, Purpose, Repair,
     Report, Role, Tally, Watermark, Witness,
 };
+use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
 
 impl Liar {
@@ -172,6 +173,24 @@ impl Liar {
                 let way = input.one_of(&[ProbeTarget::Group(Role::Acceptor), ProbeTarget::Direct]);
                 let body = Probe::new(way, Purpose::Count, input.byte().into(), 0);
                 self.encode(sender, 0, &body, &[&[0; 16]], input)
+            }
+            Kind::Request => {
+                let body = wire::Request { applied_until: self.instance(input).into() };
+                let batch = self.control(input).to_batch();
+                self.encode(sender, 0, &body, &[&batch], input)
+            }
+            Kind::Retention => {
+                let [as_of, newest, second] = [(); 3].map(|()| U64::new(self.instance(input)));
+                let (second, holds_clients) = (second.min(newest), input.byte() % 2);
+                let body =
+                    wire::Retention { as_of, newest, second, replicas: 2.into(), level: 2, holds_clients };
+                self.encode(sender, 0, &body, &[], input)
+            }
+            Kind::Pressure => {
+                let [wanted, required] = [(); 2].map(|()| U64::new(self.instance(input)));
+                let body =
+                    wire::Pressure { wanted, required: required.min(wanted), is_full: input.byte() % 2 };
+                self.encode(sender, 0, &body, &[], input)
             }
             // No role acts on the others.
             _ => self.encode(sender, 0, &Tally::new_zeroed(), &[], input),

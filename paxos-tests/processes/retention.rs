@@ -1,0 +1,44 @@
+//! A stopped service holds the log, every tool says so, and `paxos release` ends that.
+
+use crate::cluster::{Cluster, PATIENCE, until};
+use paxos::{Config, Replica, Snapshot, StateMachine, Value};
+use std::io::{self, Read, Write};
+use std::process::Stdio;
+
+struct Stateless;
+
+impl StateMachine for Stateless {
+    fn apply(&mut self, _: &Value<'_>, _: &mut Vec<u8>) {}
+
+    fn snapshot(&self) -> Option<Snapshot> {
+        Some(Box::new(|_: &mut dyn Write| Ok(())))
+    }
+
+    fn restore(&mut self, _: &mut dyn Read) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn clients_wait_for_a_stopped_service_until_it_is_released() {
+    let cluster = Cluster::with("1", "keep 16MiB\nheartbeat 200ms\nsuspect 1s\nstatus 200ms\n");
+    let _servers = (cluster.acceptors([1]), cluster.proposers([1]));
+    let tool = |command, more: &[&str]| cluster.run(&[command], cluster.conf(), more, Stdio::null());
+    let config = Config::load(cluster.conf()).unwrap();
+    let replica = Replica::open(&config, 7, cluster.conf().with_file_name("replica"), Stateless).unwrap();
+    replica.call(b"first", PATIENCE).unwrap();
+    assert!(tool("upgrade", &[]).succeeds().stderr.contains("level 2 already"));
+    assert!(tool("release", &["--yes"]).fails().stderr.contains("replica 7 still runs"));
+    drop(replica);
+
+    let mut client = cluster.client(1, ("x".repeat(9_999) + "\n").repeat(13_000), &[]);
+    client.says("no replica has saved a newer state");
+    until(|| {
+        let status = String::from_utf8(tool("status", &["--json"]).ends().stdout).unwrap();
+        status.contains("replicas-unsaved").then_some(()).ok_or(status)
+    });
+    assert!(tool("release", &[]).fails().stderr.contains("replica 7 from instance"));
+    assert!(client.runs());
+    tool("release", &["--yes"]).succeeds();
+    client.succeeds();
+}
