@@ -158,7 +158,9 @@ mod tests {
         assert_eq!(
             json(&findings[2..]),
             json!([{"severity": "warning", "kind": "slow", "message": "the disk is slow",
-                    "advice": "see what else uses it"}])
+                    "advice": "see what else uses it",
+                    "code": "slow", "name": "slow", "problem": false, "what": "the disk is slow",
+                    "todo": "see what else uses it", "do": "see what else uses it"}])
         );
     }
 

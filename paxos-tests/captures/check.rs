@@ -73,7 +73,7 @@ fn a_packet_reads_the_same_in_the_simulators_story_in_a_dump_and_in_a_story_of_t
     for (told, line) in told.iter().zip(&dumped) {
         assert!(line.ends_with(told.as_str()), "the simulator tells {told}, wire dump {line}");
     }
-    let story = traces::told(&bytes, Subject::Instance(0));
+    let story = traces::told(&bytes, Subject::Instance(1)); // the first one decides the level
     let (lines, summary) = story.split_once("\n\n").expect("a summary");
     assert!(summary.contains("2a → votes of a majority") && !summary.contains('?'), "{story}");
     for line in lines.lines().filter(|line| !line.contains("DECIDED")) {

@@ -63,7 +63,7 @@ fn clients_wait_for_a_stopped_replica_across_restarts_and_continue_when_it_saves
             "{}; begin counting; pass 5s; expect at most 0 campaigns; cut the power of acceptors; crash proposers; \
              revive acceptor 1; revive acceptor 2; revive acceptor 3; revive proposer 2; pass 3s; \
              expect clients wait within 1s; learners save on demand; learners begin at instance 1 value 0; \
-             start learner 1; expect all delivered within 10s",
+             start learner 1; expect clients done within 10s; expect all delivered within 1s",
             held(cluster)
         ));
         assert!(world.ended().iter().all(|ended| ended.stop == Stop::Done), "{:?}", world.ended());
@@ -75,7 +75,7 @@ fn a_release_or_another_replica_ends_the_wait() {
     for way in
         ["start learner 2; pass 2s; learner 2 releases the log", "learners save on demand; start learner 2"]
     {
-        run(&format!("{}; {way}; expect all delivered within 10s", held("3 acceptors")));
+        run(&format!("{}; {way}; expect clients done within 10s", held("3 acceptors")));
     }
 }
 

@@ -469,7 +469,7 @@ mod tests {
         for (text, complains) in [
             ("dance", "what is \"dance\"?"),
             ("lose 101%", "101 is too much: 100 at most"),
-            ("wait 3", "\"3\" is no time, as in 20ms"),
+            ("wait 3", "\"3\" is no time of up to a day, as in 20ms"),
             ("2 dancers", "\"dancers\" is no role"),
             ("crash", "\"\" is not one process, as in learner 1"),
             ("client x submits 3 values", "\"x\" is no number from 0 to 65535"),

@@ -16,8 +16,12 @@ impl World {
             return false;
         }
         let mut reachable = self.alive().filter(|node| !self.network.cut_off(node.me));
+        let can_save = |node: &Node| matches!(&node.actor, Actor::Learner(learner) if node.view.saves && learner.position().is_some());
         reachable.all(|node| match &node.actor {
-            Actor::Client(_) => false,
+            // The log stays for replicas that have ended, so waiting is right.
+            Actor::Client(client) => {
+                self.conditions.view.saves && client.awaits_save() && !self.alive().any(can_save)
+            }
             Actor::Learner(learner) => {
                 node.printed == self.checker.current().delivery.output().len()
                     && learner.delivered_until() == self.frontier()

@@ -223,7 +223,7 @@ fn drops_are_one_problem_of_all_who_had_some_within_the_last_minute() {
     assert!(!what.contains("A3"), "that is over: {what}");
     keys.into_iter().for_each(|key| scene.change(key, |status| status.dropped_s = 61.into()));
     scene.pass(S);
-    assert_eq!(scene.findings(), []);
+    assert_eq!((scene.problems(), scene.warnings()), (vec![], vec!["drops-past"]));
 }
 
 #[test]
