@@ -22,8 +22,8 @@ install -m 755 "$paxos" "$place/paxos"
 "$paxos" -q keygen "$place/paxos.key"
 use_interface eth0
 for pod in acceptor-{0,1,2} proposer-{0,1} learner-0; do
-    node $pod
-    inside $pod ip link set eth0 mtu 1370
+    node "$pod"
+    inside "$pod" ip link set eth0 mtu 1370
     echo "$(address_at ${#namespaces[@]}) $pod.paxos" >>"$place/hosts"
     install -D -g "$(setting fsGroup)" -m "$(setting defaultMode)" "$place/paxos.key" "$place/$pod/etc/paxos-key/paxos.key"
     install -d -g "$(setting fsGroup)" -m 2775 "$place/$pod/data"
@@ -57,10 +57,10 @@ submit() {
 for pod in "${!net_of[@]}"; do start_pod "$pod"; done
 submit 1
 for pod in acceptor-{2,1,0}; do
-    stop $pod
+    stop "$pod"
     find "$place/$pod/data" -mindepth 1 -delete
-    start_pod $pod
-    await is_ready $pod
+    start_pod "$pod"
+    await is_ready "$pod"
 done
 signal learner-0 KILL
 reap learner-0 2>/dev/null
