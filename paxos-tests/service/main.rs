@@ -3,7 +3,9 @@
 //! `run_linearizable.sh` and `run_life_cycle.sh` start this program in network and mount namespaces of
 //! its own, in an empty directory, with `PAXOS_BIN` naming the program under test.
 
+mod deployment;
 mod history;
+mod life_cycle;
 mod linearizable;
 mod process;
 mod registers;
@@ -12,6 +14,7 @@ fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["replica", id, conf, directory] => registers::serve(number(id), conf, directory),
+        ["life-cycle", seed] => life_cycle::run(number(seed)),
         ["linearizable", seed, faults, ref hosts @ ..] => {
             linearizable::run(number(seed), number(faults), hosts)
         }

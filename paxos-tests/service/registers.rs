@@ -40,27 +40,18 @@ impl Registers {
     }
 }
 
-struct Machine {
-    registers: Registers,
-    is_nonblocking: bool,
-}
-
-impl StateMachine for Machine {
+impl StateMachine for Registers {
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
-        write!(reply, "{}", self.registers.swap(str::from_utf8(command.bytes).unwrap())).unwrap();
-    }
-
-    fn is_nonblocking(&self) -> bool {
-        self.is_nonblocking
+        write!(reply, "{}", self.swap(str::from_utf8(command.bytes).unwrap())).unwrap();
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
-        let text = self.registers.encode();
+        let text = self.encode();
         Some(Box::new(move |to: &mut dyn Write| to.write_all(text.as_bytes())))
     }
 
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
-        self.registers = Registers::decode(&io::read_to_string(from)?)?;
+        *self = Registers::decode(&io::read_to_string(from)?)?;
         Ok(())
     }
 }
@@ -72,9 +63,7 @@ fn socket(id: u16) -> String {
 /// Runs a replica until stdin ends, and then closes it.
 pub fn serve(id: u16, conf: &str, directory: &str) {
     simple_logger::init_with_level(log::Level::Info).unwrap();
-    // The two kinds of state machine take different paths through the library.
-    let machine = Machine { registers: Registers::default(), is_nonblocking: id == 2 };
-    let replica = Replica::open(&Config::load(conf).unwrap(), id, directory, machine).unwrap();
+    let replica = Replica::open(&Config::load(conf).unwrap(), id, directory, Registers::default()).unwrap();
     let replica = Arc::new(RwLock::new(Some(replica)));
     let _ = std::fs::remove_file(socket(id)); // The first run finds none.
     let listener = UnixListener::bind(socket(id)).unwrap();
@@ -91,14 +80,14 @@ pub fn serve(id: u16, conf: &str, directory: &str) {
         }
     });
     io::copy(&mut io::stdin(), &mut io::sink()).unwrap();
-    drop(replica.write().unwrap().take());
+    replica.write().unwrap().take().expect("it is open").close().unwrap();
 }
 
 /// An empty answer means that the request timed out.
-fn answer(replica: &Replica<Machine>, request: &str) -> String {
+fn answer(replica: &Replica<Registers>, request: &str) -> String {
     let result = match request {
-        "read" => replica.read(TIMEOUT, |machine| machine.registers.encode()),
-        "read_local" => replica.read_local(|machine| machine.registers.encode()),
+        "read" => replica.read(TIMEOUT, Registers::encode),
+        "read_local" => replica.read_local(Registers::encode),
         call => {
             let command = call.strip_prefix("call ").expect("a known request");
             replica.call(command.as_bytes(), TIMEOUT).map(|reply| String::from_utf8(reply).unwrap())
