@@ -79,6 +79,12 @@ def replicas_reply_what_apply_says():
     assert len(texts[0]) == before + 520 and texts[0] == texts[1]
     refuses(ZeroDivisionError, lambda: replicas[0].read(lambda machine: 1 / 0, PATIENCE))
     refuses(paxos.Ended, lambda: replicas[0].call(b"fail", PATIENCE))
+    try:
+        replicas[0].call(b"x", PATIENCE)
+        raise AssertionError("it has ended")
+    except paxos.Ended as error:
+        assert (error.outcome, error.kind) == (paxos.Outcome.NOT_SUBMITTED, paxos.FailureKind.STATE_MACHINE)
+        assert str(error.position) in str(error)
 
 
 def select_tells_that_a_value_has_come():

@@ -24,7 +24,7 @@ failed=0 ours=0 expected=0
 patience=3 # seconds that what is to end on SIGTERM has at the end, before it is killed
 deadline=0 poll=0.1 progress_at=0 grew_at=0 longest_silence=0
 
-# shellcheck source-path=SCRIPTDIR source=net.sh
+# shellcheck source=paxos-tests/lib/net.sh
 . "$suite/lib/net.sh"
 
 # --- talk -----------------------------------------------------------------------------------------------------------
