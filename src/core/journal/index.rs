@@ -8,7 +8,8 @@
 
 use alloc::vec::Vec;
 
-use super::frame::FrameHeader;
+use super::frame::{FrameHeader, begun};
+use super::segment::SegmentHeader;
 use super::{LogPosition, LogRecord, SECTOR};
 use alloc::collections::BTreeMap;
 use wire::Range;
@@ -151,21 +152,54 @@ impl LogIndex {
         self.segments.insert(segment, SegmentIndex { contents, blocks: blocks.to_vec() });
     }
 
-    /// Learns from the bytes of a segment what it holds. Skips what it cannot read.
-    pub fn read(&mut self, segment: u64, bytes: &[u8], epoch: u64) {
+    /// Learns from the bytes of a segment what it holds. Earlier segments must be indexed already.
+    /// They have decided every instance below `decided_until`, which this advances.
+    pub fn read(&mut self, segment: u64, bytes: &[u8], epoch: u64, decided_until: &mut u64) {
         self.segments.remove(&segment);
         self.begin(segment);
-        let mut at = SECTOR;
+        let place = |at: usize| LogPosition { segment, offset: at as u64 };
+        let header = SegmentHeader::read(bytes, segment).ok().flatten();
+        let mut at = header.map_or(SECTOR, |header| header.frames_at());
+        let mut indexed_until = at;
         while at < bytes.len() {
-            let frame = FrameHeader::find(&bytes[at..], epoch);
-            if let Some(header) = frame.filter(|header| header.number.get() > 0) {
-                let mut contents = Contents::default();
-                let _ = header.records(&bytes[at..], |_, record| contents.note(&record));
-                let place = LogPosition { segment, offset: at as u64 };
-                self.add(place, header.length.get().into(), &contents);
+            let Some(header) = FrameHeader::find(&bytes[at..], epoch) else {
+                at += SECTOR;
+                continue;
+            };
+            if indexed_until < at {
+                self.add_hole(place(indexed_until), *decided_until);
             }
-            at += frame.map_or(SECTOR, |header| header.length.get() as usize);
+            if header.number.get() > 0 {
+                let mut contents = Contents::default();
+                let read = header.records(&bytes[at..], |_, record| match record {
+                    LogRecord::Decided { until } => *decided_until = until.max(*decided_until),
+                    _ => contents.note(&record),
+                });
+                if read.is_err() {
+                    contents.join(&self.undecided(segment, *decided_until));
+                }
+                self.add(place(at), header.length.get().into(), &contents);
+            }
+            at += header.length.get() as usize;
+            indexed_until = at;
         }
+        if bytes.get(indexed_until..indexed_until + SECTOR).is_some_and(begun) {
+            self.add_hole(place(indexed_until), *decided_until);
+        }
+    }
+
+    /// Notes that frames are missing here. They may have replaced any batch that was undecided before
+    /// them, so a reader must not take such a batch for the decided one.
+    pub(super) fn add_hole(&mut self, place: LogPosition, decided_until: u64) {
+        self.add(place, SECTOR as u64, &self.undecided(place.segment, decided_until));
+    }
+
+    /// The instances from `first` on that this segment and the earlier ones hold so far.
+    fn undecided(&self, segment: u64, first: u64) -> Contents {
+        let mut contents = Contents::default();
+        let top = self.segments.range(..=segment).map(|(_, segment)| segment.contents.top()).max();
+        contents.proposed.join(first, top.filter(|top| *top > first).unwrap_or(0));
+        contents
     }
 
     /// The blocks of a segment.

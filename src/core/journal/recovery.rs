@@ -76,7 +76,7 @@ impl<M: Medium> Journal<M> {
             Some(end) if !report.lost() => {
                 journal.resume(end)?;
                 let read_whole = from.segment + u64::from(from.offset > 0);
-                journal.index_older(numbers.into_iter().filter(|number| *number < read_whole))?;
+                journal.index_older(&numbers, read_whole)?;
             }
             _ => journal.begin_anew(report.lost(), memory)?,
         }
@@ -88,30 +88,41 @@ impl<M: Medium> Journal<M> {
         Ok((journal, report))
     }
 
-    /// Learns what these segments hold: from the summary of the next one, or else from the segment
-    /// itself.
-    fn index_older(&mut self, numbers: impl Iterator<Item = u64>) -> io::Result<()> {
-        for number in numbers {
-            let index = &mut self.index;
-            let mut found = false;
-            if let Some(next) = read_summary(&mut self.medium, number + 1, self.owner)?
-                && next.epoch == self.epoch
-            {
-                next.records(|record| {
-                    if let LogRecord::Index { segment, blocks } = record
-                        && segment == number
-                        && blocks.iter().all(|block| block.end() <= LENGTH_MAX)
-                    {
-                        index.take(segment, blocks);
-                        found = true;
-                    }
-                });
+    /// Learns what the segments below `until` hold: from the summary of the next one, or else from the
+    /// segment itself. `numbers` are those that exist.
+    fn index_older(&mut self, numbers: &[u64], until: u64) -> io::Result<()> {
+        let mut decided_until = 0;
+        for (at, &number) in numbers.iter().enumerate().filter(|(_, number)| **number < until) {
+            if !self.index_from_summary(number, &mut decided_until)? {
+                self.index.read(number, &self.medium.read(number)?, self.epoch, &mut decided_until);
             }
-            if !found {
-                index.read(number, &self.medium.read(number)?, self.epoch);
+            let next = number + 1;
+            let is_missing = next < until && numbers.get(at + 1) != Some(&next);
+            if is_missing && !self.index_from_summary(next, &mut decided_until)? {
+                self.index.add_hole(LogPosition { segment: next, offset: 0 }, decided_until);
             }
         }
         Ok(())
+    }
+
+    /// Takes the index of a segment from the summary of the next one. Returns whether that has it.
+    fn index_from_summary(&mut self, number: u64, decided_until: &mut u64) -> io::Result<bool> {
+        let (mut found, mut decided) = (false, 0);
+        if let Some(next) = read_summary(&mut self.medium, number + 1, self.owner)?
+            && next.epoch == self.epoch
+        {
+            next.records(|record| match record {
+                LogRecord::Decided { until } => decided = until,
+                LogRecord::Index { segment, blocks }
+                    if segment == number && blocks.iter().all(|block| block.end() <= LENGTH_MAX) =>
+                {
+                    self.index.take(segment, blocks);
+                    (found, *decided_until) = (true, decided);
+                }
+                _ => {}
+            });
+        }
+        Ok(found)
     }
 
     fn resume(&mut self, end: LogEnd) -> io::Result<()> {

@@ -155,3 +155,38 @@ fn without_a_summary_the_log_is_read_from_an_earlier_one_on() {
     assert!(report.segments as usize >= segments.len() - 1, "one may not be used yet");
     assert!(report.damage.iter().all(|damage| damage.what == LogFault::Summary), "{report:?}");
 }
+
+#[test]
+fn an_outvoted_batch_is_not_read_when_its_successor_and_the_index_are_both_lost() {
+    let mut whole = MemoryDisk::new(LONG);
+    let (mut journal, _, _) = open(&mut whole, 0xe1);
+    let mut frame = Frame::with_capacity(0);
+    frame.standing(&standing());
+    accept(&mut frame, 0, 1, false, &batch(0, 50));
+    let mut successor_at = None;
+    for instance in 1..1500 {
+        journal.commit(&mut frame).expect("room");
+        frame.clear();
+        if journal.segment == 2 && successor_at.is_none() {
+            successor_at = Some(journal.at);
+            accept(&mut frame, 0, 2, false, &chosen(0));
+        }
+        accept(&mut frame, instance, 2, false, &chosen(instance));
+        frame.decided(successor_at.map_or(0, |_| instance));
+    }
+    let at = successor_at.expect("the log has many segments");
+    // The header of its frame, the header of its record, and its whole segment.
+    for (damage, has_index) in [(Some(at + 9), false), (Some(at + 70), false), (None, false), (None, true)] {
+        let mut disk = whole.clone();
+        match damage {
+            Some(offset) => disk.flip(2, offset, 1),
+            None => _ = disk.remove(2),
+        }
+        if !has_index {
+            disk.flip(3, SECTOR as u64 + 70, 4);
+        }
+        let (mut journal, _, _) = open(&mut disk, 0xe2);
+        assert_eq!(journal.missing(wire::Range::new(0, 1)), [0], "{damage:?}, {has_index}");
+        expect_all(&mut journal, 700..1400);
+    }
+}
