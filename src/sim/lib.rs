@@ -5,14 +5,14 @@
 //! in a small language ([`mod@script`]). The same seed and script give the same run, event for event.
 //!
 //! ```
-//! use paxos::sim::{run, Script, Story};
+//! use paxos_sim::{run, Script, Story};
 //!
 //! let script = Script::parse("3 acceptors; 1 proposer; 1 learner; client 1 submits 9 values; \
 //!                             expect all delivered within 1s")?;
 //! let run = run(7, &script, Story::Untold);
 //! assert_eq!(run.result, Ok(()));
 //! assert_eq!(run.world.lines(), 9);
-//! # Ok::<(), paxos::sim::Failure>(())
+//! # Ok::<(), paxos_sim::Failure>(())
 //! ```
 
 mod adversary;

@@ -141,7 +141,10 @@ impl Adversary {
             // Copies take new ways only with the next heartbeat.
             (stall, share) = (stall + 500, share + 50);
         }
-        if self.cluster.trims && mishap.script.contains('L') {
+        // A learner also falls behind while it waits for a new leader to confirm its history.
+        let may_lag =
+            mishap.script.contains('L') || mishap.script.contains('A') && mishap.script.contains('P');
+        if self.cluster.trims && may_lag {
             // A learner that is too late takes so long to give up.
             (stall, share) = (stall + 500, share + 100);
         }

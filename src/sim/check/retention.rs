@@ -82,6 +82,10 @@ impl KeptVolume {
     /// When it has trimmed instances that it held, and less than `keep` is left.
     pub fn check(&mut self, who: ProcessId, acceptor: &Acceptor, volume: u64) -> Checked {
         let (kept_from, complete) = (acceptor.store().kept_from(), acceptor.complete_until());
+        if acceptor.blind_until() > 0 {
+            self.history.clear(); // it may have stored much more than it has complete
+            return Ok(());
+        }
         // It began another log, or with the checkpoint of another acceptor.
         if self.history.back().is_some_and(|(last, _)| complete < *last || kept_from > *last) {
             self.history.clear();

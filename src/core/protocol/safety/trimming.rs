@@ -155,7 +155,7 @@ impl CheckpointIndex {
         } else if place.at > self.saved.as_of {
             self.saved = SavedReport { as_of: place.at, ..NO_REPLICAS }; // level 1 records none
         }
-        self.trim_point(volume); // makes room
+        self.trim_point(place.until, volume); // makes room
         // With `keep all` the points thin out as the log grows. A restart may bring a smaller `keep`.
         let spacing = if self.keep == u64::MAX {
             volume / 8
@@ -165,7 +165,7 @@ impl CheckpointIndex {
         if self.places.back().is_none_or(|before| volume.saturating_sub(before.volume) >= spacing) {
             let _ = self.places.push_back(TrimPoint { place, volume, at: self.now }); // replicas may need all others
         }
-        self.trim_point(volume)
+        self.trim_point(place.until, volume)
     }
 
     /// Trims nothing until a proposer has reported the saved positions in the log below this instance.
@@ -187,16 +187,18 @@ impl CheckpointIndex {
     }
 
     /// The checkpoint to which the acceptor must trim its log now. This forgets the older ones.
-    pub fn trim_point(&mut self, volume: u64) -> Option<CheckpointPlace> {
+    /// After damage to its disk, the acceptor knows of checkpoints beyond what it has `complete`.
+    pub fn trim_point(&mut self, complete: u64, volume: u64) -> Option<CheckpointPlace> {
         if self.saved.as_of < self.report_needed {
             return None;
         }
         let (keep, most, saved) = (self.keep, self.most(), self.saved);
         let needed_from = self.needed_from.min(saved.second);
-        let enough = |oldest: &TrimPoint| {
+        let is_spare = |oldest: &TrimPoint| {
             let (at, kept) = (oldest.place.at, volume.saturating_sub(oldest.volume));
             kept >= keep && (at <= needed_from || kept >= most) && at <= saved.newest
         };
+        let enough = |oldest: &TrimPoint| oldest.place.until <= complete && is_spare(oldest);
         while self.places.iter().nth(1).is_some_and(enough) {
             self.places.pop_front();
         }
@@ -246,5 +248,19 @@ impl CheckpointIndex {
             latest_first: latest.first.into(),
             latest_until: latest.until.into(),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recalled_checkpoint_is_no_trim_point_while_the_log_before_it_has_a_hole() {
+        let mut summary = Summary::default();
+        summary.checkpoints.push_back(LogCheckpoint { at: 64, first: 64, until: 65, volume: 0, trims: true });
+        let mut index = CheckpointIndex::recalled(10, &summary);
+        assert_eq!(index.trim_point(43, 100), None);
+        assert_eq!(index.trim_point(65, 100).map(|place| place.at), Some(64));
     }
 }

@@ -46,7 +46,7 @@ impl AcceptorState {
     }
 
     fn trim_now(&mut self, out: &mut Outbox) {
-        if let Some(oldest) = self.checkpoints.trim_point(self.volume()) {
+        if let Some(oldest) = self.checkpoints.trim_point(self.complete, self.volume()) {
             self.trim(oldest.at);
         }
         if let Some(journal) = out.journal().filter(|_| self.store.kept_from() > self.written_kept_from) {
