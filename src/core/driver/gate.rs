@@ -48,7 +48,7 @@ impl Gate {
     }
 
     /// Checks a packet, and decrypts it in place.
-    #[inline]
+    #[inline(always)] // a call would copy the address and the parsed packet
     pub fn admit<'a>(
         &mut self,
         now: Nanos,

@@ -191,6 +191,7 @@ impl Roster {
     }
 
     /// Where the sender of a packet is that came from this address: perhaps somebody else has passed it on.
+    #[inline(always)] // most packets take the first return
     pub fn origin(&self, from: SocketAddr, bytes: &[u8]) -> SocketAddr {
         if self.next.is_none() || !is_proposal(bytes) {
             return from;
