@@ -174,6 +174,14 @@ impl CheckpointWriter {
         ballot == self.ballot && self.next < self.pieces()
     }
 
+    /// Whether the log, which has reached `instance`, outruns this checkpoint. It should be complete
+    /// when the next one may begin.
+    pub fn is_late(&self, instance: u64) -> bool {
+        let spacing = (self.earliest - self.at) / self.pieces().max(1) as u64;
+        self.next < self.pieces()
+            && instance > self.at + self.next as u64 * spacing.max(CHECKPOINT_SPACING_MIN)
+    }
+
     fn pieces(&self) -> usize {
         self.bytes.len().div_ceil(self.room)
     }
@@ -234,3 +242,26 @@ impl CheckpointReader {
 /// What was read is no checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NoCheckpoint;
+
+#[cfg(test)]
+mod tests {
+    use super::super::sessions::Session;
+    use super::*;
+
+    #[test]
+    fn a_long_checkpoint_keeps_pace_with_the_log_and_the_next_one_follows_within_keep() {
+        let mut state = LogState::new(16_384);
+        state.sessions.resume(1, Session { incarnation: 1, partial: 1_000_000, ..Session::default() });
+        state.unfinished.of(1).resize(1_000_000, b'x');
+        let mut writer = CheckpointWriter::new(PIECE_OVERHEAD + 1000);
+        writer.keep = 8_000_000;
+        writer.begin(Ballot::ZERO, 0, &state);
+        for instance in (0..=8000).step_by(100) {
+            while writer.is_late(instance) {
+                writer.piece(0);
+            }
+            assert!(writer.writes(Ballot::ZERO) || instance > 6000, "clients get most instances");
+        }
+        assert!(!writer.writes(Ballot::ZERO) && writer.may_begin(8000));
+    }
+}

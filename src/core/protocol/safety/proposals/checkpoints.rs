@@ -62,13 +62,19 @@ impl Proposals {
         }
     }
 
-    /// Proposes the next piece of the checkpoint that is being written, if there is one. One in a
-    /// turn leaves room for what clients submit. No learner needs an instance below `needed_from`.
+    /// Continues the checkpoint that is being written, if there is one. One piece in a turn leaves room
+    /// for what clients submit, but a long checkpoint must keep pace with them, or nothing is trimmed.
+    /// No learner needs an instance below `needed_from`.
     pub fn write_checkpoint(&mut self, needed_from: u64) {
+        while self.write_piece(needed_from) && self.writer.is_late(self.proposed_until) {}
+    }
+
+    /// Proposes the next piece. Returns `false` if none is left, or if there is no room for it.
+    fn write_piece(&mut self, needed_from: u64) -> bool {
         let ballot = self.ballot();
         let full = self.proposed_until - self.window.frontier() >= self.pipeline / 2;
         if !self.writer.writes(ballot) || !self.takes_new() || full {
-            return;
+            return false;
         }
         self.close_batch();
         let (headers, bytes) = self.writer.piece(needed_from);
@@ -77,5 +83,6 @@ impl Proposals {
         assert!(fits, "a piece fits an empty batch");
         self.open = true;
         self.close_batch();
+        true
     }
 }
