@@ -16,17 +16,16 @@ impl Adversary {
     /// Replaces one old process, or raises the level when none is left.
     pub(super) fn upgrade(&mut self, world: &World) {
         self.say(format!("programs have level {}", level::HIGHEST));
-        let old = world.outdated().find(|old| old.role != Role::Client);
-        // A learner must ask for the level, and those that came too late have ended.
-        let asker = (!world.is_running(Role::Learner, Some(1))).then_some((Role::Learner, 1));
-        if let Some((role, id)) = old.map(|old| (old.role, old.id.unwrap_or_default())).or(asker) {
-            self.say("learners begin as usual");
-            self.say(format!("restart {role} {id}"));
+        if let Some(old) = world.outdated().find(|old| old.role != Role::Client) {
+            self.say(format!("restart {} {}", old.role, old.id.unwrap_or_default()));
             self.all_remember();
             self.say("expect all delivered within 120s");
             return self.episodes.push(Episode::Upgrade);
         }
         self.cluster.is_mixed = false;
+        if !world.is_running(Role::Learner, None) {
+            return; // all came too late for the trimmed log, so nobody can ask for the level
+        }
         self.say("learners raise the level");
         self.next_client("20 values at 100/s");
         if self.chance.percent(50) {

@@ -42,7 +42,7 @@ body! {
         pub ballot: BallotField,
         /// How far the sender has read, and what room it has.
         pub room: Room,
-        /// Every instance below was delivered.
+        /// Every instance below was delivered, and in a replica also saved.
         pub delivered_until: U64,
     }
 }
