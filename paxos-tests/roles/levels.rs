@@ -108,3 +108,11 @@ fn abandoned_values_expire_only_when_they_are_many() {
         assert_eq!(world.ended().iter().any(|ended| ended.stop == Stop::Ended), expired, "{clients} clients");
     }
 }
+
+#[test]
+fn a_replica_that_hears_no_acceptor_learns_from_the_leader_that_clients_wait() {
+    run(&format!(
+        "{}; learner 2 hears no pressure; learners save on demand; start learner 2; expect clients done within 10s",
+        held("3 acceptors")
+    ));
+}

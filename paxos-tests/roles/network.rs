@@ -71,3 +71,11 @@ fn without_multicast_one_of_two_processes_with_one_id_ends() {
         ));
     }
 }
+
+#[test]
+fn a_leader_bypasses_a_chain_of_relays_that_breaks_after_the_majority() {
+    crate::run(
+        "there is no multicast; leaders propose 256 instances ahead; 3 acceptors; 2 proposers; 2 learners; pass 8s; \
+         acceptor 3 hears no acceptors; client 1 submits 1000 values of 1200 bytes; expect all delivered within 300ms",
+    );
+}

@@ -352,7 +352,10 @@ impl Process for Learner {
                 let end = RangeRecord::all(ranges).last().map_or(0, |range| range.until);
                 self.catch_up.overheard(now, body.have_until.get(), end);
             }
-            Body::Pressure(body) => self.controls.hears(self.log_id(), body),
+            Body::Pressure(body) => self.controls.hears(self.log_id(), body.wanted.get()),
+            Body::Retention(body) if body.holds_clients == 1 => {
+                self.controls.hears(self.log_id(), body.newest.get().saturating_add(1));
+            }
             Body::Checkpoint(body) => {
                 let next = self.delivered_until();
                 if body.kept_from.get() > next {

@@ -68,6 +68,8 @@ const FLOW: usize = 6;
 const NEARLY: u64 = 256;
 /// A proposer says no more often than this that it has fallen behind, or caught up.
 const READY_INTERVAL: Nanos = 50 * MS;
+/// Flow control has stalled when it has held the leader back for this long.
+const STALL: Nanos = 100 * MS;
 
 pub struct Proposer {
     setup: Setup,
@@ -413,6 +415,9 @@ impl Process for Proposer {
             LOOK => {
                 self.judge_others(now, out);
                 self.judge_self(now, out);
+                if self.leads() && self.proposals.holds_clients {
+                    self.tell_retention(Role::Learner, out); // replicas may not hear the acceptors
+                }
                 out.arm(LOOK, now + self.election.period());
             }
             RETRANSMIT => match self.stage() {
@@ -424,6 +429,9 @@ impl Process for Proposer {
             FLOW => {
                 self.leader.blocked = false;
                 if self.stage() == Stage::Leading {
+                    // Counted as a repeat, a long stall makes the leader bypass a broken chain of relays.
+                    let last = self.leader.sendings.get(self.leader.sent_until.saturating_sub(1));
+                    out.repeats += u64::from(now.saturating_sub(last.at) >= STALL);
                     self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
                 }
             }

@@ -5,7 +5,7 @@ use super::safety::succession::LogPhase;
 use super::safety::value_list::Position;
 use super::{Nanos, Outbox, To};
 use crate::limits::MS;
-use wire::{Control, Pressure, Request, Role};
+use wire::{Control, Request, Role};
 
 /// How often a learner repeats a request.
 const REPEAT: Nanos = 50 * MS;
@@ -27,9 +27,10 @@ impl Requests {
         Requests { id, saved, command: None, wanted: (0, 0), next_at: 0 }
     }
 
-    pub fn hears(&mut self, log_id: u32, pressure: &Pressure) {
+    /// The cluster wants replicas to save up to this instance.
+    pub fn hears(&mut self, log_id: u32, wanted: u64) {
         let before = if self.wanted.0 == log_id { self.wanted.1 } else { 0 };
-        self.wanted = (log_id, before.max(pressure.wanted.get()));
+        self.wanted = (log_id, before.max(wanted));
     }
 
     /// The first instance of this log that the replica needs after a restart.

@@ -175,10 +175,11 @@ impl CheckpointWriter {
     }
 
     /// Whether the log, which has reached `instance`, outruns this checkpoint. It should be complete
-    /// when the next one may begin.
+    /// when the next one may begin. A short one is complete after a few turns anyway.
     pub fn is_late(&self, instance: u64) -> bool {
         let spacing = (self.earliest - self.at) / self.pieces().max(1) as u64;
-        self.next < self.pieces()
+        self.pieces() as u64 > CHECKPOINT_SPACING
+            && self.next < self.pieces()
             && instance > self.at + self.next as u64 * spacing.max(CHECKPOINT_SPACING_MIN)
     }
 
