@@ -297,13 +297,19 @@ impl Judge {
     fn marks(&mut self, at: usize, place: Place, packet: &Packet) {
         let (sequence, id) = (packet.header.sequence(), packet.header.log.get());
         let start = &mut self.starts[at];
-        let (what, value) = match packet.body {
-            Body::Phase2a(body, _) => ("decided<", body.decided_until.get()),
-            Body::Watermark(body) => ("decided<", body.decided_until.get()),
-            Body::Heartbeat(body) => ("decided<", body.decided_until.get()),
-            Body::Phase2b(body, ..) => ("complete<", body.complete_until.get()),
-            Body::Phase1b(body, ..) => ("complete<", body.complete_until.get()),
-            // The report of a learner may fall to the position that its replica has saved.
+        let (what, value) = match (packet.body, packet.sender.role) {
+            (Body::Phase2a(body, _), _) => ("decided<", body.decided_until.get()),
+            (Body::Watermark(body), _) => ("decided<", body.decided_until.get()),
+            (Body::Heartbeat(body), _) => ("decided<", body.decided_until.get()),
+            (Body::Phase2b(body, ..), _) => ("complete<", body.complete_until.get()),
+            (Body::Phase1b(body, ..), _) => ("complete<", body.complete_until.get()),
+            (Body::Hello(hello, _), _) => {
+                start.may_report_saves |= hello.level() >= Some(crate::level::CONTROLS);
+                return;
+            }
+            (Body::Report(body), Role::Learner) if !start.may_report_saves => {
+                ("delivered<", body.delivered_until.get())
+            }
             _ => return,
         };
         if id == 0 {

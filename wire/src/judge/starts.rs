@@ -109,6 +109,8 @@ pub struct Start {
     pub told: Option<Said<heapless::Vec<u64, LIVES_MAX>>>,
     /// Of a proposer or learner, by log: what it knows decided. Of an acceptor: what it holds complete.
     pub mark: (u32, Rising<u64>),
+    /// Its release reports a replica's saved position, which can be less than it has delivered.
+    pub may_report_saves: bool,
     /// Of an acceptor, by life and ballot: the watermark that it heard.
     pub heard: ((u64, Ballot), Rising<u64>),
     /// Of an acceptor, by log and life: from where on it keeps the log.
@@ -142,6 +144,7 @@ impl Start {
             life: Rising::default(),
             told: None,
             mark: (0, Rising::default()),
+            may_report_saves: false,
             heard: ((0, Ballot::ZERO), Rising::default()),
             kept: ((0, 0), Rising::default()),
         }
