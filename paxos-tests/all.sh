@@ -267,7 +267,7 @@ elif [[ ! -x $paxos ]]; then
 else
     beside "chaos.sh 60 1" 300 "$suite/chaos.sh" 60 1
     beside "paxos sim --seeds 160" 600 "$paxos" -qq sim --from 48 --seeds 160
-    beside "chaos.sh 20 2, unicast" 300 env DATA=0 CONF="$suite/unicast.conf" "$suite/chaos.sh" 20 2
+    beside "chaos.sh 20 2, unicast" 300 env DATA=0 CONF="$suite/conf/unicast.conf" "$suite/chaos.sh" 20 2
     behind "run_bindings.sh" 900 env -u RUSTC_WORKSPACE_WRAPPER TIME_LIMIT=200 "$suite/run_bindings.sh" "$scripts"
     declared ci
     scenario run_addresses.sh
@@ -321,7 +321,7 @@ if [[ $long ]]; then
     beside "run_package.sh" 900 "$suite/run_package.sh"
     beside "run_survivors.sh 1000" 900 "$suite/run_survivors.sh" "$scripts" 1000
     beside "chaos.sh 600" 900 "$suite/chaos.sh" 600
-    beside "chaos.sh 300, IPv6 unicast" 600 env CONF="$suite/unicast6.conf" "$suite/chaos.sh" 300
+    beside "chaos.sh 300, IPv6 unicast" 600 env CONF="$suite/conf/unicast6.conf" "$suite/chaos.sh" 300
     beside "chaos.sh 300, DATA=0" 600 env DATA=0 "$suite/chaos.sh" 300
     alone "build the earlier releases" 1800 "$suite/compat/run.sh" build
     previous=${PAXOS_RELEASES:-$root/target/releases}/$(awk 'END { print $2 }' "$suite/compat/releases.txt")/target/release/paxos

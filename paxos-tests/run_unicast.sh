@@ -10,7 +10,7 @@ set -euo pipefail
 usage='run_unicast.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 required=1
-CONF=${CONF:-$suite/unicast.conf}
+CONF=${CONF:-$suite/conf/unicast.conf}
 begin "$@" 1000
 
 command -v "$tables" >/dev/null || skip "$tables is missing"

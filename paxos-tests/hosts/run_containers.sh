@@ -4,8 +4,8 @@
 # after a rolling update in which every acceptor loses its volume, and the learner is killed.
 # ci: scenario 1000
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib/run.sh
-. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=../lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
 usage='run_containers.sh DIR N, where DIR holds the role scripts and N is the number of values'
 manifest=$suite/../docs/containers/kubernetes.yaml
 setting() { grep -m 1 -oP "$1: \K\d+" "$manifest"; }

@@ -2,4 +2,4 @@
 # check_docs.sh: checks the manual's links, its commands and options, and its picture of the crates.
 # ci: plain
 set -euo pipefail
-exec python3 -B -m unittest discover "$(dirname "$(readlink -f "$0")")/docs"
+exec python3 -B -m unittest discover "$(dirname "$(readlink -f "$0")")"

@@ -4,9 +4,9 @@
 # ci: scenario 9
 # long: scenario 120 2
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib/run.sh
-. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
-# shellcheck source-path=SCRIPTDIR source=lib/service.sh
+# shellcheck source-path=SCRIPTDIR source=../lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=../lib/service.sh
 . "$suite/lib/service.sh"
 usage='run_linearizable.sh DIR FAULTS [SEED], where DIR holds the role scripts'
 begin "$@"

@@ -3,8 +3,8 @@
 # It leaves out all.sh, which calls this script, and `cargo install`. `cargo run` starts the example that is already built.
 # ci: scenario
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib/run.sh
-. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=../lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
 usage='run_readme.sh DIR, where DIR holds the role scripts'
 root=$(dirname "$suite")
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} && ! -x $root/target/debug/examples/readme ]]; then

@@ -6,9 +6,9 @@
 # ci: scenario 2 8
 # long: scenario 200
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib/run.sh
-. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
-# shellcheck source-path=SCRIPTDIR source=lib/service.sh
+# shellcheck source-path=SCRIPTDIR source=../lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=../lib/service.sh
 . "$suite/lib/service.sh"
 usage='run_life_cycle.sh DIR COUNT [SEED], where DIR holds the role scripts'
 begin "$@"

@@ -5,8 +5,8 @@
 # long: scenario 100
 # long: scenario 1024
 set -euo pipefail
-# shellcheck source-path=SCRIPTDIR source=lib/run.sh
-. "$(dirname "$(readlink -f "$0")")/lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=../lib/run.sh
+. "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
 usage='run_backup_size.sh DIR MIB, where DIR holds the role scripts'
 ballast=${BALLAST_BIN:-$suite/../target/debug/examples/ballast}
 [[ -x $ballast ]] || (cd "$suite/.." && cargo build --profile test --example ballast)
