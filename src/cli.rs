@@ -9,6 +9,7 @@ mod client;
 mod control;
 mod doctor;
 mod error;
+mod init;
 mod keygen;
 mod learner;
 mod log_reader;
@@ -65,6 +66,11 @@ enum PaxosCommand {
     Learner(learner::LearnerArgs),
     /// Submit every line of stdin as a value, and exit when all are decided
     Client(client::ClientArgs),
+    /// Write paxos.conf and paxos.key for a new cluster with a node on each host
+    ///
+    /// The cluster uses unicast, keeps its data on disk, and fails over within a second. No file is
+    /// ever overwritten.
+    Init(init::InitArgs),
     /// Check a configuration, and print it with all defaults
     ///
     /// The exit status is 78 if the file is wrong. It is 1 if a process could not start with it on
@@ -181,6 +187,7 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Ready(args) => ready::run(args),
         PaxosCommand::Exporter(args) => watch::exporter(args),
         PaxosCommand::Top { conf } => watch::top(conf),
+        PaxosCommand::Init(args) => init::run(args),
         PaxosCommand::Keygen(args) => keygen::run(args),
         PaxosCommand::Check { conf } => check::run(conf),
         PaxosCommand::Backup(args) => backup::run(args),

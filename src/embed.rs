@@ -22,6 +22,7 @@
 //! ```
 
 mod client;
+mod config;
 mod directory;
 mod error;
 mod learner;
@@ -33,34 +34,13 @@ mod transfer;
 
 pub use crate::protocol::safety::value_list::{NoPosition, Position};
 pub use client::{Client, Ticket};
+pub use config::{Config, ConfigBuilder};
 pub use error::{CallError, Error, Failure, FailureKind};
 pub use learner::{Learner, Value};
 pub use replica::{Replica, Snapshot, StateMachine};
 
-use crate::conf::Conf;
-use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
-
-/// The configuration that all processes of a cluster share: `paxos.conf`.
-#[derive(Clone, Debug)]
-pub struct Config(Conf);
-
-impl Config {
-    #[cfg(feature = "cli")]
-    pub(crate) fn of(conf: Conf) -> Config {
-        Config(conf)
-    }
-
-    /// Reads a file.
-    ///
-    /// # Errors
-    /// [`Error::Configuration`] with a line for each problem.
-    pub fn load(path: impl AsRef<Path>) -> Result<Config, Error> {
-        let conf = Conf::load(path.as_ref());
-        conf.map(Config).map_err(|problems| Error::Configuration(problems.to_string()))
-    }
-}
 
 /// Starts a thread. Its name begins with that of this crate.
 fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, Failure> {

@@ -10,8 +10,8 @@
 pub mod embed;
 
 pub use embed::{
-    CallError, Client, Config, Error, Failure, FailureKind, Learner, NoPosition, Position, Replica, Snapshot,
-    StateMachine, Ticket, Value,
+    CallError, Client, Config, ConfigBuilder, Error, Failure, FailureKind, Learner, NoPosition, Position,
+    Replica, Snapshot, StateMachine, Ticket, Value,
 };
 
 // The rest serves the command line, the tests and the benchmarks.

@@ -18,7 +18,7 @@ fn main() {
         ["linearizable", seed, faults, ref hosts @ ..] => {
             linearizable::run(number(seed), number(faults), hosts)
         }
-        _ => panic!("run run_linearizable.sh or run_life_cycle.sh in paxos-tests/service")
+        _ => panic!("run run_linearizable.sh or run_life_cycle.sh in paxos-tests/service"),
     }
 }
 
