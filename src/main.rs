@@ -1,7 +1,7 @@
-//! `paxos`: see [`paxos::cli`].
+//! `paxos`: see [`paxos_broadcast::cli`].
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    paxos::cli::main()
+    paxos_broadcast::cli::main()
 }

@@ -49,7 +49,7 @@ pub mod syntax;
 pub mod tool;
 
 /// The page of all packets, made from their declarations.
-#[cfg_attr(doc, doc = "", doc = include_str!("../../docs/reference/packets.md"))]
+#[cfg_attr(doc, doc = "", doc = include_str!("packets.md"))]
 pub mod packets {}
 
 pub use ballot::{Ballot, BallotField};

@@ -1,10 +1,10 @@
-//! The program `wire`: see [`wire::tool`].
+//! The program `wire`: see [`paxos_wire::tool`].
 
 use std::io::{self, Write};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    wire::tool::cli::run().unwrap_or_else(|error| {
+    paxos_wire::tool::cli::run().unwrap_or_else(|error| {
         // Unlike `eprintln`, this does not panic when standard error is closed.
         let _ = writeln!(io::stderr(), "wire: {error}");
         ExitCode::FAILURE

@@ -313,14 +313,14 @@ fn every_kind_keeps_its_bytes_and_its_words() {
             writeln!(now, "    {hex}").unwrap();
         }
     }
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/packet/golden.txt");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/packet/golden.txt");
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(path, &now).unwrap();
     }
     let golden = std::fs::read_to_string(path).unwrap_or_default();
     assert_eq!(
         now, golden,
-        "the wire format changed: raise VERSION, then UPDATE_GOLDEN=1 cargo test -p wire"
+        "the wire format changed: raise VERSION, then UPDATE_GOLDEN=1 cargo test -p paxos-wire"
     );
     for kind in Kind::ALL {
         assert!(

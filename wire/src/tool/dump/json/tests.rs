@@ -136,7 +136,7 @@ fn a_trace_tells_the_process_and_of_each_datagram_once_what_was_said() {
 /// first.
 fn documented() -> BTreeMap<String, BTreeSet<String>> {
     let docs =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/wire-json.md"))
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/wire-json.md"))
             .expect("the docs");
     let rows = docs.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
     let words = |text: &str| text.split('`').skip(1).step_by(2).map(str::to_owned).collect::<BTreeSet<_>>();

@@ -1,0 +1,7 @@
+//! `paxos`: see [`paxos::cli`].
+
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    paxos::cli::main()
+}
