@@ -156,9 +156,18 @@ enum PaxosCommand {
 }
 
 pub fn main() -> ExitCode {
-    let cli = CommandLine::parse();
-    Logger::install(log_level(&cli));
-    run(&cli).unwrap_or_else(|error| {
+    execute(&CommandLine::parse())
+}
+
+/// Like [`main`], inside another executable such as Python. `program` starts more such processes.
+pub fn main_of(program: PathBuf, arguments: Vec<std::ffi::OsString>) -> ExitCode {
+    crate::bench::child::PROGRAM.get_or_init(|| program);
+    execute(&CommandLine::parse_from(std::iter::once("paxos".into()).chain(arguments)))
+}
+
+fn execute(cli: &CommandLine) -> ExitCode {
+    Logger::install(log_level(cli));
+    run(cli).unwrap_or_else(|error| {
         complain(&error.sentence);
         error.status.into()
     })

@@ -9,15 +9,19 @@ use std::io;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::PathBuf;
 use std::process::{Child, Command};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 const CHECK_PERIOD: Duration = Duration::from_millis(2);
 /// Longest time for a child to end.
 const PATIENCE: Duration = Duration::from_secs(20);
 
+/// This program, if it is not the executable of the process.
+pub static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
+
 /// A command that runs this program.
 pub fn command() -> Result<Command, String> {
-    let program = std::env::current_exe();
+    let program = PROGRAM.get().cloned().map_or_else(std::env::current_exe, Ok);
     program.map(Command::new).map_err(|error| format!("cannot find this program: {error}"))
 }
 
