@@ -73,6 +73,30 @@ fn a_position_below_the_trim_point_serves_if_no_value_lies_in_between() {
 }
 
 #[test]
+fn a_learner_that_trimming_overtakes_goes_on_if_it_misses_no_value() {
+    let (mut state, batches) = (LogState::new(4), [value(1), value(2), Vec::new(), Vec::new()]);
+    batches.iter().for_each(|batch| state.instance(Batch::parse(batch).unwrap(), 0, |_, _| {}));
+    let mut writer = CheckpointWriter::new(1000);
+    writer.begin(FIRST, 4, &state);
+    let (headers, bytes) = writer.piece(0);
+    let piece = [&headers[..], bytes].concat();
+    let kept: Checkpoint = zerocopy::transmute!([4, 4, 5, 4, 4, 5].map(u64::to_be_bytes));
+    for (from, reached, printed, stop) in [
+        (2, 3, &b"3\n"[..], None),
+        (0, 2, b"1\n2\n3\n", None),
+        (0, 1, b"1\n", Some(Stop::Trimmed { next: 1, kept_from: 4 })),
+    ] {
+        let mut learner = learner(Position { log_id: LOG, instance: from, index: 0 });
+        (0..reached).for_each(|at| _ = decide(&mut learner, at as u64, FIRST, &batches[at]));
+        (1..=3).for_each(|id| learner.hears(acceptor(id), 0, &kept, &[]));
+        decide(&mut learner, 4, FIRST, &piece);
+        learner.hears(acceptor(1), 0, &kept, &[]);
+        assert_eq!(decide(&mut learner, 5, FIRST, &value(3)), printed);
+        assert_eq!(learner.out.stopping(), stop);
+    }
+}
+
+#[test]
 fn only_fresh_words_of_a_majority_put_a_position_into_the_future() {
     let position = Position { log_id: LOG, instance: 10, index: 1 };
     let mut learner = learner(position);

@@ -44,8 +44,8 @@ pub struct LearnedLog {
     reader: Option<CheckpointReader>,
     /// By acceptor: it keeps nothing below this instance.
     kept_from: [u64; ACCEPTORS_MAX],
-    /// A value that must be delivered lies before the checkpoints from this instance on.
-    too_late_from: u64,
+    /// The last checkpoint that would have skipped a value: its instance, and the end of its values.
+    too_late: Option<(u64, Position)>,
     start: Start,
     continuity: ContinuityCheck,
     /// For a backup: the instances that were delivered and not taken yet.
@@ -77,7 +77,7 @@ impl LearnedLog {
             pieces_until: 0,
             reader: None,
             kept_from: [0; ACCEPTORS_MAX],
-            too_late_from: u64::MAX,
+            too_late: None,
             start: Start { position: from, ..Start::default() },
             continuity: ContinuityCheck::default(),
             copied: None,
@@ -158,7 +158,7 @@ impl LearnedLog {
         if admission == PacketAdmission::Restart {
             self.rewind();
             self.window.clear(&self.acceptors);
-            (self.too_late_from, self.oldest, self.kept_from) = (u64::MAX, None, [0; ACCEPTORS_MAX]);
+            (self.too_late, self.oldest, self.kept_from) = (None, None, [0; ACCEPTORS_MAX]);
             self.told.fill(false);
         }
         admission
@@ -261,12 +261,10 @@ impl LearnedLog {
             >= self.acceptors.majority()
     }
 
-    /// Whether a checkpoint after the start position is worth reading. It serves if no value lies
-    /// in between, as after a long run of reads.
+    /// Whether a checkpoint beyond the next instance is worth reading. It serves if no value lies in
+    /// between, as after a long run of reads. A replica's saved position relies on that.
     fn may_try(&self, at: u64) -> bool {
-        at < self.too_late_from
-            && (self.is_searching()
-                || self.from.is_some_and(|from| self.delivered_until() <= from.max(self.begins)))
+        self.from.is_some() && self.too_late.is_none_or(|(from, end)| at < from || self.sessions().end >= end)
     }
 
     /// Whether the next instance is one that is to be printed, and not one that only leads there.
@@ -296,10 +294,12 @@ impl LearnedLog {
             let (mut next, CheckpointPlace { at, until, .. }) = (self.digest.until(), reader.place);
             match reader.instance(instance, batch) {
                 Ok(None) => return true,
-                Ok(Some(state)) if self.would_skip(&state) => self.too_late_from = at,
+                Ok(Some(state)) if self.would_skip(&state) => self.too_late = Some((at, state.sessions.end)),
                 Ok(Some(state)) => {
                     next = at;
-                    (self.begins, self.skipped_end, self.pieces_until) = (at, state.sessions.end, until);
+                    if !self.has_delivered_value() {
+                        (self.begins, self.skipped_end, self.pieces_until) = (at, state.sessions.end, until);
+                    }
                     self.digest = state.digest.clone();
                     self.deliver.resume(state);
                 }

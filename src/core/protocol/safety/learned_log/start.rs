@@ -141,7 +141,15 @@ impl LearnedLog {
     /// Whether going on from this checkpoint would skip a value that must be delivered.
     pub(super) fn would_skip(&self, checkpoint: &LogState) -> bool {
         let extent = Extent { trimmed_end: checkpoint.sessions.end, ..Extent::unbounded(self.log_id()) };
+        if self.has_delivered_value() {
+            return checkpoint.sessions.end != self.sessions().end;
+        }
         self.from.is_some() && place(self.deliver.from, &checkpoint.sessions, extent) == Place::Trimmed
+    }
+
+    /// Whether a learner with a start position has passed a value after it.
+    pub(super) fn has_delivered_value(&self) -> bool {
+        self.from.is_some() && self.sessions().end.offset() > self.deliver.from.offset()
     }
 
     /// Forgets what the search has read.
