@@ -35,6 +35,20 @@ fn the_level_rises_only_when_no_older_process_is_heard() {
 }
 
 #[test]
+fn the_level_rises_although_the_heartbeats_of_the_acceptors_overflow_the_leader() {
+    let restarts =
+        |role: &str, count| (1..=count).map(|id| format!("restart {role} {id}; ")).collect::<String>();
+    sweep(4, |_| {
+        format!(
+            "there is no multicast; programs have level 1; proposers have 3 KiB; 5 durable acceptors; 1 proposer; \
+             1 learner; {USED}; programs have level 2; restart learner 1; {}pass 1s; restart proposer 1; pass 6s; \
+             learner 1 raises the level; expect level 2 within 5s",
+            restarts("acceptor", 5)
+        )
+    });
+}
+
+#[test]
 fn older_processes_that_come_after_the_raise_do_not_stop_the_cluster() {
     // Together they cause elections: the old proposer sees that nobody serves the old learner.
     for (old, campaigns) in

@@ -29,7 +29,7 @@ use history::History;
 use promise_budget::PromiseBudget;
 use vote_timing::VoteTiming;
 use wire::status::state;
-use wire::{Ballot, Body, CatchUp, Packet, ProcessStatus, Range, Role, flags};
+use wire::{Ballot, Body, CatchUp, Packet, ProcessStatus, Range, Role, flags, level};
 use zerocopy::IntoBytes;
 
 const HEARTBEAT: usize = 0;
@@ -357,9 +357,14 @@ impl Process for Acceptor {
             }
             Body::Retention(body) => self.state.hears_retention(body, out),
             Body::Checkpoint(body) => self.state.hears_checkpoint(body),
-            Body::Hello(..) if packet.has(flags::ASK) => match packet.sender.role {
+            Body::Hello(hello, ..) if packet.has(flags::ASK) => match packet.sender.role {
                 Role::Acceptor => self.announce_due = true,
-                _ => self.vote_timing.due = true,
+                role => {
+                    self.vote_timing.due = true;
+                    if role == Role::Proposer && hello.level() > Some(level::BASE) {
+                        self.identity.answer(from, out); // only a greeting names the protocol level
+                    }
+                }
             },
             _ => {}
         }

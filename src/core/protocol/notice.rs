@@ -109,6 +109,8 @@ pub enum Notice {
     Moved { log_id: u32 },
     /// A learner has started in a log that continues this one, whose values it does not deliver.
     EarlierValues { log_id: u32 },
+    /// The acceptors have replaced a log that had moved to another cluster by an empty one.
+    MoveForgotten,
 }
 
 /// How an acceptor became a member.
@@ -142,6 +144,7 @@ impl Notice {
             | Notice::Unreadable { .. }
             | Notice::SessionEnded { .. }
             | Notice::AwaitsSave
+            | Notice::MoveForgotten
             | Notice::EarlierValues { .. }
             | Notice::StillBlank { .. } => true,
             // The others remember what its disk does not. The disk may not be mounted.
@@ -353,6 +356,10 @@ impl fmt::Display for Notice {
             Notice::EarlierValues { log_id } => write!(
                 f,
                 "the order has migrated here: its earlier values are only in the old cluster, in log {log_id:08x}"
+            ),
+            Notice::MoveForgotten => f.write_str(
+                "the acceptors have forgotten the move to another cluster: still sending clients there. Stop this \
+                 cluster, or restart all its proposers to begin a separate order",
             ),
             Notice::Moved { log_id } => write!(f, "the acceptors follow log {log_id:08x}: following it too"),
             Notice::SessionExpired { client } => {

@@ -7,6 +7,7 @@
 //! - [`candidate`]: runs phase 1.
 //! - [`leader`]: takes values through phase 2. `resend` and `repair` send again what others miss.
 //! - [`controls`], [`levels`], [`retention`]: raise the level, and record what replicas have saved.
+//! - [`forwarding`]: sends clients on after a migration.
 //! - [`fitness`]: judges whether this proposer had better leave the lead to another one. `heartbeat` tells it.
 //!
 //! A proposer always has the state of all these files. Its [`Stage`] tells what it is at present.
@@ -17,6 +18,7 @@ mod candidate;
 mod controls;
 mod fitness;
 mod follower;
+mod forwarding;
 mod heartbeat;
 mod leader;
 mod levels;
@@ -35,7 +37,7 @@ use super::safety::log_follower::{LogFollower, PacketAdmission};
 use super::safety::proposals::Proposals;
 use super::safety::quorum::Acceptors;
 use super::safety::ranges::records;
-use super::safety::sessions::EntryVerdict;
+use super::safety::sessions::{EntryVerdict, Sessions};
 use super::safety::succession::LogPhase;
 use super::{Nanos, Process, Setup};
 use crate::limits::{MS, READ_DELAY};
@@ -86,6 +88,8 @@ pub struct Proposer {
     leader: Leader,
     levels: PeerLevels,
     pressures: Pressures,
+    /// The end of a former log that has moved to another cluster.
+    moved: Option<Sessions>,
     /// Whether this proposer last told the others that it knows all that is decided, and when.
     told_ready: (bool, Nanos),
     /// The free space and the drops of its receive buffers.
@@ -115,6 +119,7 @@ impl Proposer {
             leader: Leader::new(&setup, &acceptors),
             levels: PeerLevels::default(),
             pressures: Pressures::default(),
+            moved: None,
             told_ready: (true, 0),
             space: 0,
             drops: 0,
@@ -179,9 +184,9 @@ impl Proposer {
             PacketAdmission::Refused => false,
             PacketAdmission::Restart => {
                 let proposals = self.proposals.in_another_log(&self.setup);
-                let (space, drops) = (self.space, self.drops);
+                let (space, drops, moved) = (self.space, self.drops, self.take_moved_log(out));
                 *self = Proposer::with(self.log.clone(), proposals, self.setup.clone());
-                (self.fitness.progress, self.candidate.starts_at) = (now, now);
+                (self.fitness.progress, self.candidate.starts_at, self.moved) = (now, now, moved);
                 self.election.start(now);
                 self.receive_space(space, drops);
                 true
@@ -399,6 +404,7 @@ impl Process for Proposer {
                 self.heartbeat(To::Group(Role::Proposer), 0, out);
                 if self.leads() {
                     self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
+                    self.ask_for_levels(now, out);
                     if !self.tell_successor(To::Group(Role::Client), MIGRATION, out) {
                         self.announce(now, To::Group(Role::Client), flags::LEADING, out);
                     }

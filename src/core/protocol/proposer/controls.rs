@@ -1,9 +1,9 @@
 //! When a leader proposes control entries: on request, in a new log, and for abandoned values.
 
-use super::super::outbox::Outbox;
+use super::super::outbox::{Outbox, To};
 use super::{Nanos, Proposer};
 use crate::limits::{ABANDONED_AFTER, ABANDONED_KEPT, REPLICAS};
-use wire::{Control, MIGRATION, ProcessId, Role, level};
+use wire::{Control, Hello, MIGRATION, ProcessId, Role, flags, level};
 
 /// A leader proposes one control entry at a time, so that it can tell a repeated request from a new one.
 #[derive(Default)]
@@ -20,6 +20,20 @@ impl Proposer {
     pub(super) fn greeted(&mut self, now: Nanos, sender: ProcessId, level: u8) {
         let acceptor = self.acceptors.set.index(sender.id).filter(|_| sender.role == Role::Acceptor);
         self.levels.greeted(now, sender, acceptor, level);
+    }
+
+    /// Asks each acceptor that holds the level back for a greeting. Its periodic one may always be lost,
+    /// as when the heartbeats of all acceptors overflow a small buffer together.
+    pub(super) fn ask_for_levels(&self, now: Nanos, out: &mut Outbox) {
+        if self.proposals.sessions().level >= out.level {
+            return;
+        }
+        let unknown = (0..self.acceptors.set.len()).filter(|at| !self.levels.is_current(*at));
+        for said in unknown.filter_map(|at| self.acceptors.get(at)) {
+            if now.saturating_sub(said.at) < self.setup.suspect {
+                out.send_flagged(To::Peer(said.address), flags::ASK, &Hello::greeting(out.level), &[]);
+            }
+        }
     }
 
     /// Whether this process is too old to read the log. Nobody should wait for it.

@@ -156,15 +156,6 @@ impl Proposer {
         self.leader.queue.submit(now, from, packet.header.sequence(), entry, &mut self.proposals);
     }
 
-    /// If the log has ended, tells a client where the order goes on, and which of its entries are decided.
-    /// [`MIGRATION`] stands for all clients: those ask then. Returns whether the log has ended.
-    pub(super) fn tell_successor(&self, to: To, client: u16, out: &mut Outbox) -> bool {
-        let sessions = self.proposals.sessions();
-        let LogPhase::Ended { successor } = &sessions.phase else { return false };
-        out.send(to, &sessions.successor(client), &[successor.as_bytes()]);
-        true
-    }
-
     /// Phase 1 of a span is done: gets ready to send its instances.
     pub(super) fn begin_phase2(&mut self, now: Nanos, out: &mut Outbox) {
         self.leader.begin(self.frontier());

@@ -46,6 +46,11 @@ impl PeerLevels {
         self.older.iter().any(|(older, _)| *older == sender)
     }
 
+    /// Whether the last greeting of the acceptor with this index had the highest level.
+    pub fn is_current(&self, acceptor: usize) -> bool {
+        self.current & 1 << acceptor != 0
+    }
+
     /// Whether these acceptors support the highest level, and no older process greeted after `since`.
     pub fn allow_raise(&self, acceptors: u16, since: Nanos) -> bool {
         acceptors & !self.current == 0 && self.older.iter().all(|(_, greeted)| *greeted < since)

@@ -22,6 +22,7 @@ use super::phase1::Phase1;
 use super::quorum::{Acceptors, Lives, lives};
 use super::ranges::first_ranges;
 use super::sessions::{EntryVerdict, Session, Sessions};
+use super::succession::LogPhase;
 use super::window::{InstanceWindow, SlotLayout, VoteNews};
 use crate::protocol::Setup;
 use core::net::SocketAddr;
@@ -131,6 +132,12 @@ impl Proposals {
         let mut ballots = self.ballots.clone();
         ballots.step_down();
         Proposals::with(ballots, setup)
+    }
+
+    /// The sessions at the end of a log that has moved. This forgets them.
+    pub fn take_final_sessions(&mut self) -> Option<Sessions> {
+        matches!(self.sessions().phase, LogPhase::Ended { .. })
+            .then(|| core::mem::take(&mut self.state.sessions))
     }
 
     pub fn stage(&self) -> Stage {
