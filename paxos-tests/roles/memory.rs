@@ -288,3 +288,13 @@ fn acceptors_in_doubt_vouch_for_each_other() {
         starts_once_without(3, 2),
     ));
 }
+
+#[test]
+fn an_acceptor_whose_life_is_over_is_not_whole_before_it_hears_that() {
+    // Without a key the others ignore its new address for the suspicion time, so they tell it late.
+    run("within what is claimed; 3 durable acceptors; 1 proposer; 1 learner; client 1 submits 9 values; \
+         expect all delivered within 5s; restart acceptor 2 without its disk; wait 1s; \
+         expect acceptors whole within 5s; acceptor 2 hears no acceptors; restart acceptor 2 with its former disk; \
+         acceptor 2 hears no over; pass 1s; after 1s acceptor 2 hears again; expect acceptors whole within 60s; \
+         acceptor 1 is cut off; client 2 submits 9 values; expect all delivered within 20s");
+}

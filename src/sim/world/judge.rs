@@ -5,6 +5,7 @@ use super::migration::Migration;
 use crate::chance::mix;
 use crate::network::Who;
 use crate::node::{Actor, Node};
+use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::safety::ballots::Stage;
 use wire::{Ballot, ProcessId, Role};
 
@@ -205,9 +206,18 @@ impl World {
             Actor::Acceptor(acceptor) => {
                 let same = *log.get_or_insert(acceptor.log_id()) == acceptor.log_id();
                 let lost = self.acceptor_at(node.me).is_none_or(|at| self.budget.is_lost(at));
-                same && !lost && acceptor.is_member() && acceptor.blind_until() == 0
+                let counts = self.acceptor_at(node.me).is_some_and(|at| !self.is_life_over(at, acceptor));
+                same && !lost && counts && acceptor.is_member() && acceptor.blind_until() == 0
             }
             _ => true,
+        })
+    }
+
+    /// Whether another member of its log knows of a later life. The acceptor may not have heard that yet.
+    fn is_life_over(&self, at: usize, acceptor: &Acceptor) -> bool {
+        self.alive().any(|node| {
+            matches!(&node.actor, Actor::Acceptor(other) if other.log_id() == acceptor.log_id()
+                && other.state().membership().lives().over(at, acceptor.life()))
         })
     }
 }
