@@ -92,6 +92,23 @@ fn positions_and_backups_cross_a_migration_or_fail_with_the_reason() {
 }
 
 #[test]
+fn a_proposer_still_forwards_clients_when_the_old_acceptors_forget_the_move() {
+    let [old, new] = [(); 2].map(|()| Cluster::with("1", TIMES));
+    let ([acceptor, mut proposer], _new_servers) = (start(&old), start(&new));
+    submit(&old, "a");
+    migrate(&old, &new, &[]).succeeds();
+    drop(acceptor);
+    let _forgetful = old.role("acceptor", 1, &[]);
+    proposer.says("forgotten the move");
+    old.client(1, "b", &[]).succeeds();
+    prints(until_now(&new, &["--from", "0"]), "b\n");
+
+    migrate(&new, &old, &[]).succeeds();
+    old.client(1, "c", &[]).succeeds();
+    prints(until_now(&old, &["--from", "0"]), "c\n");
+}
+
+#[test]
 fn positions_survive_a_restore_and_a_recovery_unless_their_values_were_lost() {
     let cluster = durable();
     let (servers, file) = (start(&cluster), path(&cluster, "backup"));
@@ -156,6 +173,7 @@ fn a_backup_of_a_trimmed_log_brings_back_the_state_and_the_sessions() {
     let (servers, replica, file) = (start(&old), open(&old), path(&old, "backup"));
     assert_eq!(count(&replica), 0);
     old.client(1, "a\nb\n", &["--resume"]).succeeds();
+    old.client(3, "without a digest\n", &[]).succeeds();
     let filler = ("x".repeat(99_999) + "\n").repeat(250);
     until(|| {
         old.client(2, &filler, &[]).succeeds();
@@ -175,8 +193,25 @@ fn a_backup_of_a_trimmed_log_brings_back_the_state_and_the_sessions() {
     refuses(new.client(1, "x\nb\nc\n", &["--resume"]).ends(), 65, "other lines");
     new.client(1, "a\nb\nc\n", &["--resume"]).succeeds();
     assert_eq!(count(&open(&new)), before + 1);
-    assert!(until_now(&new, &["--from", "oldest"]).stdout.ends_with(b"x\nc\n"));
+    refuses(new.client(3, "other\nd\n", &["--resume"]).ends(), 66, "--trust-input");
+    new.client(3, "without a digest\nd\n", &["--resume", "--trust-input"]).succeeds();
+    assert!(until_now(&new, &["--from", "oldest"]).stdout.ends_with(b"x\nc\nd\n"));
     refuses(until_now(&new, &["--after", "2.0.0"]), 65, "does not continue");
+}
+
+#[test]
+fn a_trimmed_log_of_level_1_is_no_backup_without_a_state() {
+    let [unused, cluster] = [(); 2].map(|()| Cluster::with("1", "heartbeat 100ms\nsuspect 1s\nkeep 16MiB\n"));
+    let (_servers, file) = ((start(&unused), start(&cluster)), path(&cluster, "backup"));
+    migrate(&unused, &cluster, &[]).succeeds(); // both logs stay at level 1
+    let filler = ("x".repeat(99_999) + "\n").repeat(250);
+    until(|| {
+        cluster.client(1, &filler, &[]).succeeds();
+        let described = backup(&cluster, &[&file, "--log-only"]).succeeds().stdout;
+        let described = String::from_utf8(described).expect("text");
+        if described.contains("no longer had") { Ok(()) } else { Err(described) }
+    });
+    refuses(backup(&cluster, &[&file]).ends(), 66, "protocol level 1");
 }
 
 #[test]

@@ -14,6 +14,7 @@ use crate::conf::Conf;
 use crate::embed::Position;
 use crate::engine::output_file::{parent, sync_parent};
 use crate::engine::reactor::ReactorOwner;
+use crate::limits::BACKUP_ATTEMPTS;
 use crate::protocol::learner::Learner;
 use crate::protocol::safety::lineage::{Place, place};
 use crate::protocol::safety::succession::LogPhase;
@@ -24,11 +25,11 @@ use indicatif::HumanBytes;
 use progress::{Progress, ProgressFile};
 use state::{StateEvent, StateSearch};
 use std::fs::File;
-use std::io::{self, ErrorKind, Read};
+use std::io::{self, ErrorKind, Read, Seek};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Instant;
-use wire::MIGRATION;
+use wire::{MIGRATION, level};
 
 #[derive(Args, Debug)]
 #[command(override_usage = "paxos backup [--log-only] <CONF> <FILE>\n       paxos backup --verify <FILE>")]
@@ -109,18 +110,24 @@ fn take(conf: &Conf, path: &Path, log_only: bool) -> Result<Manifest, CommandErr
     }
     let aside =
         tempfile::Builder::new().prefix("unfinished-backup-").tempfile_in(parent(path)).map_err(&failed)?;
-    let mut backup = Backup {
-        reader: LogReader::open(conf, spare_id(), ReactorOwner::Program, Learner::copying)?,
-        writer: BackupWriter::new(aside.as_file()).map_err(&failed)?,
-        progress: Progress::new(),
-        path,
-        log_only,
+    let mut attempts = 1;
+    let manifest = loop {
+        let mut backup = Backup {
+            reader: LogReader::open(conf, spare_id(), ReactorOwner::Program, Learner::copying)?,
+            writer: BackupWriter::new(aside.as_file()).map_err(&failed)?,
+            progress: Progress::new(),
+            path,
+            log_only,
+        };
+        match backup.copy(conf) {
+            Ok(()) => break backup.finish()?,
+            Err(_) if backup.reader.is_overtaken && attempts < BACKUP_ATTEMPTS => attempts += 1,
+            Err(error) => return Err(error),
+        }
+        drop(backup);
+        log::info!(target: "paxos", "the acceptors have trimmed the log meanwhile: beginning again");
+        aside.as_file().set_len(0).and_then(|()| aside.as_file().rewind()).map_err(&failed)?;
     };
-    backup.copy_log()?;
-    if !log_only && let Some(position) = backup.copy_state(conf)? {
-        backup.join_state(position)?;
-    }
-    let manifest = backup.finish()?;
     aside.as_file().sync_all().map_err(&failed)?;
     aside.persist(path).map_err(io::Error::from).and_then(|_| sync_parent(path)).map_err(failed)?;
     Ok(manifest)
@@ -135,6 +142,16 @@ struct Backup<'a> {
 }
 
 impl Backup<'_> {
+    fn copy(&mut self, conf: &Conf) -> Result<(), CommandError> {
+        self.copy_log()?;
+        if !self.log_only
+            && let Some(position) = self.copy_state(conf)?
+        {
+            self.join_state(position)?;
+        }
+        Ok(())
+    }
+
     /// Copies the log as far as it went at the start.
     fn copy_log(&mut self) -> Result<(), CommandError> {
         while !self.reader.learner.has_copied_all() {
@@ -207,6 +224,8 @@ impl Backup<'_> {
         let learner = &self.reader.learner;
         if learner.extent().trimmed_end == Position::START {
             learner.omitted_log().map(|_| "the values before the migration are in the old cluster")
+        } else if learner.sessions().level < level::CONTROLS {
+            Some("the log is trimmed, at protocol level 1 it does not record whether it has replicas")
         } else {
             learner.sessions().saved.iter().next().map(|_| "the log of this service is trimmed")
         }

@@ -38,9 +38,12 @@ pub struct ClientArgs {
     ///
     /// So a client that was killed in the middle of a file can be started again with the same file, and
     /// each line gets into the order once. Give every start of this id this option. The exit status
-    /// is 65 if the input does not begin with the decided lines.
+    /// is 65 if the input does not begin with the decided lines, and 66 if the cluster cannot tell.
     #[arg(long)]
     resume: bool,
+    /// With --resume, skip lines even if the cluster has kept nothing to compare them with
+    #[arg(long, requires = "resume")]
+    trust_input: bool,
 }
 
 pub fn run(args: &ClientArgs) -> Result<ExitCode, CommandError> {
@@ -54,7 +57,7 @@ pub fn run(args: &ClientArgs) -> Result<ExitCode, CommandError> {
     let mut driver = ClientDriver {
         values: StdinValues::open(
             args.rate.or(conf.rate),
-            args.resume.then(|| DecidedLookup::new(&conf, args.role.id)),
+            args.resume.then(|| DecidedLookup::new(&conf, args.role.id, args.trust_input)),
             &reactor,
         ),
         display: Display::new(setup.acceptors.clone(), conf.group(Role::Proposer)),

@@ -1,10 +1,13 @@
 //! `paxos upgrade` and `paxos release`: commands that get a control entry decided.
 
+use super::log_reader::LogReader;
 use super::{CommandError, complain, load};
 use crate::conf::Conf;
-use crate::embed::{Config, Learner, Position};
-use crate::protocol::learner::{self, Lack};
+use crate::engine::reactor::ReactorOwner;
+use crate::protocol::learner::{Lack, Learner};
+use crate::protocol::safety::deliver::ValueFormat;
 use crate::protocol::safety::succession::LogPhase;
+use crate::protocol::safety::value_list::HEAD;
 use crate::text::{grouped, list};
 use crate::watch::listen::StatusListener;
 use clap::Args;
@@ -28,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub fn upgrade(path: &Path) -> Result<ExitCode, CommandError> {
     let (conf, level) = (load(path)?, level::HIGHEST);
     let mut log = LogHead::open(&conf)?;
-    if log.learner.role().sessions().level >= level {
+    if log.learner().sessions().level >= level {
         complain(&format!("The log has protocol level {level} already."));
         return Ok(ExitCode::SUCCESS);
     }
@@ -40,7 +43,7 @@ pub fn upgrade(path: &Path) -> Result<ExitCode, CommandError> {
 
 pub fn release(args: &ReleaseArgs) -> Result<ExitCode, CommandError> {
     let mut log = LogHead::open(&load(&args.conf)?)?;
-    let role = log.learner.role();
+    let role = log.learner();
     let describe = |(replica, until)| format!("replica {replica} from instance {}", grouped(until));
     let saved: Vec<String> = role.sessions().saved.iter().map(describe).collect();
     if saved.is_empty() {
@@ -59,7 +62,7 @@ pub fn release(args: &ReleaseArgs) -> Result<ExitCode, CommandError> {
     log.decide(Control::Release { before })?;
     // A running replica reports its position again at once.
     log.follow(Duration::from_secs(1), |role| role.sessions().saved.iter().len() > 0)?;
-    if let Some((replica, _)) = log.learner.role().sessions().saved.iter().next() {
+    if let Some((replica, _)) = log.learner().sessions().saved.iter().next() {
         return Err(format!("replica {replica} still runs and holds the log; stop all replicas first").into());
     }
     complain("The acceptors no longer keep the log for replicas.");
@@ -67,7 +70,7 @@ pub fn release(args: &ReleaseArgs) -> Result<ExitCode, CommandError> {
 }
 
 /// Fails unless all acceptors run, and every process that is heard supports the highest level.
-fn check_releases(conf: &Conf, log: &mut LogHead) -> Result<(), String> {
+fn check_releases(conf: &Conf, log: &mut LogHead) -> Result<(), CommandError> {
     let mut listener = StatusListener::open(conf)?;
     while !listener.cluster.is_warm(listener.now()) {
         // The learner keeps reading, or the leader would wait for it.
@@ -83,68 +86,70 @@ fn check_releases(conf: &Conf, log: &mut LogHead) -> Result<(), String> {
         return Err(format!(
             "the level is held back by {}; restart each with this release first",
             list(&older)
-        ));
+        )
+        .into());
     }
     let is_heard = |id: u16| cluster.live(Role::Acceptor, now).any(|one| one.sender.id == id);
     match conf.acceptor_ids.iter().find(|id| !is_heard(**id)) {
-        Some(id) => Err(format!("acceptor {id} is not heard, so its release is unknown; start it first")),
+        Some(id) => {
+            Err(format!("acceptor {id} is not heard, so its release is unknown; start it first").into())
+        }
         None => Ok(()),
     }
 }
 
 /// A learner that follows the end of the log and delivers nothing.
 struct LogHead {
-    learner: Learner,
+    reader: LogReader,
     path: String,
     timeout: Duration,
 }
 
 impl LogHead {
-    fn open(conf: &Conf) -> Result<LogHead, String> {
-        let end = Position { instance: u64::MAX, ..Position::START };
-        let learner =
-            Learner::open(&Config::of(conf.clone()), MIGRATION, end).map_err(|error| error.to_string())?;
-        let mut log =
-            LogHead { learner, path: conf.path.display().to_string(), timeout: TIMEOUT + conf.suspect };
+    fn open(conf: &Conf) -> Result<LogHead, CommandError> {
+        let learner = |setup| Learner::new(setup, ValueFormat::Value, Some(HEAD));
+        let mut reader = LogReader::open(conf, MIGRATION, ReactorOwner::Embedder, learner)?;
         // With full disks nobody leads, and the acceptors' word on the end of the log must do.
-        let is_current = log.follow(log.timeout, |role| role.lacks() == Lack::Nothing)?;
-        if is_current
-            || log.learner.role().lacks() == Lack::Leader && log.learner.role().delivered_until() > 0
-        {
+        reader.timeout = Duration::MAX;
+        let mut log =
+            LogHead { reader, path: conf.path.display().to_string(), timeout: TIMEOUT + conf.suspect };
+        let is_current = log.follow(log.timeout, |learner| learner.lacks() == Lack::Nothing)?;
+        if is_current || log.learner().lacks() == Lack::Leader && log.learner().delivered_until() > 0 {
             return Ok(log);
         }
-        Err(format!("the cluster does not answer; `paxos status {}` says why", log.path))
+        Err(format!("the cluster does not answer; `paxos status {}` says why", log.path).into())
     }
 
-    fn decide(&mut self, control: Control) -> Result<(), String> {
-        self.learner.role().request(control);
-        if self.follow(self.timeout, |role| !role.sessions().is_changed_by(control))? {
+    fn learner(&self) -> &Learner {
+        &self.reader.learner
+    }
+
+    fn decide(&mut self, control: Control) -> Result<(), CommandError> {
+        self.reader.learner.request(control);
+        if self.follow(self.timeout, |learner| !learner.sessions().is_changed_by(control))? {
             return Ok(());
         }
         Err(format!(
             "no decision came in time; see `paxos status {}`, then run this command again",
             self.path
-        ))
+        )
+        .into())
     }
 
     /// Follows the log until the condition holds. Returns `false` after `timeout`.
-    fn follow(
-        &mut self,
-        timeout: Duration,
-        holds: impl Fn(&learner::Learner) -> bool,
-    ) -> Result<bool, String> {
+    fn follow(&mut self, timeout: Duration, holds: impl Fn(&Learner) -> bool) -> Result<bool, CommandError> {
         let begun = Instant::now();
         loop {
-            if matches!(self.learner.role().phase(), LogPhase::Ended { .. }) {
-                return Err(format!("{}: this log has ended; use the file of the new cluster", self.path));
+            if matches!(self.learner().phase(), LogPhase::Ended { .. }) {
+                return Err(self.reader.error("this log has ended; use the file of the new cluster"));
             }
-            if holds(self.learner.role()) {
+            if holds(self.learner()) {
                 return Ok(true);
             }
             if begun.elapsed() >= timeout {
                 return Ok(false);
             }
-            self.learner.turn(Some(Duration::from_millis(5))).map_err(|error| error.to_string())?;
+            self.reader.turn()?;
         }
     }
 }

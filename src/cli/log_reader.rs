@@ -21,6 +21,10 @@ pub struct LogReader {
     pub learner: Learner,
     /// Without this the reader stays at the end of a log that has moved.
     pub follows_migration: bool,
+    /// A turn fails when the rest of the log has not come for this long.
+    pub timeout: Duration,
+    /// The acceptors have trimmed what the reader needed next.
+    pub is_overtaken: bool,
     reactor: Reactor,
     events: Events,
     /// How far the log was read, and when the reader got there or last had nothing to wait for.
@@ -46,6 +50,8 @@ impl LogReader {
         Ok(LogReader {
             learner,
             follows_migration: false,
+            timeout: TIMEOUT,
+            is_overtaken: false,
             reactor,
             events: Events::new(),
             progress: (0, Instant::now()),
@@ -67,11 +73,12 @@ impl LogReader {
         }
         let sentence = match end {
             Some(End::Role(Stop::Trimmed { .. })) => {
+                self.is_overtaken = true;
                 "the acceptors trim the log faster than this command reads it; try again with less load or a larger `keep`"
             }
             Some(End::Role(stop)) => return Err(CommandError::stopped(stop, self.error(stop).sentence)),
             Some(_) => "interrupted",
-            None if self.progress.1.elapsed() < TIMEOUT => return Ok(()),
+            None if self.progress.1.elapsed() < self.timeout => return Ok(()),
             None => {
                 "the cluster does not answer; start its proposers and acceptors first, and let their answers through the \
                  firewall"

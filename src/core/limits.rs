@@ -257,6 +257,10 @@ pub const WATCH_EVENTS: usize = 200;
 /// two digits has 20 ranges of 128 numbers of 8 bytes = 20 KiB.
 pub const SYNC_US_MAX: u64 = 60_000_000;
 
+/// How often a backup begins. It starts at the oldest checkpoint, which the acceptors may trim before
+/// they hear of it.
+pub const BACKUP_ATTEMPTS: usize = 5;
+
 /// One millisecond in nanoseconds.
 pub const MS: u64 = 1_000_000;
 /// One microsecond in nanoseconds.

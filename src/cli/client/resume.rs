@@ -20,12 +20,14 @@ use std::thread::{self, JoinHandle};
 pub struct DecidedLookup {
     conf: Conf,
     id: u16,
+    /// The user vouches for lines that cannot be compared.
+    trusts_input: bool,
     reader: Option<JoinHandle<Result<InputCheck, CommandError>>>,
 }
 
 impl DecidedLookup {
-    pub fn new(conf: &Conf, id: u16) -> DecidedLookup {
-        DecidedLookup { conf: conf.clone(), id, reader: None }
+    pub fn new(conf: &Conf, id: u16, trusts_input: bool) -> DecidedLookup {
+        DecidedLookup { conf: conf.clone(), id, trusts_input, reader: None }
     }
 
     /// Call it in every turn, until it returns the check that the input must pass.
@@ -39,7 +41,8 @@ impl DecidedLookup {
             thread::spawn(move || read_log(&conf, id, point.values))
         });
         let reader = self.reader.take_if(|reader| reader.is_finished())?;
-        Some(reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        let check = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        Some(check.and_then(|check| check.accept_coverage(self.trusts_input)))
     }
 }
 
@@ -62,14 +65,6 @@ fn read_log(conf: &Conf, client: u16, count: u64) -> Result<InputCheck, CommandE
         }
         reader.learner.clear_values();
     }
-    if first > 0 {
-        log::warn!(
-            target: "paxos",
-            "skipping the first {} unverified: the cluster has neither the values nor a digest. It keeps digests for \
-             runs with --resume that start after `paxos upgrade`",
-            counted(first, "line", "lines")
-        );
-    }
     Ok(InputCheck::new(first..count, hasher.finish()))
 }
 
@@ -86,6 +81,26 @@ pub struct InputCheck {
 impl InputCheck {
     fn new(lines: Range<u64>, digest: u64) -> InputCheck {
         InputCheck { lines, digest, seen: 0, covered: InputHasher::default(), all: InputHasher::default() }
+    }
+
+    /// Refuses a check that would compare no line at all. Where the latest lines match at their places,
+    /// the input is the earlier one, or an edited copy of it.
+    fn accept_coverage(self, trusts_input: bool) -> Result<InputCheck, CommandError> {
+        const CAUSE: &str =
+            "the log is trimmed, and has digests only of runs with --resume at protocol level 2";
+        let unverified = counted(self.lines.start, "line", "lines");
+        if self.lines.is_empty() && !trusts_input {
+            let sentence = format!(
+                "--resume: earlier runs of this client got {unverified} decided, and none can be compared with this \
+                 input: {CAUSE}. Nothing was submitted. Add --trust-input if this is the original input, or give new \
+                 input a client id of its own"
+            );
+            return Err(CommandError { status: ExitStatus::Trimmed, sentence });
+        }
+        if self.lines.start > 0 {
+            log::warn!(target: "paxos", "skipping the first {unverified} unverified: {CAUSE}");
+        }
+        Ok(self)
     }
 
     /// Takes the next whole lines.

@@ -6,6 +6,7 @@ use super::host::Host;
 use super::model::State;
 use super::network::{ACCEPTORS, Endpoint};
 use super::programs::{Producer, start_learner};
+use paxos_core::limits::BACKUP_ATTEMPTS;
 use paxos_core::protocol::Stop;
 use paxos_core::protocol::client::Client;
 use paxos_core::protocol::learner::{Lack, Learner};
@@ -122,7 +123,12 @@ impl Service {
 
     pub(super) fn back_up_or_restore(&mut self) {
         let is_new = self.backup.is_none();
-        let backup = self.backup.take().unwrap_or_else(|| self.back_up());
+        if is_new {
+            self.settle();
+        }
+        let backup = self.backup.take().unwrap_or_else(|| {
+            (0..BACKUP_ATTEMPTS).find_map(|_| self.back_up()).expect("trimming overtakes every backup")
+        });
         if is_new && !self.network.chance.once_in(4) {
             self.backup = Some(backup);
             return;
@@ -149,8 +155,8 @@ impl Service {
         self.resume_after_fork("restored", until);
     }
 
-    fn back_up(&mut self) -> Backup {
-        self.settle();
+    /// `None`: the acceptors have trimmed what was to be copied next.
+    fn back_up(&mut self) -> Option<Backup> {
         let (cluster, mut batches) = (self.cluster.number, Vec::new());
         let mut reader = self.network.start(cluster, Role::Learner, MIGRATION, Learner::copying);
         let mut copy_log = |service: &mut Service, commands: usize| {
@@ -159,17 +165,23 @@ impl Service {
                 batches.extend(
                     reader.role.take_batches().map(|(instance, batch)| (instance, batch.as_bytes().to_vec())),
                 );
-                reader.role.has_copied_all()
-                    && service.model.count_before(cluster, reader.role.delivered_until()) >= commands
+                reader.stop.is_some()
+                    || reader.role.has_copied_all()
+                        && service.model.count_before(cluster, reader.role.delivered_until()) >= commands
             });
-            service.model.count_before(cluster, reader.role.delivered_until())
+            if let Some(stop) = reader.stop {
+                assert!(matches!(stop, Stop::Trimmed { .. }), "the backup stops: {stop}");
+                service.network.note("backup overtaken", stop);
+                return None;
+            }
+            Some(service.model.count_before(cluster, reader.role.delivered_until()))
         };
         let visible = self.model.visible;
-        assert!(copy_log(self, 0) >= visible, "the backup lacks acknowledged commands");
+        assert!(copy_log(self, 0)? >= visible, "the backup lacks acknowledged commands");
         self.ask(60, 3);
         let state = self.hosts[0].process.as_ref().and_then(|process| process.offer());
-        copy_log(self, state.map_or(0, |(_, state)| state.count));
-        Backup { cluster, log_id: reader.role.log_id(), level: self.network.level, batches, state }
+        copy_log(self, state.map_or(0, |(_, state)| state.count))?;
+        Some(Backup { cluster, log_id: reader.role.log_id(), level: self.network.level, batches, state })
     }
 
     fn founding(&mut self) -> Founding {
