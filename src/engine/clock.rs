@@ -18,6 +18,11 @@ impl Clock {
     pub fn now(&self) -> Nanos {
         nanos(self.0.elapsed())
     }
+
+    /// When this clock was started, by the wall clock as it is set now, in nanoseconds since 1970.
+    pub fn epoch(&self) -> Nanos {
+        nanos(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()).saturating_sub(self.now())
+    }
 }
 
 /// A duration in nanoseconds, 584 years at most.

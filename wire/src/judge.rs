@@ -245,6 +245,7 @@ impl Judge {
             // Neither have addresses.
             Body::Roster(..) | Body::Relay(..) | Body::Successor(..) => {}
             Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => {}
+            Body::ClockReading(_) | Body::ReplicaReport(..) => {}
         }
     }
 

@@ -13,6 +13,7 @@ mod probe;
 mod rejoin;
 mod relay;
 mod repair;
+mod replica;
 mod report;
 mod request;
 mod retention;
@@ -35,6 +36,7 @@ pub use probe::{Probe, ProbeTarget, Purpose};
 pub use rejoin::{ExpiredLife, FoundingMember, Join, JoinAnswer, NewLog, Witness};
 pub use relay::Relay;
 pub use repair::Repair;
+pub use replica::{Agreement, ClockReading, PositionField, ReplicaReport, StateDigest};
 pub use report::{Report, Room};
 pub use request::Request;
 pub use retention::{Pressure, Retention};
@@ -206,6 +208,10 @@ kinds! {
     Retention = 28,
     /// An acceptor tells how far it wants to trim the log.
     Pressure = 29,
+    /// A replica asks for the acceptors' clocks, or one of them answers.
+    ClockReading = 30,
+    /// A replica reports on itself.
+    ReplicaReport = 31 (problem: &'a [u8]),
 }
 
 /// What a kind's declaration says beside its fields.

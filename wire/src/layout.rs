@@ -132,6 +132,12 @@ pub(crate) const CONF: Tail = Tail {
     what: TailContent::Bytes { least: 1 },
     doc: "The text of a configuration, in UTF-8.",
 };
+pub(crate) const PROBLEM: Tail = Tail {
+    name: "problem",
+    all: "problem",
+    what: TailContent::Bytes { least: 0 },
+    doc: "The end of the text that says why its last save failed, if it did.",
+};
 pub(crate) const HEARD: Tail =
     records(("heard", "heard"), &Heard::LAYOUT, HEARD_MAX, "One for each other observer that was heard.");
 pub(crate) const ENTRIES: Tail = Tail {

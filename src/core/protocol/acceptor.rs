@@ -355,6 +355,10 @@ impl Process for Acceptor {
                 let change = self.state.life_over(now, body, out);
                 self.changed(now, change, out);
             }
+            Body::ClockReading(body) if packet.sender.role == Role::Learner => {
+                let unix_ns = out.epoch.saturating_add(now).into();
+                out.send(To::Peer(from), &wire::ClockReading { unix_ns, ..*body }, &[]);
+            }
             Body::Retention(body) => self.state.hears_retention(body, out),
             Body::Checkpoint(body) => self.state.hears_checkpoint(body),
             Body::Hello(hello, ..) if packet.has(flags::ASK) => match packet.sender.role {

@@ -4,6 +4,9 @@
 //! learner asks.
 
 mod log_end;
+mod replica_link;
+
+pub use replica_link::ReplicaLink;
 
 use super::catch_up::CatchUpTimer;
 use super::flow::ReadReporter;
@@ -22,10 +25,11 @@ use super::safety::succession::LogPhase;
 use super::safety::value_list::{Position, ValueList};
 use super::{Nanos, Process, Setup};
 use crate::limits::{MS, READ_DELAY};
+use alloc::boxed::Box;
 use core::net::SocketAddr;
 use log_end::LogEnd;
 use wire::{
-    Batch, Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, RangeRecord, Role, flags,
+    Batch, Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, RangeRecord, Role, flags, level,
 };
 use zerocopy::IntoBytes;
 
@@ -64,6 +68,8 @@ pub struct Learner {
     pub is_paused: bool,
     /// Where other learners are, the one that was heard last first.
     peers: heapless::Vec<SocketAddr, PEERS>,
+    /// `None`: it feeds no replica.
+    link: Option<Box<ReplicaLink>>,
 }
 
 /// How many other learners one remembers.
@@ -100,6 +106,7 @@ impl Learner {
             requests: 0,
             is_paused: false,
             peers: heapless::Vec::new(),
+            link: None,
             setup,
         }
     }
@@ -248,6 +255,20 @@ impl Learner {
         self.controls.command = Some(control);
     }
 
+    pub fn id(&self) -> u16 {
+        self.setup.me.id
+    }
+
+    /// What it sends and has heard for its replica. A migration starts this afresh.
+    pub fn link(&mut self) -> &mut ReplicaLink {
+        self.link.get_or_insert_with(|| Box::new(ReplicaLink::new(&self.setup)))
+    }
+
+    /// How many decided instances it has heard of and not delivered.
+    pub fn lag(&self) -> u64 {
+        self.learned.window().known().saturating_sub(self.delivered_until())
+    }
+
     /// What is missing.
     pub fn lacks(&self) -> Lack {
         let (from, until) = (self.delivered_until(), self.learned.window().known());
@@ -374,6 +395,9 @@ impl Process for Learner {
             }
             _ => {}
         }
+        if let Some(link) = &mut self.link {
+            link.hears(now, packet, self.reader.ballot().proposer());
+        }
     }
 
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {
@@ -423,6 +447,9 @@ impl Process for Learner {
         self.reader.turn(self.delivered_until().min(saved), out);
         self.controls.turn(now, REQUEST, &self.learned, out);
         self.ask_for_missing(now, out);
+        if let Some(link) = &mut self.link {
+            link.turn(now, self.learned.sessions().level >= level::CONTROLS, out);
+        }
     }
 
     fn successor(&self) -> Option<&str> {
@@ -458,6 +485,12 @@ impl Process for Learner {
         status.ballot = self.reader.ballot().into();
         status.known_until = self.learned.window().known().into();
         self.learned.digest().tell(status);
+    }
+
+    fn send_details(&self, out: &mut Outbox) {
+        if let Some(link) = self.link.as_ref().filter(|_| self.sessions().level >= level::CONTROLS) {
+            link.tell_watchers(out);
+        }
     }
 
     fn receive_space(&mut self, space: u32, drops: u32) {

@@ -7,7 +7,7 @@ use super::rto::RoundTrips;
 use super::safety::output::LineOutput;
 use super::{Nanos, TIMERS};
 use crate::journal::Frame;
-use crate::limits::{OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES};
+use crate::limits::{MS, OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES};
 use core::net::SocketAddr;
 use wire::sealing::{Destination, SEQUENCE_MAX, Sealer};
 use wire::{FixedBody, HEADER_LEN, Hello, Layout, ProcessId, Range, Role, Stamp};
@@ -44,6 +44,8 @@ pub struct Outbox {
     me: ProcessId,
     /// The highest protocol level that the process advertises. The simulator also runs lower ones.
     pub level: u8,
+    /// The host's wall clock when `now` was 0, in nanoseconds since 1970. Acceptors tell it to replicas.
+    pub epoch: Nanos,
     /// What seals the packets. `None`: they are not sealed.
     sealer: Option<Sealer>,
     /// The log that every packet names.
@@ -82,6 +84,7 @@ impl Outbox {
             layout,
             me,
             level: wire::level::HIGHEST,
+            epoch: (me.incarnation >> 22).saturating_mul(MS),
             sealer: None,
             log_id: 0,
             sequence: 0,

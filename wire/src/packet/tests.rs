@@ -125,6 +125,19 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             &[],
         ),
         encoded(acceptor, 0, &Pressure { wanted: 9.into(), required: 8.into(), is_full: 0 }, &[]),
+        encoded(acceptor, 0, &ClockReading { asked_ns: 9.into(), unix_ns: (1 << 60).into() }, &[]),
+        encoded(
+            learner,
+            0,
+            &ReplicaReport {
+                applied: PositionField { log: 0x3132_3334.into(), instance: 8.into(), index: 1.into() },
+                saved_until: 5.into(),
+                is_ready: 1,
+                agreement: Agreement::Agreed as u8,
+                ..ReplicaReport::new_zeroed()
+            },
+            &[b"disk full"],
+        ),
         encoded(acceptor, 0, &Hello::greeting(2), &[]),
         encoded(
             observer,

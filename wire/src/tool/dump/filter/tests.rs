@@ -66,6 +66,8 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "L1 request",
         "P1 retention",
         "A2 pressure",
+        "A2 clock",
+        "L1 replica",
         "A2 hello",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();

@@ -78,6 +78,16 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             fields(object, declared, bytes, &[]);
             object.text("conf", str::from_utf8(conf).unwrap_or_default());
         }
+        Body::ReplicaReport(body, problem) => {
+            object.quoted("applied", body.applied);
+            fields(object, declared, bytes, &["applied", "agreement", "newest", "second", "third"]);
+            object.quoted("agreement", body.agreement());
+            object.objects("digests", body.digests(), |object, one| {
+                object.quoted("after", one.after);
+                object.id("digest", one.digest.get());
+            });
+            object.text("problem", &String::from_utf8_lossy(problem));
+        }
         Body::Tally(body, others) => {
             object.text("host", body.host());
             fields(object, declared, bytes, &["host", "clients", "proposers", "acceptors", "learners"]);

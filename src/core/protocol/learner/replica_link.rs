@@ -1,0 +1,100 @@
+//! The packets that a learner sends and keeps for its replica. [`crate::replica`] decides about them.
+
+use super::super::outbox::{Outbox, To};
+use super::super::{Nanos, Setup};
+use crate::limits::REPLICAS;
+use alloc::string::String;
+use alloc::vec::Vec;
+use wire::{Body, ClockReading, LIVES_MAX, Packet, ReplicaReport, Role};
+use zerocopy::FromZeros;
+
+/// A report carries no more bytes of the reason why saves fail, so that it fits the shortest packet.
+const PROBLEM_MAX: usize = 256;
+
+pub struct ReplicaLink {
+    /// What watchers get with the next status.
+    pub report: ReplicaReport,
+    /// Why the last save failed; empty if it did not.
+    pub problem: String,
+    /// The other replicas get the report in the next turn.
+    pub tells_peers: bool,
+    /// The acceptors get this question for their clocks in the next turn.
+    pub asks_clocks: Option<Nanos>,
+    /// Their answers, each with the acceptor's index. What finds no room is lost like any packet.
+    pub readings: heapless::Vec<(usize, ClockReading), LIVES_MAX>,
+    /// Reports of other replicas, with their ids.
+    pub reports: heapless::Vec<(u16, ReplicaReport), REPLICAS>,
+    /// The leader, if it was heard lately.
+    pub leader: Option<u16>,
+    /// Whether a majority of the acceptors was heard lately.
+    pub hears_majority: bool,
+    suspect: Nanos,
+    leader_heard: Option<(u16, Nanos)>,
+    acceptors: Vec<(u16, Option<Nanos>)>,
+}
+
+impl ReplicaLink {
+    pub(super) fn new(setup: &Setup) -> ReplicaLink {
+        ReplicaLink {
+            report: ReplicaReport::new_zeroed(),
+            problem: String::new(),
+            tells_peers: false,
+            asks_clocks: None,
+            readings: heapless::Vec::new(),
+            reports: heapless::Vec::new(),
+            leader: None,
+            hears_majority: false,
+            suspect: setup.suspect,
+            leader_heard: None,
+            acceptors: setup.acceptors.iter().map(|id| (*id, None)).collect(),
+        }
+    }
+
+    /// How many acceptors the cluster has.
+    pub fn acceptors(&self) -> usize {
+        self.acceptors.len()
+    }
+
+    /// `leader` is that of the highest ballot heard of.
+    pub(super) fn hears(&mut self, now: Nanos, packet: &Packet<'_>, leader: u16) {
+        let id = packet.sender.id;
+        match (packet.sender.role, packet.body) {
+            (Role::Acceptor, body) => {
+                let Some(at) = self.acceptors.iter().position(|(known, _)| *known == id) else { return };
+                self.acceptors[at].1 = Some(now);
+                if let Body::ClockReading(reading) = body {
+                    let _ = self.readings.push((at, *reading));
+                }
+            }
+            (_, Body::Watermark(_) | Body::Phase2a(..)) if id == leader => {
+                self.leader_heard = Some((id, now))
+            }
+            (_, Body::ReplicaReport(report, _)) => _ = self.reports.push((id, *report)),
+            _ => {}
+        }
+    }
+
+    /// `may_send`: the log's protocol level allows these packets.
+    pub(super) fn turn(&mut self, now: Nanos, may_send: bool, out: &mut Outbox) {
+        let is_recent = |heard: Nanos| now.saturating_sub(heard) < self.suspect;
+        self.leader = self.leader_heard.filter(|(_, heard)| is_recent(*heard)).map(|(id, _)| id);
+        let heard = self.acceptors.iter().filter(|(_, heard)| heard.is_some_and(is_recent)).count();
+        self.hears_majority = 2 * heard > self.acceptors.len();
+        if let Some(asked) = self.asks_clocks.take().filter(|_| may_send) {
+            out.send(
+                To::Group(Role::Acceptor),
+                &ClockReading { asked_ns: asked.into(), unix_ns: 0.into() },
+                &[],
+            );
+        }
+        if core::mem::take(&mut self.tells_peers) && may_send {
+            out.send(To::Group(Role::Learner), &self.report, &[]);
+        }
+    }
+
+    pub(super) fn tell_watchers(&self, out: &mut Outbox) {
+        // The cause comes last, behind a path of any length.
+        let problem = &self.problem.as_bytes()[self.problem.len().saturating_sub(PROBLEM_MAX)..];
+        out.send(To::Group(Role::Proposer), &self.report, &[problem]);
+    }
+}
