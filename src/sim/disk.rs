@@ -150,6 +150,9 @@ impl Disk {
         if self.segments.is_empty() {
             return;
         }
+        if bits >= SECTOR as u64 / 2 && chance.percent(20) {
+            return self.spoil_headers();
+        }
         let mut one_page = chance.percent(50);
         let (mut segment, mut at) = self.somewhere(chance);
         // All that a new segment holds may lie in one page.
@@ -167,6 +170,16 @@ impl Disk {
             } else {
                 (segment, at) = self.somewhere(chance);
             }
+        }
+    }
+
+    /// Damages the start of each sector in the latest segment, so that no header in it is left.
+    fn spoil_headers(&mut self) {
+        let Some(bytes) = self.newest.and_then(|newest| self.segments.get_mut(&newest.segment)) else {
+            return;
+        };
+        for sector in bytes.chunks_mut(SECTOR).filter(|sector| **sector != [0; SECTOR]) {
+            sector[..16].iter_mut().for_each(|byte| *byte = !*byte);
         }
     }
 

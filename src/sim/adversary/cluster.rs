@@ -137,7 +137,22 @@ impl Adversary {
         self.all_remember();
         if self.cluster.is_mixed {
             self.mix_releases();
+        } else if !self.cluster.ordinary && !beyond && acceptors > 2 && self.chance.percent(10) {
+            self.lose_memory_in_first_round();
         }
+    }
+
+    /// The first fence of an acceptor has the round of the first ballot, and may be above or below it.
+    fn lose_memory_in_first_round(&mut self) {
+        let leader = self.chance.between(1, self.cluster.proposers + 1);
+        self.say("crash proposers");
+        self.revive("proposer", leader..=leader);
+        self.next_client("1 value");
+        self.say("expect clients done within 60s");
+        let id = self.acceptor();
+        self.lose_memory(id);
+        self.all_remember();
+        self.revive("proposer", 1..=self.cluster.proposers);
     }
 
     /// Small windows, small buffers and bad clocks.

@@ -24,11 +24,12 @@ pub(crate) enum Area {
 }
 
 /// All kinds, with their names. Each run has some of them, and always the last one.
-pub(crate) const FAULTS: [(&str, Area, Move); 47] = [
+pub(crate) const FAULTS: [(&str, Area, Move); 48] = [
     ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
     ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
     ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),
     ("another majority is left", Area::Leaders, Adversary::majority_changes),
+    ("a follower holds an outvoted proposal", Area::Leaders, Adversary::follower_misses_a_ballot),
     ("a proposer crashes", Area::Leaders, Adversary::proposer_crashes),
     ("a proposer restarts", Area::Leaders, Adversary::proposer_restarts),
     ("a proposer is paused", Area::Leaders, Adversary::proposer_sleeps),
@@ -75,7 +76,7 @@ pub(crate) const FAULTS: [(&str, Area, Move); 47] = [
 ];
 
 /// The first kinds leave a new leader a difficult start, so they often end a storm.
-pub(super) const TAKEOVERS: u64 = 4;
+pub(super) const TAKEOVERS: u64 = 5;
 
 /// Kinds of packets that decide something.
 const PAXOS: [&str; 4] = ["1a", "1b", "2a", "2b"];

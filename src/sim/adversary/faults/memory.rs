@@ -9,7 +9,10 @@ impl Adversary {
         self.cluster.beyond || world.may_lose(id as u16)
     }
 
-    pub(super) fn lose_memory(&mut self, id: u64) {
+    pub(in crate::adversary) fn lose_memory(&mut self, id: u64) {
+        if self.cluster.set_back && self.chance.percent(50) {
+            self.say("clocks are set back"); // so that its new life seems older than the last one
+        }
         let disk = if self.cluster.durable { " with an empty disk" } else { "" };
         self.say(format!("restart acceptor {id}{disk}"));
     }

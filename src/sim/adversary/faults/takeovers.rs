@@ -114,6 +114,37 @@ impl Adversary {
         }
     }
 
+    /// A follower hears a proposal that no acceptor does, and misses the next ballot, in which one acceptor
+    /// accepts something else. Then the follower must take over.
+    pub(super) fn follower_misses_a_ballot(&mut self, world: &World) {
+        let (acceptors, proposers) = (self.cluster.acceptors, self.cluster.proposers);
+        let Some(leader) = world.leaders().next().map(u64::from).filter(|_| proposers > 1) else { return };
+        let (follower, informed) = (leader % proposers + 1, self.acceptor());
+        self.say("heal");
+        self.revive("proposer", follower..=follower);
+        self.say("acceptors hear no 2a");
+        self.propose_one_value();
+        self.say("crash clients");
+        (1..=proposers).filter(|id| *id != follower).for_each(|id| self.say(format!("crash proposer {id}")));
+        self.say("heal");
+        self.say(format!("proposer {follower} is cut off"));
+        (1..=acceptors)
+            .filter(|id| *id != informed)
+            .for_each(|id| self.say(format!("acceptor {id} hears no 2a")));
+        self.revive("proposer", leader..=leader);
+        self.propose_one_value();
+        self.say(format!("crash proposer {leader}"));
+        self.say("heal");
+        self.say(format!("wait for 1a at most {}ms", 2 * self.cluster.suspect));
+        self.say("wait 10ms");
+    }
+
+    fn propose_one_value(&mut self) {
+        self.next_client("1 value");
+        self.say("wait for 2a at most 1s");
+        self.say("wait 1ms");
+    }
+
     /// An acceptor answers a candidate, and fails before the candidate has got all that it needs.
     pub(super) fn campaign_is_disturbed(&mut self, world: &World) {
         let kind = self.chance.pick(&["value", "value", "checkpoint", "2b"]);
