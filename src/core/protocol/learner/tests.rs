@@ -97,6 +97,26 @@ fn a_learner_that_trimming_overtakes_goes_on_if_it_misses_no_value() {
 }
 
 #[test]
+fn a_value_that_is_unfinished_at_such_a_checkpoint_is_printed_once() {
+    let part = |number, text: &str| {
+        let ends = u16::from(text.ends_with('\n')).into();
+        [EntryHeader { ends, ..EntryHeader::new(1, 1, number, text.len()) }.as_bytes(), text.as_bytes()]
+            .concat()
+    };
+    let (mut state, batches) = (LogState::new(2), [part(0, "a"), part(1, "b")]);
+    batches.iter().for_each(|batch| state.instance(Batch::parse(batch).unwrap(), 1, |_, _| {}));
+    let mut writer = CheckpointWriter::new(1000);
+    writer.begin(FIRST, 2, &state);
+    let (headers, bytes) = writer.piece(0);
+    let kept: Checkpoint = zerocopy::transmute!([2, 2, 3, 2, 2, 3].map(u64::to_be_bytes));
+    let mut learner = learner(Position { log_id: LOG, ..Position::START });
+    decide(&mut learner, 0, FIRST, &batches[0]);
+    (1..=3).for_each(|id| learner.hears(acceptor(id), 0, &kept, &[]));
+    decide(&mut learner, 2, FIRST, &[&headers[..], bytes].concat());
+    assert_eq!(decide(&mut learner, 3, FIRST, &part(2, "c\n")), b"abc\n");
+}
+
+#[test]
 fn only_fresh_words_of_a_majority_put_a_position_into_the_future() {
     let position = Position { log_id: LOG, instance: 10, index: 1 };
     let mut learner = learner(position);

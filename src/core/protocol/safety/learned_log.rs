@@ -301,6 +301,7 @@ impl LearnedLog {
                         (self.begins, self.skipped_end, self.pieces_until) = (at, state.sessions.end, until);
                     }
                     self.digest = state.digest.clone();
+                    output.take_unfinished(self.window.memory(), |_, _| {}); // the checkpoint has it, too
                     self.deliver.resume(state);
                 }
                 Err(NoCheckpoint) => {}
