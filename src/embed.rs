@@ -37,7 +37,10 @@ pub use client::{Client, Ticket};
 pub use config::{Config, ConfigBuilder};
 pub use error::{CallError, Error, Failure, FailureKind};
 pub use learner::{Learner, Value};
-pub use replica::{Replica, Snapshot, StateMachine};
+pub use replica::{
+    Agreement, ParseRequestIdError, PendingCall, Replica, ReplicaStatus, RequestId, Snapshot, StateMachine,
+    Timers, request_id,
+};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};

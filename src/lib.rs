@@ -10,8 +10,9 @@
 pub mod embed;
 
 pub use embed::{
-    CallError, Client, Config, ConfigBuilder, Error, Failure, FailureKind, Learner, NoPosition, Position,
-    Replica, Snapshot, StateMachine, Ticket, Value,
+    Agreement, CallError, Client, Config, ConfigBuilder, Error, Failure, FailureKind, Learner, NoPosition,
+    ParseRequestIdError, PendingCall, Position, Replica, ReplicaStatus, RequestId, Snapshot, StateMachine,
+    Ticket, Timers, Value, request_id,
 };
 
 // The rest serves the command line, the tests and the benchmarks.

@@ -2,30 +2,46 @@
 //!
 //! A host owns the state machine, a learner and a client. After each turn of the learner it
 //!
-//! 1. applies the delivered commands while [`Replica::is_following`], and tells
-//!    [`Replica::applied`] and then [`Replica::observe`];
+//! 1. applies the delivered values to its [`Service`] while [`Replica::is_following`], and tells
+//!    [`Replica::applied`], [`Replica::set_needs`] and then [`Replica::observe`];
 //! 2. performs each [`Action`] that [`Replica::poll`] returns;
-//! 3. lets [`calls::Calls`] advance, and hands out its answers while [`Replica::may_answer`].
+//! 3. passes [`Replica::brief`] to [`calls::Calls`], lets that advance, and hands out its answers
+//!    while [`Replica::may_answer`].
 //!
 //! The library and the simulator are such hosts. `docs/internals/replica.md` has the whole picture.
 
 pub mod calls;
+mod clock;
+mod digests;
+pub mod envelope;
+mod replies;
 mod saving;
 mod search;
+pub mod service;
 pub mod snapshot;
+mod status;
 pub mod store;
+mod timers;
 
+pub use replies::{ParseRequestIdError, RequestId};
 pub use saving::{Capture, NoSave};
 pub use search::SILENCE_MAX;
+pub use service::Service;
+pub use status::Status;
+pub use timers::Timers;
 
 use crate::limits::MS;
 use crate::protocol::learner::Learner;
 use crate::protocol::safety::succession::LogPhase;
 use crate::protocol::safety::value_list::{HEAD, Position};
 use crate::protocol::{Nanos, Stop};
+use alloc::string::String;
+use clock::ClusterClock;
 use core::net::SocketAddr;
+use digests::Digests;
 use saving::{Persistence, SaveSchedule};
 use search::PeerSearch;
+use service::Needs;
 use store::StoredState;
 
 /// How long a closing replica waits for the log to record its last save. The earlier record is safe, too.
@@ -40,6 +56,11 @@ pub enum Action {
     Turn,
     /// Ask the state machine for its position, and perhaps a snapshot. Tell [`Replica::captured`] at once.
     Capture { with_snapshot: bool },
+    /// Ask the state machine for its digest. Tell [`Replica::digested`] at once.
+    Digest,
+    /// A majority has another state. Fail all callers, and set the state aside, which ends with the
+    /// command `last`. The replica goes on reporting until it is closed.
+    Quarantine { last: Position, differs_after: Position },
     /// Ask a peer for its state. Tell [`Replica::offered`] or [`Replica::transfer_failed`].
     Fetch { peer: SocketAddr, timeout: Nanos },
     /// The replica cannot continue, because its learner stopped and no peer helped. It closes next.
@@ -65,6 +86,7 @@ enum Phase {
     Fetching,
     /// The state machine loads a peer's state, which ends with this command.
     Restoring(Position),
+    Diverged,
     Closing {
         linger_until: Option<Nanos>,
     },
@@ -91,11 +113,18 @@ pub struct Replica {
     awaits_save: bool,
     reopen: Option<Position>,
     stop: Option<Stop>,
+    needs: Needs,
+    clock: ClusterClock,
+    digests: Digests,
+    /// Since when `level` is known.
+    level_since: Option<Nanos>,
+    /// Why the last save failed, for watchers. Empty if it did not.
+    pub save_problem: String,
 }
 
 impl Replica {
     /// The host opens the first learner at [`StoredState::resume_at`]. `keep` is that of its configuration.
-    pub fn new(stored: StoredState, keep: u64) -> Replica {
+    pub fn new(stored: StoredState, needs: Needs, keep: u64) -> Replica {
         Replica {
             phase: Phase::Following,
             prefix: Prefix { last: stored.last, until: None },
@@ -109,6 +138,11 @@ impl Replica {
             awaits_save: false,
             reopen: None,
             stop: None,
+            needs,
+            clock: ClusterClock::default(),
+            digests: Digests::default(),
+            level_since: None,
+            save_problem: String::new(),
         }
     }
 
@@ -138,13 +172,29 @@ impl Replica {
         self.prefix.last.filter(|_| self.is_following() && self.prefix.until.is_some())
     }
 
-    /// The state machine has applied a command of this length.
+    /// The service has applied a value of this length. Ask [`Replica::wants_digest`] next.
     #[inline]
     pub fn applied(&mut self, position: Position, length: usize) {
+        self.digests.applied(self.prefix.last, position);
         if self.prefix.last.replace(position).is_none() && self.saves.persistence == Persistence::Unknown {
             self.saves.request();
         }
         self.saves.grow(0, length as u64);
+    }
+
+    /// Whether the host should perform [`Action::Digest`] before it applies more.
+    #[inline]
+    pub fn wants_digest(&self) -> bool {
+        self.digests.is_due
+    }
+
+    pub fn digested(&mut self, digest: Option<u64>) {
+        self.digests.taken(self.prefix.last.expect("the empty state needs no digest"), digest);
+    }
+
+    /// What the service needs since its last value, or since it was restored.
+    pub fn set_needs(&mut self, needs: Needs) {
+        self.needs = needs;
     }
 
     /// The learner has stopped. The host has applied all that it delivered.
@@ -168,6 +218,9 @@ impl Replica {
         let pauses = matches!(self.phase, Phase::Restoring(_));
         if core::mem::replace(&mut learner.is_paused, pauses) != pauses || self.report(learner) {
             return Some(Action::Turn);
+        }
+        if let Some(action) = self.exchange(now, learner) {
+            return Some(action);
         }
         let is_wanted = self.is_following() && learner.is_save_wanted();
         if self.saves.is_due(now, self.prefix, is_wanted) {
@@ -218,7 +271,7 @@ impl Replica {
         (self.phase, self.reopen) = (Phase::Restoring(position), Some(position.next()));
         // Half a state, or one that the log refuses, must never replace the snapshot.
         (self.prefix.until, self.has_fetched, self.awaits_save) = (None, true, true);
-        self.saves.saved = None;
+        (self.saves.saved, self.digests) = (None, Digests::default());
         true
     }
 

@@ -77,7 +77,7 @@ mod tests {
 
     fn load(path: &Path) -> io::Result<(Store, String)> {
         let (mut store, mut state) = (Store::new(SnapshotDirectory::lock(path)?), String::new());
-        store.load(None, |from| from.read_to_string(&mut state).map(drop))?;
+        store.load(None, |_, from| from.read_to_string(&mut state).map(drop))?;
         Ok((store, state))
     }
 
@@ -130,6 +130,15 @@ mod tests {
     }
 
     #[test]
+    fn a_directory_with_a_diverged_state_does_not_open_again() {
+        let path = tempfile::tempdir().unwrap();
+        save(path.path(), "saved");
+        load(path.path()).unwrap().0.set_aside(POSITION.into(), |to| to.write_all(b"state")).unwrap();
+        assert!(load(path.path()).err().unwrap().to_string().contains("Move the directory aside"));
+        assert_eq!(fs::read(path.path().join("snapshot.diverged")).unwrap(), of_version(1));
+    }
+
+    #[test]
     fn the_released_format_stays_and_a_newer_one_is_refused_untouched() {
         let path = tempfile::tempdir().unwrap();
         let file = path.path().join("snapshot");
@@ -141,7 +150,7 @@ mod tests {
         fs::write(&file, of_version(2)).unwrap();
         let mut store = Store::new(SnapshotDirectory::lock(path.path()).unwrap());
         for committed in [None, Some(POSITION)] {
-            let refusal = store.load(committed, |_| Ok(())).unwrap_err();
+            let refusal = store.load(committed, |_, _| Ok(())).unwrap_err();
             assert!(refusal.to_string().contains("newer format"), "{refusal}");
         }
         assert_eq!(fs::read(&file).unwrap(), of_version(2));

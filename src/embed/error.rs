@@ -3,7 +3,9 @@
 use super::{Position, Ticket};
 use crate::engine::reactor::{End, ReactorError};
 use crate::protocol::Stop;
-use paxos_core::replica::calls::NoReply;
+use paxos_core::replica::calls::{NoReply, Refusal};
+use paxos_core::replica::service::NEEDS_SNAPSHOTS;
+use std::path::Path;
 use std::{fmt, io};
 
 /// Why a client, learner or replica could not do what it was asked to.
@@ -31,6 +33,12 @@ pub enum Error {
     Reentrant,
     /// A replica could not save its state. The sentence says why.
     NotSaved(String),
+    /// Timers or request ids are not available here. The sentence says why, and what to do.
+    Unsupported(String),
+    /// The replicas no longer remember whether a command with this request id was applied.
+    TooOld,
+    /// The request id came with another command before.
+    IdReused,
 }
 
 /// What became of a command that got no reply.
@@ -39,15 +47,17 @@ pub enum Error {
 pub enum CallError {
     /// The command never left this process, and never will. It is safe to retry.
     NotSubmitted(Error),
-    /// The command may be applied, now or later. A retry may apply it twice.
+    /// The command may be applied, now or later. A retry may apply it twice, unless it has a request id.
     OutcomeUnknown {
         /// While the replica runs, [`super::Client::wait`] tells when the command is decided.
         ticket: Ticket,
         /// Why the wait ended.
         cause: Error,
     },
-    /// The command is applied, but its reply is lost. Do not retry it.
+    /// The command is applied, but its reply is lost. Retry it only with a request id.
     AppliedWithoutReply(Error),
+    /// This try had no effect, and neither will another: [`Error::TooOld`] or [`Error::IdReused`].
+    Refused(Error),
 }
 
 /// Why a client, learner or replica has ended, or could not open.
@@ -84,6 +94,10 @@ pub enum FailureKind {
     System,
     /// Processes contradict each other, or the library has a bug.
     Internal,
+    /// A majority of the replicas has another state. See [`Failure::position`].
+    Diverged,
+    /// Timers or request ids met a state machine that implements `position`.
+    Unsupported,
 }
 
 // `Error` has no `From` impls, because the first one would break type inference in existing programs.
@@ -92,15 +106,24 @@ impl CallError {
     pub fn into_cause(self) -> Error {
         let (CallError::NotSubmitted(cause)
         | CallError::OutcomeUnknown { cause, .. }
-        | CallError::AppliedWithoutReply(cause)) = self;
+        | CallError::AppliedWithoutReply(cause)
+        | CallError::Refused(cause)) = self;
         cause
     }
 
     pub(super) fn new(outcome: NoReply, cause: Error) -> CallError {
+        let unsupported = |sentence: &str| CallError::NotSubmitted(Error::Unsupported(sentence.into()));
         match outcome {
             NoReply::NotSubmitted => CallError::NotSubmitted(cause),
             NoReply::OutcomeUnknown(number) => CallError::OutcomeUnknown { ticket: number.into(), cause },
             NoReply::Applied => CallError::AppliedWithoutReply(cause),
+            NoReply::Refused(Refusal::Level) => unsupported(
+                "timers and request ids need protocol level 2; run `paxos upgrade` once every process has this release",
+            ),
+            NoReply::Refused(Refusal::Database) => unsupported(NEEDS_SNAPSHOTS),
+            NoReply::Refused(Refusal::TooLong) => CallError::NotSubmitted(Error::TooLong),
+            NoReply::Refused(Refusal::TooOld) => CallError::Refused(Error::TooOld),
+            NoReply::Refused(Refusal::IdReused) => CallError::Refused(Error::IdReused),
         }
     }
 }
@@ -111,7 +134,8 @@ impl Failure {
         self.kind
     }
 
-    /// The position of the command that the state machine could not apply.
+    /// The position of the command that the state machine could not apply, or after which its
+    /// digest differed.
     pub fn position(&self) -> Option<Position> {
         self.position
     }
@@ -141,6 +165,20 @@ impl Failure {
     pub(super) fn of_command(position: Position) -> Failure {
         let sentence = format!("the state machine could not apply a command, at position {position}");
         Failure { position: Some(position), ..Failure::new(FailureKind::StateMachine, sentence) }
+    }
+
+    pub(super) fn unsupported() -> Failure {
+        Failure::new(FailureKind::Unsupported, NEEDS_SNAPSHOTS)
+    }
+
+    pub(super) fn diverged(position: Position, directory: &Path) -> Failure {
+        let sentence = format!(
+            "after the command at {position} the state differs from that of a majority of the replicas, so the state \
+             machine is not deterministic. {} keeps it as `snapshot.diverged`; to rejoin, start with an empty directory \
+             and state",
+            directory.display()
+        );
+        Failure { position: Some(position), ..Failure::new(FailureKind::Diverged, sentence) }
     }
 
     pub(super) fn of_stop(stop: Stop, sentence: String) -> Failure {
@@ -176,6 +214,7 @@ impl fmt::Display for CallError {
                 write!(f, "the command may or may not be applied: {cause}")
             }
             CallError::AppliedWithoutReply(_) => f.write_str("the command is applied, but its reply is lost"),
+            CallError::Refused(cause) => write!(f, "the command was refused: {cause}"),
         }
     }
 }
@@ -189,10 +228,13 @@ impl fmt::Display for Failure {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Error::Configuration(sentence) | Error::Ended(sentence) | Error::NotSaved(sentence) => {
-                f.write_str(sentence)
-            }
+            Error::Configuration(sentence)
+            | Error::Ended(sentence)
+            | Error::NotSaved(sentence)
+            | Error::Unsupported(sentence) => f.write_str(sentence),
             Error::TooLong => f.write_str("a value is longer than 1 MiB"),
+            Error::TooOld => f.write_str("the request id is too old to tell whether its command was applied"),
+            Error::IdReused => f.write_str("the request id came with another command before"),
             Error::Reentrant => f.write_str("a replica cannot be used from within its own `apply` or read"),
             Error::TimedOut => f.write_str("nothing came in time"),
             Error::Trimmed { kept_from: 0 } => {

@@ -6,12 +6,19 @@
 mod advice;
 mod machine;
 mod peers;
+mod request;
 mod saver;
 mod shared;
 mod slot;
+mod status;
 mod worker;
 
 pub use machine::{Snapshot, StateMachine};
+pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};
+pub use request::request_id;
+pub use shared::PendingCall;
+pub use status::ReplicaStatus;
+pub use wire::Agreement;
 
 use super::{CallError, Client, Config, Error, Failure, lock, spawn};
 use shared::Shared;
@@ -83,18 +90,33 @@ impl<M: StateMachine> Replica<M> {
     /// What became of the command, with the error that [`Replica::call`] would return.
     pub fn try_call(&self, command: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
         self.refuse_reentry().map_err(CallError::NotSubmitted)?;
-        self.shared.start(Some(command), |reply, _| reply).wait(timeout)
+        self.call_async(command).wait(timeout)
     }
 
     /// Like [`Replica::try_call`], for any async runtime.
     ///
     /// The command is queued at once, so calls keep their order however they are polled. Dropping the
     /// future withdraws a command that is still queued. A submitted one is applied regardless.
-    pub fn call_async(
-        &self,
-        command: &[u8],
-    ) -> impl Future<Output = Result<Vec<u8>, CallError>> + Send + use<M> {
-        self.shared.start(Some(command), |reply, _| reply)
+    pub fn call_async(&self, command: &[u8]) -> PendingCall<M, Vec<u8>> {
+        self.shared.start(Some((None, command)), |reply, _| reply)
+    }
+
+    /// Like [`Replica::try_call`], but the command takes effect once, however often it is submitted
+    /// with this id, and at whichever replica. Every try returns the first reply.
+    ///
+    /// # Errors
+    /// [`CallError::Refused`] when a retry comes after about 250,000 later requests or 32 MiB of their
+    /// replies, or has another command. [`Error::Unsupported`] at protocol level 1, and for a state
+    /// machine that implements `position`. [`Error::TooLong`] within 48 bytes of the usual limit. After
+    /// any other error, retry with the same id.
+    pub fn call_once(&self, id: RequestId, command: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
+        self.refuse_reentry().map_err(CallError::NotSubmitted)?;
+        self.call_once_async(id, command).wait(timeout)
+    }
+
+    /// Like [`Replica::call_once`], as a future like that of [`Replica::call_async`].
+    pub fn call_once_async(&self, id: RequestId, command: &[u8]) -> PendingCall<M, Vec<u8>> {
+        self.shared.start(Some((Some(id), command)), |reply, _| reply)
     }
 
     /// Looks at the state, which holds everything that any replica had replied before this call. That
@@ -133,7 +155,7 @@ impl<M: StateMachine> Replica<M> {
             let state = self.shared.machine.lock();
             self.shared.check_running()?;
             if state.is_whole {
-                return Ok(look(&state.machine));
+                return Ok(look(state.machine()));
             }
             drop(state);
             thread::sleep(TICK);
@@ -165,6 +187,11 @@ impl<M: StateMachine> Replica<M> {
 }
 
 impl<M> Replica<M> {
+    /// How the replica fares. This never waits for the cluster or for `apply`.
+    pub fn status(&self) -> ReplicaStatus {
+        ReplicaStatus::of(&self.shared)
+    }
+
     /// Why the replica has ended, if it has.
     pub fn failure(&self) -> Option<Failure> {
         self.shared.failure.get().cloned()

@@ -14,11 +14,11 @@
 //! ones make each connection's keys unique. So whoever has no key can neither read a snapshot nor send
 //! one.
 
-use super::{Position, Snapshot, lock};
+use super::{Snapshot, lock};
 use crate::conf::Conf;
 use crate::engine::clock;
 use paxos_core::replica::SILENCE_MAX;
-use paxos_core::replica::snapshot::{SnapshotReader, SnapshotWriter};
+use paxos_core::replica::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use rustix::net::sockopt;
 use rustix::net::{Shutdown, shutdown};
 use std::io::{self, ErrorKind, Read, Write};
@@ -75,7 +75,7 @@ impl Server {
     pub fn start(
         listener: TcpListener,
         secrets: Secrets,
-        snapshot: impl Fn() -> Option<(Position, Snapshot)> + Send + Sync + 'static,
+        snapshot: impl Fn() -> Option<(SnapshotHead, Snapshot)> + Send + Sync + 'static,
     ) -> io::Result<Server> {
         let own = listener.try_clone()?;
         let thread = thread::Builder::new().name("paxos listener".into());
@@ -106,7 +106,7 @@ struct Connections {
 fn serve(
     listener: TcpListener,
     secrets: Secrets,
-    snapshot: impl Fn() -> Option<(Position, Snapshot)> + Send + Sync + 'static,
+    snapshot: impl Fn() -> Option<(SnapshotHead, Snapshot)> + Send + Sync + 'static,
 ) {
     let connections = Arc::new(Mutex::new(Connections::default()));
     let shared = Arc::new((secrets, snapshot));
@@ -140,7 +140,7 @@ fn answer(
     stream: &Arc<TcpStream>,
     connections: &Mutex<Connections>,
     secrets: &Secrets,
-    snapshot: &impl Fn() -> Option<(Position, Snapshot)>,
+    snapshot: &impl Fn() -> Option<(SnapshotHead, Snapshot)>,
 ) -> io::Result<()> {
     let cipher = prove(stream, secrets);
     let mut open = lock(connections);
@@ -152,8 +152,8 @@ fn answer(
     let _served = Arc::clone(&open.served);
     drop(open);
     allow_silence(stream, Duration::from_nanos(SILENCE_MAX))?; // the asker's `restore` may be slow
-    let (position, state) = snapshot().ok_or_else(|| refused("there is none"))?;
-    let mut writer = SnapshotWriter::new(Records::new(&**stream, cipher), position)?;
+    let (head, state) = snapshot().ok_or_else(|| refused("there is none"))?;
+    let mut writer = SnapshotWriter::new(Records::new(&**stream, cipher), head)?;
     state(&mut writer)?;
     writer.finish().map(|_| ())
 }
@@ -320,6 +320,7 @@ impl<S: Read> Read for Records<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Position;
     use std::net::Ipv4Addr;
     use wire::Key;
 
@@ -337,7 +338,7 @@ mod tests {
         let address = listener.local_addr()?;
         let _server = Server::start(listener, theirs, || {
             let state: Snapshot = Box::new(|to: &mut dyn Write| to.write_all(&vec![b's'; 3 << 20]));
-            Some((POSITION, state))
+            Some((POSITION.into(), state))
         })?;
         let mut snapshot = fetch(connect(address)?, ours, PATIENCE)?;
         let mut state = Vec::new();
@@ -358,7 +359,8 @@ mod tests {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let address = listener.local_addr().unwrap();
         let secrets = secrets(5, Some((3, 7)));
-        let state = || Some((POSITION, Box::new(|to: &mut dyn Write| to.write_all(b"state")) as Snapshot));
+        let state =
+            || Some((POSITION.into(), Box::new(|to: &mut dyn Write| to.write_all(b"state")) as Snapshot));
         let _server = Server::start(listener, secrets.clone(), state).unwrap();
         let idle: Vec<TcpStream> = (0..3 * ASKERS).map(|_| TcpStream::connect(address).unwrap()).collect();
         let begun = std::time::Instant::now();

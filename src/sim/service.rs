@@ -5,6 +5,8 @@
 //! replica's decisions and its snapshot store are the production code. The operator destroys only what
 //! the guarantees allow, so at the end every replica must answer with the whole state.
 //!
+//! The state machine is the built-in [`probe`], or a user's: see [`examine`].
+//!
 //! [`crate::World`] judges the packets of one cluster. This world runs several clusters side by side,
 //! and judges only what programs see.
 
@@ -13,9 +15,15 @@ mod directory;
 mod host;
 mod model;
 mod network;
+mod probe;
 mod procedures;
 mod programs;
+mod replay;
 mod steps;
+mod subject;
+
+pub use replay::Transcript;
+pub use subject::{Snapshot, Subject, Workload};
 
 use crate::{Chance, Failure, Story, failure};
 use cluster::Cluster;
@@ -24,9 +32,11 @@ use model::Model;
 use network::Network;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
+use probe::Probing;
 use procedures::Backup;
 use programs::{Consumer, Producer};
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 /// How long anything may take once all faults are healed.
 const TIMEOUT: Nanos = 30_000 * MS;
@@ -41,7 +51,11 @@ pub type Tally = BTreeMap<&'static str, u64>;
 pub fn run(seed: u64, story: Story) -> Result<Tally, Failure> {
     let mut tally = Tally::new();
     failure::catch(|| {
-        let mut service = Service::new(seed, story);
+        let mut chance = Chance::new(seed);
+        let [untimed, timed] = [false, true].map(|has_timers| Mode::Requests { has_timers });
+        let mode = chance.pick(&[Mode::Plain, Mode::Plain, untimed, timed, timed]);
+        let workload = Rc::new(Probing { has_timers: mode == timed, count: 0.into() });
+        let mut service = Service::new(chance, mode, workload, story);
         service.live();
         tally = service.network.tally;
         Ok(())
@@ -49,7 +63,30 @@ pub fn run(seed: u64, story: Story) -> Result<Tally, Failure> {
     Ok(tally)
 }
 
+/// Runs one life cycle with another state machine, and replays its order.
+///
+/// # Errors
+/// As [`run`], and when the same command has different effects.
+pub fn examine(seed: u64, workload: Rc<dyn Workload>) -> Result<Transcript, Failure> {
+    let mut service = Service::new(Chance::new(seed), Mode::User, workload, Story::Untold);
+    failure::catch(|| {
+        service.live();
+        Ok(())
+    })?;
+    let transcript = Transcript(service.model);
+    transcript.replay().map(|()| transcript)
+}
+
+/// What the service of a run uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    Plain,
+    Requests { has_timers: bool },
+    User,
+}
+
 struct Service {
+    mode: Mode,
     network: Network,
     model: Model,
     cluster: Cluster,
@@ -62,20 +99,23 @@ struct Service {
 }
 
 impl Service {
-    fn new(seed: u64, story: Story) -> Service {
-        let mut network = Network::new(Chance::new(seed), story);
+    fn new(chance: Chance, mode: Mode, workload: Rc<dyn Workload>, story: Story) -> Service {
+        let mut network = Network::new(chance, mode != Mode::User, story);
         let cluster = Cluster::new(&mut network);
-        let count = network.chance.pick(&[1, 2, 2, 3]);
-        Service {
-            hosts: (1..=count).map(|id| Host::new(id, network.chance.once_in(4))).collect(),
+        let count = if mode == Mode::User { 3 } else { network.chance.pick(&[1, 2, 2, 3]) };
+        let mut service = Service {
+            mode,
+            hosts: Vec::new(),
             network,
-            model: Model::default(),
+            model: Model::new(workload),
             cluster,
             other: None,
             producer: Producer::default(),
             consumer: Consumer::default(),
             backup: None,
-        }
+        };
+        service.hosts = (1..=count).map(|id| service.new_host(id)).collect();
+        service
     }
 
     fn tick(&mut self) {
@@ -132,6 +172,9 @@ mod tests {
             "recovered",
             "restored",
             "upgraded",
+            "retried",
+            "needs an upgrade",
+            "tick",
         ] {
             assert!(seen.contains_key(event), "no seed has the event `{event}`");
         }

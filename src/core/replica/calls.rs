@@ -4,13 +4,32 @@
 //! the caller. A read waits for a *mark*, an entry that leaves after the read began. Everything that
 //! was decided earlier precedes the mark in the order, so the read is linearizable [Ongaro14 §6.4].
 //!
+//! A command travels as it is, unless it needs an [`Envelope`] for the time or a request id. A *tick* is
+//! an envelope without a command or a caller, which makes timers fire.
+//!
 //! `W` stands for a waiting caller. The queues hold one element per caller, which bounds them.
 
+use super::envelope::{self, Envelope};
+use super::replies::RequestId;
+use super::service::Verdict;
+use super::status::{Briefing, Gate, Status};
+use crate::limits::{MS, VALUE_MAX};
+use crate::protocol::Nanos;
 use crate::protocol::client::Client;
 use crate::protocol::safety::sessions::Session;
 use crate::protocol::safety::value_list::ValueOrigin;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+
+/// The least time between two ticks of one replica.
+const TICK_PAUSE: Nanos = 10 * MS;
+
+/// What a caller wants applied.
+#[derive(Clone, Debug)]
+pub struct Command {
+    pub id: Option<RequestId>,
+    pub bytes: Vec<u8>,
+}
 
 /// Identifies a call or a read, to cancel it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,6 +44,23 @@ pub enum NoReply {
     OutcomeUnknown(u64),
     /// The command is applied, typically in a state that came from a peer.
     Applied,
+    /// This try has no effect.
+    Refused(Refusal),
+}
+
+/// Why a command is not applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// It needs an envelope, which older releases in this log would take for a command.
+    Level,
+    /// It needs an envelope, and the state machine has a position.
+    Database,
+    /// It leaves no room for its envelope.
+    TooLong,
+    /// The reply table no longer covers its request id. An earlier try may have been applied.
+    TooOld,
+    /// Its request id came with another command before.
+    IdReused,
 }
 
 /// The reply to a call. That of a read is empty.
@@ -34,7 +70,7 @@ pub struct Calls<W> {
     last_id: CallId,
     /// The client's session, once the replica has caught up with its first entry.
     session: Option<Session>,
-    queued: VecDeque<Waiting<W, Vec<u8>>>,
+    queued: VecDeque<Waiting<W, Command>>,
     /// With the number of each command, from 1.
     submitted: VecDeque<Waiting<W, u64>>,
     /// Those without a mark come last.
@@ -42,6 +78,13 @@ pub struct Calls<W> {
     /// How often the client had migrated when the marks were set.
     moves: u32,
     answers: VecDeque<Waiting<W, Answer>>,
+    briefing: Briefing,
+    /// The first queued command waits for the protocol level or the time, and not for room.
+    is_gated: bool,
+    /// A tick is due, which has seen this many timers.
+    due_tick: Option<u64>,
+    /// The number of the last tick in the session, and when it was submitted.
+    last_tick: (u64, Nanos),
 }
 
 struct Waiting<W, T> {
@@ -66,13 +109,17 @@ impl<W> Default for Calls<W> {
             reads: VecDeque::new(),
             moves: 0,
             answers: VecDeque::new(),
+            briefing: Briefing::default(),
+            is_gated: false,
+            due_tick: None,
+            last_tick: (0, 0),
         }
     }
 }
 
 impl<W> Calls<W> {
     /// Queues a call, or a read if there is no command. [`Calls::submit`] should follow.
-    pub fn push(&mut self, command: Option<Vec<u8>>, waiter: W) -> CallId {
+    pub fn push(&mut self, command: Option<Command>, waiter: W) -> CallId {
         self.last_id.0 += 1;
         let waiting = Waiting { id: self.last_id, waiter, data: None };
         match command {
@@ -82,17 +129,36 @@ impl<W> Calls<W> {
         self.last_id
     }
 
+    /// Takes the replica's news. `latest` is as for [`Calls::advance`], which comes after this. Returns
+    /// when the host should come back for a tick.
+    pub fn brief(&mut self, now: Nanos, briefing: Briefing, latest: &Session) -> Option<Nanos> {
+        let (number, submitted) = self.last_tick;
+        let tick = briefing.tick.filter(|_| number <= latest.values - latest.former);
+        let tick = tick.map(|(due, seen)| (due.max(submitted + TICK_PAUSE), seen));
+        (self.briefing, self.due_tick) =
+            (briefing, tick.filter(|(due, _)| now >= *due).map(|(_, seen)| seen));
+        tick.map(|(due, _)| due).filter(|due| now < *due)
+    }
+
+    /// As of the last briefing, and of the last command that a caller has sent.
+    pub fn status(&self) -> Status {
+        self.briefing.status
+    }
+
     /// Hands the client as much as it has room for. Returns whether the client should take a turn.
-    pub fn submit(&mut self, client: &mut Client) -> bool {
+    /// `now` reads the clock of [`Calls::brief`]; a plain command does not need it.
+    pub fn submit(&mut self, client: &mut Client, now: impl Fn() -> Nanos) -> bool {
         let mut has_offered = false;
-        if self.session.is_some() {
-            while let Some(call) = pop_if(&mut self.queued, |command| client.has_room_for(command.len())) {
-                let taken = client.offer_value(&call.data);
-                assert!(taken > call.data.len(), "there was room for it");
-                self.submitted.push_back(call.with(client.progress().offered));
-                has_offered = true;
+        if let Some(session) = self.session {
+            let before = client.progress().offered;
+            self.submit_commands(&session, client, &now);
+            if let Some(seen) = self.due_tick.take_if(|_| client.has_room_for(envelope::OVERHEAD)) {
+                let tick = Envelope { time: self.time(&now), tick: Some(seen), ..Envelope::default() };
+                let value = tick.seal(session.incarnation, session.former + client.progress().offered);
+                self.last_tick = (offer(client, &value), now());
             }
-        } else if !self.queued.is_empty() {
+            has_offered = client.progress().offered > before;
+        } else if !self.queued.is_empty() || self.due_tick.is_some() {
             // A new replica may need a peer's state. If that held the command, its reply would be lost.
             client.begin_session();
             has_offered = client.former().is_none();
@@ -106,12 +172,14 @@ impl<W> Calls<W> {
     }
 
     /// Takes the reply to a command with the replica's client id, if a caller waits for it.
-    pub fn applied(&mut self, command: &ValueOrigin, reply: &mut Vec<u8>) {
+    pub fn applied(&mut self, command: &ValueOrigin, verdict: Verdict, reply: &mut Vec<u8>) {
+        self.briefing.status.applied = Some(command.position);
         let Some(own) = self.session.filter(|own| own.incarnation == command.session) else { return };
         let number = command.sequence - own.former + 1;
         self.skip_through(number - 1);
         if let Some(call) = pop_if(&mut self.submitted, |waiting| *waiting == number) {
-            self.answers.push_back(call.with(Ok(core::mem::take(reply))));
+            self.answers
+                .push_back(call.with(verdict.map(|()| core::mem::take(reply)).map_err(NoReply::Refused)));
         }
     }
 
@@ -143,12 +211,12 @@ impl<W> Calls<W> {
             return Some((waiter, NoReply::NotSubmitted));
         }
         let at = self.answers.iter().position(|answer| answer.id == id)?;
-        self.answers.remove(at).map(|answer| (answer.waiter, NoReply::Applied))
+        self.answers.remove(at).map(withdraw)
     }
 
     /// Withdraws all callers.
     pub fn cancel_all(&mut self) -> Vec<(W, NoReply)> {
-        let answers = self.answers.drain(..).map(|answer| (answer.waiter, NoReply::Applied));
+        let answers = self.answers.drain(..).map(withdraw);
         let submitted =
             self.submitted.drain(..).map(|call| (call.waiter, NoReply::OutcomeUnknown(call.data)));
         let queued = self.queued.drain(..).map(|call| (call.waiter, NoReply::NotSubmitted));
@@ -173,13 +241,50 @@ impl<W> Calls<W> {
     pub fn needs_client(&self, latest: &Session) -> bool {
         let is_skipped =
             self.submitted.front().is_some_and(|call| call.data <= latest.values - latest.former);
-        is_skipped || !self.queued.is_empty() || !self.reads.is_empty()
+        is_skipped || !self.queued.is_empty() || !self.reads.is_empty() || self.due_tick.is_some()
     }
 
     /// Whether a caller waits for room in the client.
     pub fn needs_room(&self) -> bool {
-        self.session.is_some() && !self.queued.is_empty()
+        self.session.is_some() && !self.queued.is_empty() && !self.is_gated
             || self.reads.back().is_some_and(|read| read.data.is_none())
+    }
+
+    fn submit_commands(&mut self, session: &Session, client: &mut Client, now: &impl Fn() -> Nanos) {
+        while let Some(Waiting { data: Command { id, bytes }, .. }) = self.queued.front() {
+            let sequence = session.former + client.progress().offered;
+            let must_wrap = id.is_some() || Envelope::open(session.incarnation, sequence, bytes).is_some();
+            let fits = bytes.len() + envelope::OVERHEAD <= VALUE_MAX;
+            let gate = match self.briefing.gate {
+                _ if must_wrap && !fits => Gate::Refuse(Refusal::TooLong),
+                gate if must_wrap || self.briefing.has_timers => gate,
+                _ => Gate::Open,
+            };
+            self.is_gated = gate == Gate::Wait;
+            let outcome = match gate {
+                Gate::Refuse(refusal) => Err(NoReply::Refused(refusal)),
+                Gate::Open if client.has_room_for(bytes.len() + envelope::OVERHEAD) => {
+                    Ok(match self.time(now).filter(|_| fits) {
+                        None if !must_wrap => offer(client, bytes),
+                        time => {
+                            let envelope = Envelope { time, id: *id, tick: None, command: bytes };
+                            offer(client, &envelope.seal(session.incarnation, sequence))
+                        }
+                    })
+                }
+                _ => return,
+            };
+            let call = self.queued.pop_front().expect("it is the first");
+            match outcome {
+                Ok(number) => self.submitted.push_back(call.with(number)),
+                Err(refusal) => self.answers.push_back(call.with(Err(refusal))),
+            }
+        }
+    }
+
+    /// The cluster time, if the replica has timers and knows it.
+    fn time(&self, now: impl Fn() -> Nanos) -> Option<Nanos> {
+        self.briefing.offset.map(|offset| offset.saturating_add(now()))
     }
 
     /// Commands up to this number are in the state. Those that still wait were not applied here.
@@ -195,6 +300,16 @@ impl<W> Calls<W> {
             self.reads.iter_mut().for_each(|read| read.data = None);
         }
     }
+}
+
+/// Returns the value's number in the session.
+fn offer(client: &mut Client, value: &[u8]) -> u64 {
+    assert!(client.offer_value(value) > value.len(), "there was room for it");
+    client.progress().offered
+}
+
+fn withdraw<W>(answer: Waiting<W, Answer>) -> (W, NoReply) {
+    (answer.waiter, answer.data.err().unwrap_or(NoReply::Applied))
 }
 
 fn pop_if<W, T>(

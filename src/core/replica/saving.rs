@@ -46,6 +46,8 @@ pub(super) struct SaveSchedule {
     pub persistence: Persistence,
     /// A restart needs the log from this instance on.
     pub saved: Option<Position>,
+    /// The last command that a restart would find.
+    pub durable: Option<Position>,
     keep: u64,
     /// The last command in the newest snapshot, and the length of that snapshot.
     snapshot: Option<(Position, u64)>,
@@ -70,6 +72,7 @@ impl SaveSchedule {
                 (Some(_), Some(_)) => Persistence::Snapshots,
             },
             saved: None,
+            durable: last,
             keep,
             snapshot: last.zip(snapshot_bytes),
             growth: 0,
@@ -149,6 +152,8 @@ impl SaveSchedule {
         // A database that commits late restarts from its own position, whatever the snapshot holds.
         let lagging = capture.committed.filter(|committed| Some(*committed) != prefix.last);
         let saved = lagging.or(prefix.until);
+        self.durable =
+            capture.committed.filter(|_| self.persistence == Persistence::Database).or(self.durable);
         let last = prefix.last.filter(|_| capture.has_snapshot);
         self.writing = last.map(|last| (last, saved));
         if last.is_none() {
@@ -161,6 +166,9 @@ impl SaveSchedule {
         let (last, saved) = self.writing.take().expect("a write was begun");
         let Some(bytes) = bytes else { return self.failed(now) };
         self.snapshot = Some((last, bytes));
+        if self.persistence == Persistence::Snapshots {
+            self.durable = Some(last);
+        }
         self.succeeded(now, saved);
     }
 

@@ -2,10 +2,12 @@
 //!
 //! A snapshot is a sequence of frames, each with its length and a checksum that also covers its place
 //! in the sequence. The first one names the position behind which the replica goes on, and an empty one
-//! is the last.
+//! is the last. If a length follows the position, that many bytes of bookkeeping precede the state.
+//! Release 0.2 takes such a snapshot for a newer format.
 
 use crate::protocol::safety::value_list::Position;
 use crate::pure_std::io::{self, ErrorKind, Read, Write};
+use alloc::format;
 use alloc::string::ToString;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -20,6 +22,21 @@ const VERSION: u64 = 0x7061_786f_7300_0001;
 /// How many later versions a reader tells from damage.
 const LATER_VERSIONS: u64 = 255;
 
+/// What a snapshot holds beside the state machine's bytes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SnapshotHead {
+    /// The last command.
+    pub position: Position,
+    /// See [`super::Service::bookkeeping`].
+    pub bookkeeping: Vec<u8>,
+}
+
+impl From<Position> for SnapshotHead {
+    fn from(position: Position) -> SnapshotHead {
+        SnapshotHead { position, bookkeeping: Vec::new() }
+    }
+}
+
 /// Writes the frames of a snapshot.
 pub struct SnapshotWriter<W> {
     to: W,
@@ -31,10 +48,16 @@ pub struct SnapshotWriter<W> {
 }
 
 impl<W: Write> SnapshotWriter<W> {
-    pub fn new(to: W, position: Position) -> io::Result<SnapshotWriter<W>> {
+    pub fn new(to: W, head: impl Into<SnapshotHead>) -> io::Result<SnapshotWriter<W>> {
+        let SnapshotHead { position, bookkeeping } = head.into();
         let mut writer = SnapshotWriter { to, frame: vec![0; FRONT], number: 0, failure: None };
-        writer.frame.extend_from_slice(position.to_string().as_bytes());
+        let text = match bookkeeping.len() {
+            0 => position.to_string(),
+            length => format!("{position} {length}"),
+        };
+        writer.frame.extend_from_slice(text.as_bytes());
         writer.end_frame()?;
+        writer.write_all(&bookkeeping)?;
         Ok(writer)
     }
 
@@ -81,6 +104,8 @@ pub struct SnapshotReader<R> {
     from: R,
     /// The replica goes on behind this position.
     pub position: Position,
+    /// See [`SnapshotHead`].
+    pub bookkeeping: Vec<u8>,
     frame: Vec<u8>,
     taken: usize,
     number: u64,
@@ -97,6 +122,7 @@ impl<R: Read> SnapshotReader<R> {
         let mut reader = SnapshotReader {
             from,
             position: Position::START,
+            bookkeeping: Vec::new(),
             frame: Vec::new(),
             taken: 0,
             number: 0,
@@ -105,10 +131,15 @@ impl<R: Read> SnapshotReader<R> {
             length: 0,
         };
         reader.next_frame()?;
-        let position = core::str::from_utf8(&reader.frame).ok().and_then(|text| text.parse().ok());
-        reader.position = position.ok_or_else(too_new)?;
+        let text = core::str::from_utf8(&reader.frame).map_err(|_| too_new())?;
+        let (position, length) = text.split_once(' ').unwrap_or((text, "0"));
+        let (position, length) = position.parse().ok().zip(length.parse().ok()).ok_or_else(too_new)?;
         reader.taken = reader.frame.len();
-        Ok(reader)
+        let mut bookkeeping = Vec::new();
+        if reader.by_ref().take(length).read_to_end(&mut bookkeeping)? as u64 != length {
+            return Err(damaged());
+        }
+        Ok(SnapshotReader { position, bookkeeping, ..reader })
     }
 
     /// Verifies the rest of the snapshot, and returns the length of the state.
@@ -205,6 +236,18 @@ mod tests {
         for length in [0, 1, FRAME - 1, FRAME, FRAME + 1, 3 * FRAME] {
             let state: Vec<u8> = (0..length).map(|at| (at * 7 + at / 253) as u8).collect();
             assert!(restored(&snapshot(&state)).unwrap() == (POSITION, state), "{length}");
+        }
+    }
+
+    #[test]
+    fn bookkeeping_of_any_length_stays_apart_from_the_state() {
+        for length in [1, FRAME, FRAME + 1] {
+            let head = SnapshotHead { position: POSITION, bookkeeping: vec![7; length] };
+            let mut writer = SnapshotWriter::new(Vec::new(), head.clone()).unwrap();
+            writer.write_all(b"state").unwrap();
+            let whole = writer.finish().unwrap();
+            assert!(SnapshotReader::new(&whole[..]).unwrap().bookkeeping == head.bookkeeping);
+            assert_eq!(restored(&whole).unwrap(), (POSITION, b"state".into()));
         }
     }
 

@@ -1,6 +1,6 @@
 //! A replica's two snapshots, and the order of writes that makes them survive a power cut.
 
-use super::snapshot::{SnapshotReader, SnapshotWriter};
+use super::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use crate::protocol::safety::value_list::Position;
 use crate::pure_std::io::{self, ErrorKind, Read, Write};
 use alloc::format;
@@ -11,6 +11,7 @@ const CURRENT: &str = "snapshot";
 const PREVIOUS: &str = "snapshot.old";
 const UNFINISHED: &str = "snapshot.new";
 const DAMAGED: &str = "snapshot.damaged";
+const DIVERGED: &str = "snapshot.diverged";
 
 /// A directory of a real or simulated file system. A missing file is [`ErrorKind::NotFound`].
 pub trait Directory {
@@ -58,14 +59,21 @@ impl<D: Directory> SnapshotStore<D> {
     /// itself. Changes no file.
     ///
     /// # Errors
-    /// When a file has a newer format or cannot be opened, or `restore` refuses an intact snapshot.
+    /// When a file has a newer format or cannot be opened, `restore` refuses an intact snapshot, or the
+    /// state has diverged. `restore` gets the bookkeeping and the state.
     pub fn load(
         &mut self,
         committed: Option<Position>,
-        restore: impl FnOnce(&mut dyn Read) -> io::Result<()>,
+        restore: impl FnOnce(&[u8], &mut dyn Read) -> io::Result<()>,
     ) -> io::Result<StoredState> {
         // The previous run may have died between a rename and its sync.
         self.directory.sync()?;
+        if if_present(self.directory.open(DIVERGED))?.is_some() {
+            return Err(io::Error::other(format!(
+                "`{DIVERGED}` holds a state that differed from that of the other replicas, and the saved one may, too. \
+                 Move the directory aside, and start with an empty directory and state"
+            )));
+        }
         let mut intact = None;
         for name in [CURRENT, PREVIOUS] {
             if committed.is_some() || intact.is_some() {
@@ -78,7 +86,8 @@ impl<D: Directory> SnapshotStore<D> {
         let last = committed.or(intact.map(|(_, position, _)| position));
         if let Some((name, ..)) = intact {
             let mut reader = SnapshotReader::new(self.directory.open(name)?)?;
-            let restored = restore(&mut reader).and_then(|()| reader.finish());
+            let bookkeeping = core::mem::take(&mut reader.bookkeeping);
+            let restored = restore(&bookkeeping, &mut reader).and_then(|()| reader.finish());
             restored.map_err(|error| about(&format!("the state machine cannot restore `{name}`"), &error))?;
         }
         Ok(StoredState { last, snapshot_bytes: intact.map(|(.., bytes)| bytes) })
@@ -92,10 +101,10 @@ impl<D: Directory> SnapshotStore<D> {
     /// Writes a snapshot, and returns its length. The newest intact one survives a crash at any step.
     pub fn save(
         &mut self,
-        position: Position,
+        head: impl Into<SnapshotHead>,
         state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<u64> {
-        let bytes = self.write(position, state).inspect_err(|error| {
+        let bytes = self.write(UNFINISHED, head.into(), state).inspect_err(|error| {
             let _ = self.directory.remove(UNFINISHED); // otherwise the next attempt truncates it
             if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
                 let _ = self.remove_previous(); // a disk with room for two snapshots must suffice
@@ -112,7 +121,7 @@ impl<D: Directory> SnapshotStore<D> {
     /// Writes the first snapshot of a directory.
     pub fn install(
         &mut self,
-        position: Position,
+        head: impl Into<SnapshotHead>,
         state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<()> {
         for name in [CURRENT, PREVIOUS] {
@@ -121,7 +130,17 @@ impl<D: Directory> SnapshotStore<D> {
                 return Err(io::Error::new(ErrorKind::AlreadyExists, sentence));
             }
         }
-        self.save(position, state).map(drop)
+        self.save(head, state).map(drop)
+    }
+
+    /// Keeps a diverged state for inspection. Even an incomplete file makes every later load fail.
+    pub fn set_aside(
+        &mut self,
+        head: SnapshotHead,
+        state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let written = self.write(DIVERGED, head, state);
+        self.directory.sync().and(written).map(drop)
     }
 
     /// `None`: the file is missing or damaged.
@@ -143,10 +162,11 @@ impl<D: Directory> SnapshotStore<D> {
 
     fn write(
         &mut self,
-        position: Position,
+        name: &str,
+        head: SnapshotHead,
         state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<u64> {
-        let mut writer = SnapshotWriter::new(self.directory.create(UNFINISHED)?, position)?;
+        let mut writer = SnapshotWriter::new(self.directory.create(name)?, head)?;
         state(&mut writer)?;
         self.directory.sync_file(writer.finish()?)
     }

@@ -4,8 +4,23 @@ use super::saver::Saver;
 use crate::embed::Failure;
 use crate::protocol::Stop;
 use crate::protocol::safety::lineage::Place;
+use paxos_core::replica::Status;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use wire::Agreement;
+
+/// Warns of troubles that begin, and with which the replica goes on.
+pub fn log_changes(id: u16, before: Status, now: Status) {
+    if now.agreement == Agreement::Disputed && before.agreement != now.agreement {
+        log::warn!(target: "paxos", "replica {id} has another digest than a peer: the state machine is not deterministic");
+    }
+    if now.lacks_time && !before.lacks_time {
+        log::warn!(
+            target: "paxos",
+            "replica {id} has no cluster time, because no majority of the acceptors' clocks agrees; timers may fire late"
+        );
+    }
+}
 
 /// A learner's own sentences advise command-line flags, and know nothing of snapshots or peers.
 pub fn explain(stop: Stop, saver: &Saver, refusals: &BTreeMap<SocketAddr, String>) -> Failure {

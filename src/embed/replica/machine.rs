@@ -1,6 +1,11 @@
 //! The program's state machine, and the lock around it.
 
 use crate::embed::{Position, Value, lock};
+use crate::protocol::safety::value_list::ValueOrigin;
+use paxos_core::replica::envelope::Envelope;
+use paxos_core::replica::service::Machine;
+use paxos_core::replica::snapshot::SnapshotHead;
+use paxos_core::replica::{Service, Timers};
 use std::io::{self, Read, Write};
 use std::ops::{Deref, DerefMut};
 use std::sync::{Mutex, MutexGuard};
@@ -9,7 +14,8 @@ use std::thread::{self, ThreadId};
 /// What a service does with the values of the cluster.
 ///
 /// All replicas apply the same commands in the same order. So `apply` must depend on nothing but the
-/// state and the command: not on the time, on random numbers, or on the order of a hash map.
+/// state and the command: not on the host's clock, on random numbers, or on the order of a hash map.
+/// [`StateMachine::timers`] supplies a time that is the same everywhere.
 pub trait StateMachine: Send + 'static {
     /// Applies the next command. `reply` is empty. What is put there is what [`super::Replica::call`] returns
     /// in the process that has submitted the command.
@@ -34,8 +40,34 @@ pub trait StateMachine: Send + 'static {
     /// The position of the last command that this state holds. Only a state machine that keeps it
     /// itself, as a database does in the transaction of the command, has an answer. It needs no
     /// snapshots to go on after a restart. The position must be durable: acceptors trim up to it.
+    ///
+    /// Such a state machine can have neither timers nor request ids, which live in snapshots.
     fn position(&self) -> Option<Position> {
         None
+    }
+
+    /// Turns on cluster time and timers: return a field of the state machine, always the same. The
+    /// library saves and restores that field, so `snapshot` and `restore` leave it out.
+    fn timers(&mut self) -> Option<&mut Timers> {
+        None
+    }
+
+    /// A timer has fired. Like `apply`, this runs at the same place in the order on every replica.
+    fn on_timer(&mut self, _key: &[u8]) {}
+
+    /// A hash of the state, which must be equal wherever the states are. Replicas compare it about once
+    /// a second, and one that differs from a majority stops. It should take little time.
+    fn digest(&self) -> Option<u64> {
+        None
+    }
+
+    /// Surrounds each run of commands, so that a binding takes its interpreter's lock only once.
+    #[doc(hidden)]
+    fn run_batch(batch: &mut dyn FnMut())
+    where
+        Self: Sized,
+    {
+        batch();
     }
 
     /// Whether `apply` and `snapshot` never wait, and may run in any thread. This only permits the
@@ -48,6 +80,46 @@ pub trait StateMachine: Send + 'static {
 /// Writes a state to a snapshot.
 pub type Snapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
 
+impl<'a> Value<'a> {
+    /// What a state machine would get of this value. A replica wraps a command that has a request id or
+    /// a time stamp, and [`Value::bytes`] of a plain learner shows that. `None`: it only tells the time.
+    ///
+    /// A learner sees every try of a command with a request id, also those that replicas skip.
+    pub fn command(&self) -> Option<&'a [u8]> {
+        match Envelope::open(self.session, self.sequence, self.bytes) {
+            Some(envelope) => envelope.tick.is_none().then_some(envelope.command),
+            None => Some(self.bytes),
+        }
+    }
+}
+
+/// A program's state machine as the core sees it.
+pub struct Hosted<M>(pub M);
+
+impl<M: StateMachine> Machine for Hosted<M> {
+    #[inline]
+    fn apply(&mut self, origin: &ValueOrigin, bytes: &[u8], reply: &mut Vec<u8>) {
+        let ValueOrigin { position, client, session, sequence } = *origin;
+        self.0.apply(&Value { position, client, session, sequence, bytes }, reply);
+    }
+
+    fn timers(&mut self) -> Option<&mut Timers> {
+        self.0.timers()
+    }
+
+    fn on_timer(&mut self, key: &[u8]) {
+        self.0.on_timer(key);
+    }
+
+    fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
+        self.0.restore(from)
+    }
+
+    fn has_position(&self) -> bool {
+        self.0.position().is_some()
+    }
+}
+
 /// A mutex that knows its holder, so that a nested use of the replica fails instead of deadlocking.
 pub struct MachineLock<M> {
     state: Mutex<MachineState<M>>,
@@ -55,7 +127,7 @@ pub struct MachineLock<M> {
 }
 
 pub struct MachineState<M> {
-    pub machine: M,
+    pub service: Service<Hosted<M>>,
     /// False after a failed `restore` or `apply`. Nobody may see half a state.
     pub is_whole: bool,
 }
@@ -65,9 +137,22 @@ pub struct MachineGuard<'a, M> {
     holder: &'a Mutex<Option<ThreadId>>,
 }
 
+impl<M> MachineState<M> {
+    pub fn machine(&self) -> &M {
+        &self.service.machine.0
+    }
+}
+
+impl<M: StateMachine> MachineState<M> {
+    /// The rest of a snapshot that is taken now, after the command at this position.
+    pub fn head(&mut self, position: Position) -> SnapshotHead {
+        SnapshotHead { position, bookkeeping: self.service.bookkeeping() }
+    }
+}
+
 impl<M> MachineLock<M> {
-    pub fn new(machine: M) -> MachineLock<M> {
-        MachineLock { state: Mutex::new(MachineState { machine, is_whole: true }), holder: Mutex::new(None) }
+    pub fn new(service: Service<Hosted<M>>) -> MachineLock<M> {
+        MachineLock { state: Mutex::new(MachineState { service, is_whole: true }), holder: Mutex::new(None) }
     }
 
     /// Ignores poisoning: a reader's panic changes nothing, and writers maintain `is_whole`.

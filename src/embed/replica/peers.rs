@@ -98,7 +98,7 @@ impl Peers {
             let restored = panic::catch_unwind(AssertUnwindSafe(|| {
                 let mut state = shared.machine.lock();
                 state.is_whole = false;
-                state.machine.restore(&mut download)?;
+                state.service.restore(&std::mem::take(&mut download.bookkeeping), &mut download)?;
                 download.finish()?;
                 state.is_whole = true;
                 Ok(())

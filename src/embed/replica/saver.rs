@@ -1,9 +1,12 @@
 //! Loads a replica's snapshot, and writes new ones in a thread of their own.
 
+use super::machine::Hosted;
 use super::worker::{Event, Mailbox};
 use super::{Snapshot, StateMachine};
 use crate::embed::directory::SnapshotDirectory;
-use crate::embed::{Failure, FailureKind, Position, spawn};
+use crate::embed::{Failure, FailureKind, spawn};
+use paxos_core::replica::Service;
+use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::store::{SnapshotStore, StoredState};
 use std::io::{self, Write};
 use std::panic::{self, AssertUnwindSafe};
@@ -16,36 +19,58 @@ pub struct Saver {
     /// What was wrong with the snapshots at the start.
     pub damage: Vec<String>,
     /// `None` ends the thread.
-    jobs: Sender<Option<(Position, Snapshot)>>,
+    jobs: Sender<Option<Job>>,
     thread: Option<JoinHandle<()>>,
+}
+
+enum Job {
+    Save(SnapshotHead, Snapshot),
+    SetAside(SnapshotHead, Snapshot),
 }
 
 impl Saver {
     /// Locks the directory, and restores the state machine from it.
     pub fn open(
         path: &Path,
-        machine: &mut impl StateMachine,
+        service: &mut Service<Hosted<impl StateMachine>>,
         mailbox: Mailbox,
     ) -> Result<(Saver, StoredState), Failure> {
         let failed = |error| Failure::new(FailureKind::Storage, format!("{}: {error}", path.display()));
         let mut store = SnapshotStore::new(SnapshotDirectory::lock(path).map_err(failed)?);
-        let stored = store.load(machine.position(), |from| machine.restore(from)).map_err(failed)?;
+        let committed = service.machine.0.position();
+        let stored =
+            store.load(committed, |bookkeeping, from| service.restore(bookkeeping, from)).map_err(failed)?;
         let damage: Vec<String> = store.damage().collect();
         for damage in &damage {
             log::warn!(target: "paxos", "{}: {damage}; the replica starts without that file", path.display());
         }
         let (jobs, queue) = mpsc::channel();
         let thread = spawn("snapshot", move || {
-            while let Ok(Some((position, snapshot))) = queue.recv() {
-                mailbox.send(Event::Written(store.save(position, |to| write(snapshot, to))));
+            while let Ok(Some(job)) = queue.recv() {
+                match job {
+                    Job::Save(head, state) => {
+                        mailbox.send(Event::Written(store.save(head, |to| write(state, to))))
+                    }
+                    Job::SetAside(head, state) => {
+                        if let Err(error) = store.set_aside(head, |to| write(state, to)) {
+                            log::error!(target: "paxos", "the diverged state cannot be written: {error}");
+                        }
+                    }
+                }
             }
         })?;
         Ok((Saver { path: path.into(), damage, jobs, thread: Some(thread) }, stored))
     }
 
     /// [`Event::Written`] follows.
-    pub fn write(&self, position: Position, snapshot: Snapshot) {
-        self.jobs.send(Some((position, snapshot))).expect("the thread runs until this is dropped");
+    pub fn write(&self, head: SnapshotHead, state: Snapshot) {
+        self.jobs.send(Some(Job::Save(head, state))).expect("the thread runs until this is dropped");
+    }
+
+    /// Keeps a diverged state. Without one the file only marks the directory.
+    pub fn set_aside(&self, head: SnapshotHead, state: Option<Snapshot>) {
+        let state = state.unwrap_or_else(|| Box::new(|_| Ok(())));
+        self.jobs.send(Some(Job::SetAside(head, state))).expect("the thread runs until this is dropped");
     }
 }
 

@@ -4,8 +4,11 @@ use super::machine::MachineLock;
 use super::slot::Slot;
 use super::worker::Mailbox;
 use crate::embed::{CallError, Client, Error, Failure, lock};
+use crate::engine::clock::Clock;
 use crate::limits::VALUE_MAX;
-use paxos_core::replica::calls::{CallId, Calls};
+use paxos_core::replica::RequestId;
+use paxos_core::replica::calls::{CallId, Calls, Command};
+use std::fmt;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::task::{Context, Poll};
@@ -14,6 +17,7 @@ use std::time::Duration;
 pub struct Shared<M> {
     pub machine: MachineLock<M>,
     pub client: Client,
+    pub clock: Clock,
     pub calls: Mutex<Calls<Waiter<M>>>,
     pub failure: OnceLock<Failure>,
     /// Why the last save failed, if it did.
@@ -24,7 +28,7 @@ pub struct Shared<M> {
 /// Fills a caller's slot from the reply and the state.
 pub type Waiter<M> = Box<dyn FnOnce(Result<(Vec<u8>, &M), CallError>) + Send>;
 
-/// A call or read in flight. Dropping it withdraws the caller.
+/// A call in flight, and a future for its reply. Dropping it withdraws the caller.
 pub struct PendingCall<M, T> {
     /// Weak, so that a forgotten future keeps no socket open.
     shared: Weak<Shared<M>>,
@@ -37,7 +41,7 @@ impl<M> Shared<M> {
     /// Starts a call, or a read if there is no command. `finish` runs in the replica's thread.
     pub fn start<T: Send + 'static>(
         self: &Arc<Self>,
-        command: Option<&[u8]>,
+        command: Option<(Option<RequestId>, &[u8])>,
         finish: impl FnOnce(Vec<u8>, &M) -> T + Send + 'static,
     ) -> PendingCall<M, T> {
         let slot = Arc::new(Slot::new());
@@ -49,11 +53,15 @@ impl<M> Shared<M> {
         PendingCall { shared: Arc::downgrade(self), id: id.ok(), slot }
     }
 
-    fn enqueue(&self, command: Option<&[u8]>, waiter: Waiter<M>) -> Result<CallId, Error> {
-        if command.is_some_and(|command| command.len() > VALUE_MAX) {
+    fn enqueue(
+        &self,
+        command: Option<(Option<RequestId>, &[u8])>,
+        waiter: Waiter<M>,
+    ) -> Result<CallId, Error> {
+        if command.is_some_and(|(_, bytes)| bytes.len() > VALUE_MAX) {
             return Err(Error::TooLong);
         }
-        let command = command.map(<[u8]>::to_vec);
+        let command = command.map(|(id, bytes)| Command { id, bytes: bytes.to_vec() });
         let mut calls = lock(&self.calls);
         self.check_running()?; // under the lock, so that `fail` cannot miss this caller
         let is_lone = calls.is_idle();
@@ -61,8 +69,8 @@ impl<M> Shared<M> {
         drop(calls);
         let needs_help = self.client.with_role(is_lone, |client| {
             let mut calls = lock(&self.calls);
-            let has_offered = calls.submit(client);
-            (calls.needs_room() || calls.has_queued(), has_offered)
+            let has_offered = calls.submit(client, || self.clock.now());
+            (calls.needs_room() || calls.has_queued() || !has_offered && calls.has_answers(), has_offered)
         });
         if needs_help != Ok(false) {
             self.mailbox.wake(); // the replica's thread submits the rest, or finds that the client has ended
@@ -85,6 +93,10 @@ impl<M> Shared<M> {
 }
 
 impl<M, T> PendingCall<M, T> {
+    /// Blocks until the reply comes, or withdraws the caller after `timeout`.
+    ///
+    /// # Errors
+    /// As [`super::Replica::try_call`].
     pub fn wait(mut self, timeout: Duration) -> Result<T, CallError> {
         let result = self.slot.wait(timeout).or_else(|| self.cancel().map(Err));
         self.id = None;
@@ -106,6 +118,12 @@ impl<M, T> Future for PendingCall<M, T> {
         let result = std::task::ready!(self.slot.poll(context));
         self.id = None;
         Poll::Ready(result)
+    }
+}
+
+impl<M, T> fmt::Debug for PendingCall<M, T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PendingCall").finish_non_exhaustive()
     }
 }
 

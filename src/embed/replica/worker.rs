@@ -1,6 +1,6 @@
 //! The replica's thread. It runs the learner, applies commands, and performs the core's actions.
 
-use super::machine::MachineLock;
+use super::machine::{Hosted, MachineLock, MachineState};
 use super::peers::Peers;
 use super::saver::Saver;
 use super::shared::Shared;
@@ -10,7 +10,9 @@ use crate::embed::{CallError, Client, Config, Error, Failure, FailureKind, Learn
 use crate::engine::clock::Clock;
 use crate::protocol::safety::sessions::Session;
 use crate::protocol::safety::value_list::ValueOrigin;
-use paxos_core::replica::{self, Action, Capture, NoSave};
+use paxos_core::replica::service::Unsupported;
+use paxos_core::replica::snapshot::SnapshotHead;
+use paxos_core::replica::{self, Action, Capture, NoSave, Service};
 use polling::Poller;
 use std::io::{self, ErrorKind};
 use std::net::TcpStream;
@@ -26,6 +28,7 @@ pub const TICK: Duration = Duration::from_millis(100);
 const ROOM_TICK: Duration = Duration::from_millis(1);
 
 const VOLATILE: &str = "the state machine offers neither `snapshot` nor `position`";
+const PANICKED: &str = "the state machine failed in `snapshot`, `position` or `digest`";
 
 /// What other threads tell the replica's thread.
 pub enum Event {
@@ -33,7 +36,7 @@ pub enum Event {
     Save(Sender<Result<(), Error>>),
     Written(io::Result<u64>),
     /// A peer wants the state.
-    Asked(Sender<(Position, Snapshot)>),
+    Asked(Sender<(SnapshotHead, Snapshot)>),
     Connected(TcpStream),
     Offered(Box<Download>),
     Transferred(io::Result<()>),
@@ -65,7 +68,6 @@ pub struct Worker<M> {
     pub shared: Arc<Shared<M>>,
     id: u16,
     core: replica::Replica,
-    clock: Clock,
     /// When the client was last seen running.
     client_checked: Instant,
     events: Receiver<Event>,
@@ -75,6 +77,8 @@ pub struct Worker<M> {
     save_waiters: Vec<Sender<Result<(), Error>>>,
     /// The last capture found no way to save.
     is_volatile: bool,
+    /// The status whose troubles were logged.
+    logged: replica::Status,
     reply: Vec<u8>,
 }
 
@@ -83,11 +87,13 @@ impl<M: StateMachine> Worker<M> {
         config: &Config,
         id: u16,
         directory: &Path,
-        mut machine: M,
+        machine: M,
     ) -> Result<(Worker<M>, Learner), Failure> {
         let (sender, events) = mpsc::channel();
         let mailbox = Mailbox { events: sender, poller: Arc::default() };
-        let (saver, stored) = Saver::open(directory, &mut machine, mailbox.clone())?;
+        let mut service = Service::new(Hosted(machine)).map_err(|Unsupported| Failure::unsupported())?;
+        let (saver, stored) = Saver::open(directory, &mut service, mailbox.clone())?;
+        let core = replica::Replica::new(stored, service.needs(), config.0.keep);
         let client = Client::open(config, id).map_err(|error| match error {
             Error::Configuration(sentence) => Failure::new(FailureKind::Configuration, sentence),
             error => Failure::new(FailureKind::System, error.to_string()),
@@ -95,21 +101,22 @@ impl<M: StateMachine> Worker<M> {
         let worker = Worker {
             peers: Peers::new(config, mailbox.clone())?,
             shared: Arc::new(Shared {
-                machine: MachineLock::new(machine),
+                machine: MachineLock::new(service),
                 client,
+                clock: Clock::start(),
                 calls: Mutex::default(),
                 failure: OnceLock::new(),
                 save_error: Mutex::default(),
                 mailbox,
             }),
             id,
-            core: replica::Replica::new(stored, config.0.keep),
-            clock: Clock::start(),
+            core,
             client_checked: Instant::now(),
             events,
             saver,
             save_waiters: Vec::new(),
             is_volatile: false,
+            logged: replica::Status::default(),
             reply: Vec::new(),
         };
         let learner = worker.open_learner(config, stored.resume_at())?;
@@ -140,7 +147,7 @@ impl<M: StateMachine> Worker<M> {
                 self.handle(event)?;
             }
             timeout = TICK;
-            while let Some(action) = self.core.poll(self.clock.now(), learner.role()) {
+            while let Some(action) = self.core.poll(self.shared.clock.now(), learner.role()) {
                 timeout = Duration::ZERO;
                 match action {
                     Action::Turn => {}
@@ -150,11 +157,19 @@ impl<M: StateMachine> Worker<M> {
                         learner = self.open_learner(&config, from)?;
                     }
                     Action::Capture { with_snapshot } => self.capture(with_snapshot),
+                    Action::Digest => {
+                        let digest = self.inspect(|state| state.machine().digest());
+                        self.core.digested(digest.flatten());
+                    }
+                    Action::Quarantine { last, differs_after } => self.quarantine(last, differs_after),
                     Action::Fetch { peer, timeout } => {
                         self.peers.fetch(peer, Duration::from_nanos(timeout))?
                     }
                     Action::Fail(stop) => self.fail(advice::explain(stop, &self.saver, &self.peers.refusals)),
-                    Action::Exit => return Ok(()),
+                    Action::Exit => {
+                        self.brief(&mut learner);
+                        return Ok(());
+                    }
                 }
             }
             timeout = timeout.min(self.serve_callers(&mut learner));
@@ -182,32 +197,48 @@ impl<M: StateMachine> Worker<M> {
         if learner.is_empty() || !self.core.is_following() {
             return;
         }
-        let mut state = self.shared.machine.lock();
-        while let Some(value) = learner.next() {
-            let Value { position, client, session, sequence, bytes } = value;
+        let shared = Arc::clone(&self.shared);
+        let mut state = shared.machine.lock();
+        let mut result = Ok(());
+        M::run_batch(&mut || result = self.apply_values(learner, &mut state));
+        state.is_whole &= result.is_ok();
+        drop(state);
+        if let Err(failure) = result {
+            self.core.abandon();
+            self.fail(failure);
+        }
+    }
+
+    fn apply_values(&mut self, learner: &mut Learner, state: &mut MachineState<M>) -> Result<(), Failure> {
+        while let Some(Value { position, client, session, sequence, bytes }) = learner.next() {
+            let origin = ValueOrigin { position, client, session, sequence };
             self.reply.clear();
-            if panic::catch_unwind(AssertUnwindSafe(|| state.machine.apply(&value, &mut self.reply))).is_err()
-            {
-                state.is_whole = false;
-                drop(state);
-                self.core.abandon();
-                return self.fail(Failure::of_command(position));
-            }
+            let verdict = panic::catch_unwind(AssertUnwindSafe(|| {
+                state.service.apply(&origin, bytes, &mut self.reply)
+            }))
+            .map_err(|_| Failure::of_command(position))?
+            .map_err(|Unsupported| Failure::unsupported())?;
             self.core.applied(position, bytes.len());
             if client == self.id {
-                let origin = ValueOrigin { position, client, session, sequence };
-                lock(&self.shared.calls).applied(&origin, &mut self.reply);
-                self.answer(&state.machine);
+                lock(&self.shared.calls).applied(&origin, verdict, &mut self.reply);
+                self.answer(state.machine());
+            }
+            if self.core.wants_digest() {
+                let digest = panic::catch_unwind(AssertUnwindSafe(|| state.machine().digest()));
+                self.core.digested(digest.map_err(|_| Failure::new(FailureKind::StateMachine, PANICKED))?);
             }
         }
+        self.core.set_needs(state.service.needs());
+        Ok(())
     }
 
     /// Submits queued calls, and completes reads and saves. Returns how long the thread may sleep.
     fn serve_callers(&mut self, learner: &mut Learner) -> Duration {
         let is_current = self.core.is_current(learner.role());
+        let until_tick = self.brief(learner);
         let served = self.advance_calls(learner.role().session(self.id), is_current);
         if self.core.may_answer() && lock(&self.shared.calls).has_answers() {
-            self.answer(&self.shared.machine.lock().machine);
+            self.answer(self.shared.machine.lock().machine());
         }
         if is_current && !self.core.is_saving() {
             for waiter in self.save_waiters.drain(..) {
@@ -221,7 +252,16 @@ impl<M: StateMachine> Worker<M> {
             Ok(false) => {}
             Err(failure) => self.fail(failure),
         }
-        TICK
+        until_tick.unwrap_or(TICK)
+    }
+
+    /// Publishes the status, and what callers need to submit. Returns how long until a timer needs a tick.
+    fn brief(&mut self, learner: &mut Learner) -> Option<Duration> {
+        let now = self.shared.clock.now();
+        let briefing = self.core.brief(now, learner.role());
+        advice::log_changes(self.id, std::mem::replace(&mut self.logged, briefing.status), briefing.status);
+        let due = lock(&self.shared.calls).brief(now, briefing, learner.role().session(self.id))?;
+        Some(Duration::from_nanos(due - now))
     }
 
     /// Returns whether callers wait for room, or why the client has ended.
@@ -236,7 +276,7 @@ impl<M: StateMachine> Worker<M> {
             if is_current {
                 calls.advance(session, client);
             }
-            let has_offered = calls.submit(client);
+            let has_offered = calls.submit(client, || self.shared.clock.now());
             (calls.needs_room(), has_offered)
         })
     }
@@ -260,14 +300,15 @@ impl<M: StateMachine> Worker<M> {
                 self.save_waiters.push(waiter);
             }
             Event::Written(result) => {
-                self.core.snapshot_written(self.clock.now(), result.as_ref().ok().copied());
+                self.core.snapshot_written(self.shared.clock.now(), result.as_ref().ok().copied());
                 self.note_save(result.err().map(|error| error.to_string()));
             }
             Event::Asked(peer) => {
                 if let Some(position) = self.core.offer()
-                    && let Some(snapshot) = self.inspect(M::snapshot).flatten()
+                    && let Some(Some(snapshot)) = self.inspect(|state| state.machine().snapshot())
                 {
-                    let _ = peer.send((position, snapshot)); // its thread waits for nothing else
+                    let head = self.shared.machine.lock().head(position);
+                    let _ = peer.send((head, snapshot)); // its thread waits for nothing else
                 }
             }
             Event::Connected(connection) => self.peers.connection = Some(connection),
@@ -278,7 +319,10 @@ impl<M: StateMachine> Worker<M> {
             Event::Transferred(result) => {
                 self.peers.finish(&result);
                 match result {
-                    Ok(()) => self.core.restored(),
+                    Ok(()) => {
+                        self.core.restored();
+                        self.core.set_needs(self.shared.machine.lock().service.needs());
+                    }
                     Err(error) => self.core.transfer_failed(error.kind() == ErrorKind::TimedOut),
                 }
             }
@@ -290,13 +334,18 @@ impl<M: StateMachine> Worker<M> {
     }
 
     fn capture(&mut self, with_snapshot: bool) {
-        let look = |machine: &M| (with_snapshot.then(|| machine.snapshot()).flatten(), machine.position());
+        let look = |state: &mut MachineState<M>| {
+            (with_snapshot.then(|| state.machine().snapshot()).flatten(), state.machine().position())
+        };
         let Some((snapshot, committed)) = self.inspect(look) else { return };
-        let plan =
-            self.core.captured(self.clock.now(), Capture { has_snapshot: snapshot.is_some(), committed });
+        let plan = self
+            .core
+            .captured(self.shared.clock.now(), Capture { has_snapshot: snapshot.is_some(), committed });
         let was_volatile = std::mem::replace(&mut self.is_volatile, plan == Err(NoSave::Unsupported));
         match plan.map(|position| position.zip(snapshot)) {
-            Ok(Some((position, snapshot))) => self.saver.write(position, snapshot),
+            Ok(Some((position, snapshot))) => {
+                self.saver.write(self.shared.machine.lock().head(position), snapshot)
+            }
             Ok(None) => self.note_save(None),
             Err(NoSave::Declined) => self.note_save(Some("the state machine offers nothing to save".into())),
             Err(NoSave::Unsupported) if was_volatile => {}
@@ -308,23 +357,33 @@ impl<M: StateMachine> Worker<M> {
         }
     }
 
+    /// Fails all callers, and keeps the state. The thread goes on, so that `paxos status` names the replica.
+    fn quarantine(&mut self, last: Position, differs_after: Position) {
+        let failure = Failure::diverged(differs_after, &self.saver.path);
+        log::error!(target: "paxos", "replica {} stops answering: {failure}", self.id);
+        self.shared.fail(failure);
+        if let Some((head, state)) = self.inspect(|state| (state.head(last), state.machine().snapshot())) {
+            self.saver.set_aside(head, state);
+        }
+    }
+
     /// Asks the state machine something. A panic ends the replica.
-    fn inspect<T>(&mut self, look: impl FnOnce(&M) -> T) -> Option<T> {
-        let result = panic::catch_unwind(AssertUnwindSafe(|| look(&self.shared.machine.lock().machine)));
+    fn inspect<T>(&mut self, look: impl FnOnce(&mut MachineState<M>) -> T) -> Option<T> {
+        let result = panic::catch_unwind(AssertUnwindSafe(|| look(&mut self.shared.machine.lock())));
         if result.is_err() {
-            let sentence = "the state machine failed in `snapshot` or `position`";
-            self.note_save(Some(sentence.into()));
+            self.note_save(Some(PANICKED.into()));
             self.core.abandon();
-            self.fail(Failure::new(FailureKind::StateMachine, sentence));
+            self.fail(Failure::new(FailureKind::StateMachine, PANICKED));
         }
         result.ok()
     }
 
     /// Logs each new reason why saves fail, and their recovery.
-    fn note_save(&self, problem: Option<String>) {
+    fn note_save(&mut self, problem: Option<String>) {
         let path = self.saver.path.display();
         let error = problem.map(|problem| Error::NotSaved(format!("{path}: a snapshot failed: {problem}")));
         if std::mem::replace(&mut *lock(&self.shared.save_error), error.clone()) != error {
+            self.core.save_problem = error.as_ref().map(Error::to_string).unwrap_or_default();
             match error {
                 Some(error) => log::warn!(target: "paxos", "{error}"),
                 None => log::info!(target: "paxos", "{path}: the state is saved again"),

@@ -1,13 +1,16 @@
-//! The plain model: one list of commands, of which every state is a prefix.
+//! The plain model: one list of values, of which every state is a prefix.
 
-use crate::Chance;
+use super::network::Network;
+use super::subject::{Commands, Effect, Image, Live, Workload, hash};
 use crate::chance::mix;
-use paxos_core::protocol::safety::value_list::Position;
+use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
+use paxos_core::replica::envelope::Envelope;
 use std::collections::BTreeSet;
-use std::io::{self, Read, Write};
+use std::rc::Rc;
 
-#[derive(Default)]
 pub struct Model {
+    pub workload: Rc<dyn Workload>,
+    pub commands: Commands,
     order: Vec<Ordered>,
     /// The length of each command, by its id.
     lengths: Vec<usize>,
@@ -15,6 +18,8 @@ pub struct Model {
     pending: BTreeSet<u64>,
     /// Those of them that must, because a program was told so.
     promised: BTreeSet<u64>,
+    /// Commands with a request id. Callers submit them again at any time.
+    pub requests: Vec<u64>,
     /// A caller has seen this many commands. Whoever asks later must see them, too.
     pub visible: usize,
     /// How many commands each recovery or restore has kept for certain.
@@ -22,13 +27,18 @@ pub struct Model {
 }
 
 struct Ordered {
-    id: u64,
+    /// `None`: a tick.
+    id: Option<u64>,
     /// The cluster and the instance.
     place: (u32, u64),
     after: State,
+    origin: ValueOrigin,
+    value: Vec<u8>,
+    /// `None`: no replica has applied it yet.
+    effect: Option<Effect>,
 }
 
-/// The state machine of every replica and consumer.
+/// What the model knows of a replica's or a consumer's state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct State {
     pub count: usize,
@@ -42,55 +52,133 @@ impl State {
     /// What a failed restore leaves behind.
     pub const GARBAGE: State = State { count: 0, digest: 1, era: 0, last: None };
 
-    pub fn write(self, to: &mut dyn Write) -> io::Result<()> {
-        write!(to, "{} {} {} {}", self.count, self.digest, self.era, self.last.unwrap_or_default())
+    pub fn to_text(self) -> String {
+        format!("{} {} {} {}", self.count, self.digest, self.era, self.last.unwrap_or_default())
     }
 
-    pub fn read(from: &mut dyn Read) -> io::Result<State> {
-        let text = io::read_to_string(from)?;
+    pub fn from_text(text: &str) -> State {
         let words: Vec<&str> = text.split(' ').collect();
         let number = |at: usize| words[at].parse::<u64>().expect("the store passes on no damage");
-        Ok(State {
+        State {
             count: number(0) as usize,
             digest: number(1),
             era: number(2) as usize,
             last: words[3].parse().ok(),
-        })
+        }
     }
 }
 
+pub fn command_id(command: &[u8]) -> u64 {
+    u64::from_be_bytes(*command.first_chunk().expect("a command begins with its id"))
+}
+
 impl Model {
-    /// A new command and its id. Some span several packets.
-    pub fn command(&mut self, chance: &mut Chance) -> (u64, Vec<u8>) {
-        let (id, length) = (self.lengths.len() as u64, chance.pick(&[8, 64, 1200, 1200, 3200]));
-        self.lengths.push(length);
-        self.pending.insert(id);
-        (id, id.to_be_bytes().repeat(length / 8))
+    pub fn new(workload: Rc<dyn Workload>) -> Model {
+        Model {
+            workload,
+            commands: Commands::default(),
+            order: Vec::new(),
+            lengths: Vec::new(),
+            pending: BTreeSet::new(),
+            promised: BTreeSet::new(),
+            requests: Vec::new(),
+            visible: 0,
+            forks: Vec::new(),
+        }
     }
 
-    /// Applies a command, and returns its id. The first state to get that far extends the order.
-    pub fn apply(&mut self, state: &mut State, cluster: u32, position: Position, command: &[u8]) -> u64 {
+    /// A new command and its id. Some span several packets.
+    pub fn command(&mut self, network: &mut Network) -> (u64, Vec<u8>) {
+        let (id, now) = (self.lengths.len() as u64, network.true_time());
+        self.lengths.push(network.chance.pick(&[8, 64, 1200, 1200, 3200]));
+        self.commands.borrow_mut().push(self.workload.command(&mut network.chance, now));
+        self.pending.insert(id);
+        (id, self.bytes(id))
+    }
+
+    pub fn bytes(&self, id: u64) -> Vec<u8> {
+        id.to_be_bytes().repeat(self.lengths[id as usize] / 8)
+    }
+
+    /// Applies a value. The first state to get that far extends the order.
+    pub fn apply(&mut self, state: &mut State, cluster: u32, origin: &ValueOrigin, value: &[u8]) {
         self.check(state);
-        let id = u64::from_be_bytes(*command.first_chunk().expect("a command begins with its id"));
-        assert!(
-            command == id.to_be_bytes().repeat(self.lengths[id as usize] / 8),
-            "command {id} has changed"
-        );
+        let envelope = Envelope::open(origin.session, origin.sequence, value);
+        let Envelope { command, tick, id: request, .. } =
+            envelope.unwrap_or(Envelope { command: value, ..Envelope::default() });
+        let id = tick.is_none().then(|| command_id(command));
+        assert!(id.is_none_or(|id| command == self.bytes(id)), "command {id:?} has changed");
+        let position = origin.position;
         let after = State {
             count: state.count + 1,
-            digest: mix(state.digest, !id),
+            digest: mix(state.digest, hash(&value[..value.len().min(64)])),
             era: self.forks.len(),
             last: Some(position),
         };
         if let Some(next) = self.order.get(state.count) {
-            assert!(next.id == id, "{state:?} gets command {id} at {position} instead of {}", next.id);
+            assert!(
+                next.value == value,
+                "{state:?} gets command {id:?} at {position} instead of {:?}",
+                next.id
+            );
         } else {
-            assert!(self.pending.remove(&id), "command {id} was applied before, or withdrawn");
-            self.promised.remove(&id);
-            self.order.push(Ordered { id, place: (cluster, position.instance), after });
+            if let (Some(id), None) = (id, request) {
+                assert!(self.pending.remove(&id), "command {id} was applied before, or withdrawn");
+                self.promised.remove(&id);
+            }
+            let (place, value) = ((cluster, position.instance), value.into());
+            self.order.push(Ordered { id, place, after, origin: *origin, value, effect: None });
         }
         *state = after;
-        id
+    }
+
+    /// The last value of this state had this effect on a replica.
+    pub fn record(&mut self, state: &State, effect: &Effect) {
+        self.order[state.count - 1].effect.get_or_insert_with(|| effect.clone());
+        self.compare(state.count - 1, effect, "a replica");
+    }
+
+    /// Applies the value at this index of the order once more.
+    pub fn reapply(&self, live: &mut Live, at: usize, who: &str) {
+        self.compare(at, &live.apply(&self.order[at].origin, &self.order[at].value), who);
+    }
+
+    /// Restores a snapshot, which must bring back the state from which it was taken.
+    pub fn restore(&self, live: &mut Live, image: &Image, who: &str) {
+        live.restore(image);
+        let at = image.state.count - 1;
+        let first = self.order.get(at).filter(|_| !self.is_lost(&image.state));
+        if let Some(first) = first.and_then(|first| first.effect.clone()) {
+            self.compare(at, &Effect { fingerprint: live.fingerprint(), ..first }, who);
+        }
+    }
+
+    /// The reply to the last of this many values.
+    pub fn reply(&self, count: usize) -> Option<&[u8]> {
+        self.order[count - 1].effect.as_ref().map(|effect| &effect.reply[..])
+    }
+
+    fn compare(&self, at: usize, effect: &Effect, who: &str) {
+        let Ordered { id, effect: Some(first), .. } = &self.order[at] else { return };
+        let difference = if (effect.verdict, &effect.reply) != (first.verdict, &first.reply) {
+            format!(
+                "replies \"{}\" instead of \"{}\"",
+                effect.reply.escape_ascii(),
+                first.reply.escape_ascii()
+            )
+        } else if effect.fingerprint.bookkeeping != first.fingerprint.bookkeeping {
+            "has other timers or remembered replies".into()
+        } else if effect.fingerprint == first.fingerprint {
+            return;
+        } else if first.fingerprint.is_digest {
+            "has another digest".into()
+        } else {
+            "writes other bytes to a snapshot (if equal states may, implement `digest`)".into()
+        };
+        let what = id.map_or("a tick for its timers".into(), |id| {
+            format!("\"{}\"", self.commands.borrow()[id as usize].escape_ascii())
+        });
+        panic!("after command {} of the order, {what}, {who} {difference}", at + 1);
     }
 
     /// Invariant 11: a state is the result of a prefix of the order.
@@ -109,9 +197,9 @@ impl Model {
         self.order.len()
     }
 
-    /// How many commands a state has right after this one.
+    /// How many commands a state has right after the first try of this one.
     pub fn count_with(&self, id: u64) -> Option<usize> {
-        self.order.iter().rposition(|ordered| ordered.id == id).map(|at| at + 1)
+        self.order.iter().position(|ordered| ordered.id == Some(id)).map(|at| at + 1)
     }
 
     /// How many commands come before an instance of a cluster.
@@ -136,7 +224,7 @@ impl Model {
 
     /// A recovery or a restore keeps this many commands. The others may or may not come back.
     pub fn fork(&mut self, kept: usize) {
-        self.pending.extend(self.order.drain(kept..).map(|ordered| ordered.id));
+        self.pending.extend(self.order.drain(kept..).filter_map(|ordered| ordered.id));
         self.promised.clear();
         self.visible = kept;
         self.forks.push(kept);

@@ -21,13 +21,19 @@ pub const ACCEPTORS: [u16; 3] = [1, 2, 3];
 pub const PROPOSERS: [u16; 2] = [1, 2];
 /// So small that a few dozen commands make the acceptors trim.
 pub const KEEP: u64 = 16 << 10;
+pub const HOUR: Nanos = 3_600_000 * MS;
 
 pub struct Network {
     pub now: Nanos,
+    /// The true time when `now` was 0.
+    pub epoch: Nanos,
+    /// The acceptor whose clock is wrong, if there is one with this id, and by how much.
+    wrong_clock: (u16, i64),
     pub chance: Chance,
     pub loss_percent: u64,
     /// The protocol level of the processes that start from now on.
     pub level: u8,
+    pub had_level_1: bool,
     pub tally: Tally,
     story: Story,
     is_unicast: bool,
@@ -65,11 +71,15 @@ pub struct Endpoint<R> {
 }
 
 impl Network {
-    pub fn new(mut chance: Chance, story: Story) -> Network {
+    pub fn new(mut chance: Chance, may_be_old: bool, story: Story) -> Network {
+        let had_level_1 = may_be_old && chance.once_in(4);
         Network {
             now: 0,
+            epoch: 500_000 * HOUR,
+            wrong_clock: (chance.below(4) as u16, chance.pick(&[-1, 1]) * HOUR as i64),
             loss_percent: 0,
-            level: if chance.once_in(4) { 1 } else { level::HIGHEST },
+            level: if had_level_1 { 1 } else { level::HIGHEST },
+            had_level_1,
             tally: Tally::new(),
             story,
             is_unicast: chance.once_in(4),
@@ -78,6 +88,10 @@ impl Network {
             serial: 100,
             chance,
         }
+    }
+
+    pub fn true_time(&self) -> Nanos {
+        self.epoch + self.now
     }
 
     /// Counts an event, and adds it to the story.
@@ -199,6 +213,8 @@ impl<R: Process> Endpoint<R> {
         {
             return;
         }
+        let (wrong, error) = network.wrong_clock;
+        driver.out.epoch = network.epoch.saturating_add_signed(if setup.me.id == wrong { error } else { 0 });
         driver.begin_turn(journal.as_deref_mut(), role);
         for mut arrival in self.inbox.borrow_mut().extract_if(.., |arrival| arrival.at <= now) {
             driver.receive(now, arrival.inlet, &mut arrival.bytes, role);

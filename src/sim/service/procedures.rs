@@ -2,10 +2,9 @@
 
 use super::Service;
 use super::cluster::Cluster;
-use super::host::Host;
-use super::model::State;
 use super::network::{ACCEPTORS, Endpoint};
 use super::programs::{Producer, start_learner};
+use super::subject::Image;
 use paxos_core::limits::BACKUP_ATTEMPTS;
 use paxos_core::protocol::Stop;
 use paxos_core::protocol::client::Client;
@@ -22,7 +21,7 @@ pub struct Backup {
     log_id: u32,
     level: u8,
     batches: Vec<(u64, Vec<u8>)>,
-    state: Option<(Position, State)>,
+    state: Option<(Position, Image)>,
 }
 
 impl Service {
@@ -30,7 +29,7 @@ impl Service {
     pub(super) fn migrate(&mut self) {
         self.heal_cluster();
         let best = self.best_host();
-        self.hosts[best].heal(self.cluster.number, &mut self.network);
+        self.hosts[best].heal(self.cluster.number, &mut self.network, &self.model);
         let other = self.other.insert(Cluster::new(&mut self.network));
         other.heal(&mut self.network);
         let (old, new) = (self.cluster.number, other.number);
@@ -40,7 +39,7 @@ impl Service {
         self.expect("a replica has saved in the new cluster", |service| {
             let count = service.model.count_before(new, 0);
             let host = &mut service.hosts[best];
-            host.heal(old, &mut service.network).is_in(new) && host.disk.promised >= count
+            host.heal(old, &mut service.network, &service.model).is_in(new) && host.disk.promised >= count
         });
         self.cluster = self.other.take().expect("it was started above");
         for host in self
@@ -147,10 +146,10 @@ impl Service {
         restoration.finish(&mut journal, backup.log_id).expect("there is room");
         self.cluster.disks[0] = Some(journal.medium);
         // The other replicas come back with their old disks, which may be ahead of the backup.
-        self.hosts[0] = Host::new(self.hosts[0].id, self.network.chance.once_in(4));
-        if let Some((position, state)) = backup.state {
+        self.hosts[0] = self.new_host(self.hosts[0].id);
+        if let Some((position, image)) = backup.state {
             let mut store = SnapshotStore::new(self.hosts[0].disk.directory.clone());
-            store.install(position, |to| state.write(to)).expect("the directory is empty");
+            store.install(image.head(position), |to| image.write(to)).expect("the directory is empty");
         }
         self.resume_after_fork("restored", until);
     }
@@ -179,8 +178,8 @@ impl Service {
         let visible = self.model.visible;
         assert!(copy_log(self, 0)? >= visible, "the backup lacks acknowledged commands");
         self.ask(60, 3);
-        let state = self.hosts[0].process.as_ref().and_then(|process| process.offer());
-        copy_log(self, state.map_or(0, |(_, state)| state.count))?;
+        let state = self.hosts[0].process.as_mut().and_then(|process| process.offer());
+        copy_log(self, state.as_ref().map_or(0, |(_, image)| image.state.count))?;
         Some(Backup { cluster, log_id: reader.role.log_id(), level: self.network.level, batches, state })
     }
 

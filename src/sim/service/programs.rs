@@ -47,7 +47,7 @@ impl Producer {
     pub fn turn(&mut self, network: &mut Network, model: &mut Model) {
         let Some(client) = &mut self.client else { return };
         if self.left > 0 && client.role.has_room_for(4096) {
-            let (id, command) = model.command(&mut network.chance);
+            let (id, command) = model.command(network);
             client.role.offer_value(&command);
             self.submitted.push(id);
             (self.left, client.is_due) = (self.left - 1, true);
@@ -93,7 +93,7 @@ impl Consumer {
         let Some(learner) = &mut self.learner else { return };
         learner.turn(network);
         for (origin, command) in values(&learner.role) {
-            model.apply(&mut self.state, learner.cluster(), origin.position, command);
+            model.apply(&mut self.state, learner.cluster(), &origin, command);
         }
         learner.role.clear_values();
     }

@@ -1,9 +1,9 @@
 //! Everyday work and everyday faults. Faults pile up until the operator settles the service.
 
-use super::Service;
-use super::host::Host;
-use super::network::{ACCEPTORS, PROPOSERS, SUSPECT};
+use super::host::{Ask, Host};
+use super::network::{ACCEPTORS, HOUR, PROPOSERS, SUSPECT};
 use super::programs::Producer;
+use super::{Mode, Service};
 use paxos_core::limits::MS;
 use wire::level;
 
@@ -11,6 +11,7 @@ const STEPS_PER_RUN: usize = 10;
 
 type Step = (&'static str, fn(&mut Service));
 
+/// Steps that lose no command, and keep every position.
 const STEPS: &[Step] = &[
     ("call", |service| service.ask(60, 20)),
     ("only read", |service| service.ask(0, 100)),
@@ -30,17 +31,21 @@ const STEPS: &[Step] = &[
     ("settle", Service::settle),
     ("replace", Service::replace),
     ("migrate", Service::migrate),
+];
+const BUILT_IN_STEPS: &[Step] = &[
     ("recover", Service::recover),
     ("back up or restore", Service::back_up_or_restore),
     ("upgrade", Service::upgrade),
 ];
+const USER_STEPS: &[Step] = &[("let time pass", Service::let_time_pass as fn(&mut Service)); 3];
 
 impl Service {
     pub(super) fn live(&mut self) {
         self.settle();
         self.ask(100, 3);
+        let steps = [STEPS, if self.mode == Mode::User { USER_STEPS } else { BUILT_IN_STEPS }].concat();
         for _ in 0..STEPS_PER_RUN {
-            let (name, step) = self.network.chance.pick(STEPS);
+            let (name, step) = self.network.chance.pick(&steps);
             self.network.note("step", format_args!("{name}; {}", self.cluster));
             step(self);
             self.check_trimming();
@@ -50,6 +55,35 @@ impl Service {
         }
         self.cut_all_power();
         self.settle();
+        self.rest();
+    }
+
+    /// Every timer fires, every replica says that it is ready, and then nothing more is written.
+    fn rest(&mut self) {
+        let is_at_rest = |host: &Host| {
+            host.process.as_ref().is_some_and(|process| process.status().is_ready && !process.awaits_timer())
+        };
+        self.expect("the replicas are ready, and all timers have fired", |service| {
+            service.hosts.iter().all(is_at_rest)
+        });
+        if self.mode == (Mode::Requests { has_timers: true }) {
+            self.settle(); // ticks may be in flight
+            let length = self.model.len();
+            assert!(!self.run_for(SUSPECT, |service| service.model.len() > length), "an idle service writes");
+        }
+    }
+
+    /// All clocks jump, because a user's timers may be far longer than a run.
+    fn let_time_pass(&mut self) {
+        self.network.epoch +=
+            self.network.chance.pick(&[HOUR / 3600, HOUR / 360, HOUR / 60, HOUR, 48 * HOUR]);
+        self.run_for(1100 * MS, |_| false); // replicas read the clocks once a second
+        self.ask(100, 10);
+    }
+
+    /// A database can follow only a service without request ids and timers.
+    pub(super) fn new_host(&mut self, id: u16) -> Host {
+        Host::new(id, self.mode == Mode::Plain && self.network.chance.once_in(4))
     }
 
     /// Heals all faults, and waits until every program has the whole order.
@@ -64,7 +98,7 @@ impl Service {
             let mut have_answered = true;
             for process in service.hosts.iter_mut().filter_map(|host| host.process.as_mut()) {
                 if process.read_at < Some(since) && process.is_idle() {
-                    process.ask(false, &mut service.network, &mut service.model);
+                    process.ask(Ask::Read, &mut service.network, &mut service.model);
                 }
                 have_answered &= process.is_idle();
             }
@@ -80,7 +114,7 @@ impl Service {
     fn heal(&mut self) {
         self.heal_cluster();
         for host in &mut self.hosts {
-            host.heal(self.cluster.number, &mut self.network);
+            host.heal(self.cluster.number, &mut self.network, &self.model);
         }
         self.consumer.heal(self.cluster.number, self.gone(), &mut self.network, &self.model);
     }
@@ -118,7 +152,12 @@ impl Service {
         for _ in 0..requests {
             let at = self.any(self.hosts.len());
             if let Some(process) = &mut self.hosts[at].process {
-                process.ask(self.network.chance.percent(calls_percent), &mut self.network, &mut self.model);
+                let ask = match (self.network.chance.percent(calls_percent), self.mode) {
+                    (false, _) => Ask::Read,
+                    (true, Mode::Requests { .. }) if self.network.chance.once_in(2) => Ask::Request,
+                    (true, _) => Ask::Call,
+                };
+                process.ask(ask, &mut self.network, &mut self.model);
             }
             let pause = self.network.chance.below(4) * MS;
             self.run_for(pause, |_| false);
@@ -139,7 +178,7 @@ impl Service {
     pub(super) fn close(&mut self, at: usize) {
         let host = &mut self.hosts[at];
         let Some(process) = &mut host.process else { return };
-        let applied = process.offer().map_or(0, |(_, state)| state.count);
+        let applied = process.offer().map_or(0, |(_, image)| image.state.count);
         host.disk.directory.set_full(false);
         process.core.close();
         self.expect("the replica has closed", |service| service.hosts[at].process.is_none());
@@ -174,7 +213,7 @@ impl Service {
         let at = self.any(self.hosts.len());
         if let Some(process) = &mut self.hosts[at].process {
             process.is_cut_off = true;
-            process.ask(true, &mut self.network, &mut self.model);
+            process.ask(Ask::Call, &mut self.network, &mut self.model);
         }
     }
 
@@ -199,7 +238,10 @@ impl Service {
                 match network.chance.below(3) {
                     0 => host.disk.directory.damage("snapshot", &mut network.chance),
                     1 => *host = Host::new(host.id, false),
-                    _ => *host = Host::new(network.next_serial(), network.chance.once_in(4)),
+                    _ => {
+                        let id = network.next_serial();
+                        self.hosts[at] = self.new_host(id);
+                    }
                 }
             }
             self.settle();

@@ -1,18 +1,21 @@
-//! One run of a replica. It does for the core what the library's threads do, and checks every answer.
+//! One run of a replica. It does for the core what the library's threads do.
 
+use super::callers::{Ask, Caller};
 use super::{Host, ReplicaDisk};
 use crate::service::directory::SimulatedDirectory;
 use crate::service::model::{Model, State};
 use crate::service::network::{Endpoint, KEEP, Network};
 use crate::service::programs::{start_learner, values};
+use crate::service::subject::{Image, Live};
 use paxos_core::limits::MS;
 use paxos_core::protocol::client::Client;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Stop};
-use paxos_core::replica::calls::{Answer, CallId, Calls, NoReply};
+use paxos_core::replica::calls::{Answer, CallId, Calls};
+use paxos_core::replica::envelope::Envelope;
 use paxos_core::replica::store::SnapshotStore;
-use paxos_core::replica::{Action, Capture, Replica};
+use paxos_core::replica::{Action, Capture, Replica, Status};
 use wire::{Role, level};
 
 pub struct ReplicaProcess {
@@ -25,6 +28,7 @@ pub struct ReplicaProcess {
     pub read_at: Option<Nanos>,
     id: u16,
     state: State,
+    live: Live,
     learner: Endpoint<Learner>,
     client: Endpoint<Client>,
     calls: Calls<Caller>,
@@ -37,26 +41,28 @@ pub struct ReplicaProcess {
 }
 
 enum Job {
-    Write(Position, State),
-    Fetch(Option<(Position, State)>),
-    Restore(State),
+    Write(Position, Image),
+    Fetch(Option<(Position, Image)>),
+    Restore(Image),
     TimeOut(CallId),
 }
 
-struct Caller {
-    /// `None`: a read.
-    command: Option<u64>,
-    began: Nanos,
-    /// [`Model::visible`] at that time.
-    visible: usize,
-}
-
 impl ReplicaProcess {
-    pub fn start(id: u16, cluster: u32, disk: &mut ReplicaDisk, network: &mut Network) -> ReplicaProcess {
+    pub fn start(
+        id: u16,
+        cluster: u32,
+        disk: &mut ReplicaDisk,
+        network: &mut Network,
+        model: &Model,
+    ) -> ReplicaProcess {
         let mut store = SnapshotStore::new(disk.directory.clone());
-        let (stored, state) = disk.load(&mut store);
+        let (stored, image) = disk.load(&mut store);
+        let (state, mut live) = (image.state, Live::new(model));
+        if state.count > 0 {
+            model.restore(&mut live, &image, "a replica that has restarted from its snapshot");
+        }
         disk.promised = state.count;
-        disk.commit(state);
+        disk.commit(|| image);
         network.note(
             if store.damage().count() == 0 { "started" } else { "started despite damage" },
             (id, cluster, state),
@@ -64,13 +70,14 @@ impl ReplicaProcess {
         // Its file may have another `keep` than those of the acceptors.
         let keep = if network.level == level::HIGHEST && network.chance.once_in(2) { u64::MAX } else { KEEP };
         ReplicaProcess {
-            core: Replica::new(stored, keep),
+            core: Replica::new(stored, live.0.needs(), keep),
             is_cut_off: false,
             has_exited: false,
             failure: None,
             read_at: None,
             id,
             state,
+            live,
             learner: start_learner(network, cluster, id, stored.resume_at()),
             client: network.start(cluster, Role::Client, id, Client::new),
             calls: Calls::default(),
@@ -84,17 +91,17 @@ impl ReplicaProcess {
     /// A snapshot that is being written gets as far as the directory lets it.
     pub fn crash(mut self) {
         for (_, job) in self.jobs {
-            if let Job::Write(position, state) = job {
-                let _ = self.store.save(position, |to| state.write(to));
+            if let Job::Write(position, image) = job {
+                let _ = self.store.save(image.head(position), |to| image.write(to));
             }
         }
     }
 
     /// Starts a call or a read. Some callers give up early.
-    pub fn ask(&mut self, is_call: bool, network: &mut Network, model: &mut Model) {
-        let (command, bytes) = is_call.then(|| model.command(&mut network.chance)).unzip();
-        let id = self.calls.push(bytes, Caller { command, began: network.now, visible: model.visible });
-        self.client.is_due |= self.calls.submit(&mut self.client.role);
+    pub fn ask(&mut self, ask: Ask, network: &mut Network, model: &mut Model) {
+        let (caller, command) = Caller::new(ask, network, model);
+        let id = self.calls.push(command, caller);
+        self.client.is_due |= self.calls.submit(&mut self.client.role, || network.now);
         if network.chance.once_in(8) {
             self.schedule(Job::TimeOut(id), network);
         }
@@ -108,17 +115,31 @@ impl ReplicaProcess {
         self.learner.cluster() == cluster && self.client.cluster() == cluster
     }
 
-    pub fn offer(&self) -> Option<(Position, State)> {
-        self.core.offer().filter(|_| !self.is_cut_off).map(|position| (position, self.state))
+    pub fn status(&self) -> Status {
+        self.calls.status()
     }
 
-    pub fn turn(&mut self, disk: &mut ReplicaDisk, peers: &[Host], network: &mut Network, model: &mut Model) {
+    pub fn awaits_timer(&self) -> bool {
+        self.live.0.machine.subject.awaits_timer() && self.learner.role.sessions().level >= level::CONTROLS
+    }
+
+    pub fn offer(&mut self) -> Option<(Position, Image)> {
+        self.core.offer().filter(|_| !self.is_cut_off).map(|position| (position, self.live.image(self.state)))
+    }
+
+    pub fn turn(
+        &mut self,
+        disk: &mut ReplicaDisk,
+        peers: &mut [Host],
+        network: &mut Network,
+        model: &mut Model,
+    ) {
         if self.is_cut_off {
             self.learner.drop_packets();
         } else {
             self.learner.turn(network);
         }
-        self.apply(disk, model);
+        self.apply(disk, network, model);
         if let Some(stop) = self.learner.stop {
             self.core.learner_stopped(stop);
         }
@@ -133,12 +154,14 @@ impl ReplicaProcess {
             self.perform(action, disk, peers, network, model);
             self.learner.is_due = true;
         }
+        let briefing = self.core.brief(network.now, &mut self.learner.role);
         let session = self.learner.role.session(self.id);
+        self.calls.brief(network.now, briefing, session);
         if self.calls.needs_client(session) {
             if self.core.is_current(&self.learner.role) {
                 self.calls.advance(session, &self.client.role);
             }
-            self.client.is_due |= self.calls.submit(&mut self.client.role);
+            self.client.is_due |= self.calls.submit(&mut self.client.role, || network.now);
         }
         self.client.turn(network);
         assert_eq!(self.client.stop, None, "the client of replica {} stops", self.id);
@@ -155,16 +178,33 @@ impl ReplicaProcess {
         }
     }
 
-    fn apply(&mut self, disk: &mut ReplicaDisk, model: &mut Model) {
+    fn apply(&mut self, disk: &mut ReplicaDisk, network: &mut Network, model: &mut Model) {
         let is_following = self.core.is_following();
-        for (origin, command) in values(&self.learner.role).filter(|_| is_following) {
-            model.apply(&mut self.state, self.learner.cluster(), origin.position, command);
-            disk.commit(self.state);
-            self.core.applied(origin.position, command.len());
+        for (origin, value) in values(&self.learner.role).filter(|_| is_following) {
+            if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
+                assert!(
+                    self.learner.role.sessions().level >= level::CONTROLS,
+                    "an envelope in a log of level 1"
+                );
+                assert!(envelope.time <= Some(network.true_time()), "cluster time is ahead of the true time");
+                *network
+                    .tally
+                    .entry(if envelope.tick.is_some() { "tick" } else { "envelope" })
+                    .or_default() += 1;
+            }
+            model.apply(&mut self.state, self.learner.cluster(), &origin, value);
+            let mut effect = self.live.apply(&origin, value);
+            model.record(&self.state, &effect);
+            disk.commit(|| self.live.image(self.state));
+            self.core.applied(origin.position, value.len());
             if origin.client == self.id {
-                self.calls.applied(&origin, &mut self.state.count.to_be_bytes().into());
+                self.calls.applied(&origin, effect.verdict, &mut effect.reply);
+            }
+            if self.core.wants_digest() {
+                self.core.digested(self.live.0.machine.subject.digest());
             }
         }
+        self.core.set_needs(self.live.0.needs());
         self.learner.role.clear_values();
     }
 
@@ -172,26 +212,29 @@ impl ReplicaProcess {
         &mut self,
         action: Action,
         disk: &ReplicaDisk,
-        peers: &[Host],
+        peers: &mut [Host],
         network: &mut Network,
         model: &mut Model,
     ) {
         match action {
             Action::Turn => {}
+            Action::Digest => self.core.digested(self.live.0.machine.subject.digest()),
+            Action::Quarantine { .. } => panic!("replica {} is said to have diverged", self.id),
             Action::Reopen(from) => {
                 network.note("learner reopened", (self.id, self.learner.stop, from));
                 self.learner = start_learner(network, self.learner.cluster(), self.id, from);
             }
             Action::Capture { with_snapshot } => {
                 model.check(&self.state);
-                let committed = disk.database.and_then(|database| database.last);
+                let committed = disk.database.as_ref().and_then(|database| database.state.last);
                 let capture = Capture { has_snapshot: with_snapshot, committed };
                 if let Some(position) = self.core.captured(network.now, capture).expect("it can save") {
-                    self.schedule(Job::Write(position, self.state), network);
+                    let image = self.live.image(self.state);
+                    self.schedule(Job::Write(position, image), network);
                 }
             }
             Action::Fetch { peer, .. } => {
-                let mut processes = peers.iter().filter_map(|host| host.process.as_ref());
+                let mut processes = peers.iter_mut().filter_map(|host| host.process.as_mut());
                 let peer = processes.find(|process| process.learner.setup.address == peer);
                 self.schedule(Job::Fetch(peer.and_then(ReplicaProcess::offer)), network);
             }
@@ -212,8 +255,9 @@ impl ReplicaProcess {
 
     fn finish(&mut self, job: Job, disk: &mut ReplicaDisk, network: &mut Network, model: &mut Model) {
         match job {
-            Job::Write(position, state) => {
-                let bytes = self.store.save(position, |to| state.write(to)).ok();
+            Job::Write(position, image) => {
+                let (state, bytes) =
+                    (image.state, self.store.save(image.head(position), |to| image.write(to)).ok());
                 self.core.snapshot_written(network.now, bytes);
                 self.has_failed_to_save |= bytes.is_none();
                 disk.promised = disk.promised.max(bytes.map_or(0, |_| state.count));
@@ -223,19 +267,22 @@ impl ReplicaProcess {
                 );
             }
             Job::Fetch(None) => self.core.transfer_failed(network.chance.once_in(4)),
-            Job::Fetch(Some((position, state))) => {
+            Job::Fetch(Some((position, image))) => {
                 if self.core.offered(position) {
                     self.state = State::GARBAGE;
-                    self.schedule(Job::Restore(state), network);
+                    self.schedule(Job::Restore(image), network);
                 }
             }
             Job::Restore(_) if network.chance.once_in(8) => {
                 self.core.transfer_failed(false);
                 network.note("transfer broke", self.id);
             }
-            Job::Restore(state) => {
+            Job::Restore(image) => {
+                let state = image.state;
+                model.restore(&mut self.live, &image, "a replica that has restored a peer's snapshot");
+                self.core.set_needs(self.live.0.needs());
                 (self.state, self.fetched) = (state, Some(state.count));
-                disk.commit(state);
+                disk.commit(|| image);
                 self.core.restored();
                 network.note("fetched", (self.id, state));
             }
@@ -247,38 +294,10 @@ impl ReplicaProcess {
         }
     }
 
-    /// Checks that an answer is true, linearizable, and meant for this caller.
     fn judge(&mut self, caller: &Caller, answer: Answer, network: &mut Network, model: &mut Model) {
-        let event = match (caller.command, answer) {
-            (None, Ok(_)) => {
-                model.check(&self.state);
-                assert!(
-                    self.state.count >= caller.visible,
-                    "a read sees {:?} after {} commands",
-                    self.state,
-                    caller.visible
-                );
-                (model.visible, self.read_at) = (model.visible.max(self.state.count), Some(caller.began));
-                "read"
-            }
-            (Some(id), Ok(reply)) => {
-                let count = model.count_with(id).filter(|count| reply == count.to_be_bytes());
-                let count =
-                    count.unwrap_or_else(|| panic!("the caller of command {id} gets another one's reply"));
-                assert!(count > caller.visible, "command {id} comes before one that was seen earlier");
-                model.visible = model.visible.max(count);
-                "replied"
-            }
-            (Some(id), Err(NoReply::NotSubmitted)) => {
-                model.withdraw(id);
-                "not submitted"
-            }
-            (Some(id), Err(NoReply::Applied)) => {
-                assert!(model.count_with(id).is_some(), "command {id} is said to be applied");
-                "applied without a reply"
-            }
-            (Some(_), Err(NoReply::OutcomeUnknown(_))) | (None, Err(_)) => "timed out",
-        };
-        *network.tally.entry(event).or_default() += 1;
+        if caller.is_read() && answer.is_ok() {
+            self.read_at = Some(caller.began);
+        }
+        caller.judge(answer, &self.state, network, model);
     }
 }

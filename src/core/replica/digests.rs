@@ -1,0 +1,169 @@
+//! When a replica takes a digest of its state, and what those of the others say about it.
+//!
+//! Replicas need digests after the same command, and write nothing to the log to agree on one. Under
+//! load they take the first command after a multiple of a *stride* of instances. Each digest doubles the
+//! stride and each second halves it, so about one is taken per second. Strides are powers of two, so
+//! replicas with different ones share the positions of the longer. At rest they take the last command.
+
+use crate::limits::{MS, REPLICAS};
+use crate::protocol::Nanos;
+use crate::protocol::safety::value_list::Position;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+use wire::{Agreement, ReplicaReport};
+
+const PERIOD: Nanos = 1000 * MS;
+/// A replica that was silent for this long no longer counts towards a majority.
+const PEER_LIFE: Nanos = 10 * PERIOD;
+/// How many of its own digests a replica keeps for peers that lag.
+const KEPT: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Digests {
+    pub agreement: Agreement,
+    /// The command after which the latest comparison was made.
+    pub compared: Position,
+    /// The state machine should be asked now.
+    pub is_due: bool,
+    /// The newest first.
+    pub own: VecDeque<(Position, u64)>,
+    /// The stride as a power of two.
+    shift: u32,
+    /// The last command at the last request for a digest, and at the start of this period.
+    asked: Option<Position>,
+    resting: Option<Position>,
+    period_ends: Nanos,
+    /// The peers have not heard the newest digest, or not in this period.
+    is_news: bool,
+    peers: BTreeMap<u16, (Nanos, Vec<(Position, u64)>)>,
+}
+
+impl Digests {
+    #[inline]
+    pub fn applied(&mut self, before: Option<Position>, position: Position) {
+        self.is_due = (before.map_or(0, |before| before.instance) ^ position.instance) >> self.shift != 0;
+    }
+
+    /// `last`: the last command of the state, if that may be looked at.
+    pub fn turn(&mut self, now: Nanos, last: Option<Position>) {
+        if now >= self.period_ends {
+            (self.period_ends, self.shift) = (now + PERIOD, self.shift.saturating_sub(1));
+            self.is_due = core::mem::replace(&mut self.resting, last) == last && last != self.asked;
+            self.is_news = !self.own.is_empty();
+            self.peers.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
+        }
+        self.is_due &= last.is_some();
+    }
+
+    /// The state machine's answer for the state after `last`.
+    pub fn taken(&mut self, last: Position, digest: Option<u64>) {
+        (self.is_due, self.asked, self.shift) = (false, Some(last), (self.shift + 1).min(u64::BITS - 1));
+        if let Some(digest) = digest {
+            self.own.truncate(KEPT - 1);
+            self.own.push_front((last, digest));
+            self.is_news = true;
+            self.compare();
+        }
+    }
+
+    /// Whether the peers should get a report now.
+    pub fn take_news(&mut self) -> bool {
+        core::mem::take(&mut self.is_news)
+    }
+
+    pub fn hears(&mut self, now: Nanos, peer: u16, report: &ReplicaReport) {
+        self.peers.remove(&peer);
+        if report.agreement() != Agreement::Diverged && self.peers.len() < REPLICAS {
+            let digests = report.digests().map(|digest| (position(digest.after), digest.digest.get()));
+            self.peers.insert(peer, (now, digests.collect()));
+        }
+        self.compare();
+    }
+
+    /// The newest comparison counts, except that divergence is final.
+    fn compare(&mut self) {
+        for &(after, digest) in self.own.iter().rev() {
+            let agreement = self.judge(after, digest);
+            if agreement != Agreement::Unchecked && self.agreement != Agreement::Diverged {
+                (self.agreement, self.compared) = (agreement, after);
+            }
+        }
+    }
+
+    fn judge(&self, after: Position, own: u64) -> Agreement {
+        let all = self.peers.values().flat_map(|(_, digests)| digests.iter().find(|(at, _)| *at == after));
+        let others = all.map(|(_, digest)| *digest);
+        let is_majority = |digest| {
+            let votes = others.clone().chain([own]).filter(|other| *other == digest).count();
+            2 * votes > self.peers.len() + 1
+        };
+        match others.clone().filter(|other| *other != own).map(is_majority).max() {
+            Some(true) => Agreement::Diverged,
+            Some(false) if !is_majority(own) => Agreement::Disputed,
+            _ if others.count() > 0 => Agreement::Agreed,
+            _ => Agreement::Unchecked,
+        }
+    }
+}
+
+fn position(field: wire::PositionField) -> Position {
+    Position { log_id: field.log.get(), instance: field.instance.get(), index: field.index.get() }
+}
+
+pub(super) fn field(position: Position) -> wire::PositionField {
+    wire::PositionField {
+        log: position.log_id.into(),
+        instance: position.instance.into(),
+        index: position.index.into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::StateDigest;
+    use zerocopy::FromZeros;
+
+    fn at(instance: u64) -> Position {
+        Position { log_id: 7, instance, index: 0 }
+    }
+
+    /// The verdict on the digest 1. Each peer has a digest after some instance.
+    fn verdict(peers: &[(u64, u64)]) -> Agreement {
+        let mut digests = Digests::default();
+        for (peer, (instance, digest)) in (2..).zip(peers) {
+            let newest = StateDigest { after: field(at(*instance)), digest: (*digest).into() };
+            digests.hears(0, peer, &ReplicaReport { newest, ..ReplicaReport::new_zeroed() });
+        }
+        digests.taken(at(9), Some(1));
+        digests.agreement
+    }
+
+    #[test]
+    fn only_a_majority_of_all_running_replicas_stops_one() {
+        assert_eq!(verdict(&[(8, 2), (8, 2)]), Agreement::Unchecked);
+        assert_eq!(verdict(&[(9, 1), (9, 2)]), Agreement::Agreed);
+        assert_eq!(verdict(&[(9, 2)]), Agreement::Disputed);
+        assert_eq!(verdict(&[(9, 2), (9, 3)]), Agreement::Disputed);
+        assert_eq!(verdict(&[(9, 2), (9, 2), (8, 1), (8, 1)]), Agreement::Disputed);
+        assert_eq!(verdict(&[(9, 2), (9, 2)]), Agreement::Diverged);
+    }
+
+    #[test]
+    fn replicas_that_start_apart_take_few_digests_and_share_most() {
+        let positions = |start: u64| {
+            let mut digests = Digests::default();
+            for instance in start..40_000 {
+                digests.applied(Some(at(instance - 1)), at(instance));
+                if digests.is_due {
+                    digests.taken(at(instance), Some(0));
+                }
+                digests.turn(instance * MS, Some(at(instance)));
+            }
+            digests.own.iter().map(|(after, _)| after.instance).filter(|at| *at > 20_000).collect::<Vec<_>>()
+        };
+        let (one, other) = (positions(1), positions(7_654));
+        let shared = one.iter().filter(|at| other.contains(at)).count();
+        assert!(one.len() <= 22 && shared >= 8, "{one:?} {other:?}");
+    }
+}

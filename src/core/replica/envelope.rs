@@ -1,0 +1,117 @@
+//! How a replica puts a time stamp and a request id around a command.
+//!
+//! ```text
+//! MAGIC  session  sequence  flags  [time]  [client  sequence]  [timers seen]  command
+//! ```
+//!
+//! A value is an envelope only if it names its own session and its own sequence number. So a copy of
+//! an envelope is a plain command, wherever it is submitted. A replica also wraps any command that would
+//! pass for an envelope in its place.
+
+use super::replies::RequestId;
+use crate::protocol::Nanos;
+use alloc::vec::Vec;
+
+/// No text begins like this, and no line of `paxos client` contains it.
+const MAGIC: &[u8; 7] = b"\xffpaxos\n";
+const HAS_TIME: u8 = 1;
+const HAS_ID: u8 = 2;
+const IS_TICK: u8 = 4;
+
+/// The most bytes that an envelope adds to a command.
+pub const OVERHEAD: usize = MAGIC.len() + 16 + 1 + 8 + 16;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Envelope<'a> {
+    /// What its sender took for cluster time when it submitted the value.
+    pub time: Option<Nanos>,
+    pub id: Option<RequestId>,
+    /// `Some`: there is no command, only the time. Its sender had seen this many timers set.
+    pub tick: Option<u64>,
+    pub command: &'a [u8],
+}
+
+impl<'a> Envelope<'a> {
+    /// `None`: the value with this session and sequence number is a plain command.
+    #[inline]
+    pub fn open(session: u64, sequence: u64, value: &'a [u8]) -> Option<Envelope<'a>> {
+        let mut rest = value.strip_prefix(MAGIC)?;
+        let rest = &mut rest;
+        let (place, flags) = ((take_number(rest)?, take_number(rest)?), *rest.split_off_first()?);
+        if place != (session, sequence) || flags > HAS_TIME | HAS_ID | IS_TICK {
+            return None;
+        }
+        let mut field = |flag: u8| if flags & flag == 0 { Some(None) } else { take_number(rest).map(Some) };
+        let (time, client, sequence, tick) =
+            (field(HAS_TIME)?, field(HAS_ID)?, field(HAS_ID)?, field(IS_TICK)?);
+        let id = client.zip(sequence).map(|(client, sequence)| RequestId { client, sequence });
+        Some(Envelope { time, id, tick, command: rest })
+    }
+
+    /// The value to submit with this session and sequence number.
+    pub fn seal(&self, session: u64, sequence: u64) -> Vec<u8> {
+        let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
+        let mut value = Vec::with_capacity(OVERHEAD + self.command.len());
+        value.extend_from_slice(MAGIC);
+        put_numbers(&mut value, [session, sequence]);
+        value.push(
+            flag(self.time.is_some(), HAS_TIME)
+                | flag(self.id.is_some(), HAS_ID)
+                | flag(self.tick.is_some(), IS_TICK),
+        );
+        let id = self.id.into_iter().flat_map(|id| [id.client, id.sequence]);
+        put_numbers(&mut value, self.time.into_iter().chain(id).chain(self.tick));
+        value.extend_from_slice(self.command);
+        value
+    }
+}
+
+pub(super) fn put_numbers(to: &mut Vec<u8>, numbers: impl IntoIterator<Item = u64>) {
+    numbers.into_iter().for_each(|number| to.extend_from_slice(&number.to_be_bytes()));
+}
+
+pub(super) fn take_number(from: &mut &[u8]) -> Option<u64> {
+    from.split_off(..8)?.try_into().ok().map(u64::from_be_bytes)
+}
+
+/// Writes the length first.
+pub(super) fn put_bytes(to: &mut Vec<u8>, bytes: &[u8]) {
+    put_numbers(to, [bytes.len() as u64]);
+    to.extend_from_slice(bytes);
+}
+
+pub(super) fn take_bytes<'a>(from: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length = take_number(from)? as usize;
+    from.split_off(..length)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FULL: Envelope<'static> = Envelope {
+        time: Some(3),
+        id: Some(RequestId { client: 4, sequence: 5 }),
+        tick: None,
+        command: b"incr",
+    };
+
+    #[test]
+    fn an_envelope_opens_only_in_its_own_place() {
+        let tick = Envelope { time: Some(3), tick: Some(9), ..Envelope::default() };
+        for envelope in [FULL, tick, Envelope { time: None, ..FULL }, Envelope::default()] {
+            let value = envelope.seal(1, 2);
+            assert_eq!(Envelope::open(1, 2, &value), Some(envelope));
+            assert_eq!((Envelope::open(1, 3, &value), Envelope::open(2, 2, &value)), (None, None));
+        }
+    }
+
+    #[test]
+    fn the_format_stays_and_a_cut_envelope_is_a_plain_command() {
+        let (value, number) = (FULL.seal(1, 2), u64::to_be_bytes);
+        let parts: [&[u8]; 8] =
+            [MAGIC, &number(1), &number(2), &[3], &number(3), &number(4), &number(5), b"incr"];
+        assert_eq!(value, parts.concat());
+        assert!((0..OVERHEAD).all(|length| Envelope::open(1, 2, &value[..length]).is_none()));
+    }
+}

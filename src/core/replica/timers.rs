@@ -1,0 +1,160 @@
+//! Cluster time and timers, as a state machine sees them.
+//!
+//! A command without a time stamp sees the time of the last stamp, which may be hours old. A deadline
+//! counted from there would pass at once. So its timers stay *unarmed* until a tick comes from a
+//! replica that has seen them.
+
+use super::envelope::{put_bytes, put_numbers, take_bytes, take_number};
+use crate::protocol::Nanos;
+use crate::pure_std::DefaultHasher;
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::hash::Hasher;
+use core::time::Duration;
+
+/// The deadline of a timer that waits for the next tick to start.
+const UNARMED: Nanos = Nanos::MAX;
+
+/// Cluster time, and timers that fire at the same place in the order on every replica.
+///
+/// A state machine keeps one in a field and returns it from `timers`. The library advances it, saves it
+/// with each snapshot and restores it. Change it only in `apply` and `on_timer`.
+#[derive(Clone, Debug, Default)]
+pub struct Timers {
+    pub(super) now: Nanos,
+    /// `now` is no older than the call of the present command.
+    pub(super) is_fresh: bool,
+    /// How many timers were ever set. It numbers them.
+    pub(super) count: u64,
+    queue: BTreeMap<Turn, Timer>,
+    /// By the hash of the key, so that a search follows no pointer.
+    index: BTreeSet<(u64, Turn)>,
+}
+
+/// The order in which timers fire.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    deadline: Nanos,
+    number: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Timer {
+    key: Box<[u8]>,
+    after: Nanos,
+}
+
+impl Timers {
+    /// The cluster time since the Unix epoch. It is the same on every replica, never goes back, and
+    /// follows the median of the acceptors' clocks. It moves with calls and timers, and is zero before the first.
+    pub fn now(&self) -> Duration {
+        Duration::from_nanos(self.now)
+    }
+
+    /// Has `on_timer` called with this key once `after` has passed. That replaces a timer with the
+    /// same key. Timers with the same deadline fire in the order in which they were set.
+    pub fn set(&mut self, key: &[u8], after: Duration) {
+        let (hash, after) = (hash(key), Nanos::try_from(after.as_nanos()).unwrap_or(Nanos::MAX));
+        let key = self.remove(hash, key).map_or_else(|| key.into(), |timer| timer.key);
+        let deadline = if self.is_fresh { self.deadline(after) } else { UNARMED };
+        self.insert(hash, Turn { deadline, number: self.count }, Timer { key, after });
+        self.count += 1;
+    }
+
+    /// Removes a timer, and returns whether there was one.
+    pub fn cancel(&mut self, key: &[u8]) -> bool {
+        self.remove(hash(key), key).is_some()
+    }
+
+    /// How long after [`Timers::now`] a timer fires at the earliest.
+    pub fn remaining(&self, key: &[u8]) -> Option<Duration> {
+        let turn = self.find(hash(key), key)?;
+        Some(Duration::from_nanos(match turn.deadline {
+            UNARMED => self.queue[&turn].after,
+            deadline => deadline.saturating_sub(self.now),
+        }))
+    }
+
+    /// How many timers are set.
+    pub fn len(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// Whether no timer is set.
+    pub fn is_empty(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    /// The cluster time from which on a tick would fire or arm a timer.
+    pub(super) fn next_tick(&self) -> Option<Nanos> {
+        let (first, last) = (self.queue.first_key_value()?.0, self.queue.last_key_value()?.0);
+        Some(if last.deadline == UNARMED { 0 } else { first.deadline })
+    }
+
+    /// Starts the unarmed ones among the first `count` timers.
+    pub(super) fn arm(&mut self, count: u64) {
+        let unarmed = Turn { deadline: UNARMED, number: 0 }..Turn { deadline: UNARMED, number: count };
+        while let Some((&turn, _)) = self.queue.range(unarmed.clone()).next() {
+            let timer = self.queue.remove(&turn).expect("it was just found");
+            let hash = hash(&timer.key);
+            self.index.remove(&(hash, turn));
+            self.insert(hash, Turn { deadline: self.deadline(timer.after), ..turn }, timer);
+        }
+    }
+
+    /// Removes the next timer that is due among the first `count`, and returns its key. The limit keeps
+    /// a timer that sets itself again from firing for ever.
+    pub(super) fn pop_due(&mut self, count: u64) -> Option<Box<[u8]>> {
+        let first = self.queue.first_entry()?;
+        let Turn { deadline, number } = *first.key();
+        let (turn, timer) = (deadline <= self.now && number < count).then(|| first.remove_entry())?;
+        self.index.remove(&(hash(&timer.key), turn));
+        Some(timer.key)
+    }
+
+    pub(super) fn write(&self, to: &mut Vec<u8>) {
+        put_numbers(to, [self.count, self.queue.len() as u64]);
+        for (turn, timer) in &self.queue {
+            put_numbers(to, [turn.deadline, turn.number, timer.after]);
+            put_bytes(to, &timer.key);
+        }
+    }
+
+    pub(super) fn read(from: &mut &[u8]) -> Option<Timers> {
+        let mut timers = Timers { count: take_number(from)?, ..Timers::default() };
+        for _ in 0..take_number(from)? {
+            let turn = Turn { deadline: take_number(from)?, number: take_number(from)? };
+            let timer = Timer { after: take_number(from)?, key: take_bytes(from)?.into() };
+            timers.insert(hash(&timer.key), turn, timer);
+        }
+        Some(timers)
+    }
+
+    fn deadline(&self, after: Nanos) -> Nanos {
+        self.now.saturating_add(after).min(UNARMED - 1)
+    }
+
+    fn find(&self, hash: u64, key: &[u8]) -> Option<Turn> {
+        let candidates = self.index.range((hash, Turn::default())..).take_while(|(other, _)| *other == hash);
+        candidates.map(|(_, turn)| *turn).find(|turn| *self.queue[turn].key == *key)
+    }
+
+    fn insert(&mut self, hash: u64, turn: Turn, timer: Timer) {
+        self.index.insert((hash, turn));
+        self.queue.insert(turn, timer);
+    }
+
+    fn remove(&mut self, hash: u64, key: &[u8]) -> Option<Timer> {
+        let turn = self.find(hash, key)?;
+        self.index.remove(&(hash, turn));
+        self.queue.remove(&turn)
+    }
+}
+
+/// Only the index uses it, so it may differ between releases.
+fn hash(key: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(key);
+    hasher.finish()
+}

@@ -1,0 +1,50 @@
+//! What a replica says about itself.
+
+use super::Agreement;
+use super::shared::Shared;
+use crate::embed::{Error, FailureKind, Position, lock};
+
+/// How a replica fares. `paxos status`, `paxos top` and the exporter show the same.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReplicaStatus {
+    /// It has caught up since its start, answers calls, and hears a leader and a majority of the
+    /// acceptors. Use this for a load balancer's health check.
+    pub is_ready: bool,
+    /// The last command that it has applied.
+    pub applied: Option<Position>,
+    /// The last command that is known to be durable here.
+    pub saved: Option<Position>,
+    /// Decided instances that it has heard of and not applied.
+    pub lag: u64,
+    /// The id of the proposer that leads, if it was heard within `suspect`.
+    pub leader: Option<u16>,
+    /// Why the last save failed, if it did.
+    pub snapshot_error: Option<String>,
+    /// How its digests compare with those of the other replicas.
+    pub agreement: Agreement,
+    /// It has timers, and no majority of the acceptors' clocks agrees. Its commands do not advance
+    /// cluster time, and timers may fire late.
+    pub lacks_time: bool,
+}
+
+impl ReplicaStatus {
+    pub(super) fn of<M>(shared: &Shared<M>) -> ReplicaStatus {
+        let status = lock(&shared.calls).status();
+        let failure = shared.failure.get().map(|failure| failure.kind());
+        ReplicaStatus {
+            is_ready: status.is_ready && failure.is_none(),
+            applied: status.applied,
+            saved: status.saved,
+            lag: status.lag,
+            leader: status.leader,
+            snapshot_error: lock(&shared.save_error).as_ref().map(Error::to_string),
+            agreement: if failure == Some(FailureKind::Diverged) {
+                Agreement::Diverged
+            } else {
+                status.agreement
+            },
+            lacks_time: status.lacks_time,
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The callers of a replica: what they ask, and whether what they hear is true.
+
+use crate::service::model::{Model, State};
+use crate::service::network::Network;
+use paxos_core::protocol::Nanos;
+use paxos_core::replica::RequestId;
+use paxos_core::replica::calls::{Answer, Command, NoReply, Refusal};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ask {
+    Read,
+    Call,
+    /// A call with a request id, or another try of an earlier one.
+    Request,
+}
+
+pub struct Caller {
+    ask: Ask,
+    id: u64,
+    pub began: Nanos,
+    /// [`Model::visible`] at that time; 0 for a retry, whose command may be older.
+    visible: usize,
+}
+
+impl Caller {
+    pub fn new(ask: Ask, network: &mut Network, model: &mut Model) -> (Caller, Option<Command>) {
+        let mut caller = Caller { ask, id: 0, began: network.now, visible: model.visible };
+        match ask {
+            Ask::Read => return (caller, None),
+            Ask::Request if !model.requests.is_empty() && network.chance.once_in(2) => {
+                (caller.id, caller.visible) = (network.chance.pick(&model.requests), 0);
+            }
+            Ask::Call | Ask::Request => {
+                caller.id = model.command(network).0;
+                model.requests.extend((ask == Ask::Request).then_some(caller.id));
+            }
+        }
+        let id = (ask == Ask::Request).then_some(RequestId { client: caller.id % 3, sequence: caller.id });
+        let bytes = model.bytes(caller.id);
+        (caller, Some(Command { id, bytes }))
+    }
+
+    pub fn is_read(&self) -> bool {
+        self.ask == Ask::Read
+    }
+
+    /// Checks that an answer is true, linearizable, and meant for this caller. `state` is its replica's.
+    pub fn judge(&self, answer: Answer, state: &State, network: &mut Network, model: &mut Model) {
+        let Caller { ask, id, visible, .. } = *self;
+        let event = match (ask, answer) {
+            (Ask::Read, Ok(_)) => {
+                model.check(state);
+                assert!(state.count >= visible, "a read sees {state:?} after {visible} commands");
+                model.visible = model.visible.max(state.count);
+                "read"
+            }
+            (Ask::Read, Err(_)) | (_, Err(NoReply::OutcomeUnknown(_))) => "timed out",
+            (_, Ok(reply)) => {
+                let count = model.count_with(id).filter(|count| model.reply(*count) == Some(&reply));
+                let count =
+                    count.unwrap_or_else(|| panic!("the caller of command {id} gets another one's reply"));
+                assert!(count > visible, "command {id} comes before one that was seen earlier");
+                model.visible = model.visible.max(count);
+                if ask == Ask::Request && visible == 0 { "retried" } else { "replied" }
+            }
+            (_, Err(NoReply::Applied)) => {
+                assert!(model.count_with(id).is_some(), "command {id} is said to be applied");
+                "applied without a reply"
+            }
+            (_, Err(outcome @ (NoReply::NotSubmitted | NoReply::Refused(Refusal::Level)))) => {
+                if ask == Ask::Call {
+                    model.withdraw(id);
+                }
+                let is_refused = outcome != NoReply::NotSubmitted;
+                assert!(
+                    !is_refused || network.had_level_1,
+                    "command {id} is refused in a log that needs no upgrade"
+                );
+                if is_refused { "needs an upgrade" } else { "not submitted" }
+            }
+            (_, Err(NoReply::Refused(refusal))) => panic!("command {id} is refused: {refusal:?}"),
+        };
+        *network.tally.entry(event).or_default() += 1;
+    }
+}

@@ -1,0 +1,159 @@
+//! The state machine that the replicas of a run hold: the built-in [`super::probe`], or a user's.
+//!
+//! The log carries the [model's](super::model) commands, whose ids and lengths the run controls. The
+//! state machine gets the command that its [`Workload`] has made for that id.
+
+use super::model::{Model, State, command_id};
+use crate::Chance;
+use crate::chance::mix;
+use paxos_core::protocol::Nanos;
+use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
+use paxos_core::replica::service::{Machine, NEEDS_SNAPSHOTS, Verdict};
+use paxos_core::replica::snapshot::SnapshotHead;
+use paxos_core::replica::{Service, Timers};
+use std::cell::RefCell;
+use std::io::{self, Read, Write};
+use std::rc::Rc;
+
+/// Writes the state as it was when this was made.
+pub type Snapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()>>;
+
+pub trait Subject: Machine {
+    fn snapshot(&self) -> Option<Snapshot>;
+    fn digest(&self) -> Option<u64>;
+    /// Whether a healed service must fire more timers.
+    fn awaits_timer(&self) -> bool {
+        false
+    }
+}
+
+pub trait Workload {
+    /// A state machine in its initial state.
+    fn machine(&self) -> Box<dyn Subject>;
+    /// A command for it. `now` is the true time since 1970.
+    fn command(&self, chance: &mut Chance, now: Nanos) -> Vec<u8>;
+}
+
+/// The workload's commands, by the model's ids.
+pub type Commands = Rc<RefCell<Vec<Vec<u8>>>>;
+
+/// The replicated state of one replica.
+pub struct Live(pub Service<Translator>);
+
+pub struct Translator {
+    pub subject: Box<dyn Subject>,
+    commands: Commands,
+}
+
+/// What a value has done. It must be the same wherever the value is applied.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Effect {
+    pub verdict: Verdict,
+    pub reply: Vec<u8>,
+    pub fingerprint: Fingerprint,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fingerprint {
+    /// The digest, or else a hash of the snapshot.
+    pub state: u64,
+    pub is_digest: bool,
+    pub bookkeeping: u64,
+}
+
+/// A replica's state on a disk or in a transfer.
+#[derive(Clone, Debug, Default)]
+pub struct Image {
+    pub state: State,
+    pub bookkeeping: Vec<u8>,
+    pub machine: Vec<u8>,
+}
+
+impl Live {
+    pub fn new(model: &Model) -> Live {
+        let translator = Translator { subject: model.workload.machine(), commands: model.commands.clone() };
+        Live(Service::new(translator).unwrap_or_else(|_| panic!("{NEEDS_SNAPSHOTS}")))
+    }
+
+    pub fn apply(&mut self, origin: &ValueOrigin, value: &[u8]) -> Effect {
+        let mut reply = Vec::new();
+        let verdict = self.0.apply(origin, value, &mut reply).unwrap_or_else(|_| panic!("{NEEDS_SNAPSHOTS}"));
+        Effect { verdict, reply, fingerprint: self.fingerprint() }
+    }
+
+    pub fn fingerprint(&mut self) -> Fingerprint {
+        let digest = self.0.machine.subject.digest();
+        Fingerprint {
+            state: digest.unwrap_or_else(|| hash(&written(self.snapshot()))),
+            is_digest: digest.is_some(),
+            bookkeeping: hash(&self.0.bookkeeping()),
+        }
+    }
+
+    pub fn snapshot(&self) -> Snapshot {
+        self.0.machine.subject.snapshot().expect("the state machine must offer a snapshot at any time")
+    }
+
+    /// `state` is what the model knows of it.
+    pub fn image(&mut self, state: State) -> Image {
+        Image { state, bookkeeping: self.0.bookkeeping(), machine: written(self.snapshot()) }
+    }
+
+    pub fn restore(&mut self, image: &Image) {
+        if let Err(error) = self.0.restore(&image.bookkeeping, &mut &image.machine[..]) {
+            panic!("`restore` refuses the snapshot after {} commands: {error}", image.state.count);
+        }
+    }
+}
+
+impl Image {
+    pub fn head(&self, position: Position) -> SnapshotHead {
+        SnapshotHead { position, bookkeeping: self.bookkeeping.clone() }
+    }
+
+    pub fn write(&self, to: &mut dyn Write) -> io::Result<()> {
+        writeln!(to, "{}", self.state.to_text()).and_then(|()| to.write_all(&self.machine))
+    }
+
+    pub fn read(bookkeeping: &[u8], from: &mut dyn Read) -> io::Result<Image> {
+        let mut machine = Vec::new();
+        from.read_to_end(&mut machine)?;
+        let end = machine.iter().position(|byte| *byte == b'\n').expect("the store passes on no damage");
+        let state = State::from_text(&machine.drain(..=end).take(end).map(char::from).collect::<String>());
+        Ok(Image { state, bookkeeping: bookkeeping.into(), machine })
+    }
+}
+
+impl Machine for Translator {
+    fn apply(&mut self, origin: &ValueOrigin, command: &[u8], reply: &mut Vec<u8>) {
+        self.subject.apply(origin, &self.commands.borrow()[command_id(command) as usize], reply);
+    }
+
+    fn timers(&mut self) -> Option<&mut Timers> {
+        self.subject.timers()
+    }
+
+    fn on_timer(&mut self, key: &[u8]) {
+        self.subject.on_timer(key);
+    }
+
+    fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
+        self.subject.restore(from)
+    }
+
+    fn has_position(&self) -> bool {
+        self.subject.has_position()
+    }
+}
+
+pub fn written(snapshot: Snapshot) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    snapshot(&mut bytes).unwrap_or_else(|error| panic!("a snapshot cannot be written: {error}"));
+    bytes
+}
+
+pub fn hash(bytes: &[u8]) -> u64 {
+    let (words, rest) = bytes.as_chunks();
+    let words = words.iter().map(|word| u64::from_le_bytes(*word));
+    words.chain(rest.iter().map(|byte| u64::from(*byte))).fold(bytes.len() as u64, mix)
+}
