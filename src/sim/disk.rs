@@ -47,6 +47,8 @@ pub struct Disk {
     synced: Vec<Synced>,
     /// What was synced last and is not zeros: those cut off what was torn.
     newest: Option<Synced>,
+    /// Its physical sectors are pages.
+    pub has_large_sectors: bool,
     /// There is no space for another segment.
     pub full: bool,
     /// Writes and syncs that succeed before one fails, once; `None`: all.
@@ -72,6 +74,7 @@ impl Disk {
             freed: 0,
             synced: Vec::new(),
             newest: None,
+            has_large_sectors: false,
             full: false,
             fails_after: None,
             dies_before_sync: false,
@@ -145,13 +148,13 @@ impl Disk {
     }
 
     /// Flips bits in what was written: anywhere, or all of them in one page, as a disk spoils them
-    /// that fails to write it.
+    /// that fails to write it. Hundreds of bits may stand for worse damage.
     pub fn rot(&mut self, bits: u64, chance: &mut Chance) {
         if self.segments.is_empty() {
             return;
         }
-        if bits >= SECTOR as u64 / 2 && chance.percent(20) {
-            return self.spoil_headers();
+        if bits >= SECTOR as u64 / 2 && chance.percent(50) {
+            return if chance.percent(40) { self.spoil_headers() } else { self.lose_older_segment(chance) };
         }
         let mut one_page = chance.percent(50);
         let (mut segment, mut at) = self.somewhere(chance);
@@ -164,7 +167,9 @@ impl Disk {
         }
         for _ in 0..bits {
             let bytes = self.segments.get_mut(&segment).expect("it was chosen among them");
-            bytes[at as usize] ^= 1 << chance.below(8);
+            if let Some(byte) = bytes.get_mut(at as usize) {
+                *byte ^= 1 << chance.below(8);
+            }
             if one_page {
                 at = at / PAGE * PAGE + chance.below(PAGE.min(self.segment_len));
             } else {
@@ -180,6 +185,22 @@ impl Disk {
         };
         for sector in bytes.chunks_mut(SECTOR).filter(|sector| **sector != [0; SECTOR]) {
             sector[..16].iter_mut().for_each(|byte| *byte = !*byte);
+        }
+    }
+
+    /// Removes a segment before the latest one, or its end. Nobody could notice that the latest is gone.
+    fn lose_older_segment(&mut self, chance: &mut Chance) {
+        let latest = self.newest.map_or(0, |newest| newest.segment);
+        let older: Vec<u64> = self.segments.range(..latest).map(|(number, _)| *number).collect();
+        if older.is_empty() {
+            return;
+        }
+        let number = chance.pick(&older);
+        let mut bytes = self.segments.remove(&number).expect("it was chosen among them");
+        self.synced.retain(|synced| synced.segment != number);
+        if chance.percent(50) {
+            bytes.truncate(SECTOR * chance.between(1, self.segment_len / SECTOR as u64) as usize);
+            self.segments.insert(number, bytes);
         }
     }
 
@@ -230,6 +251,10 @@ impl SegmentSource for Disk {
 impl Medium for Disk {
     fn segment_len(&self) -> u64 {
         self.segment_len
+    }
+
+    fn physical_sector(&self) -> u64 {
+        if self.has_large_sectors { PAGE } else { SECTOR as u64 }
     }
 
     fn prepare(&mut self, segment: u64) -> bool {

@@ -72,6 +72,7 @@ impl World {
             Sentence::Crash(crash) => self.doomed.push(*crash),
             Sentence::Disk(who, trouble) => self.trouble(*who, *trouble),
             Sentence::SegmentLength(bytes) => self.storage.segment_len = *bytes,
+            Sentence::LargeSectors => self.storage.has_large_sectors = true,
             Sentence::Pause(who, time) => self.pause(*who, *time),
             Sentence::Relocate(who) => self.relocate(*who),
             Sentence::End(who) => self.end(*who)?,

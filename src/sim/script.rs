@@ -17,7 +17,7 @@
 //! restart acceptor 2 without its disk                        (it is not mounted: it starts with an empty one)
 //! restart acceptor 2 with its former disk                    (it is mounted again; the other one is gone)
 //! disk of acceptor 2 is full    disk of acceptor 2 has space   disk of acceptor 2 fails
-//! disk of acceptors takes 5ms
+//! disk of acceptors takes 5ms   disks have large sectors     (4 KiB, from their next start on)
 //! turns of learner 2 take 20ms  turns of proposers take 0ms  (each time that it acts it is busy for so long)
 //! pause learner 2 for 3s        learners have 32 KiB         packets of 1252 bytes
 //! move acceptor 3                                            (it has another address, and all that it knows)
@@ -273,6 +273,8 @@ pub enum Sentence {
     Crash(Crash),
     Disk(Who, DiskTrouble),
     SegmentLength(u64),
+    /// Disks have physical sectors of 4 KiB from their next start on.
+    LargeSectors,
     Pause(Who, Nanos),
     Relocate(Who),
     End(Who),

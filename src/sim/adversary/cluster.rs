@@ -30,6 +30,8 @@ pub(super) struct ClusterShape {
     pub ordinary: bool,
     /// Acceptors trim their logs.
     pub trims: bool,
+    /// Leaders write a checkpoint every few instances.
+    pub has_checkpoints: bool,
     /// A client has submitted megabytes. With tiny windows and segments it takes long to catch up on them.
     pub is_long: bool,
     /// The cluster has a key.
@@ -66,12 +68,14 @@ impl ClusterShape {
             unicast: chance.percent(10),
             ordinary: !storms,
             is_long: false,
+            has_checkpoints: false,
             trims: chance.percent(if focus == Some(Area::CatchUp) { 70 } else { 45 }),
             is_sealed: chance.percent(if storms { 5 } else { 25 }),
             is_mixed: false,
             has_replicas: false,
         };
         let may_restart = !shape.beyond && (shape.durable || acceptors > 2);
+        shape.has_checkpoints = shape.trims || chance.percent(30);
         shape.is_mixed = storms && may_restart && chance.percent(20);
         shape.has_replicas = storms && shape.trims && !shape.beyond && chance.percent(20);
         shape
@@ -107,7 +111,7 @@ impl Adversary {
         } else if self.chance.percent(90) {
             self.say("leaders propose 256 instances ahead"); // such processes start sooner
         }
-        if self.cluster.trims || self.chance.percent(30) {
+        if self.cluster.has_checkpoints {
             let instances = self.chance.pick(&[4, 8, 16, 64]);
             self.say(format!("checkpoints every {instances} instances"));
         }
@@ -125,6 +129,9 @@ impl Adversary {
             let segment =
                 if self.cluster.ordinary { 256 } else { self.chance.pick(&[16, 32, 32, 64, 64, 256]) };
             self.say(format!("segments of {segment} KiB"));
+            if segment >= 64 && !self.cluster.has_replicas && self.chance.percent(20) {
+                self.say("disks have large sectors");
+            }
             self.say(format!("{acceptors} durable acceptors"));
         } else {
             self.say(format!("{acceptors} acceptors"));

@@ -24,7 +24,7 @@ pub(crate) enum Area {
 }
 
 /// All kinds, with their names. Each run has some of them, and always the last one.
-pub(crate) const FAULTS: [(&str, Area, Move); 48] = [
+pub(crate) const FAULTS: [(&str, Area, Move); 49] = [
     ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
     ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
     ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),
@@ -60,6 +60,7 @@ pub(crate) const FAULTS: [(&str, Area, Move); 48] = [
     ("a client misses packets", Area::Sessions, Adversary::client_misses_packets),
     ("a process restarts again and again", Area::CatchUp, Adversary::anybody_restarts_again_and_again),
     ("a learner restarts", Area::CatchUp, Adversary::learner_restarts),
+    ("an operator releases the log", Area::CatchUp, Adversary::log_is_released),
     ("a process is paused", Area::CatchUp, Adversary::anybody_sleeps),
     ("a process falls behind", Area::CatchUp, Adversary::process_falls_behind),
     ("a process fails while it catches up", Area::CatchUp, Adversary::catch_up_is_cut_short),

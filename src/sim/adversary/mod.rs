@@ -41,6 +41,8 @@ enum Episode {
     NewLog,
     /// Every process gets the current release, and the level rises.
     Upgrade,
+    /// Clients leave megabytes of unfinished values.
+    Abandonment,
     /// Faults end, and everything is delivered.
     End,
 }
@@ -107,6 +109,9 @@ impl Adversary {
         if cluster.is_mixed && chance.percent(70) {
             episodes.extend([Episode::Storm(chance.pick(&[1, 3, 8])), Episode::Upgrade, Episode::Recovery]);
         }
+        if cluster.ordinary && !cluster.has_checkpoints && chance.percent(5) {
+            episodes.extend([Episode::Abandonment, Episode::Recovery]);
+        }
         for _ in 0..chance.pick(&[1, 1, 2, 3]) {
             if focus.is_none() {
                 episodes.push(chance.pick(&[Episode::Drill, Episode::Drill, Episode::Drill, Episode::Siege]));
@@ -152,6 +157,7 @@ impl Adversary {
                 Episode::Drill => self.drill(world),
                 Episode::NewLog => self.begin_anew(world),
                 Episode::Upgrade => self.upgrade(world),
+                Episode::Abandonment => self.abandon_values(world),
                 Episode::End => self.end(world),
             }
         }

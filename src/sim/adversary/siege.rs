@@ -188,6 +188,9 @@ impl Adversary {
     pub(super) fn begin_anew(&mut self, world: &World) {
         self.everybody_returns(world);
         if self.cluster.durable {
+            if self.episodes.is_empty() && self.cluster.acceptors > 2 && self.chance.percent(50) {
+                self.outlive_log();
+            }
             return self.say("wait 20s"); // a person must recover what was lost
         }
         self.say("wait 20s");
@@ -219,6 +222,23 @@ impl Adversary {
         self.say("expect 20 more delivered within 60s");
         self.revive("acceptor", 1..=acceptors);
         self.say("expect acceptors whole within 60s");
+    }
+
+    /// The only disk that is left comes back after the acceptors have begun a new log.
+    fn outlive_log(&mut self) {
+        let survivor = self.acceptor();
+        ["clients", "learners", "proposers", "acceptors"]
+            .into_iter()
+            .for_each(|who| self.say(format!("crash {who}")));
+        for id in 1..=self.cluster.acceptors {
+            let disk = if id == survivor { "without its disk" } else { "with an empty disk" };
+            self.say(format!("revive acceptor {id} {disk}"));
+        }
+        self.wait_out(8_000);
+        self.revive_all();
+        self.next_client("3 values");
+        self.wait_out(1_000);
+        self.say(format!("restart acceptor {survivor} with its former disk"));
     }
 
     /// The last faults end, or stay with a minority, and everything is delivered.

@@ -19,6 +19,7 @@ pub(crate) struct Storage {
     /// Whether acceptors keep logs on disks.
     pub durable: bool,
     pub segment_len: u64,
+    pub has_large_sectors: bool,
     /// Whether disks must be remembered as they were.
     pub remembers: bool,
     /// The disks of the acceptors that are down, by id.
@@ -43,8 +44,8 @@ impl Storage {
     /// The acceptors of another cluster have disks of their own.
     pub fn replace(&mut self) {
         let slow = core::mem::take(&mut self.slow);
-        let Storage { durable, segment_len, remembers, .. } = *self;
-        *self = Storage { durable, segment_len, remembers, slow, ..Storage::default() };
+        let Storage { durable, segment_len, has_large_sectors, remembers, .. } = *self;
+        *self = Storage { durable, segment_len, has_large_sectors, remembers, slow, ..Storage::default() };
     }
 }
 
@@ -63,6 +64,7 @@ impl Default for Storage {
         Storage {
             durable: false,
             segment_len: 1 << 20,
+            has_large_sectors: false,
             remembers: false,
             disks: BTreeMap::new(),
             older: BTreeMap::new(),
@@ -85,6 +87,7 @@ impl World {
             Some(disk) => disk,
             None => Disk::new(storage.segment_len),
         };
+        disk.has_large_sectors |= storage.has_large_sectors;
         // Whoever starts it has looked after its disk.
         (disk.full, disk.fails_after) = (false, None);
         disk.slow = storage.slow.iter().rev().find(|(who, _)| who.is(me)).map_or(0, |(_, time)| *time);

@@ -2,6 +2,7 @@
 
 use super::Adversary;
 use crate::world::World;
+use wire::Role;
 
 impl Adversary {
     /// A client, most often the latest one, which is probably at work.
@@ -79,6 +80,32 @@ impl Adversary {
         if self.chance.percent(70) {
             self.say(format!("crash client {id}")); // a migration may have put off its start
             self.say(format!("client {id} submits 3 odd values"));
+        }
+    }
+
+    /// Clients fall silent within long values until the leader expires some, while others restart.
+    pub(in crate::adversary) fn abandon_values(&mut self, world: &World) {
+        self.cluster.is_long = true;
+        self.say("delay 1ms");
+        let instances = 800_000 / self.cluster.packet;
+        for count in 1..=7 {
+            self.next_client("1 value of 1000000 bytes");
+            self.say(format!("expect {} instances within 60s", world.frontier() + count * instances));
+            let fate = self.chance.pick(&["crash client X", "pause client X for 30s"]);
+            self.say(fate.replace('X', &self.cluster.clients.to_string()));
+        }
+        self.say("pass 9s");
+        self.say("wait for 2a at most 3s");
+        self.chance.pick(&[Adversary::learner_restarts, Adversary::proposer_restarts, Adversary::relieve])(
+            self, world,
+        );
+        self.say("pass 22s");
+    }
+
+    /// Running replicas report their positions again, and the others lose their claim.
+    pub(super) fn log_is_released(&mut self, world: &World) {
+        if self.cluster.has_replicas && world.is_running(Role::Learner, None) {
+            self.say("learners release the log");
         }
     }
 
