@@ -1,7 +1,8 @@
 """An SQLite database that is the same everywhere: python3 table.py ID paxos.conf STATEMENT...
 
 The position of the last statement is stored in the statement's own transaction. So after a crash the
-database goes on exactly where it stopped, without snapshots.
+database resumes exactly where it stopped, without snapshots. Statements must be deterministic, so they
+must not use the clock. It needs Python 3.11.
 """
 
 import json
@@ -10,28 +11,57 @@ import sys
 
 import paxos
 
+# Only these mean that the statement is wrong, which every replica finds alike. Any other error, such as a
+# locked or full database, is local. It ends this replica, and the next start applies the statement again.
+WRONG_STATEMENT = {
+    sqlite3.SQLITE_AUTH,
+    sqlite3.SQLITE_CONSTRAINT,
+    sqlite3.SQLITE_ERROR,
+    sqlite3.SQLITE_MISMATCH,
+    sqlite3.SQLITE_TOOBIG,
+}
+
+
+def authorize(action: int, first: str | None, second: str | None, *_: str | None) -> int:
+    """Keeps a statement from touching the transaction, the position or other files, and from rolling dice."""
+    actions = (sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_ATTACH, sqlite3.SQLITE_PRAGMA)
+    is_random = action == sqlite3.SQLITE_FUNCTION and second in ("random", "randomblob")
+    is_column = action in (sqlite3.SQLITE_READ, sqlite3.SQLITE_UPDATE)
+    is_position = first == "position" or (second == "position" and not is_column)
+    return sqlite3.SQLITE_DENY if action in actions or is_random or is_position else sqlite3.SQLITE_OK
+
 
 class Database(paxos.StateMachine):
-    def __init__(self, path):
+    def __init__(self, path: str) -> None:
         self.sqlite = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
         self.sqlite.execute("CREATE TABLE IF NOT EXISTS position (at TEXT)")
 
-    def position(self):
+    def position(self) -> paxos.Position | None:
         row = self.sqlite.execute("SELECT at FROM position").fetchone()
-        return row and paxos.Position.parse(row[0])
+        return paxos.Position.parse(row[0]) if row else None
 
-    def apply(self, command):
-        self.sqlite.execute("BEGIN")
+    def apply(self, command: paxos.Value) -> bytes:
+        with self.sqlite:  # commits, or rolls back after an exception
+            self.sqlite.execute("BEGIN IMMEDIATE")
+            try:
+                result: object = self.run(command.bytes)
+            except (sqlite3.Error, ValueError) as error:
+                # Errors without a code come from Python's own checks of the text.
+                if getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF not in WRONG_STATEMENT:
+                    raise
+                self.sqlite.rollback()
+                self.sqlite.execute("BEGIN IMMEDIATE")
+                result = str(error)
+            self.sqlite.execute("DELETE FROM position")
+            self.sqlite.execute("INSERT INTO position VALUES (?)", (str(command.position),))
+        return json.dumps(result, default=bytes.hex).encode()
+
+    def run(self, statement: bytes) -> list[object]:
+        self.sqlite.set_authorizer(authorize)
         try:
-            rows = self.sqlite.execute(command.bytes.decode()).fetchall()
-        except sqlite3.Error as error:  # the same on every replica
-            self.sqlite.execute("ROLLBACK")
-            self.sqlite.execute("BEGIN")
-            rows = str(error)
-        self.sqlite.execute("DELETE FROM position")
-        self.sqlite.execute("INSERT INTO position VALUES (?)", (str(command.position),))
-        self.sqlite.execute("COMMIT")
-        return json.dumps(rows).encode()
+            return self.sqlite.execute(statement.decode()).fetchall()
+        finally:
+            self.sqlite.set_authorizer(None)
 
 
 id, conf, *statements = sys.argv[1:]
