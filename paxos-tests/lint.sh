@@ -8,7 +8,7 @@ tools=target/lint
 [[ -x $tools/bin/pip ]] || python3 -m venv "$tools"
 "$tools/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.8 mypy==2.5.0
 
-exempt=(':!'{docs/examples/{counter,table},paxos-tests/lib/{bindings,flow_page},src/capi/python/paxos/__init__}.py)
+exempt=(':!'{docs/examples/counter,paxos-tests/lib/{bindings,flow_page}}.py)
 files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exempt[@]}" "$@"; }
 files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/lib/ruff.toml
 files ':!*/test_*.py' ':!paxos-tests/'{compat,hosts,lib} |

@@ -1,0 +1,99 @@
+//! A state machine that calls a `paxos._machine.Adapter`, which keeps each exception for the callers.
+
+use crate::gate::{self, Held};
+use crate::stream::{End, Stream};
+use crate::timers::{self, Access};
+use crate::value;
+use paxos::{Position, Snapshot, StateMachine, Timers, Value};
+use pyo3::intern;
+use pyo3::prelude::*;
+use pyo3::types::PyBytes;
+use std::cell::RefCell;
+use std::io::{self, Read, Write};
+use std::panic;
+
+pub struct Machine {
+    adapter: Held,
+    timers: Option<RefCell<Timers>>,
+    // Most machines have neither, and the library asks often.
+    has_position: bool,
+    has_digest: bool,
+}
+
+impl Machine {
+    pub fn new(adapter: Bound<'_, PyAny>) -> PyResult<Machine> {
+        let has = |name: &str| adapter.getattr(name)?.extract::<bool>();
+        Ok(Machine {
+            timers: has("has_timers")?.then(RefCell::default),
+            has_position: has("has_position")?,
+            has_digest: has("has_digest")?,
+            adapter: Held::new(adapter),
+        })
+    }
+
+    /// Runs the function that the adapter keeps under this token. Its exceptions stay with it.
+    pub fn look(&self, token: u64) {
+        self.call(Access::Read, |adapter| adapter.call_method1("look", (token,)).map(drop));
+    }
+
+    /// Returns `None` after an exception.
+    fn call<T>(&self, access: Access, work: impl FnOnce(&Bound<'_, PyAny>) -> PyResult<T>) -> Option<T> {
+        timers::lend(self.timers.as_ref(), access, || gate::attach(|py| work(self.adapter.bind(py)).ok()))
+    }
+
+    /// An exception ends the replica, as a panic does in Rust. The adapter has logged it.
+    fn call_or_end<T>(&self, access: Access, work: impl FnOnce(&Bound<'_, PyAny>) -> PyResult<T>) -> T {
+        self.call(access, work).unwrap_or_else(|| panic::resume_unwind(Box::new(())))
+    }
+}
+
+impl StateMachine for Machine {
+    fn run_batch(batch: &mut dyn FnMut()) {
+        gate::attach(|_| batch());
+    }
+
+    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
+        self.call_or_end(Access::Write, |adapter| {
+            let py = adapter.py();
+            let answer = adapter.call_method1(intern!(py, "apply"), (value::value(py, command)?,))?;
+            reply.extend_from_slice(answer.cast::<PyBytes>()?.as_bytes());
+            Ok(())
+        });
+    }
+
+    fn timers(&mut self) -> Option<&mut Timers> {
+        self.timers.as_mut().map(RefCell::get_mut)
+    }
+
+    fn on_timer(&mut self, key: &[u8]) {
+        self.call_or_end(Access::Write, |adapter| {
+            adapter.call_method1("on_timer", (PyBytes::new(adapter.py(), key),)).map(drop)
+        });
+    }
+
+    fn digest(&self) -> Option<u64> {
+        let ask = |adapter: &Bound<'_, PyAny>| adapter.call_method0("digest")?.extract::<Option<u64>>();
+        self.has_digest.then(|| self.call(Access::Read, ask))??
+    }
+
+    fn snapshot(&self) -> Option<Snapshot> {
+        let write = self.call_or_end(Access::Read, |adapter| {
+            let write = adapter.call_method0("snapshot")?;
+            Ok((!write.is_none()).then(|| Held::new(write)))
+        })?;
+        Some(Box::new(move |to: &mut dyn Write| {
+            Stream::lend(End::Writer(to), |stream| write.bind(stream.py()).call1((stream,)).map(drop))
+        }))
+    }
+
+    fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
+        Stream::lend(End::Reader(from), |stream| {
+            self.adapter.bind(stream.py()).call_method1("restore", (stream,)).map(drop)
+        })
+    }
+
+    fn position(&self) -> Option<Position> {
+        let ask = |adapter: &Bound<'_, PyAny>| adapter.call_method0("position")?.extract::<Option<_>>();
+        self.has_position.then(|| self.call_or_end(Access::Read, ask))?.map(value::position_of)
+    }
+}

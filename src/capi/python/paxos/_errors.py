@@ -1,0 +1,102 @@
+"""What can go wrong. docs/program/errors.md tells what to do about it."""
+
+from __future__ import annotations
+
+import enum
+
+from ._values import Position
+
+
+class Outcome(enum.Enum):
+    """What became of a command that got no reply."""
+
+    NOT_SUBMITTED = 1
+    UNKNOWN = 2
+    APPLIED = 3
+    REFUSED = 4
+
+
+class FailureKind(enum.Enum):
+    """Why a client, learner, replica or node has ended."""
+
+    CLOSED = 1
+    CONFIGURATION = 2
+    DUPLICATE_ID = 3
+    SESSION_ENDED = 4
+    TRIMMED = 5
+    OTHER_ORDER = 6
+    STATE_MACHINE = 7
+    STORAGE = 8
+    SYSTEM = 9
+    INTERNAL = 10
+    FORKED = 11
+    DIVERGED = 12
+    UNSUPPORTED = 13
+
+
+# By their names in Rust, for the extension module.
+OUTCOMES = {outcome.name.title().replace("_", ""): outcome for outcome in Outcome}
+KINDS = {kind.name.title().replace("_", ""): kind for kind in FailureKind}
+
+
+class Error(Exception):
+    """What went wrong, in a sentence. An exception of the state machine is its __cause__."""
+
+    outcome: Outcome | None = None
+    """Set by Replica.call(). Without a request id, only NOT_SUBMITTED is safe to retry."""
+    kind: FailureKind | None = None
+    """Set if the client, learner, replica or node has ended."""
+    position: Position | None = None
+    """The command for which apply() has raised, or after which the digests differed."""
+
+
+class TimedOut(Error, TimeoutError):
+    """It did not happen in the given time. It still may."""
+
+
+class TooLong(Error, ValueError):
+    """The value has more than 1 MiB. It was not submitted."""
+
+
+class Trimmed(Error):
+    """The acceptors no longer keep what is needed next."""
+
+
+class WrongConfiguration(Error, ValueError):
+    """The configuration is wrong. Each line names a place and a problem."""
+
+
+class Ended(Error):
+    """The client, learner, replica or node has ended."""
+
+
+class Reentrant(Error, RuntimeError):
+    """The replica was used from within its own apply() or read()."""
+
+
+class NotSaved(Error):
+    """The replica could not save its state."""
+
+
+class Unsupported(Error):
+    """Timers or request ids are not available here. The sentence says why."""
+
+
+class TooOld(Error):
+    """The replicas no longer remember whether a command with this request id was applied."""
+
+
+class IdReused(Error, ValueError):
+    """The request id came with another command before."""
+
+
+def timed_out(outcome: Outcome | None = None) -> TimedOut:
+    error = TimedOut("nothing came in time")
+    error.outcome = outcome
+    return error
+
+
+def reentrant(outcome: Outcome | None = None) -> Reentrant:
+    error = Reentrant("a replica cannot be used from within its own `apply` or read")
+    error.outcome = outcome
+    return error

@@ -1,0 +1,106 @@
+"""Ends handles in order when the interpreter exits, and forgets them in a forked child."""
+
+from __future__ import annotations
+
+import atexit
+import os
+import time
+import weakref
+
+from . import _logging, _native
+from ._errors import Ended, FailureKind
+from ._waiting import deadline_after, wait
+
+STUCK = 30.0
+"""After so many seconds, nobody waits any longer for a callback that keeps a replica from closing."""
+
+
+class Handle:
+    """A client, learner, replica or node."""
+
+    _exit_order = 0
+    """Handles with a lower number close first."""
+
+    def _start_closing(self) -> None:
+        raise NotImplementedError
+
+
+_handles: weakref.WeakValueDictionary[int, Handle] = weakref.WeakValueDictionary()
+_closing: dict[_native.Pending, int] = {}
+"""Handles that close in the background, with their ids in the cluster."""
+_has_exited = False
+
+
+def prepare(id: int) -> None:
+    """Call this before opening a handle. It lets a dropped one with this id release its directory."""
+    if _has_exited:
+        error = Ended("the interpreter is exiting")
+        error.kind = FailureKind.CLOSED
+        raise error
+    _logging.start()
+    if not _native.is_in_callback():
+        _await_closing(id)
+
+
+def register(handle: Handle) -> None:
+    _handles[id(handle)] = handle
+
+
+def closes(pending: _native.Pending, id: int) -> None:
+    """Notes that a handle closes in the background."""
+    for earlier in _closing.copy():
+        if earlier.wait(0):
+            _closing.pop(earlier, None)
+    _closing[pending] = id
+
+
+def _await_closing(id: int | None) -> None:
+    deadline = deadline_after(STUCK)
+    for pending, owner in _closing.copy().items():
+        if id in (None, owner) and not wait(pending, deadline):
+            _logging.logger.warning("replica %d does not close, because a callback does not return", owner)
+            _closing.pop(pending, None)
+
+
+def _exit() -> None:
+    global _has_exited
+    _has_exited = True
+    deadline = deadline_after(STUCK)
+    try:
+        handles = [handle for reference in _handles.valuerefs() if (handle := reference()) is not None]
+        for order in range(2):
+            for handle in handles:
+                if handle._exit_order == order:
+                    handle._start_closing()
+            _await_closing(None)
+        _logging.stop()
+    except KeyboardInterrupt:
+        deadline = deadline_after(1)
+    while not _native.shut_gate() and time.monotonic() < deadline:
+        time.sleep(0.001)
+
+
+class _ExitHook:
+    """Runs after all of the program's own exit handlers, which may still use their handles.
+
+    atexit calls every handler before it drops any, and the interpreter finalizes only after that.
+    """
+
+    is_called = False
+
+    def __call__(self) -> None:
+        self.is_called = True
+
+    def __del__(self) -> None:
+        if self.is_called:
+            _exit()
+
+
+def _forget_parent() -> None:
+    _native.reset_gate()
+    _handles.clear()
+    _closing.clear()
+
+
+atexit.register(_ExitHook())
+os.register_at_fork(after_in_child=_forget_parent)

@@ -1,0 +1,79 @@
+"""Hands the library's messages to the logger "paxos". native/logger.rs says why a socket carries them."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import select
+import socket
+import threading
+
+from . import _native
+
+logger = logging.getLogger("paxos")
+
+_LONGEST_MESSAGE = 1 << 16
+_lock = threading.RLock()
+"""Keeps the messages in order."""
+_ends: tuple[int, int] | None = None
+"""The descriptors for reading and for writing. They are never closed."""
+
+
+def start() -> None:
+    """Call this before the library may log."""
+    global _ends
+    with _turn():
+        if _ends is None:
+            reader, writer = socket.socketpair(type=socket.SOCK_DGRAM)
+            reader.setblocking(False)
+            _ends = reader.detach(), writer.detach()
+            thread = threading.Thread(target=_forward, args=_ends[:1], name="paxos log", daemon=True)
+            with contextlib.suppress(RuntimeError):  # during exit, which then flushes
+                thread.start()
+        _native.log_to(_ends[1], logger.isEnabledFor(logging.DEBUG))
+
+
+def flush() -> None:
+    """Logs all messages that the library has sent."""
+    with _turn():
+        _drain()
+
+
+def stop() -> None:
+    """Flushes for the last time. The thread must not be inside a handler when the interpreter finalizes."""
+    _lock.acquire(timeout=1)
+    _drain()
+
+
+def _forward(reader: int) -> None:
+    poll = select.poll()
+    poll.register(reader, select.POLLIN)
+    while poll.poll() == [(reader, select.POLLIN)]:
+        with _lock:
+            _drain()
+
+
+def _drain() -> None:
+    while _ends is not None:
+        try:
+            message = os.read(_ends[0], _LONGEST_MESSAGE)
+        except BlockingIOError:
+            return
+        logger.log(message[0], "%s", message[1:].decode(errors="replace"))
+
+
+def _turn() -> contextlib.ExitStack:
+    """Takes the lock if it can. A handler that waits for the caller must not stop the caller."""
+    stack = contextlib.ExitStack()
+    if _lock.acquire(timeout=1):
+        stack.callback(_lock.release)
+    return stack
+
+
+def _forget_parent() -> None:
+    global _ends, _lock
+    _ends, _lock = None, threading.RLock()
+
+
+os.register_at_fork(after_in_child=_forget_parent)

@@ -1,0 +1,233 @@
+"""The program's state machine, and the adapter through which the library calls it."""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import io
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, BinaryIO, NoReturn
+
+from . import _native
+from ._logging import logger
+from ._timers import Timers
+from ._values import Position, Value, to_bytes
+
+if TYPE_CHECKING:
+    from typing_extensions import Buffer
+
+_CHUNK = 1 << 18
+
+
+class StateMachine:
+    """What a service does with the values of the cluster. All replicas apply the same ones in the same
+    order, so apply() must be deterministic. After an exception in it the replica ends.
+
+    The replica calls these methods one at a time, mostly in threads of its own.
+    """
+
+    def apply(self, command: Value) -> Buffer | None:
+        """Applies the next command. Returns what Replica.call() returns."""
+        raise NotImplementedError
+
+    def snapshot(self) -> Buffer | Callable[[BinaryIO], object] | None:
+        """Returns a copy of the state, if there shall be snapshots.
+
+        For a large state, return a function that writes it to a file. That function runs in another thread
+        while apply() goes on, so it needs a view of the state that no longer changes.
+        """
+        return None
+
+    def restore(self, state: bytes) -> None:
+        """Puts such a copy in the place of the state."""
+        raise NotImplementedError
+
+    def restore_from(self, file: BinaryIO) -> None:
+        """Override this instead of restore() to read a large state piece by piece."""
+        self.restore(file.read())
+
+    def position(self) -> Position | None:
+        """Returns the position of the last command that the state holds, if it is kept with the state."""
+        return None
+
+    def on_timer(self, key: bytes) -> None:
+        """A timer has fired, at the same place in the order on every replica. See Timers."""
+
+    def digest(self) -> int | Buffer | str | None:
+        """Returns a hash of the state. Replicas compare it about once a second, and one that differs from a
+        majority ends. Python's hash() is of no use here, because it differs between processes."""
+        return None
+
+
+class Adapter:
+    """Guards the machine with a lock, converts its results, and keeps its exceptions for the callers."""
+
+    def __init__(self, machine: StateMachine) -> None:
+        if not callable(getattr(machine, "apply", None)) or isinstance(machine, type):
+            raise TypeError(f"the state machine must be an object with a method apply(), not {machine!r}")
+        self.machine: Any = machine
+        self.has_position = _overrides(machine, "position")
+        self.has_digest = _overrides(machine, "digest")
+        self.has_timers = isinstance(getattr(machine, "timers", None), Timers)
+        self.lock = threading.RLock()
+        self.is_whole = True
+        """False after a failed apply() or restore(). Nobody may see half a state."""
+        self.fatal_error: BaseException | None = None
+        self.save_error: BaseException | None = None
+        self.restore_error: BaseException | None = None
+        self.looks: dict[int, Callable[[], None]] = {}
+        self.writers: set[int] = set()
+        """The threads that write a snapshot."""
+
+    def is_held_here(self) -> bool:
+        return self.lock._is_owned()  # type: ignore[attr-defined, no-any-return]  # as Condition does
+
+    def release(self) -> None:
+        """Call this once the replica has ended. The garbage collector cannot see that the library holds this
+        adapter, so a machine that refers to its replica would live for ever."""
+        self.is_whole = False
+        self.machine = None
+
+    def apply(self, command: Value) -> bytes:
+        with self.lock:
+            try:
+                reply = self.machine.apply(command)
+                return reply if type(reply) is bytes else _reply_bytes(reply)
+            except BaseException as error:
+                self._fail("apply", error)
+
+    def on_timer(self, key: bytes) -> None:
+        with self.lock:
+            try:
+                self.machine.on_timer(key)
+            except BaseException as error:
+                self._fail("on_timer", error)
+
+    def digest(self) -> int | None:
+        """An exception only ends the comparison: an older program may mean something else by the name."""
+        with self.lock:
+            try:
+                return _digest_number(self.machine.digest()) if self.has_digest else None
+            except Exception:
+                self.has_digest = False
+                logger.exception("the state machine's digest() failed, so this replica compares no digests")
+                return None
+
+    def position(self) -> Position | None:
+        with self.lock:
+            try:
+                last = self.machine.position()
+                return None if last is None else _checked(Position(*last))
+            except BaseException as error:
+                self._fail("position", error)
+
+    def snapshot(self) -> Callable[[_native.Stream], None] | None:
+        """An exception counts as a failed save, which the replica retries."""
+        with self.lock:
+            try:
+                state = self.machine.snapshot() if hasattr(self.machine, "snapshot") else None
+                if state is None:
+                    return None
+                return functools.partial(self._write, state if callable(state) else to_bytes(state))
+            except BaseException as error:
+                return functools.partial(self._write, error)
+
+    def restore(self, stream: _native.Stream) -> None:
+        with self.lock:
+            self.is_whole = False
+            try:
+                file = io.BufferedReader(_File(stream), _CHUNK)
+                if _overrides(self.machine, "restore_from"):
+                    self.machine.restore_from(file)
+                else:
+                    self.machine.restore(file.read())
+                while stream.read(_CHUNK):  # damage may show only at the end
+                    pass
+            except BaseException as error:
+                self.restore_error = error
+                raise
+            self.is_whole, self.restore_error = True, None
+
+    def look(self, token: int) -> None:
+        if (look := self.looks.pop(token, None)) is not None:
+            with self.lock:
+                look()
+
+    def _write(
+        self, state: bytes | Callable[[BinaryIO], object] | BaseException, stream: _native.Stream
+    ) -> None:
+        self.writers.add(threading.get_ident())
+        try:
+            if isinstance(state, BaseException):
+                raise state
+            if isinstance(state, bytes):
+                stream.write(state)
+            else:
+                with io.BufferedWriter(_File(stream), _CHUNK) as file:
+                    state(file)
+            self.save_error = None
+        except BaseException as error:
+            self.save_error = error
+            raise
+        finally:
+            self.writers.discard(threading.get_ident())
+
+    def _fail(self, method: str, error: BaseException) -> NoReturn:
+        self.is_whole, self.fatal_error = False, error
+        logger.error("the state machine's %s() raised an exception", method, exc_info=error)
+        raise error
+
+
+class _File(io.RawIOBase):
+    def __init__(self, stream: _native.Stream) -> None:
+        self._stream = stream
+
+    def readable(self) -> bool:
+        return True
+
+    def writable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Buffer, /) -> int:
+        view = memoryview(buffer).cast("B")
+        data = self._stream.read(len(view))
+        view[: len(data)] = data
+        return len(data)
+
+    def readall(self) -> bytes:
+        return self._stream.read(2**64 - 1)
+
+    def write(self, buffer: Buffer, /) -> int:
+        data = to_bytes(buffer)
+        self._stream.write(data)
+        return len(data)
+
+
+def _overrides(machine: object, name: str) -> bool:
+    method = getattr(machine, name, None)
+    return callable(method) and getattr(method, "__func__", None) is not getattr(StateMachine, name)
+
+
+def _reply_bytes(reply: Any) -> bytes:
+    try:
+        return b"" if reply is None else to_bytes(reply)
+    except TypeError:
+        if reply:
+            raise TypeError(f"apply() must return bytes or None, not {type(reply).__name__}") from None
+        return b""
+
+
+def _digest_number(digest: int | Buffer | str | None) -> int | None:
+    """A number of 64 bits stays as it is, so that it can equal that of a replica in Rust or C."""
+    if digest is None or (isinstance(digest, int) and 0 <= digest < 2**64):
+        return digest
+    data = str(digest).encode() if isinstance(digest, (int, str)) else to_bytes(digest)
+    return int.from_bytes(hashlib.blake2b(data, digest_size=8).digest(), "big")
+
+
+def _checked(position: Position) -> Position:
+    fields = (position.log_id, 32), (position.instance, 64), (position.index, 32)
+    if not all(isinstance(number, int) and 0 <= number < 2**bits for number, bits in fields):
+        raise ValueError(f"position() returned {position!r}, which no command has")
+    return position

@@ -1,0 +1,315 @@
+"""The replica."""
+
+from __future__ import annotations
+
+import collections
+import itertools
+import math
+import os
+import threading
+import time
+import warnings
+from collections.abc import Callable, Generator
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from . import _lifetime, _logging, _native
+from ._config import Config, native_config
+from ._errors import Error, FailureKind, NotSaved, Outcome, reentrant, timed_out
+from ._machine import Adapter, StateMachine
+from ._status import Agreement, ReplicaStatus
+from ._values import Path, RequestId, to_bytes
+from ._waiting import SLICE, deadline_after, wait, wait_async
+
+if TYPE_CHECKING:
+    from typing_extensions import Buffer, Self
+
+T = TypeVar("T")
+
+_tokens = itertools.count()
+
+
+def request_id() -> RequestId:
+    """Returns an id that was never used. Keep it for all tries of one command."""
+    return RequestId(*_native.new_request_id())
+
+
+class Replica(_lifetime.Handle):
+    """A state machine that applies all commands of the cluster, and submits some.
+
+    It saves its state and ends on close(), when it is garbage collected, and when the program exits.
+    """
+
+    _closing: _native.Pending | None = None
+
+    def __init__(self, conf: Config | Path, id: int, directory: Path, machine: StateMachine) -> None:
+        """Keeps its snapshots in this directory."""
+        config, path = native_config(conf), os.fsdecode(directory)
+        self._open(id, machine, lambda adapter: _native.Replica(config, id, path, adapter))
+
+    def _open(self, id: int, machine: StateMachine, open: Callable[[Adapter], _native.Replica]) -> None:
+        self._id, self._adapter = id, Adapter(machine)
+        self._started: collections.deque[_native.Pending] = collections.deque()
+        _lifetime.prepare(id)
+        try:
+            self._native = open(self._adapter)
+        except Error as error:
+            cause = self._adapter.fatal_error or self._adapter.restore_error
+            if cause is not None and not isinstance(cause, Exception):
+                raise cause from None  # such as KeyboardInterrupt
+            error.__cause__ = cause
+            raise
+        _lifetime.register(self)
+
+    def call(
+        self, command: Buffer, timeout: float | None = None, *, request_id: RequestId | None = None
+    ) -> bytes:
+        """Submits a command, and returns the reply of this replica's apply(). An error's `outcome` tells
+        whether it is safe to retry. With a request id, every try gets the first reply."""
+        deadline = deadline_after(timeout)
+        self._refuse_reentry(Outcome.NOT_SUBMITTED)
+        pending = self._native.call(to_bytes(command), request_id)
+        try:
+            wait(pending, deadline)
+        except BaseException:
+            pending.withdraw()
+            raise
+        return self._explained(pending.result)
+
+    async def acall(
+        self, command: Buffer, timeout: float | None = None, *, request_id: RequestId | None = None
+    ) -> bytes:
+        """The same for asyncio. Cancelling it withdraws a command that is still queued. A submitted one is
+        applied regardless."""
+        deadline = deadline_after(timeout)
+        self._refuse_reentry(Outcome.NOT_SUBMITTED)
+        pending = self._native.call(to_bytes(command), request_id)
+        try:
+            await wait_async(pending, deadline)
+        except BaseException:
+            pending.withdraw()
+            raise
+        return self._explained(pending.result)
+
+    def start_call(self, command: Buffer, *, request_id: RequestId | None = None) -> Call:
+        """Queues a command and returns at once. Commands keep their order. The call goes on even if nobody
+        keeps it, so this also works within apply()."""
+        pending = self._native.call(to_bytes(command), request_id)
+        self._keep(pending)
+        return Call(self, pending)
+
+    def read(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
+        """Returns look(machine). The state then holds everything that any replica had replied before."""
+        deadline = deadline_after(timeout)
+        self._refuse_reentry()
+        pending = self._native.read(None)
+        wait(pending, deadline)
+        self._explained(pending.result)
+        return self.read_local(look)
+
+    async def aread(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
+        """The same for asyncio. look() runs in the replica's thread, so apply() never blocks the loop."""
+        deadline = deadline_after(timeout)
+        self._refuse_reentry()
+        with _Look(self._adapter, look) as job:
+            pending = self._native.read(job.token)
+            await wait_async(pending, deadline)
+            self._explained(pending.result)
+            return job.result()
+
+    def read_local(self, look: Callable[[Any], T]) -> T:
+        """Returns look(machine) for the state as this replica has it now. Other replicas may be ahead."""
+        adapter = self._adapter
+        while True:
+            self._explained(self._native.check)  # first, because a forked child may have inherited the lock
+            self._refuse_reentry()
+            with adapter.lock:
+                machine = adapter.machine
+                is_whole = adapter.is_whole
+                if is_whole and not adapter.has_timers:
+                    return look(machine)
+            if is_whole:
+                # Only the library can lend the timers. Its wait ignores signals, but is now short.
+                with _Look(adapter, look) as job:
+                    self._explained(self._native.look, job.token)
+                    return job.result()
+            time.sleep(SLICE)
+
+    def save(self, timeout: float | None = None) -> None:
+        """Makes everything durable that this replica has applied, or raises NotSaved."""
+        deadline = deadline_after(timeout)
+        self._refuse_waiting_for_itself()
+        pending = self._native.save()
+        wait(pending, deadline)
+        self._explained(pending.result)
+
+    async def asave(self, timeout: float | None = None) -> None:
+        """The same for asyncio."""
+        deadline = deadline_after(timeout)
+        self._refuse_waiting_for_itself()
+        pending = self._native.save()
+        await wait_async(pending, deadline)
+        self._explained(pending.result)
+
+    def status(self) -> ReplicaStatus:
+        """Tells how the replica fares, without waiting. It also works after the end."""
+        fields = self._native.status()
+        return ReplicaStatus(**{**fields, "agreement": Agreement(fields["agreement"])})
+
+    def failure(self) -> Error | None:
+        """Returns why the replica has ended, if it has."""
+        try:
+            self._explained(self._native.check)
+        except Error as error:
+            return error.with_traceback(None)
+        return None
+
+    def close(self) -> None:
+        """Saves the state if it can, and ends the replica. Waiting and later calls raise Ended."""
+        self._refuse_waiting_for_itself()
+        if (pending := self._close()) is not None:
+            wait(pending, math.inf)
+            self._closed(pending)
+
+    async def aclose(self) -> None:
+        """The same for asyncio. If it is cancelled, the replica closes nevertheless."""
+        self._refuse_waiting_for_itself()
+        if (pending := self._close()) is not None:
+            await wait_async(pending, math.inf)
+            self._closed(pending)
+
+    def _close(self) -> _native.Pending | None:
+        pending = self._closing = self._native.close()
+        if pending is not None:
+            _lifetime.closes(pending, self._id)
+        return pending
+
+    def _closed(self, pending: _native.Pending) -> None:
+        _logging.flush()
+        try:
+            pending.result()
+        except NotSaved as error:
+            warnings.warn(str(error), RuntimeWarning, stacklevel=3)
+        finally:
+            self._adapter.release()
+
+    def _start_closing(self) -> None:
+        if self._closing is None:
+            self._close()
+
+    def _keep(self, pending: _native.Pending) -> None:
+        """Dropping a pending call would withdraw it. Whoever takes one from the queue puts it back unless it
+        is done, so threads need no lock."""
+        started = self._started
+        started.append(pending)
+        for _ in range(2):
+            try:
+                oldest = started.popleft()
+            except IndexError:
+                return
+            if not oldest.wait(0):
+                started.appendleft(oldest)
+                return
+
+    def _explained(self, function: Callable[..., T], *arguments: object) -> T:
+        """Calls the extension module, and adds the state machine's exception to an error."""
+        try:
+            return function(*arguments)
+        except Error as error:
+            if isinstance(error, NotSaved):
+                error.__cause__ = self._adapter.save_error
+            elif error.kind is FailureKind.STATE_MACHINE:
+                error.__cause__ = self._adapter.fatal_error
+            elif error.kind is FailureKind.TRIMMED:
+                error.__cause__ = self._adapter.restore_error
+            raise
+
+    def _refuse_reentry(self, outcome: Outcome | None = None) -> None:
+        if self._adapter.is_held_here():
+            raise reentrant(outcome)
+
+    def _refuse_waiting_for_itself(self) -> None:
+        self._refuse_reentry()
+        if threading.get_ident() in self._adapter.writers:
+            raise reentrant()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
+
+    def __del__(self) -> None:
+        if self._closing is not None or not hasattr(self, "_native"):
+            return
+        pending = self._close()
+        # This thread may hold a lock that the last snapshot needs, so the wait is short.
+        if pending is not None and not _native.is_in_callback() and not self._adapter.is_held_here():
+            wait(pending, deadline_after(1))
+
+
+class Call:
+    """A command in flight. Await it, or ask for its result()."""
+
+    __slots__ = ("_pending", "_replica")
+
+    def __init__(self, replica: Replica, pending: _native.Pending) -> None:
+        self._replica, self._pending = replica, pending
+
+    def done(self) -> bool:
+        """Whether result() returns or raises without waiting."""
+        return self._pending.wait(0)
+
+    def result(self, timeout: float | None = None) -> bytes:
+        """Waits for the reply. After TimedOut the call goes on, and you can wait again."""
+        if not self._pending.wait(0):
+            self._replica._refuse_reentry(Outcome.UNKNOWN)
+            if not wait(self._pending, deadline_after(timeout)):
+                raise timed_out(Outcome.UNKNOWN)
+        return self._replica._explained(self._pending.result)
+
+    def cancel(self) -> bool:
+        """Gives the call up. Returns True if the command never left, and never will."""
+        try:
+            self._pending.result()
+        except Error as error:
+            return error.outcome is Outcome.NOT_SUBMITTED
+        return False
+
+    def __await__(self) -> Generator[Any, None, bytes]:
+        """Cancelling the task that waits does not cancel the call."""
+        if not self._pending.wait(0):
+            self._replica._refuse_reentry(Outcome.UNKNOWN)
+            yield from wait_async(self._pending, math.inf).__await__()
+        return self._replica._explained(self._pending.result)
+
+
+class _Look(Generic[T]):
+    """A read that the library runs. Its exception belongs to the caller, not to the replica."""
+
+    def __init__(self, adapter: Adapter, look: Callable[[Any], T]) -> None:
+        self._adapter, self._look, self.token = adapter, look, next(_tokens)
+        self._errors: list[BaseException] = []
+
+    def result(self) -> T:
+        if self._errors:
+            raise self._errors.pop()
+        return self._seen
+
+    def _run(self) -> None:
+        try:
+            self._seen = self._look(self._adapter.machine)
+        except BaseException as error:
+            self._errors.append(error)
+
+    def __enter__(self) -> Self:
+        self._adapter.looks[self.token] = self._run
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._adapter.looks.pop(self.token, None)

@@ -1,0 +1,39 @@
+"""What a replica says about itself."""
+
+from __future__ import annotations
+
+import enum
+from dataclasses import dataclass
+
+from ._values import Position
+
+
+class Agreement(enum.Enum):
+    """How a replica's digests compare with those of the others."""
+
+    UNCHECKED = "unchecked"
+    AGREED = "agreed"
+    DISPUTED = "disputed"
+    """Digests differ, but no majority is against this replica."""
+    DIVERGED = "diverged"
+    """A majority has another digest, so this replica has ended."""
+
+
+@dataclass(frozen=True)
+class ReplicaStatus:
+    """How a replica fares."""
+
+    is_ready: bool
+    """It has caught up, answers calls and hears the cluster. Use this for a health check."""
+    applied: Position | None
+    """The last command that it has applied."""
+    saved: Position | None
+    """The last command that is known to be durable here."""
+    lag: int
+    """Decided instances that it has heard of and not applied."""
+    leader: int | None
+    snapshot_error: str | None
+    """Why the last save failed, if it did."""
+    agreement: Agreement
+    lacks_time: bool
+    """It has timers, and no majority of the acceptors' clocks agrees."""
