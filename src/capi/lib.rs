@@ -1,35 +1,29 @@
-//! Total-order broadcast for programs in C, and in Python through them.
+//! Total-order broadcast for programs in C.
 //!
 //! Each function does what the method of the crate `paxos` with a similar name does. `paxos.h` is made
-//! from this file. Pointers may be null only where that is said.
+//! from these files. Each function that can fail runs within [`guard`], so no panic reaches C.
 
 #![warn(missing_docs)]
 #![allow(non_camel_case_types, clippy::missing_safety_doc)] // the names and the contracts are those of C
 
+mod calls;
+mod client;
+mod learner;
+mod logger;
 mod machine;
 mod outcome;
+mod replica;
+mod streams;
+mod timers;
 
-use machine::{Machine, paxos_machine};
-pub use outcome::{
-    PAXOS_CONFIGURATION, PAXOS_ENDED, PAXOS_TIMED_OUT, PAXOS_TOO_LONG, PAXOS_TRIMMED, paxos_error,
-    paxos_error_number,
-};
-use outcome::{PAXOS_OK, told, told_of_call, told_with};
-use paxos::{Client, Config, Error, Learner, Position, Replica, Value};
-use std::ffi::{CStr, OsStr, c_char, c_int, c_void};
-use std::os::fd::{AsFd, AsRawFd};
+pub use outcome::PAXOS_KIND_FORKED;
+use outcome::{Fault, PAXOS_OK, guard};
+use paxos::{Config, Position, Value};
+use std::ffi::{CStr, OsStr, c_char, c_void};
+use std::mem::MaybeUninit;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::time::Duration;
-
-/// Submits values. Threads can share it.
-pub struct paxos_client(Client);
-
-/// Gets all values in their order. One thread at a time can use it.
-pub struct paxos_learner(Learner);
-
-/// A state machine that applies all commands. Threads can share it.
-pub struct paxos_replica(Replica<Machine>);
 
 /// The place of a value in the order, the same for all learners.
 #[repr(C)]
@@ -80,17 +74,41 @@ impl From<paxos_position> for Position {
     }
 }
 
-unsafe fn path<'a>(text: *const c_char) -> &'a Path {
-    // SAFETY: the caller passes a text that ends with a zero byte.
-    Path::new(OsStr::from_bytes(unsafe { CStr::from_ptr(text) }.to_bytes()))
+/// The argument of this name, which must not be null.
+unsafe fn arg<'a, T>(pointer: *const T, name: &str) -> Result<&'a T, Fault> {
+    // SAFETY: the caller passes null or a valid pointer.
+    unsafe { pointer.as_ref() }.ok_or_else(|| Fault::null(name))
 }
 
-unsafe fn bytes<'a>(bytes: *const c_void, length: usize) -> &'a [u8] {
-    if length == 0 {
-        return &[]; // a null pointer will do
+/// The same for a result, which C need not have initialized.
+unsafe fn out<'a, T>(pointer: *mut T, name: &str) -> Result<&'a mut MaybeUninit<T>, Fault> {
+    // SAFETY: the caller passes null or a valid pointer.
+    unsafe { pointer.cast::<MaybeUninit<T>>().as_mut() }.ok_or_else(|| Fault::null(name))
+}
+
+unsafe fn text<'a>(text: *const c_char, name: &str) -> Result<&'a CStr, Fault> {
+    // SAFETY: the caller passes null or a text that ends with a zero byte.
+    unsafe { arg(text, name).map(|_| CStr::from_ptr(text)) }
+}
+
+unsafe fn path<'a>(path: *const c_char, name: &str) -> Result<&'a Path, Fault> {
+    // SAFETY: as for `text`.
+    Ok(Path::new(OsStr::from_bytes(unsafe { text(path, name) }?.to_bytes())))
+}
+
+unsafe fn load(conf: *const c_char) -> Result<Config, Fault> {
+    // SAFETY: as for `text`.
+    Ok(Config::load(unsafe { path(conf, "conf") }?)?)
+}
+
+unsafe fn bytes<'a>(bytes: *const c_void, length: usize) -> Result<&'a [u8], Fault> {
+    match (length, bytes.is_null()) {
+        (0, _) => Ok(&[]),
+        (_, true) => Err(Fault::invalid("a pointer is null, but its length is not 0")),
+        _ if isize::try_from(length).is_err() => Err(paxos::Error::TooLong.into()),
+        // SAFETY: the caller passes so many bytes.
+        _ => Ok(unsafe { std::slice::from_raw_parts(bytes.cast(), length) }),
     }
-    // SAFETY: the caller passes so many bytes.
-    unsafe { std::slice::from_raw_parts(bytes.cast(), length) }
 }
 
 fn patience(timeout_ms: i64) -> Duration {
@@ -98,240 +116,34 @@ fn patience(timeout_ms: i64) -> Duration {
 }
 
 /// Gives the result to C, which has to give it back. Null after an error.
-fn boxed<T>(opened: Result<T, Error>) -> *mut T {
-    match opened {
-        Ok(opened) => Box::into_raw(Box::new(opened)),
-        Err(error) => {
-            told(Err(error));
-            std::ptr::null_mut()
-        }
-    }
+fn boxed<T>(open: impl FnOnce() -> Result<T, Fault>) -> *mut T {
+    let mut handle = std::ptr::null_mut();
+    guard(|| open().map(|opened| handle = Box::into_raw(Box::new(opened))));
+    handle
 }
 
 /// Takes back what [`boxed`] has given, if it has given anything.
 unsafe fn free<T>(opened: *mut T) {
     if !opened.is_null() {
-        // SAFETY: as the caller promises.
-        drop(unsafe { Box::from_raw(opened) });
+        guard(|| {
+            // SAFETY: as the caller promises.
+            drop(unsafe { Box::from_raw(opened) });
+            Ok(())
+        });
     }
-}
-
-/// Starts a client. Returns null after an error.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_client_open(conf: *const c_char, id: u16) -> *mut paxos_client {
-    // SAFETY: as the caller promises.
-    let config = Config::load(unsafe { path(conf) });
-    boxed(config.and_then(|config| Client::open(&config, id)).map(paxos_client))
-}
-
-/// Submits a value. Waits while too many are on the way. `ticket` may be null.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_submit(
-    client: *const paxos_client,
-    value: *const c_void,
-    length: usize,
-    ticket: *mut u64,
-) -> c_int {
-    // SAFETY: as the caller promises.
-    let (client, value) = unsafe { (&(*client).0, bytes(value, length)) };
-    let submitted = client.submit(value);
-    if let (Ok(submitted), false) = (&submitted, ticket.is_null()) {
-        // SAFETY: as the caller promises.
-        unsafe { *ticket = submitted.number() };
-    }
-    told_with(submitted.map(drop), || client.failure())
-}
-
-/// Waits until a value is decided, and so are all before it. A negative timeout never ends.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_wait(client: *const paxos_client, ticket: u64, timeout_ms: i64) -> c_int {
-    // SAFETY: as the caller promises.
-    let client = unsafe { &(*client).0 };
-    told_with(client.wait(ticket.into(), patience(timeout_ms)), || client.failure())
-}
-
-/// Tells how many values of earlier clients with this id are in the order.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_resume_after(
-    client: *const paxos_client,
-    timeout_ms: i64,
-    values: *mut u64,
-) -> c_int {
-    // SAFETY: as the caller promises.
-    let client = unsafe { &(*client).0 };
-    let result = client.resume_after(patience(timeout_ms)).map(|former| {
-        // SAFETY: as the caller promises.
-        unsafe { *values = former };
-    });
-    told_with(result, || client.failure())
-}
-
-/// Waits until all submitted values are decided, and frees the client.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_client_finish(client: *mut paxos_client) -> c_int {
-    // SAFETY: the caller got it from `paxos_client_open`, and does not use it again.
-    told(unsafe { Box::from_raw(client) }.0.finish())
-}
-
-/// Ends the client at once, and frees it. Null is ignored.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_client_close(client: *mut paxos_client) {
-    // SAFETY: the caller got it from `paxos_client_open`, and does not use it again.
-    unsafe { free(client) }
-}
-
-/// Starts a learner behind this position, or with the first value if `after` is null. Returns null after
-/// an error.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_learner_open(
-    conf: *const c_char,
-    id: u16,
-    after: *const paxos_position,
-) -> *mut paxos_learner {
-    // SAFETY: as the caller promises.
-    let (config, after) = unsafe { (Config::load(path(conf)), after.as_ref()) };
-    let from = after.map_or(Position::START, |after| Position::from(*after).next());
-    boxed(config.and_then(|config| Learner::open(&config, id, from)).map(paxos_learner))
-}
-
-/// Starts a learner that gets all values that the acceptors still keep. Returns null after an error.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_learner_open_oldest(conf: *const c_char, id: u16) -> *mut paxos_learner {
-    // SAFETY: as the caller promises.
-    let config = Config::load(unsafe { path(conf) });
-    boxed(config.and_then(|config| Learner::open_oldest(&config, id)).map(paxos_learner))
-}
-
-/// Waits for the next value. Its bytes stay valid until the next call with this learner. A negative
-/// timeout never ends.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_receive(
-    learner: *mut paxos_learner,
-    timeout_ms: i64,
-    value: *mut paxos_value,
-) -> c_int {
-    // SAFETY: as the caller promises.
-    let learner = unsafe { &mut (*learner).0 };
-    let result = learner.receive(patience(timeout_ms)).map(|received| {
-        // SAFETY: as the caller promises.
-        unsafe { *value = paxos_value::of(&received) };
-    });
-    told_with(result, || learner.failure())
-}
-
-/// A descriptor for poll(2) and its like. When it is readable, and every 100 ms at the latest, call
-/// `paxos_receive` with the timeout 0 until nothing comes.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_learner_fd(learner: *const paxos_learner) -> c_int {
-    // SAFETY: as the caller promises.
-    unsafe { &(*learner).0 }.as_fd().as_raw_fd()
-}
-
-/// Ends the learner, and frees it. Null is ignored.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_learner_close(learner: *mut paxos_learner) {
-    // SAFETY: the caller got it from `paxos_learner_open`, and does not use it again.
-    unsafe { free(learner) }
-}
-
-/// Starts a replica, which keeps its snapshot in this directory. Returns null after an error.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_replica_open(
-    conf: *const c_char,
-    id: u16,
-    directory: *const c_char,
-    machine: paxos_machine,
-) -> *mut paxos_replica {
-    // SAFETY: as the caller promises.
-    let (config, directory) = unsafe { (Config::load(path(conf)), path(directory)) };
-    match config.map(|config| Replica::try_open(&config, id, directory, Machine(machine))) {
-        Ok(Ok(replica)) => boxed(Ok(paxos_replica(replica))),
-        Ok(Err(failure)) => {
-            told_with(Err(failure.clone().into_error()), || Some(failure));
-            std::ptr::null_mut()
-        }
-        Err(error) => boxed(Err(error)),
-    }
-}
-
-/// Submits a command, and waits for the reply of this replica's `apply`. Free it with `paxos_free`. A
-/// negative timeout never ends.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_call(
-    replica: *const paxos_replica,
-    command: *const c_void,
-    length: usize,
-    timeout_ms: i64,
-    reply: *mut paxos_bytes,
-) -> c_int {
-    // SAFETY: as the caller promises.
-    let (replica, command) = unsafe { (&(*replica).0, bytes(command, length)) };
-    let result = replica.try_call(command, patience(timeout_ms)).map(|answer| {
-        let answer = Box::leak(answer.into_boxed_slice());
-        // SAFETY: as the caller promises.
-        unsafe { *reply = paxos_bytes { bytes: answer.as_mut_ptr(), length: answer.len() } };
-    });
-    told_of_call(result, || replica.failure())
-}
-
-/// Bytes that belong to the caller.
-#[repr(C)]
-pub struct paxos_bytes {
-    /// The first one.
-    pub bytes: *mut u8,
-    /// How many there are.
-    pub length: usize,
-}
-
-/// Frees a reply.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_free(reply: paxos_bytes) {
-    // SAFETY: the caller got it from `paxos_call`, and does not use it again.
-    drop(unsafe { Box::from_raw(std::ptr::slice_from_raw_parts_mut(reply.bytes, reply.length)) });
-}
-
-/// Calls `look` with the context of the state machine and `argument`, while no command is applied. The
-/// state then holds everything that any replica had replied before. A negative timeout never ends.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_read(
-    replica: *const paxos_replica,
-    timeout_ms: i64,
-    look: extern "C" fn(context: *mut c_void, argument: *mut c_void),
-    argument: *mut c_void,
-) -> c_int {
-    // SAFETY: as the caller promises.
-    let replica = unsafe { &(*replica).0 };
-    let result = replica.read(patience(timeout_ms), |machine| look(machine.0.context, argument));
-    told_with(result, || replica.failure())
-}
-
-/// Makes everything durable that the replica has applied. A negative timeout never ends.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_replica_save(replica: *const paxos_replica, timeout_ms: i64) -> c_int {
-    // SAFETY: as the caller promises.
-    let replica = unsafe { &(*replica).0 };
-    told_with(replica.save(patience(timeout_ms)), || replica.failure())
-}
-
-/// Saves the state and ends the replica, without freeing it. Calls in other threads fail. Returns
-/// `PAXOS_NOT_SAVED` if the save failed.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_replica_stop(replica: *const paxos_replica) -> c_int {
-    // SAFETY: as the caller promises.
-    told(unsafe { &(*replica).0 }.close())
-}
-
-/// Stops the replica, which may call `snapshot` and `position`, and frees it. Null is ignored.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_replica_close(replica: *mut paxos_replica) {
-    // SAFETY: the caller got it from `paxos_replica_open`, and does not use it again.
-    unsafe { free(replica) }
 }
 
 const _: () = assert!(PAXOS_OK == 0);
 
 #[cfg(test)]
 mod tests {
+    const INTRODUCTION: &str = "\
+/* Total-order broadcast. See docs/program/c.md. Made by cbindgen.
+
+   Functions return PAXOS_OK or the number of an error, unless they say otherwise. A negative timeout
+   never ends. Pointers may be null only where that is said. In a forked child, inherited handles fail
+   with PAXOS_ENDED, and closing them does nothing. */";
+
     /// `UPDATE_GOLDEN=1 cargo test -p paxos-c` writes it again.
     #[test]
     fn the_header_is_that_of_this_code() {
@@ -339,14 +151,13 @@ mod tests {
         let config = cbindgen::Config {
             language: cbindgen::Language::C,
             include_guard: Some("PAXOS_H".into()),
-            header: Some(
-                "/* Total-order broadcast. See docs/program/embedding.md. Made by cbindgen. */".into(),
-            ),
+            header: Some(INTRODUCTION.into()),
             cpp_compat: true,
             documentation_style: cbindgen::DocumentationStyle::C99,
             usize_is_size_t: true,
             sys_includes: vec!["stddef.h".into(), "stdint.h".into()],
             no_includes: true,
+            sort_by: cbindgen::SortKey::None,
             style: cbindgen::Style::Both,
             ..cbindgen::Config::default()
         };

@@ -1,12 +1,16 @@
 //! A state machine of functions in C.
 
-use crate::{paxos_position, paxos_value};
-use paxos::{Position, Snapshot, StateMachine, Value};
+use crate::outcome::Fault;
+use crate::streams::{paxos_buffer, paxos_reader, paxos_writer, read_with, write_with};
+use crate::timers::{self, Access};
+use crate::{arg, paxos_position, paxos_value};
+use paxos::{Position, Snapshot, StateMachine, Timers, Value};
+use std::cell::RefCell;
 use std::ffi::{c_int, c_void};
 use std::io::{self, Read, Write};
-use std::panic;
+use std::{mem, panic};
 
-/// What a replica does with commands. It calls these functions one at a time, from a thread of its own.
+/// What a replica does with commands. It calls these functions one at a time, and never during a read.
 /// All but `apply` may be null.
 #[repr(C)]
 #[derive(Clone, Copy)]
@@ -14,70 +18,201 @@ pub struct paxos_machine {
     /// What the functions get first.
     pub context: *mut c_void,
     /// Applies the next command. What it appends to `reply` is what `paxos_call` returns. Returns 0, or
-    /// anything else to end the replica.
-    pub apply: unsafe extern "C" fn(
-        context: *mut c_void,
-        command: *const paxos_value,
-        reply: *mut paxos_buffer,
-    ) -> c_int,
-    /// Appends a copy of the state. Returns 0, or anything else if there is none.
+    /// anything else to end the replica. Runs in the replica's thread.
+    pub apply: Option<
+        unsafe extern "C" fn(
+            context: *mut c_void,
+            command: *const paxos_value,
+            reply: *mut paxos_buffer,
+        ) -> c_int,
+    >,
+    /// Appends a copy of the state. Returns 0, or anything else if there is none. Runs in the replica's thread.
     pub snapshot: Option<unsafe extern "C" fn(context: *mut c_void, copy: *mut paxos_buffer) -> c_int>,
-    /// Puts such a copy in the place of the state. Returns 0, or anything else if it is none.
+    /// Puts such a copy in the place of the state. Returns 0, or anything else if it is none. Runs in the thread
+    /// that opens the replica, and later in a transfer thread.
     pub restore: Option<unsafe extern "C" fn(context: *mut c_void, copy: *const u8, length: usize) -> c_int>,
-    /// Tells the position of the last command that the state holds, if it is kept with the state.
-    /// Returns 0, or anything else if no command was applied.
+    /// Tells the position of the last command that the state holds, if it is kept with the state. Returns 0,
+    /// or anything else if no command was applied. In a `paxos_service`, a negative result reports a failure
+    /// instead, and ends the replica. Runs in the thread that opens the replica, and later in any of its threads.
     pub position: Option<unsafe extern "C" fn(context: *mut c_void, last: *mut paxos_position) -> c_int>,
 }
 
-/// Bytes that a function of a state machine appends to.
-pub struct paxos_buffer(Vec<u8>);
-
-/// Appends bytes.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn paxos_append(buffer: *mut paxos_buffer, bytes: *const c_void, length: usize) {
-    // SAFETY: as the caller promises.
-    unsafe { (*buffer).0.extend_from_slice(crate::bytes(bytes, length)) };
+/// A `paxos_machine` with more functions, which may all be null. They get `machine.context`.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct paxos_service {
+    /// `sizeof(paxos_service)`, so that later releases can add fields.
+    pub size: usize,
+    /// The basic functions.
+    pub machine: paxos_machine,
+    /// A timer has fired. This function turns cluster time on. Returns 0, or anything else to end the replica.
+    /// Runs in the replica's thread.
+    pub on_timer: Option<unsafe extern "C" fn(context: *mut c_void, key: *const u8, length: usize) -> c_int>,
+    /// Returns a hash of the state, which replicas compare about once a second. Runs in the replica's thread.
+    pub digest: Option<unsafe extern "C" fn(context: *mut c_void) -> u64>,
+    /// Replaces `snapshot` for a large state. Stores a view of the state that no longer changes, and should take
+    /// little time. Returns 0, or anything else if there is none. Runs in the replica's thread.
+    pub capture: Option<unsafe extern "C" fn(context: *mut c_void, view: *mut *mut c_void) -> c_int>,
+    /// Writes such a view with `paxos_snapshot_write`. Returns 0, or anything else after a failure. Runs in a
+    /// snapshot or transfer thread WHILE OTHER FUNCTIONS RUN, for several views at once.
+    pub write_view: Option<unsafe extern "C" fn(view: *mut c_void, to: *mut paxos_writer<'_>) -> c_int>,
+    /// Frees a view, whether or not it was written. Runs in any of the replica's threads, while other functions run.
+    pub free_view: Option<unsafe extern "C" fn(view: *mut c_void)>,
+    /// Replaces `restore`, in the same threads. Reads the state with `paxos_snapshot_read`. Returns 0, or anything
+    /// else after a failure.
+    pub restore_from:
+        Option<unsafe extern "C" fn(context: *mut c_void, from: *mut paxos_reader<'_>) -> c_int>,
 }
 
-pub struct Machine(pub paxos_machine);
+pub struct Machine {
+    service: paxos_service,
+    timers: Option<RefCell<Timers>>,
+    /// Programs that open a plain `paxos_machine` may return -1 from `position` for "none".
+    position_can_fail: bool,
+}
 
 // SAFETY: the replica uses it from one thread at a time, which the caller was told.
 unsafe impl Send for Machine {}
 
+/// What `capture` has returned.
+struct View {
+    pointer: *mut c_void,
+    free: Option<unsafe extern "C" fn(view: *mut c_void)>,
+}
+
+// SAFETY: the caller was told that other threads get it.
+unsafe impl Send for View {}
+
+impl Machine {
+    pub fn plain(machine: paxos_machine) -> Result<Machine, Fault> {
+        // SAFETY: zero is a null pointer, or a missing function.
+        let service = paxos_service { machine, ..unsafe { mem::zeroed() } };
+        Machine::new(service, false)
+    }
+
+    pub unsafe fn of(service: *const paxos_service) -> Result<Machine, Fault> {
+        // SAFETY: as the caller promises. Every version of the struct begins with its size.
+        if unsafe { *arg(service.cast::<usize>(), "service")? } != size_of::<paxos_service>() {
+            return Err(Fault::invalid("`size` is not the `sizeof(paxos_service)` of this library"));
+        }
+        // SAFETY: it has that size.
+        Machine::new(unsafe { *service }, true)
+    }
+
+    fn new(service: paxos_service, position_can_fail: bool) -> Result<Machine, Fault> {
+        if service.machine.apply.is_none() {
+            return Err(Fault::null("apply"));
+        }
+        if service.capture.is_some() != service.write_view.is_some() {
+            return Err(Fault::invalid("`capture` and `write_view` need each other"));
+        }
+        Ok(Machine { service, timers: service.on_timer.map(|_| RefCell::default()), position_can_fail })
+    }
+
+    /// Runs a callback that reads the state. It gets the context.
+    pub fn look<T>(&self, look: impl FnOnce(*mut c_void) -> T) -> T {
+        timers::lend(self.timers.as_ref(), Access::Read, || look(self.service.machine.context))
+    }
+
+    /// Runs a callback that changes the state.
+    fn change(&mut self, change: impl FnOnce(*mut c_void) -> c_int) {
+        if timers::lend(self.timers.as_ref(), Access::Write, || change(self.service.machine.context)) != 0 {
+            end_replica();
+        }
+    }
+
+    fn capture(&self) -> Option<Snapshot> {
+        let (capture, write) = self.service.capture.zip(self.service.write_view)?;
+        let mut pointer = std::ptr::null_mut();
+        // SAFETY: the caller passed this function for these arguments, which live until it returns.
+        if unsafe { capture(self.service.machine.context, &mut pointer) } != 0 {
+            return None;
+        }
+        let view = View { pointer, free: self.service.free_view };
+        Some(Box::new(move |to: &mut dyn Write| {
+            let view = &view; // all of it moves here, not only the pointer
+            // SAFETY: as above.
+            write_with(to, |writer| unsafe { write(view.pointer, writer) })
+        }))
+    }
+}
+
 impl StateMachine for Machine {
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
-        let mut buffer = paxos_buffer(std::mem::take(reply));
+        let apply = self.service.machine.apply.expect("`new` has checked it");
+        let mut buffer = paxos_buffer { bytes: mem::take(reply), has_failed: false };
         // SAFETY: the caller passed this function for these arguments, which live until it returns.
-        let code = unsafe { (self.0.apply)(self.0.context, &paxos_value::of(command), &mut buffer) };
-        if code != 0 {
-            panic::resume_unwind(Box::new(())); // without a message: the program has had its say
+        self.change(|context| unsafe { apply(context, &paxos_value::of(command), &mut buffer) });
+        if buffer.has_failed {
+            end_replica();
         }
-        *reply = buffer.0;
+        *reply = buffer.bytes;
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
-        let mut buffer = paxos_buffer(Vec::new());
+        if self.service.capture.is_some() {
+            return self.capture();
+        }
+        let (paxos_machine { context, snapshot, .. }, mut buffer) =
+            (self.service.machine, paxos_buffer::default());
         // SAFETY: as above.
-        let code = unsafe { self.0.snapshot?(self.0.context, &mut buffer) };
-        let write = move |to: &mut dyn Write| to.write_all(&buffer.0);
-        (code == 0).then(|| Box::new(write) as Snapshot)
+        let is_whole = unsafe { snapshot?(context, &mut buffer) } == 0 && !buffer.has_failed;
+        is_whole.then(|| Box::new(move |to: &mut dyn Write| to.write_all(&buffer.bytes)) as Snapshot)
     }
 
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
+        let paxos_machine { context, restore, .. } = self.service.machine;
+        if let Some(restore_from) = self.service.restore_from {
+            // SAFETY: as above.
+            return read_with(from, |reader| unsafe { restore_from(context, reader) });
+        }
         let mut state = Vec::new();
         from.read_to_end(&mut state)?;
-        let Some(restore) = self.0.restore else { return Err(io::ErrorKind::Unsupported.into()) };
         // SAFETY: as above.
-        match unsafe { restore(self.0.context, state.as_ptr(), state.len()) } {
+        match unsafe { restore.ok_or(io::ErrorKind::Unsupported)?(context, state.as_ptr(), state.len()) } {
             0 => Ok(()),
             _ => Err(io::Error::other("the program refuses the state")),
         }
     }
 
     fn position(&self) -> Option<Position> {
-        let mut position = Position::START.into();
+        let (paxos_machine { context, position, .. }, mut last) =
+            (self.service.machine, Position::START.into());
         // SAFETY: as above.
-        let code = unsafe { self.0.position?(self.0.context, &mut position) };
-        (code == 0).then(|| position.into())
+        match unsafe { position?(context, &mut last) } {
+            0 => Some(last.into()),
+            ..0 if self.position_can_fail => end_replica(),
+            _ => None,
+        }
     }
+
+    fn timers(&mut self) -> Option<&mut Timers> {
+        self.timers.as_mut().map(RefCell::get_mut)
+    }
+
+    fn on_timer(&mut self, key: &[u8]) {
+        if let Some(on_timer) = self.service.on_timer {
+            // SAFETY: as above.
+            self.change(|context| unsafe { on_timer(context, key.as_ptr(), key.len()) });
+        }
+    }
+
+    fn digest(&self) -> Option<u64> {
+        // SAFETY: as above.
+        self.service.digest.map(|digest| self.look(|context| unsafe { digest(context) }))
+    }
+}
+
+impl Drop for View {
+    fn drop(&mut self) {
+        if let Some(free) = self.free {
+            // SAFETY: the caller passed this function for its views.
+            unsafe { free(self.pointer) };
+        }
+    }
+}
+
+/// Unwinds as a panic does, but without a message: the program has had its say.
+fn end_replica() -> ! {
+    panic::resume_unwind(Box::new(()))
 }

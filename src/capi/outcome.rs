@@ -4,6 +4,7 @@ use crate::paxos_position;
 use paxos::{CallError, Error, Failure, FailureKind, Position};
 use std::cell::RefCell;
 use std::ffi::{CString, c_char, c_int};
+use std::panic::{self, AssertUnwindSafe};
 
 /// It worked.
 pub const PAXOS_OK: c_int = 0;
@@ -21,6 +22,16 @@ pub const PAXOS_ENDED: c_int = 5;
 pub const PAXOS_REENTRANT: c_int = 6;
 /// The replica could not save its state.
 pub const PAXOS_NOT_SAVED: c_int = 7;
+/// Timers or request ids are not available here. `paxos_error` says why.
+pub const PAXOS_UNSUPPORTED: c_int = 8;
+/// The replicas no longer remember whether a command with this request id was applied.
+pub const PAXOS_TOO_OLD: c_int = 9;
+/// The request id came with another command before.
+pub const PAXOS_ID_REUSED: c_int = 10;
+/// An argument is wrong, or the function was called where it cannot work.
+pub const PAXOS_INVALID: c_int = 11;
+/// A snapshot could not be read or written.
+pub const PAXOS_IO: c_int = 12;
 
 /// The command never left this process. It is safe to retry.
 pub const PAXOS_OUTCOME_NOT_SUBMITTED: c_int = 1;
@@ -28,6 +39,8 @@ pub const PAXOS_OUTCOME_NOT_SUBMITTED: c_int = 1;
 pub const PAXOS_OUTCOME_UNKNOWN: c_int = 2;
 /// The command is applied, but its reply is lost.
 pub const PAXOS_OUTCOME_APPLIED: c_int = 3;
+/// This try had no effect, and neither will another with this request id.
+pub const PAXOS_OUTCOME_REFUSED: c_int = 4;
 
 /// The program closed it.
 pub const PAXOS_KIND_CLOSED: c_int = 1;
@@ -49,9 +62,16 @@ pub const PAXOS_KIND_STORAGE: c_int = 8;
 pub const PAXOS_KIND_SYSTEM: c_int = 9;
 /// Processes contradict each other, or the library has a bug.
 pub const PAXOS_KIND_INTERNAL: c_int = 10;
+/// The handle belongs to the process that forked this one.
+pub const PAXOS_KIND_FORKED: c_int = 11;
+/// A majority of the replicas has another digest.
+pub const PAXOS_KIND_DIVERGED: c_int = 12;
+/// Timers or request ids met a state machine that has `position`.
+pub const PAXOS_KIND_UNSUPPORTED: c_int = 13;
 
+/// An error with all that is known about it.
 #[derive(Default)]
-struct LastError {
+pub struct Fault {
     number: c_int,
     sentence: CString,
     outcome: c_int,
@@ -60,83 +80,126 @@ struct LastError {
 }
 
 thread_local! {
-    static ERROR: RefCell<LastError> = RefCell::default();
+    static ERROR: RefCell<Fault> = RefCell::default();
 }
 
-/// The last error in this thread, from `PAXOS_TIMED_OUT` to `PAXOS_NOT_SAVED`.
+/// The number of the last error in this thread.
 #[unsafe(no_mangle)]
 pub extern "C" fn paxos_error_number() -> c_int {
-    ERROR.with_borrow(|error| error.number)
+    last(|error| error.number).unwrap_or(0)
 }
 
 /// A sentence about the last error in this thread. It stays valid until the next one.
 #[unsafe(no_mangle)]
 pub extern "C" fn paxos_error() -> *const c_char {
-    ERROR.with_borrow(|error| error.sentence.as_ptr())
+    last(|error| error.sentence.as_ptr()).unwrap_or(c"".as_ptr())
 }
 
-/// After `paxos_call` has failed: a `PAXOS_OUTCOME_` number. After other errors 0.
+/// After a call has failed: a `PAXOS_OUTCOME_` number. After other errors 0.
 #[unsafe(no_mangle)]
 pub extern "C" fn paxos_error_outcome() -> c_int {
-    ERROR.with_borrow(|error| error.outcome)
+    last(|error| error.outcome).unwrap_or(0)
 }
 
 /// A `PAXOS_KIND_` number if the last error ended a client, learner or replica. Otherwise 0.
 #[unsafe(no_mangle)]
 pub extern "C" fn paxos_error_kind() -> c_int {
-    ERROR.with_borrow(|error| error.kind)
+    last(|error| error.kind).unwrap_or(0)
 }
 
-/// If the last error came from a failed `apply`, stores the position of that command and returns 1.
+/// If the last error came from a failed `apply` or from differing digests, stores the position of that command and returns 1.
 /// Otherwise returns 0.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn paxos_error_position(position: *mut paxos_position) -> c_int {
-    let Some(failed) = ERROR.with_borrow(|error| error.position) else { return 0 };
+    let Some(failed) = last(|error| error.position).flatten().filter(|_| !position.is_null()) else {
+        return 0;
+    };
     // SAFETY: as the caller promises.
-    unsafe { *position = failed.into() };
+    unsafe { position.write(failed.into()) };
     1
 }
 
-/// Keeps the sentence of an error, and returns its number.
-pub fn told(result: Result<(), Error>) -> c_int {
-    told_with(result, || None)
+/// `None` in an exit handler, when the thread's variables are gone.
+fn last<T>(look: impl FnOnce(&Fault) -> T) -> Option<T> {
+    ERROR.try_with(|error| look(&error.borrow())).ok()
 }
 
-/// The same, with the details of a fatal error.
-pub fn told_with(result: Result<(), Error>, failure: impl FnOnce() -> Option<Failure>) -> c_int {
-    let Err(error) = result else { return PAXOS_OK };
-    let number = match error {
+/// Runs a function of the API. Keeps its error or panic for `paxos_error`, and returns the number.
+pub fn guard(work: impl FnOnce() -> Result<(), Fault>) -> c_int {
+    let fault = match panic::catch_unwind(AssertUnwindSafe(work)) {
+        Ok(Ok(())) => return PAXOS_OK,
+        Ok(Err(fault)) => fault,
+        Err(_) => Fault::ended(PAXOS_KIND_INTERNAL, "the library has panicked"),
+    };
+    let number = fault.number;
+    let _ = ERROR.try_with(|error| error.replace(fault)); // see `last`
+    number
+}
+
+impl Fault {
+    pub fn new(number: c_int, sentence: &str) -> Fault {
+        let sentence = CString::new(sentence.replace('\0', "?")).expect("it has no zero byte");
+        Fault { number, sentence, ..Fault::default() }
+    }
+
+    pub fn ended(kind: c_int, sentence: &str) -> Fault {
+        Fault { kind, ..Fault::new(PAXOS_ENDED, sentence) }
+    }
+
+    pub fn invalid(sentence: &str) -> Fault {
+        Fault::new(PAXOS_INVALID, sentence)
+    }
+
+    pub fn null(argument: &str) -> Fault {
+        Fault::invalid(&format!("`{argument}` is null"))
+    }
+
+    /// `failure` tells why the handle has ended, if it has.
+    pub fn of(error: Error, failure: Option<Failure>) -> Fault {
+        failure
+            .filter(|failure| failure.clone().into_error() == error)
+            .map_or_else(|| error.into(), Fault::from)
+    }
+
+    /// The same, with what became of a command.
+    pub fn of_call(error: CallError, failure: Option<Failure>) -> Fault {
+        let outcome = match error {
+            CallError::NotSubmitted(_) => PAXOS_OUTCOME_NOT_SUBMITTED,
+            CallError::AppliedWithoutReply(_) => PAXOS_OUTCOME_APPLIED,
+            CallError::Refused(_) => PAXOS_OUTCOME_REFUSED,
+            _ => PAXOS_OUTCOME_UNKNOWN,
+        };
+        Fault { outcome, ..Fault::of(error.into_cause(), failure) }
+    }
+}
+
+impl From<Error> for Fault {
+    fn from(error: Error) -> Fault {
+        Fault::new(error_number(&error), &error.to_string())
+    }
+}
+
+impl From<Failure> for Fault {
+    fn from(failure: Failure) -> Fault {
+        let (kind, position, sentence) =
+            (kind_number(failure.kind()), failure.position(), failure.to_string());
+        Fault { kind, position, ..Fault::new(error_number(&failure.into_error()), &sentence) }
+    }
+}
+
+fn error_number(error: &Error) -> c_int {
+    match error {
         Error::TimedOut => PAXOS_TIMED_OUT,
         Error::TooLong => PAXOS_TOO_LONG,
         Error::Trimmed { .. } => PAXOS_TRIMMED,
         Error::Configuration(_) => PAXOS_CONFIGURATION,
         Error::Reentrant => PAXOS_REENTRANT,
         Error::NotSaved(_) => PAXOS_NOT_SAVED,
+        Error::Unsupported(_) => PAXOS_UNSUPPORTED,
+        Error::TooOld => PAXOS_TOO_OLD,
+        Error::IdReused => PAXOS_ID_REUSED,
         _ => PAXOS_ENDED,
-    };
-    let failure = failure().filter(|failure| failure.clone().into_error() == error);
-    let sentence = failure.as_ref().map_or_else(|| error.to_string(), Failure::to_string);
-    ERROR.set(LastError {
-        number,
-        sentence: CString::new(sentence.replace('\0', "?")).expect("it has no zero byte"),
-        outcome: 0,
-        kind: failure.as_ref().map_or(0, |failure| kind_number(failure.kind())),
-        position: failure.and_then(|failure| failure.position()),
-    });
-    number
-}
-
-/// The same, with what became of a command.
-pub fn told_of_call(result: Result<(), CallError>, failure: impl FnOnce() -> Option<Failure>) -> c_int {
-    let outcome = match &result {
-        Ok(()) => return PAXOS_OK,
-        Err(CallError::NotSubmitted(_)) => PAXOS_OUTCOME_NOT_SUBMITTED,
-        Err(CallError::AppliedWithoutReply(_)) => PAXOS_OUTCOME_APPLIED,
-        Err(_) => PAXOS_OUTCOME_UNKNOWN,
-    };
-    let number = told_with(result.map_err(CallError::into_cause), failure);
-    ERROR.with_borrow_mut(|error| error.outcome = outcome);
-    number
+    }
 }
 
 fn kind_number(kind: FailureKind) -> c_int {
@@ -150,6 +213,8 @@ fn kind_number(kind: FailureKind) -> c_int {
         FailureKind::StateMachine => PAXOS_KIND_STATE_MACHINE,
         FailureKind::Storage => PAXOS_KIND_STORAGE,
         FailureKind::System => PAXOS_KIND_SYSTEM,
+        FailureKind::Diverged => PAXOS_KIND_DIVERGED,
+        FailureKind::Unsupported => PAXOS_KIND_UNSUPPORTED,
         _ => PAXOS_KIND_INTERNAL,
     }
 }

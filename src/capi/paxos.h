@@ -1,10 +1,26 @@
-/* Total-order broadcast. See docs/program/embedding.md. Made by cbindgen. */
+/* Total-order broadcast. See docs/program/c.md. Made by cbindgen.
+
+   Functions return PAXOS_OK or the number of an error, unless they say otherwise. A negative timeout
+   never ends. Pointers may be null only where that is said. In a forked child, inherited handles fail
+   with PAXOS_ENDED, and closing them does nothing. */
 
 #ifndef PAXOS_H
 #define PAXOS_H
 
 #include <stddef.h>
 #include <stdint.h>
+
+// A client, learner, replica or node has ended.
+#define PAXOS_LOG_ERROR 1
+
+// Somebody should look at it, for example because snapshots fail.
+#define PAXOS_LOG_WARNING 2
+
+// An ordinary event, such as a new leader.
+#define PAXOS_LOG_INFO 3
+
+// Details for finding a fault.
+#define PAXOS_LOG_DEBUG 4
 
 // It worked.
 #define PAXOS_OK 0
@@ -30,6 +46,21 @@
 // The replica could not save its state.
 #define PAXOS_NOT_SAVED 7
 
+// Timers or request ids are not available here. `paxos_error` says why.
+#define PAXOS_UNSUPPORTED 8
+
+// The replicas no longer remember whether a command with this request id was applied.
+#define PAXOS_TOO_OLD 9
+
+// The request id came with another command before.
+#define PAXOS_ID_REUSED 10
+
+// An argument is wrong, or the function was called where it cannot work.
+#define PAXOS_INVALID 11
+
+// A snapshot could not be read or written.
+#define PAXOS_IO 12
+
 // The command never left this process. It is safe to retry.
 #define PAXOS_OUTCOME_NOT_SUBMITTED 1
 
@@ -38,6 +69,9 @@
 
 // The command is applied, but its reply is lost.
 #define PAXOS_OUTCOME_APPLIED 3
+
+// This try had no effect, and neither will another with this request id.
+#define PAXOS_OUTCOME_REFUSED 4
 
 // The program closed it.
 #define PAXOS_KIND_CLOSED 1
@@ -69,6 +103,27 @@
 // Processes contradict each other, or the library has a bug.
 #define PAXOS_KIND_INTERNAL 10
 
+// The handle belongs to the process that forked this one.
+#define PAXOS_KIND_FORKED 11
+
+// A majority of the replicas has another digest.
+#define PAXOS_KIND_DIVERGED 12
+
+// Timers or request ids met a state machine that has `position`.
+#define PAXOS_KIND_UNSUPPORTED 13
+
+// No digests were compared yet.
+#define PAXOS_AGREEMENT_UNCHECKED 0
+
+// The last digests were equal.
+#define PAXOS_AGREEMENT_AGREED 1
+
+// Digests differ, but no majority is against this replica.
+#define PAXOS_AGREEMENT_DISPUTED 2
+
+// A majority has another digest, so this replica has ended.
+#define PAXOS_AGREEMENT_DIVERGED 3
+
 // Bytes that a function of a state machine appends to.
 typedef struct paxos_buffer paxos_buffer;
 
@@ -78,8 +133,30 @@ typedef struct paxos_client paxos_client;
 // Gets all values in their order. One thread at a time can use it.
 typedef struct paxos_learner paxos_learner;
 
+// A snapshot that is being read.
+typedef struct paxos_reader paxos_reader;
+
 // A state machine that applies all commands. Threads can share it.
 typedef struct paxos_replica paxos_replica;
+
+// A snapshot that is being written.
+typedef struct paxos_writer paxos_writer;
+
+// Makes a command take effect once, however often it is submitted, and at whichever replica.
+typedef struct paxos_request_id {
+  // Tells one caller from all others.
+  uint64_t client;
+  // Rises with each request of that caller.
+  uint64_t sequence;
+} paxos_request_id;
+
+// Bytes that belong to the caller.
+typedef struct paxos_bytes {
+  // The first one.
+  uint8_t *bytes;
+  // How many there are.
+  size_t length;
+} paxos_bytes;
 
 // The place of a value in the order, the same for all learners.
 typedef struct paxos_position {
@@ -107,45 +184,125 @@ typedef struct paxos_value {
   uint16_t client;
 } paxos_value;
 
-// What a replica does with commands. It calls these functions one at a time, from a thread of its own.
+// What a replica does with commands. It calls these functions one at a time, and never during a read.
 // All but `apply` may be null.
 typedef struct paxos_machine {
   // What the functions get first.
   void *context;
   // Applies the next command. What it appends to `reply` is what `paxos_call` returns. Returns 0, or
-  // anything else to end the replica.
+  // anything else to end the replica. Runs in the replica's thread.
   int (*apply)(void *context, const struct paxos_value *command, struct paxos_buffer *reply);
-  // Appends a copy of the state. Returns 0, or anything else if there is none.
+  // Appends a copy of the state. Returns 0, or anything else if there is none. Runs in the replica's thread.
   int (*snapshot)(void *context, struct paxos_buffer *copy);
-  // Puts such a copy in the place of the state. Returns 0, or anything else if it is none.
+  // Puts such a copy in the place of the state. Returns 0, or anything else if it is none. Runs in the thread
+  // that opens the replica, and later in a transfer thread.
   int (*restore)(void *context, const uint8_t *copy, size_t length);
-  // Tells the position of the last command that the state holds, if it is kept with the state.
-  // Returns 0, or anything else if no command was applied.
+  // Tells the position of the last command that the state holds, if it is kept with the state. Returns 0,
+  // or anything else if no command was applied. In a `paxos_service`, a negative result reports a failure
+  // instead, and ends the replica. Runs in the thread that opens the replica, and later in any of its threads.
   int (*position)(void *context, struct paxos_position *last);
 } paxos_machine;
 
-// Bytes that belong to the caller.
-typedef struct paxos_bytes {
-  // The first one.
-  uint8_t *bytes;
-  // How many there are.
-  size_t length;
-} paxos_bytes;
+// A `paxos_machine` with more functions, which may all be null. They get `machine.context`.
+typedef struct paxos_service {
+  // `sizeof(paxos_service)`, so that later releases can add fields.
+  size_t size;
+  // The basic functions.
+  struct paxos_machine machine;
+  // A timer has fired. This function turns cluster time on. Returns 0, or anything else to end the replica.
+  // Runs in the replica's thread.
+  int (*on_timer)(void *context, const uint8_t *key, size_t length);
+  // Returns a hash of the state, which replicas compare about once a second. Runs in the replica's thread.
+  uint64_t (*digest)(void *context);
+  // Replaces `snapshot` for a large state. Stores a view of the state that no longer changes, and should take
+  // little time. Returns 0, or anything else if there is none. Runs in the replica's thread.
+  int (*capture)(void *context, void **view);
+  // Writes such a view with `paxos_snapshot_write`. Returns 0, or anything else after a failure. Runs in a
+  // snapshot or transfer thread WHILE OTHER FUNCTIONS RUN, for several views at once.
+  int (*write_view)(void *view, struct paxos_writer *to);
+  // Frees a view, whether or not it was written. Runs in any of the replica's threads, while other functions run.
+  void (*free_view)(void *view);
+  // Replaces `restore`, in the same threads. Reads the state with `paxos_snapshot_read`. Returns 0, or anything
+  // else after a failure.
+  int (*restore_from)(void *context, struct paxos_reader *from);
+} paxos_service;
+
+// How a replica fares. Flags are 0 or 1.
+typedef struct paxos_status {
+  // The last command that it has applied. The `log_id` is 0 if there is none.
+  struct paxos_position applied;
+  // Up to where its state is durable. The `log_id` is 0 if nothing is.
+  struct paxos_position saved;
+  // How many instances it is behind the cluster.
+  uint64_t lag;
+  // Whether it runs, and has caught up.
+  int is_ready;
+  // The id of the leader, or -1.
+  int leader;
+  // A `PAXOS_AGREEMENT_` number.
+  int agreement;
+  // Whether its last save failed. The log tells why.
+  int save_failed;
+  // Whether it has timers, but the cluster has no agreed clock.
+  int lacks_time;
+  // Zero. Later releases may put fields here.
+  int reserved[9];
+} paxos_status;
 
 #ifdef __cplusplus
 extern "C" {
 #endif // __cplusplus
 
+// Returns a request id that was never used.
+struct paxos_request_id paxos_new_request_id(void);
+
+// Submits a command, and waits for the reply of this replica's `apply`. Free it with `paxos_free`.
+int paxos_call(const struct paxos_replica *replica,
+               const void *command,
+               size_t length,
+               int64_t timeout_ms,
+               struct paxos_bytes *reply);
+
+// Like `paxos_call`, but every try with this request id gets the first reply. Null: no id.
+int paxos_call_once(const struct paxos_replica *replica,
+                    const struct paxos_request_id *id,
+                    const void *command,
+                    size_t length,
+                    int64_t timeout_ms,
+                    struct paxos_bytes *reply);
+
+// Frees a reply. One that is all zero is ignored.
+void paxos_free(struct paxos_bytes reply);
+
+// Queues a command and returns at once. Commands keep their order. `id` may be null.
+//
+// If this returns `PAXOS_OK`, `done` runs exactly once, at the latest when the replica stops. It gets what
+// `paxos_call` would return, and can ask `paxos_error` and its like. The reply lives until it returns.
+// It runs in the replica's thread, or in this one before this function returns. It may start further calls,
+// but must neither wait for the replica nor close it.
+int paxos_call_async(const struct paxos_replica *replica,
+                     const struct paxos_request_id *id,
+                     const void *command,
+                     size_t length,
+                     void (*done)(void *argument, int result, const uint8_t *reply, size_t length),
+                     void *argument);
+
 // Starts a client. Returns null after an error.
 struct paxos_client *paxos_client_open(const char *conf, uint16_t id);
 
-// Submits a value. Waits while too many are on the way. `ticket` may be null.
+// Submits a value. Waits while too many are in flight. `ticket` may be null.
 int paxos_submit(const struct paxos_client *client,
                  const void *value,
                  size_t length,
                  uint64_t *ticket);
 
-// Waits until a value is decided, and so are all before it. A negative timeout never ends.
+// Like `paxos_submit`, but returns `PAXOS_TIMED_OUT` instead of waiting. The value is then not submitted.
+int paxos_try_submit(const struct paxos_client *client,
+                     const void *value,
+                     size_t length,
+                     uint64_t *ticket);
+
+// Waits until a value is decided, and so are all before it.
 int paxos_wait(const struct paxos_client *client, uint64_t ticket, int64_t timeout_ms);
 
 // Tells how many values of earlier clients with this id are in the order.
@@ -157,7 +314,7 @@ int paxos_client_finish(struct paxos_client *client);
 // Ends the client at once, and frees it. Null is ignored.
 void paxos_client_close(struct paxos_client *client);
 
-// Starts a learner behind this position, or with the first value if `after` is null. Returns null after
+// Starts a learner after this position, or with the first value if `after` is null. Returns null after
 // an error.
 struct paxos_learner *paxos_learner_open(const char *conf,
                                          uint16_t id,
@@ -166,16 +323,43 @@ struct paxos_learner *paxos_learner_open(const char *conf,
 // Starts a learner that gets all values that the acceptors still keep. Returns null after an error.
 struct paxos_learner *paxos_learner_open_oldest(const char *conf, uint16_t id);
 
-// Waits for the next value. Its bytes stay valid until the next call with this learner. A negative
-// timeout never ends.
+// Waits for the next value. Its bytes stay valid until the next call with this learner.
 int paxos_receive(struct paxos_learner *learner, int64_t timeout_ms, struct paxos_value *value);
 
-// A descriptor for poll(2) and its like. When it is readable, and every 100 ms at the latest, call
-// `paxos_receive` with the timeout 0 until nothing comes.
+// A replica wraps a command that has a request id or a time stamp. This narrows a learner's value to what
+// `apply` would get, and returns 1. It returns 0 for a value that only tells the time.
+int paxos_unwrap(struct paxos_value *value);
+
+// A descriptor for poll(2) and its like, or -1 after an error. When it is readable, and every 100 ms at the
+// latest, call `paxos_receive` with the timeout 0 until nothing comes.
 int paxos_learner_fd(const struct paxos_learner *learner);
 
 // Ends the learner, and frees it. Null is ignored.
 void paxos_learner_close(struct paxos_learner *learner);
+
+// Sends all messages up to a `PAXOS_LOG_` level to `log`. Null turns them off, as they are at the start.
+//
+// `log` runs in any thread, also in several at once, and must not call this library. The message lives until
+// it returns. A message that is being logged right now may still reach the previous function.
+void paxos_set_logger(int level,
+                      void (*log)(void *context, int level, const char *message),
+                      void *context);
+
+// The number of the last error in this thread.
+int paxos_error_number(void);
+
+// A sentence about the last error in this thread. It stays valid until the next one.
+const char *paxos_error(void);
+
+// After a call has failed: a `PAXOS_OUTCOME_` number. After other errors 0.
+int paxos_error_outcome(void);
+
+// A `PAXOS_KIND_` number if the last error ended a client, learner or replica. Otherwise 0.
+int paxos_error_kind(void);
+
+// If the last error came from a failed `apply` or from differing digests, stores the position of that command and returns 1.
+// Otherwise returns 0.
+int paxos_error_position(struct paxos_position *position);
 
 // Starts a replica, which keeps its snapshot in this directory. Returns null after an error.
 struct paxos_replica *paxos_replica_open(const char *conf,
@@ -183,25 +367,29 @@ struct paxos_replica *paxos_replica_open(const char *conf,
                                          const char *directory,
                                          struct paxos_machine machine);
 
-// Submits a command, and waits for the reply of this replica's `apply`. Free it with `paxos_free`. A
-// negative timeout never ends.
-int paxos_call(const struct paxos_replica *replica,
-               const void *command,
-               size_t length,
-               int64_t timeout_ms,
-               struct paxos_bytes *reply);
+// The same for a state machine with timers, a digest or streamed snapshots. It copies `*service`.
+struct paxos_replica *paxos_replica_open_service(const char *conf,
+                                                 uint16_t id,
+                                                 const char *directory,
+                                                 const struct paxos_service *service);
 
-// Frees a reply.
-void paxos_free(struct paxos_bytes reply);
-
-// Calls `look` with the context of the state machine and `argument`, while no command is applied. The
-// state then holds everything that any replica had replied before. A negative timeout never ends.
+// Calls `look` in this thread with the context of the state machine and `argument`, while no command is
+// applied. The state then holds everything that any replica had replied before.
 int paxos_read(const struct paxos_replica *replica,
                int64_t timeout_ms,
                void (*look)(void *context, void *argument),
                void *argument);
 
-// Makes everything durable that the replica has applied. A negative timeout never ends.
+// Like `paxos_read`, for the state as this replica has it now. Other replicas may be ahead.
+int paxos_read_local(const struct paxos_replica *replica,
+                     void (*look)(void *context, void *argument),
+                     void *argument);
+
+// Fills `*status` without waiting. If the replica has ended, it also returns the error that says why.
+int paxos_replica_status(const struct paxos_replica *replica,
+                         struct paxos_status *status);
+
+// Makes everything durable that the replica has applied.
 int paxos_replica_save(const struct paxos_replica *replica, int64_t timeout_ms);
 
 // Saves the state and ends the replica, without freeing it. Calls in other threads fail. Returns
@@ -211,24 +399,28 @@ int paxos_replica_stop(const struct paxos_replica *replica);
 // Stops the replica, which may call `snapshot` and `position`, and frees it. Null is ignored.
 void paxos_replica_close(struct paxos_replica *replica);
 
-// Appends bytes.
+// Appends bytes. If `bytes` is null and `length` is not 0, the callback counts as failed.
 void paxos_append(struct paxos_buffer *buffer, const void *bytes, size_t length);
 
-// The last error in this thread, from `PAXOS_TIMED_OUT` to `PAXOS_NOT_SAVED`.
-int paxos_error_number(void);
+// Writes the next bytes of a snapshot.
+int paxos_snapshot_write(struct paxos_writer *writer, const void *data, size_t length);
 
-// A sentence about the last error in this thread. It stays valid until the next one.
-const char *paxos_error(void);
+// Reads the next bytes of a snapshot. `*length` is less than `capacity` only at its end.
+int paxos_snapshot_read(struct paxos_reader *reader, void *data, size_t capacity, size_t *length);
 
-// After `paxos_call` has failed: a `PAXOS_OUTCOME_` number. After other errors 0.
-int paxos_error_outcome(void);
+// Returns the cluster time in microseconds since 1970, or 0 until it is known. It is the same for a command
+// on every replica. Like all timer functions, it works in `apply`, `on_timer` and reads of a service that has
+// `on_timer`. Elsewhere it returns -1.
+int64_t paxos_now_us(void);
 
-// A `PAXOS_KIND_` number if the last error ended a client, learner or replica. Otherwise 0.
-int paxos_error_kind(void);
+// Sets the timer with this key, or moves it. Not in reads.
+int paxos_timer_set(const void *key, size_t length, uint64_t after_ms);
 
-// If the last error came from a failed `apply`, stores the position of that command and returns 1.
-// Otherwise returns 0.
-int paxos_error_position(struct paxos_position *position);
+// Removes the timer with this key, if there is one. Not in reads.
+int paxos_timer_cancel(const void *key, size_t length);
+
+// Returns the milliseconds until the timer with this key fires, or -1 if there is none.
+int64_t paxos_timer_remaining_ms(const void *key, size_t length);
 
 #ifdef __cplusplus
 }  // extern "C"

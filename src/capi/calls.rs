@@ -1,0 +1,154 @@
+//! Commands and their replies.
+
+use crate::machine::Machine;
+use crate::outcome::{Fault, guard};
+use crate::replica::paxos_replica;
+use crate::{arg, bytes, out, patience};
+use paxos::{PendingCall, Replica, RequestId};
+use std::ffi::{c_int, c_void};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::task::{Context, Poll, Wake, Waker};
+
+/// Bytes that belong to the caller.
+#[repr(C)]
+pub struct paxos_bytes {
+    /// The first one.
+    pub bytes: *mut u8,
+    /// How many there are.
+    pub length: usize,
+}
+
+/// Makes a command take effect once, however often it is submitted, and at whichever replica.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct paxos_request_id {
+    /// Tells one caller from all others.
+    pub client: u64,
+    /// Rises with each request of that caller.
+    pub sequence: u64,
+}
+
+/// Returns a request id that was never used.
+#[unsafe(no_mangle)]
+pub extern "C" fn paxos_new_request_id() -> paxos_request_id {
+    let RequestId { client, sequence } = paxos::request_id();
+    paxos_request_id { client, sequence }
+}
+
+/// Submits a command, and waits for the reply of this replica's `apply`. Free it with `paxos_free`.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_call(
+    replica: *const paxos_replica,
+    command: *const c_void,
+    length: usize,
+    timeout_ms: i64,
+    reply: *mut paxos_bytes,
+) -> c_int {
+    // SAFETY: as the caller promises.
+    unsafe { paxos_call_once(replica, std::ptr::null(), command, length, timeout_ms, reply) }
+}
+
+/// Like `paxos_call`, but every try with this request id gets the first reply. Null: no id.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_call_once(
+    replica: *const paxos_replica,
+    id: *const paxos_request_id,
+    command: *const c_void,
+    length: usize,
+    timeout_ms: i64,
+    reply: *mut paxos_bytes,
+) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let (replica, id, command, reply) = unsafe {
+            (&arg(replica, "replica")?.0, id_of(id), bytes(command, length)?, out(reply, "reply")?)
+        };
+        let answer = match id {
+            Some(id) => replica.call_once(id, command, patience(timeout_ms)),
+            None => replica.try_call(command, patience(timeout_ms)),
+        };
+        let answer =
+            Box::leak(answer.map_err(|error| Fault::of_call(error, replica.failure()))?.into_boxed_slice());
+        reply.write(paxos_bytes { bytes: answer.as_mut_ptr(), length: answer.len() });
+        Ok(())
+    })
+}
+
+/// Frees a reply. One that is all zero is ignored.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_free(reply: paxos_bytes) {
+    if !reply.bytes.is_null() {
+        // SAFETY: the caller got it from a call, and does not use it again.
+        drop(unsafe { Box::from_raw(std::ptr::slice_from_raw_parts_mut(reply.bytes, reply.length)) });
+    }
+}
+
+/// Queues a command and returns at once. Commands keep their order. `id` may be null.
+///
+/// If this returns `PAXOS_OK`, `done` runs exactly once, at the latest when the replica stops. It gets what
+/// `paxos_call` would return, and can ask `paxos_error` and its like. The reply lives until it returns.
+/// It runs in the replica's thread, or in this one before this function returns. It may start further calls,
+/// but must neither wait for the replica nor close it.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_call_async(
+    replica: *const paxos_replica,
+    id: *const paxos_request_id,
+    command: *const c_void,
+    length: usize,
+    done: Option<unsafe extern "C" fn(argument: *mut c_void, result: c_int, reply: *const u8, length: usize)>,
+    argument: *mut c_void,
+) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let (replica, id, command) =
+            unsafe { (&arg(replica, "replica")?.0, id_of(id), bytes(command, length)?) };
+        let done = done.ok_or_else(|| Fault::null("done"))?;
+        // Not through `done`: one that starts the next call would recurse without end.
+        if let Some(failure) = replica.failure() {
+            return Err(Fault::of_call(
+                paxos::CallError::NotSubmitted(failure.clone().into_error()),
+                Some(failure),
+            ));
+        }
+        let call = id.map_or_else(|| replica.call_async(command), |id| replica.call_once_async(id, command));
+        Arc::new(Task { call: Mutex::new(Some(call)), replica: Arc::downgrade(replica), done, argument })
+            .wake();
+        Ok(())
+    })
+}
+
+unsafe fn id_of(id: *const paxos_request_id) -> Option<RequestId> {
+    // SAFETY: the caller passes null or a valid pointer.
+    unsafe { id.as_ref() }.map(|&paxos_request_id { client, sequence }| RequestId { client, sequence })
+}
+
+/// Polls a call in whichever thread wakes it. The call keeps its waker, and so this task, until it is done.
+struct Task {
+    call: Mutex<Option<PendingCall<Machine, Vec<u8>>>>,
+    replica: Weak<Replica<Machine>>,
+    done: unsafe extern "C" fn(argument: *mut c_void, result: c_int, reply: *const u8, length: usize),
+    argument: *mut c_void,
+}
+
+// SAFETY: the caller was told that another thread gets `argument`, and only one does.
+unsafe impl Send for Task {}
+// SAFETY: as above.
+unsafe impl Sync for Task {}
+
+impl Wake for Task {
+    fn wake(self: Arc<Self>) {
+        let waker = Waker::from(Arc::clone(&self));
+        let mut call = self.call.lock().unwrap_or_else(PoisonError::into_inner);
+        let polled = call.as_mut().map(|call| Pin::new(call).poll(&mut Context::from_waker(&waker)));
+        let Some(Poll::Ready(answer)) = polled else { return };
+        *call = None;
+        drop(call);
+        let failure = || self.replica.upgrade()?.failure();
+        let mut reply = Vec::new();
+        let result =
+            guard(|| answer.map(|answer| reply = answer).map_err(|error| Fault::of_call(error, failure())));
+        // SAFETY: the caller passed this function for these arguments.
+        unsafe { (self.done)(self.argument, result, reply.as_ptr(), reply.len()) };
+    }
+}
