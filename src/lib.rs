@@ -4,10 +4,14 @@
 //! [`Replica`] applies them to your [`StateMachine`]. All three join the cluster that a [`Config`]
 //! describes. [`embed`] has an example.
 //!
-//! The default feature `cli` adds the program `paxos`. A library user can turn it off.
+//! The default feature `cli` adds the program `paxos`. A library user can turn it off. The feature
+//! `testing` adds a simulator for your state machine.
 
 #[warn(missing_docs)]
 pub mod embed;
+#[cfg(feature = "testing")]
+#[warn(missing_docs)]
+pub mod testing;
 
 pub use embed::{
     Agreement, CallError, Client, Config, ConfigBuilder, Error, Failure, FailureKind, Learner, NoPosition,

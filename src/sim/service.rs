@@ -22,6 +22,7 @@ mod replay;
 mod steps;
 mod subject;
 
+pub use model::DIFFERENCE;
 pub use replay::Transcript;
 pub use subject::{Snapshot, Subject, Workload};
 

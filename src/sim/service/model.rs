@@ -8,6 +8,9 @@ use paxos_core::replica::envelope::Envelope;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+/// How the panic begins that reports different effects of one command.
+pub const DIFFERENCE: &str = "after command";
+
 pub struct Model {
     pub workload: Rc<dyn Workload>,
     pub commands: Commands,
@@ -133,9 +136,9 @@ impl Model {
     }
 
     /// The last value of this state had this effect on a replica.
-    pub fn record(&mut self, state: &State, effect: &Effect) {
+    pub fn record(&mut self, state: &State, effect: &Effect, who: &str) {
         self.order[state.count - 1].effect.get_or_insert_with(|| effect.clone());
-        self.compare(state.count - 1, effect, "a replica");
+        self.compare(state.count - 1, effect, who);
     }
 
     /// Applies the value at this index of the order once more.
@@ -173,12 +176,12 @@ impl Model {
         } else if first.fingerprint.is_digest {
             "has another digest".into()
         } else {
-            "writes other bytes to a snapshot (if equal states may, implement `digest`)".into()
+            "has another state, judging by its snapshot (if equal states may differ in that, implement `digest`)".into()
         };
         let what = id.map_or("a tick for its timers".into(), |id| {
             format!("\"{}\"", self.commands.borrow()[id as usize].escape_ascii())
         });
-        panic!("after command {} of the order, {what}, {who} {difference}", at + 1);
+        panic!("{DIFFERENCE} {} of the order, {what}, {who} {difference}", at + 1);
     }
 
     /// Invariant 11: a state is the result of a prefix of the order.

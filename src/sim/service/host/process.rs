@@ -18,6 +18,8 @@ use paxos_core::replica::store::SnapshotStore;
 use paxos_core::replica::{Action, Capture, Replica, Status};
 use wire::{Role, level};
 
+const RESTARTED: &str = "a replica that has restarted from its snapshot";
+
 pub struct ReplicaProcess {
     pub core: Replica,
     /// Its learner neither sends nor receives. Its client does, so calls outrun their replies.
@@ -29,6 +31,8 @@ pub struct ReplicaProcess {
     id: u16,
     state: State,
     live: Live,
+    /// Where its state came from, for messages.
+    who: &'static str,
     learner: Endpoint<Learner>,
     client: Endpoint<Client>,
     calls: Calls<Caller>,
@@ -59,7 +63,7 @@ impl ReplicaProcess {
         let (stored, image) = disk.load(&mut store);
         let (state, mut live) = (image.state, Live::new(model));
         if state.count > 0 {
-            model.restore(&mut live, &image, "a replica that has restarted from its snapshot");
+            model.restore(&mut live, &image, RESTARTED);
         }
         disk.promised = state.count;
         disk.commit(|| image);
@@ -78,6 +82,7 @@ impl ReplicaProcess {
             id,
             state,
             live,
+            who: if state.count > 0 { RESTARTED } else { "another replica" },
             learner: start_learner(network, cluster, id, stored.resume_at()),
             client: network.start(cluster, Role::Client, id, Client::new),
             calls: Calls::default(),
@@ -194,7 +199,7 @@ impl ReplicaProcess {
             }
             model.apply(&mut self.state, self.learner.cluster(), &origin, value);
             let mut effect = self.live.apply(&origin, value);
-            model.record(&self.state, &effect);
+            model.record(&self.state, &effect, self.who);
             disk.commit(|| self.live.image(self.state));
             self.core.applied(origin.position, value.len());
             if origin.client == self.id {
@@ -279,7 +284,8 @@ impl ReplicaProcess {
             }
             Job::Restore(image) => {
                 let state = image.state;
-                model.restore(&mut self.live, &image, "a replica that has restored a peer's snapshot");
+                self.who = "a replica that has restored a peer's snapshot";
+                model.restore(&mut self.live, &image, self.who);
                 self.core.set_needs(self.live.0.needs());
                 (self.state, self.fetched) = (state, Some(state.count));
                 disk.commit(|| image);
