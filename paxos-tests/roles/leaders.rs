@@ -267,3 +267,16 @@ fn everybody_sleeps_and_wakes() {
          pause proposers for 30s; pause learners for 30s; pause client 1 for 30s; wait 30s; expect all delivered within 3s",
     );
 }
+
+#[test]
+fn proposers_on_an_overloaded_host_catch_up_without_a_duel() {
+    sweep(3, |seed| {
+        let turn = 100 * seed;
+        format!(
+            "suspicion after 4000ms; 3 acceptors; 2 proposers; client 1 submits 600 values of 1400 bytes; \
+             expect clients done within 5s; crash proposers; begin counting; start proposer 1; start proposer 2; \
+             turns of proposers take {turn}ms; turns of acceptors take 100ms; client 2 submits 1 value; \
+             expect clients done within 30s; expect at most 3 campaigns"
+        )
+    });
+}

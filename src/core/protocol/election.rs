@@ -7,7 +7,7 @@
 //! While nobody leads, the best live proposer should. The best one is fit, has stayed up for the
 //! suspicion time, knows everything that is decided, and has the lowest id. If it does not take the
 //! lead, the others pass it over. A proposer that lost the lead is trusted again only after a time
-//! that doubles with every relapse.
+//! that doubles with every relapse. A proposer that must catch up leaves a fit candidate alone.
 
 use super::Nanos;
 use super::notice::Notice;
@@ -52,6 +52,8 @@ struct Peer {
     unfit: bool,
     ready: bool,
     decided_until: u64,
+    /// The ballot for which it campaigns, if it does and is fit, and when it last said so.
+    campaign: Option<(Ballot, Nanos)>,
     distrust: Backoff,
 }
 
@@ -123,6 +125,7 @@ impl Election {
                 unfit: false,
                 ready: true,
                 decided_until: 0,
+                campaign: None,
                 distrust: Backoff::default(),
             };
             if self.peers.push(new).is_ok() {
@@ -146,7 +149,7 @@ impl Election {
         }
         let known = !core::mem::replace(&mut peer.gone, false);
         (peer.since, peer.sequence, peer.unfit, peer.ready) = (now, 0, false, true);
-        peer.incarnation = incarnation;
+        (peer.incarnation, peer.campaign) = (incarnation, None);
         if self.is_led() && self.leader.proposer() == id && self.leader.incarnation() < incarnation {
             self.fails(now, id); // it led, and has started anew
         }
@@ -178,6 +181,8 @@ impl Election {
         // A heartbeat names the highest ballot that its sender has heard of, perhaps not its own.
         let of_sender =
             |ballot: Ballot| (ballot.proposer(), ballot.incarnation()) == (id, packet.sender.incarnation);
+        peer.campaign =
+            (of_sender(ballot) && !peer.unfit && !packet.has(flags::LEADING)).then_some((ballot, now));
         match packet.has(flags::LEADING) && !packet.has(flags::UNFIT) {
             true if of_sender(ballot) => self.leads(now, ballot, sequence),
             true if of_sender(self.leader) => self.leads(now, self.leader, sequence),
@@ -332,7 +337,14 @@ impl Election {
     pub fn should_lead(&self, now: Nanos, unfit: bool, ready: bool) -> bool {
         let own = (unfit, now.saturating_sub(self.born) < self.suspect, !ready, self.id);
         let mut others = self.peers.iter().filter(|peer| !peer.gone);
-        !self.is_led() && others.all(|peer| own < self.rank(now, peer))
+        // Catching up takes a while, so two candidates that must both do so would only depose each other.
+        let goes_first = |peer: &Peer| {
+            !ready
+                && peer
+                    .campaign
+                    .is_some_and(|(ballot, said)| ballot >= self.leader && now < said + self.suspect)
+        };
+        !self.is_led() && others.all(|peer| own < self.rank(now, peer) && !goes_first(peer))
     }
 
     /// Whether no other proposer is known that may do better than this one, which has failed.

@@ -20,6 +20,9 @@ pub(super) const SETTLE: Nanos = 50 * MS;
 const ASKS_DIRECT: u32 = 4;
 /// The proposer begins phase 1 of a span again if nothing of it came for this long.
 const STALE: Nanos = 300 * MS;
+/// It also waits for this many timeouts. On an overloaded host a single turn may take that long, and
+/// the proposer needs several to ask for the log and get it.
+const STALE_TIMEOUTS: u32 = 6;
 /// How long a proposer that was cut off listens for the former leader. The two may first have to ask each
 /// other whether they run.
 const RECONNECT: Nanos = 200 * MS;
@@ -40,6 +43,8 @@ pub(super) struct CampaignState {
     fetched_until: u64,
     /// When the span was asked for, or something of it came.
     pub progress: Nanos,
+    /// How many timeouts have followed that time.
+    timeouts: (Nanos, u32),
     /// Acceptors that miss old instances get them proposed again, but not before this time.
     rewinds_at: Nanos,
     /// This proposer lost the leader while it heard no majority either.
@@ -56,9 +61,17 @@ impl CampaignState {
             asks: 0,
             fetched_until: 0,
             progress: 0,
+            timeouts: (0, 0),
             rewinds_at: 0,
             was_cut_off: false,
         }
+    }
+
+    /// Counts a timeout. Returns whether phase 1 has stood still for too long.
+    fn is_stale(&mut self, now: Nanos) -> bool {
+        let (since, count) = self.timeouts;
+        self.timeouts = (self.progress, if since == self.progress { count + 1 } else { 1 });
+        now.saturating_sub(self.progress) > STALE && self.timeouts.1 >= STALE_TIMEOUTS
     }
 
     /// Puts the next campaign off, unless a `fence` ended this one. Two proposers that depose each
@@ -156,7 +169,7 @@ impl Proposer {
         self.leader.rto.expired();
         let has_quorum = self.proposals.has_quorum();
         let learns = has_quorum || self.proposals.should_learn();
-        if learns && now.saturating_sub(self.candidate.progress) > STALE {
+        if learns && self.candidate.is_stale(now) {
             if self.proposals.phase1().source(self.frontier(), 0).is_none() {
                 self.proposals.abandon_checkpoint(); // no acceptor that answers knows its pieces decided
             }
