@@ -3,7 +3,6 @@
 mod etcd;
 mod load;
 mod nats;
-mod omnipaxos_node;
 mod ours;
 mod plot;
 mod redis_stream;
@@ -18,7 +17,6 @@ use run::Report;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// Operations of an etcd transaction, by its default `--max-txn-ops`; the others get as many to a pipeline.
 const BATCH_MAX: usize = 128;
@@ -68,17 +66,6 @@ enum Command {
         program: PathBuf,
         conf: PathBuf,
     },
-    /// Measures one value at a time through OmniPaxos, over TCP: compare with `paxos bench library`.
-    Omnipaxos {
-        /// Bytes of a value.
-        #[arg(long, default_value_t = 64)]
-        size: usize,
-        #[arg(long, default_value_t = 2.0)]
-        seconds: f64,
-    },
-    /// Runs a follower of that.
-    #[command(hide = true)]
-    OmnipaxosFollower { id: u64, port: u16 },
     /// Prints what `compare.sh` measured as a Markdown table, and draws it.
     Table {
         /// Lines of JSON.
@@ -150,15 +137,6 @@ async fn main_of(command: Command) -> Result<(), String> {
             let all = Arc::new(Load::new(load.shape()?, 1));
             let (producers, consumer) = ours::start(&program, &conf, &all)?;
             run::run(&all, load.seconds, producers, consumer).await?
-        }
-        Command::Omnipaxos { size, seconds } => {
-            let latency = omnipaxos_node::measure(size, Duration::from_secs_f64(seconds))?;
-            let us = |quantile| latency.value_at_quantile(quantile) as f64 / 1e3;
-            println!("{{\"omnipaxos_p50_us\":{:.1},\"omnipaxos_p99_us\":{:.1}}}", us(0.5), us(0.99));
-            return Ok(());
-        }
-        Command::OmnipaxosFollower { id, port } => {
-            return omnipaxos_node::follow(id, port).map_err(|error| error.to_string());
         }
         Command::Table { runs, plot } => return table::print(&runs, plot.as_deref()),
     };

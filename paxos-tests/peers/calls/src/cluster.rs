@@ -1,0 +1,261 @@
+//! Starts the processes of one system, and gives them work.
+
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use clap::ValueEnum;
+use member::{IDS, Job, Report, Request, Setup, Shape, Status};
+use serde::de::DeserializeOwned;
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::mpsc::{self, Receiver};
+use std::time::{Duration, Instant};
+use std::{env, thread};
+use tempfile::TempDir;
+
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum System {
+    Multicast,
+    Unicast,
+    Omnipaxos,
+    Openraft,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Storage {
+    Volatile,
+    Durable,
+}
+
+/// Where the calls are made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Place {
+    Leader,
+    Follower,
+}
+
+/// How the roles are spread over processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Layout {
+    Replicas,
+    StreamingNodes,
+    /// Three acceptors, three proposers, three learners and a client.
+    SeparateRoles,
+}
+
+/// What all clusters of a run share.
+#[derive(clap::Args, Debug)]
+pub struct Site {
+    /// Directory on a real disk for the logs; they are removed afterwards
+    #[arg(long, default_value = "/var/tmp")]
+    pub data: PathBuf,
+    /// The program `paxos`, for the separate roles that streaming is compared with
+    #[arg(long, env = "PAXOS_BIN")]
+    pub paxos: Option<PathBuf>,
+    /// A line for our configuration, such as 'mtu 9000'
+    #[arg(long, value_name = "LINE")]
+    set: Vec<String>,
+}
+
+pub struct Cluster {
+    pub system: System,
+    /// Those that apply commands.
+    members: Vec<Process>,
+    /// With separate roles: the client first, then the acceptors and proposers.
+    others: Vec<Process>,
+    /// Commands that all members must have applied.
+    count: u64,
+    directory: TempDir,
+}
+
+struct Process {
+    child: Child,
+    answers: Receiver<String>,
+}
+
+impl System {
+    pub fn is_ours(self) -> bool {
+        matches!(self, System::Multicast | System::Unicast)
+    }
+
+    pub fn name(self) -> &'static str {
+        match self {
+            System::Multicast => "ours, multicast",
+            System::Unicast => "ours, unicast",
+            System::Omnipaxos => "OmniPaxos",
+            System::Openraft => "openraft",
+        }
+    }
+
+    fn program(self) -> Result<PathBuf> {
+        let name = match self {
+            System::Multicast | System::Unicast => "member-ours",
+            System::Omnipaxos => "member-omnipaxos",
+            System::Openraft => "member-openraft",
+        };
+        Ok(env::current_exe()?.with_file_name(name))
+    }
+}
+
+impl Cluster {
+    pub fn start(site: &Site, system: System, storage: Storage, layout: Layout) -> Result<Cluster> {
+        // Fixed ports, because `run.sh` gives the run a network of its own.
+        static STARTS: AtomicU16 = AtomicU16::new(0);
+        let port = 20_000 + STARTS.fetch_add(1, Ordering::Relaxed) % 1000 * 10;
+        let directory = TempDir::with_prefix_in("paxos-calls-", &site.data)
+            .with_context(|| format!("cannot write to {}", site.data.display()))?;
+        let (path, conf) = (directory.path().to_owned(), directory.path().join("paxos.conf"));
+        fs::write(&conf, configuration(site, system, storage, port))?;
+        let member = |id: u16, job: Job| {
+            let setup =
+                Setup { id, job, directory: path.clone(), is_durable: storage == Storage::Durable, port };
+            Process::start(Command::new(system.program()?).arg(serde_json::to_string(&setup)?), &path)
+        };
+        let job = match layout {
+            Layout::Replicas => Job::Replica,
+            Layout::StreamingNodes => Job::StreamingNode,
+            Layout::SeparateRoles => Job::Learner,
+        };
+        let members = IDS.into_iter().map(|id| member(id, job)).collect::<Result<_>>()?;
+        let mut others = Vec::new();
+        if layout == Layout::SeparateRoles {
+            others.push(member(1, Job::Client)?);
+            let paxos =
+                site.paxos.as_ref().context("streaming needs the program `paxos`; name it with --paxos")?;
+            for (role, id) in IDS.into_iter().flat_map(|id| [("acceptor", id), ("proposer", id)]) {
+                others.push(Process::start(
+                    Command::new(paxos).args(["-q", role, &id.to_string()]).arg(&conf),
+                    &path,
+                )?);
+            }
+        }
+        Ok(Cluster { system, members, others, count: 0, directory })
+    }
+
+    /// Runs `work`, and adds what the processes said to its error.
+    pub fn explain<T>(&mut self, work: impl FnOnce(&mut Cluster) -> Result<T>) -> Result<T> {
+        work(self).map_err(|error| {
+            let said = fs::read_to_string(self.directory.path().join("stderr")).unwrap_or_default();
+            anyhow!("{}: {error:#}\n{said}", self.system.name())
+        })
+    }
+
+    /// Makes calls for a fifth of the time to warm up, and then measures.
+    pub fn call(&mut self, place: Place, shape: Shape) -> Result<Report> {
+        let leader = self.leader()?;
+        let caller = if place == Place::Leader { leader } else { (leader + 1) % self.members.len() };
+        let warm_up: Report =
+            self.members[caller].ask(Request::Call(Shape { time: shape.time / 5, ..shape }))?;
+        let report: Report = self.members[caller].ask(Request::Call(shape))?;
+        self.settle(warm_up.calls + report.calls)?;
+        ensure!(self.leader()? == leader, "the leader changed during a measurement");
+        Ok(report)
+    }
+
+    /// Values per second, until the last of the three learners has the last value.
+    pub fn stream(&mut self, size: usize, time: Duration) -> Result<f64> {
+        let mut rate = |time: Duration| {
+            let at = if self.others.is_empty() { self.leader()? } else { 0 };
+            let client = self.others.first_mut().unwrap_or(&mut self.members[at]);
+            let begun = Instant::now();
+            let count: u64 = client.ask(Request::Stream { size, time })?;
+            self.settle(count)?;
+            Ok(count as f64 / begun.elapsed().as_secs_f64())
+        };
+        rate(time / 2).and_then(|_| rate(time))
+    }
+
+    /// Returns the number of syncs that the previous delay has hit.
+    pub fn delay_leaders_syncs(&mut self, delay: Duration) -> Result<u64> {
+        let leader = self.leader()?;
+        self.members[leader].ask(Request::DelaySyncs(delay))
+    }
+
+    pub fn process_ids(&self) -> Vec<u32> {
+        self.members.iter().map(|member| member.child.id()).collect()
+    }
+
+    /// Waits for exactly one leader, and returns its index.
+    pub fn leader(&mut self) -> Result<usize> {
+        self.wait("one leader", |all| {
+            let mut leaders = (0..all.len()).filter(|at| all[*at].leads);
+            leaders.next().filter(|_| leaders.next().is_none())
+        })
+    }
+
+    /// Waits until all members have applied these further commands, to the same state. So no system
+    /// leaves work for the next one's turn.
+    fn settle(&mut self, more: u64) -> Result<()> {
+        self.count += more;
+        let count = self.count;
+        let is_final = |status: &Status, first: &Status| {
+            status.machine.count == count && status.machine == first.machine
+        };
+        self.wait(&format!("equal states after {count} commands"), |all| {
+            all.iter().all(|status| is_final(status, &all[0])).then_some(())
+        })
+    }
+
+    fn wait<T>(&mut self, what: &str, find: impl Fn(&[Status]) -> Option<T>) -> Result<T> {
+        let begun = Instant::now();
+        loop {
+            let all: Vec<Status> =
+                self.members.iter_mut().map(|member| member.ask(Request::Status)).collect::<Result<_>>()?;
+            match find(&all) {
+                Some(found) => return Ok(found),
+                None if begun.elapsed() > TIMEOUT => bail!("waited in vain for {what}: {all:?}"),
+                None => thread::sleep(Duration::from_millis(2)),
+            }
+        }
+    }
+}
+
+/// The settings of `paxos init`, without a key because the peers have none, and with a short log.
+fn configuration(site: &Site, system: System, storage: Storage, port: u16) -> String {
+    let listed = |first: u16| IDS.map(|id| format!("{id}=127.0.0.1:{}", first + id)).join(" ");
+    let groups = if system == System::Unicast {
+        format!(
+            "clients unicast\nlearners unicast\nacceptors unicast {}\nproposers unicast {}",
+            listed(port),
+            listed(port + 3)
+        )
+    } else {
+        let roles = ["clients", "proposers", "acceptors", "learners"].into_iter().zip(port..);
+        roles.map(|(role, port)| format!("{role} 239.0.0.1 {port}\n")).collect()
+    };
+    let data = if storage == Storage::Durable { "data data-%i" } else { "data none" };
+    let defaults = ["cluster calls", "heartbeat 100ms", "suspect 500ms", "keep 64MiB", data];
+    let is_set = |line: &str| site.set.iter().any(|set| set.split(' ').next() == line.split(' ').next());
+    let lines = defaults.into_iter().filter(|line| !is_set(line)).chain(site.set.iter().map(String::as_str));
+    lines.fold(groups, |text, line| format!("{text}\n{line}"))
+}
+
+impl Process {
+    fn start(command: &mut Command, directory: &Path) -> Result<Process> {
+        let stderr = File::options().create(true).append(true).open(directory.join("stderr"))?;
+        let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(stderr).spawn();
+        let mut child =
+            spawned.with_context(|| format!("cannot start {}", command.get_program().display()))?;
+        let stdout = BufReader::new(child.stdout.take().expect("it is piped"));
+        let (sender, answers) = mpsc::channel();
+        thread::spawn(move || stdout.lines().map_while(Result::ok).try_for_each(|line| sender.send(line)));
+        Ok(Process { child, answers })
+    }
+
+    fn ask<T: DeserializeOwned>(&mut self, request: Request) -> Result<T> {
+        let line = serde_json::to_string(&request)? + "\n";
+        self.child.stdin.as_mut().expect("it is piped").write_all(line.as_bytes())?;
+        let answer = self.answers.recv_timeout(TIMEOUT + Duration::from_secs(60));
+        Ok(serde_json::from_str(&answer.with_context(|| format!("no answer to {request:?}"))?)?)
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}

@@ -1,0 +1,167 @@
+//! Prints the figures as Markdown. Rows without a measurement are left out.
+
+use crate::cluster::{Place, Storage, System};
+use crate::samples::{Figure, Row, Samples, Series};
+use crate::{Options, SLOW_DISK_IN_FLIGHT, SLOW_SYNC};
+
+type CallFigure = fn(System, Row) -> Figure;
+
+#[derive(Clone, Copy)]
+enum Goal {
+    AtMost(f64),
+    AtLeast(f64),
+}
+
+/// The least ratio to the faster peer's rate, by calls in flight.
+const RATE_GOALS: [(usize, f64); 3] = [(16, 1.2), (256, 2.0), (4096, 4.0)];
+
+pub fn print(options: &Options, samples: &Samples) {
+    println!("Medians of {} rounds, with the least and the most.", options.rounds);
+    let figures: [(&str, CallFigure); 3] =
+        [("calls per second", Figure::Rate), ("p50, µs", Figure::P50), ("p99, µs", Figure::P99)];
+    for (title, figure) in figures {
+        let mut table = Table::new(title, options.systems.iter().map(|system| system.name().into()));
+        for row in options.storage.iter().flat_map(|storage| options.rows(*storage)) {
+            let Row { storage, size, place, in_flight } = row;
+            let label = format!("{}, {size} B, {in_flight} at the {}", name(storage), name(place));
+            table.row(&label, options.systems.iter().map(|system| text(samples.get(figure(*system, row)))));
+        }
+    }
+    baselines(&mut Comparison::new("other figures", options), samples);
+    goals(&mut Comparison::new("goal (misses in bold)", options), samples);
+}
+
+pub fn name(value: impl std::fmt::Debug) -> String {
+    format!("{value:?}").to_lowercase()
+}
+
+fn text(series: Option<Series>) -> Option<String> {
+    series.as_ref().map(Series::to_string)
+}
+
+fn baselines(table: &mut Comparison<'_>, samples: &Samples) {
+    table.row("two raw hops, µs", None, |_, size| samples.get(Figure::TwoHops { size }));
+    table.row("one sync with three writers, µs", None, |_, size| samples.get(Figure::OneSync { size }));
+    for storage in [Storage::Volatile, Storage::Durable] {
+        for (has_nodes, layout) in [(true, "nodes"), (false, "separate roles")] {
+            table.row(&format!("streaming, {}, {layout}, values/s", name(storage)), None, |system, size| {
+                samples.get(Figure::Streaming { system, storage, size, has_nodes })
+            });
+        }
+    }
+    for (is_slow, disk) in [(false, "normal"), (true, "slow")] {
+        table.row(
+            &format!("{SLOW_DISK_IN_FLIGHT} at a leader with a {disk} disk, calls/s"),
+            None,
+            |system, size| samples.get(Figure::DiskRate { system, size, is_slow }),
+        );
+    }
+}
+
+fn goals(table: &mut Comparison<'_>, samples: &Samples) {
+    let against_peers = |figure: CallFigure, better: fn(f64, f64) -> f64, system: System, row: Row| {
+        let peers = [System::Omnipaxos, System::Openraft].map(|peer| samples.get(figure(peer, row)));
+        let best = peers.into_iter().flatten().reduce(|one, other| one.combine(&other, better))?;
+        Some(samples.get(figure(system, row))?.over(&best))
+    };
+    for storage in [Storage::Volatile, Storage::Durable] {
+        for (quantile, figure) in [("p50", Figure::P50 as CallFigure), ("p99", Figure::P99)] {
+            let label = format!("{}, 1 at the leader: {quantile} / the faster peer's", name(storage));
+            table.row(&label, Some(Goal::AtMost(0.9)), |system, size| {
+                against_peers(
+                    figure,
+                    f64::min,
+                    system,
+                    Row { storage, size, place: Place::Leader, in_flight: 1 },
+                )
+            });
+        }
+        for place in [Place::Leader, Place::Follower] {
+            for (in_flight, least) in RATE_GOALS {
+                let label = format!(
+                    "{}, {in_flight} at the {}: rate / the faster peer's",
+                    name(storage),
+                    name(place)
+                );
+                table.row(&label, Some(Goal::AtLeast(least)), |system, size| {
+                    against_peers(Figure::Rate, f64::max, system, Row { storage, size, place, in_flight })
+                });
+            }
+        }
+        let label = format!("{}, streaming: nodes / separate roles", name(storage));
+        table.row(&label, Some(Goal::AtLeast(1.5)), |system, size| {
+            let rate = |has_nodes: bool| samples.get(Figure::Streaming { system, storage, size, has_nodes });
+            Some(rate(true)?.over(&rate(false)?))
+        });
+    }
+    table.row("one durable call: p50 / (two hops + one sync)", Some(Goal::AtMost(1.3)), |system, size| {
+        let (hops, sync) = (samples.get(Figure::TwoHops { size })?, samples.get(Figure::OneSync { size })?);
+        let row = Row { storage: Storage::Durable, size, place: Place::Leader, in_flight: 1 };
+        Some(samples.get(Figure::P50(system, row))?.over(&hops.combine(&sync, |hops, sync| hops + sync)))
+    });
+    let label = format!("the leader's syncs take {SLOW_SYNC:?}: rate / the normal rate");
+    table.row(&label, Some(Goal::AtLeast(0.8)), |system, size| {
+        let rate = |is_slow: bool| samples.get(Figure::DiskRate { system, size, is_slow });
+        Some(rate(true)?.over(&rate(false)?))
+    });
+    table.row("an idle node: MiB", Some(Goal::AtMost(32.0)), |system, _| {
+        samples.get(Figure::IdleMemory(system))
+    });
+    table.row("an idle node: % of a core", Some(Goal::AtMost(0.5)), |system, _| {
+        samples.get(Figure::IdleProcessor(system))
+    });
+}
+
+/// A table that prints its head with its first row.
+struct Table {
+    head: Option<String>,
+}
+
+impl Table {
+    fn new(title: &str, columns: impl Iterator<Item = String>) -> Table {
+        let columns: Vec<String> = columns.collect();
+        let rule = "--:|".repeat(columns.len());
+        Table { head: Some(format!("\n| {title} | {} |\n|---|{rule}\n", columns.join(" | "))) }
+    }
+
+    fn row(&mut self, label: &str, cells: impl Iterator<Item = Option<String>>) {
+        let cells: Vec<Option<String>> = cells.collect();
+        if cells.iter().any(Option::is_some) {
+            let cells: Vec<String> = cells.into_iter().map(Option::unwrap_or_default).collect();
+            println!("{}| {label} | {} |", self.head.take().unwrap_or_default(), cells.join(" | "));
+        }
+    }
+}
+
+/// A table with a column for each size and each of our transports.
+struct Comparison<'a> {
+    table: Table,
+    options: &'a Options,
+}
+
+impl<'a> Comparison<'a> {
+    fn new(title: &str, options: &'a Options) -> Comparison<'a> {
+        let columns =
+            Comparison::columns(options).map(|(system, size)| format!("{}, {size} B", name(system)));
+        Comparison { table: Table::new(title, columns), options }
+    }
+
+    fn columns(options: &Options) -> impl Iterator<Item = (System, usize)> {
+        options.ours().flat_map(|system| options.sizes.iter().map(move |size| (system, *size)))
+    }
+
+    fn row(&mut self, label: &str, goal: Option<Goal>, figure: impl Fn(System, usize) -> Option<Series>) {
+        let label = match goal {
+            Some(Goal::AtMost(most)) => format!("{label} ≤ {most}"),
+            Some(Goal::AtLeast(least)) => format!("{label} ≥ {least}"),
+            None => label.into(),
+        };
+        let cell = |series: Series| match goal {
+            Some(Goal::AtMost(most)) if series.median() > most => format!("**{series}**"),
+            Some(Goal::AtLeast(least)) if series.median() < least => format!("**{series}**"),
+            _ => series.to_string(),
+        };
+        let cells = Comparison::columns(self.options).map(|(system, size)| figure(system, size).map(cell));
+        self.table.row(&label, cells);
+    }
+}
