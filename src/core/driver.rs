@@ -29,7 +29,7 @@ use core::net::SocketAddr;
 use gate::Gate;
 use neighbours::Neighbours;
 use paths::Paths;
-use roster::{Roster, is_from, is_proposal};
+use roster::{Roster, is_from, is_proposal, is_shared};
 use wire::sealing::Sealer;
 use wire::{Keys, Packet, ProcessId, Refusal, Role};
 
@@ -83,6 +83,24 @@ pub struct Receipt<'a> {
     pub fault: Option<Refusal>,
 }
 
+/// A packet whose form and seal are right, in the clear.
+#[derive(Clone, Copy)]
+pub struct Authentic<'a> {
+    pub packet: Packet<'a>,
+    pub bytes: &'a [u8],
+}
+
+impl<'a> Authentic<'a> {
+    /// Reads bytes that were authentic before, or that never left this process.
+    ///
+    /// # Errors
+    /// Only for other bytes.
+    #[inline]
+    pub fn again(bytes: &'a [u8]) -> Result<Authentic<'a>, Refusal> {
+        Ok(Authentic { packet: Packet::parse_opened(bytes)?, bytes })
+    }
+}
+
 /// The state of a process's receive buffers.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ReceiveBuffers {
@@ -104,6 +122,7 @@ pub struct Transmit<'a> {
 }
 
 /// The packets of a turn that is durable.
+#[derive(Clone, Copy)]
 pub struct Outgoing<'a> {
     out: &'a Outbox,
     roster: &'a Roster,
@@ -168,8 +187,57 @@ impl Driver {
             return None;
         }
         let from = self.roster.origin(inlet.from, bytes);
-        let may_be_relayed = self.roster.is_unicast() && is_proposal(bytes);
-        let mut packet = self.gate.admit(now, Inlet { from, ..inlet }, bytes);
+        let is_proposal = is_proposal(bytes);
+        let packet = self.gate.admit(now, Inlet { from, ..inlet }, bytes);
+        Some(self.conclude(now, from, is_proposal, packet, role))
+    }
+
+    /// The half of step 2 that the roles of a node share: checks the form and the seal of a packet
+    /// that came to the socket of this group, or to the role's own.
+    ///
+    /// # Errors
+    /// The receipt for a packet that no role may see.
+    #[inline]
+    pub fn authenticate<'a>(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        group: Option<Role>,
+        bytes: &'a mut [u8],
+    ) -> Result<Authentic<'a>, Receipt<'a>> {
+        let may_come_twice = is_shared(bytes);
+        self.gate.authenticate(self.gate.socket_of(group), bytes).map_err(|refusal| Receipt {
+            from,
+            packet: Err(refusal),
+            fault: self.fault(now, from, may_come_twice, refusal),
+        })
+    }
+
+    /// The other half of step 2.
+    #[inline]
+    pub fn accept<'a, R: Process + ?Sized>(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        group: Option<Role>,
+        authentic: &Authentic<'a>,
+        role: &mut R,
+    ) -> Receipt<'a> {
+        let inlet = Inlet { from, socket: self.gate.socket_of(group) };
+        let packet = self.gate.accept(now, inlet, &authentic.packet).map(|()| authentic.packet);
+        self.conclude(now, from, is_shared(authentic.bytes), packet, role)
+    }
+
+    /// Hands the role a packet that has passed the gate, or judges its refusal.
+    #[inline(always)] // a call would copy the address and the parsed packet
+    fn conclude<'a, R: Process + ?Sized>(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        may_come_twice: bool,
+        mut packet: Result<Packet<'a>, Refusal>,
+        role: &mut R,
+    ) -> Receipt<'a> {
         if let (Some(neighbours), Ok(read)) = (&mut self.neighbours, &packet)
             && read.header.cluster.get() == self.out.layout().cluster
             && !neighbours.admit(now, from, read, self.out.log_id(), &self.roster)
@@ -187,16 +255,29 @@ impl Driver {
                 self.deliver(now, from, packet, role);
                 None
             }
-            // While a leader switches to or from its relays, proposals arrive both ways.
-            Err(Refusal::Replayed { .. }) if may_be_relayed && self.roster.knows(from) => None,
-            Err(Refusal::Foreign | Refusal::Unanswered { .. }) if self.is_foreign(now, from) => {
-                Some(Refusal::Foreign)
-            }
-            Err(Refusal::Foreign) => None,
-            Err(refusal) => Some(*refusal).filter(|refusal| !refusal.is_of_newcomer()),
+            Err(refusal) => self.fault(now, from, may_come_twice, *refusal),
         };
         self.ask(now);
-        Some(Receipt { from, packet, fault })
+        Receipt { from, packet, fault }
+    }
+
+    /// See [`Receipt::fault`].
+    #[cold]
+    fn fault(&self, now: Nanos, from: SocketAddr, may_come_twice: bool, refusal: Refusal) -> Option<Refusal> {
+        match refusal {
+            // While a leader switches to or from its relays, proposals arrive both ways. A node also
+            // gets a copy for each of its roles, until the sender knows that they share one.
+            Refusal::Replayed { .. }
+                if may_come_twice && self.roster.is_unicast() && self.roster.knows(from) =>
+            {
+                None
+            }
+            Refusal::Foreign | Refusal::Unanswered { .. } if self.is_foreign(now, from) => {
+                Some(Refusal::Foreign)
+            }
+            Refusal::Foreign => None,
+            refusal => Some(refusal).filter(|refusal| !refusal.is_of_newcomer()),
+        }
     }
 
     /// Step 3. `input` runs between the timers and the role's turn, and may hand the role values.
@@ -286,6 +367,10 @@ impl Driver {
         }
     }
 
+    pub fn me(&self) -> ProcessId {
+        self.me
+    }
+
     pub fn roster(&self) -> &Roster {
         &self.roster
     }
@@ -331,6 +416,11 @@ impl<'a> Outgoing<'a> {
     /// How many packets there are, not counting copies.
     pub fn packets(&self) -> usize {
         self.out.len()
+    }
+
+    /// What has sealed them.
+    pub fn sealer(&self) -> Option<&'a Sealer> {
+        self.out.sealer()
     }
 
     /// The packets in the order in which they must leave.

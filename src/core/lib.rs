@@ -14,6 +14,7 @@ extern crate alloc;
 pub mod driver;
 pub mod journal;
 pub mod limits;
+pub mod node;
 pub mod protocol;
 pub mod replica;
 

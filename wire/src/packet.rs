@@ -124,6 +124,16 @@ impl<'a> Packet<'a> {
         Packet::proven(header, body)
     }
 
+    /// Like [`Packet::parse_again`], also for a sealed packet that was opened in place.
+    ///
+    /// # Errors
+    /// As [`Packet::parse`], of other bytes.
+    pub fn parse_opened(bytes: &'a [u8]) -> Result<Packet<'a>, Refusal> {
+        let (header, body) = whole(bytes)?;
+        let trailer = if header.is_sealed() { crate::TRAILER_LEN } else { 0 };
+        Packet::proven(header, &body[..body.len().saturating_sub(trailer)])
+    }
+
     /// Checks a packet whose tag or proof was right. `body` ends with its tail.
     pub(crate) fn proven(header: &'a Header, body: &'a [u8]) -> Result<Packet<'a>, Refusal> {
         let kind = Kind::from_wire(header.kind).ok_or(Refusal::Kind(header.kind))?;

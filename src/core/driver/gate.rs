@@ -2,14 +2,14 @@
 
 use super::guard::{Guard, SOCKETS};
 use super::sources::Sources;
-use super::{DriverOptions, Inlet};
+use super::{Authentic, DriverOptions, Inlet};
 use crate::protocol::presence::Presence;
 use crate::protocol::{Nanos, Setup, listens_to};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use wire::sealing::Destination;
-use wire::{Packet, Refusal};
+use wire::{Packet, Refusal, Role};
 
 /// The checks that every packet passes before a role sees it.
 pub struct Gate {
@@ -61,14 +61,50 @@ impl Gate {
         }
         match &mut self.checks {
             Checks::Sealed(guard) => guard.open(now, from, (socket, &self.destinations[socket]), bytes),
-            Checks::Plain(presence, sources) => {
+            Checks::Plain(..) => {
                 let packet = Packet::parse(bytes)?;
-                // First, so that a recording takes nobody's address.
-                presence.hear(now, from, &packet)?;
-                sources.check(now, from, packet.sender, packet.header.cluster.get())?;
+                self.accept(now, inlet, &packet)?;
                 Ok(packet)
             }
         }
+    }
+
+    /// The half of [`Gate::admit`] that is the same for every role.
+    #[inline]
+    pub fn authenticate<'a>(&mut self, socket: usize, bytes: &'a mut [u8]) -> Result<Authentic<'a>, Refusal> {
+        if bytes.len() > self.packet_max {
+            return Err(Refusal::Long { length: bytes.len() });
+        }
+        let Checks::Sealed(guard) = &mut self.checks else {
+            return Ok(Authentic { packet: Packet::parse(bytes)?, bytes });
+        };
+        guard.authenticate((socket, &self.destinations[socket]), bytes)?;
+        Authentic::again(bytes)
+    }
+
+    /// The other half.
+    #[inline(always)] // as `admit`
+    pub fn accept(
+        &mut self,
+        now: Nanos,
+        Inlet { from, socket }: Inlet,
+        packet: &Packet<'_>,
+    ) -> Result<(), Refusal> {
+        match &mut self.checks {
+            Checks::Sealed(guard) => guard.accept(now, from, socket, packet),
+            Checks::Plain(presence, sources) => {
+                // First, so that a recording takes nobody's address.
+                presence.hear(now, from, packet)?;
+                sources.check(now, from, packet.sender, packet.header.cluster.get())
+            }
+        }
+    }
+
+    /// The index of the socket that gets the packets of this group, or the direct ones.
+    pub fn socket_of(&self, group: Option<Role>) -> usize {
+        let own = self.destinations.len() - 1;
+        let is_of = |group| self.destinations[..own].iter().position(|to| to[0] == Destination::group(group));
+        group.and_then(is_of).unwrap_or(own)
     }
 
     pub fn set_address(&mut self, address: SocketAddr) {

@@ -73,40 +73,84 @@ impl Guard {
         (socket, destinations): (usize, &[Destination]),
         bytes: &'a mut [u8],
     ) -> Result<Packet<'a>, Refusal> {
+        let packet = self.authenticate((socket, destinations), bytes)?;
+        self.accept(now, from, socket, &packet).map(|()| packet)
+    }
+
+    /// The first half of [`Guard::open`]: proves that a holder of a key made the packet.
+    ///
+    /// # Errors
+    /// As [`Guard::open`].
+    #[inline]
+    pub fn authenticate<'a>(
+        &mut self,
+        (socket, destinations): (usize, &[Destination]),
+        bytes: &'a mut [u8],
+    ) -> Result<Packet<'a>, Refusal> {
         let seal = Seal::of(bytes)?;
         if !destinations.contains(&seal.to) {
             return Err(Refusal::Misdirected { to: seal.to });
         }
         let Some(key) = self.keys.get(seal.key) else { return Err(Refusal::Sealed { key: seal.key }) };
-        let known = self.presence.find(seal.sender, seal.cluster);
-        if known.is_some_and(|at| !self.windows[at][socket].is_new(seal.sequence)) {
-            return Err(Refusal::Replayed { sequence: seal.sequence });
+        let known = self.unseen(socket, seal.sender, seal.cluster, seal.sequence)?;
+        if let Some((made_of, subkey)) = known.and_then(|at| self.subkeys[at].as_ref())
+            && *made_of == seal.key
+        {
+            return subkey.open(&seal, bytes);
         }
-        let cached =
-            known.and_then(|at| self.subkeys[at].as_ref()).filter(|(made_of, _)| *made_of == seal.key);
-        let mut derived = None;
-        let subkey = match cached {
-            Some((_, subkey)) => subkey,
-            None => derived.insert(Subkey::new(key, seal.cluster, seal.sender)),
-        };
+        let subkey = Subkey::new(key, seal.cluster, seal.sender);
         let packet = subkey.open(&seal, bytes)?;
-        if self.presence.is_exempt(&packet) {
-            return Ok(packet);
+        if let Some(at) = known {
+            self.subkeys[at] = Some((seal.key, subkey));
+        }
+        Ok(packet)
+    }
+
+    /// The second half: checks that an authentic packet is new, and that its sender runs.
+    ///
+    /// # Errors
+    /// As [`Guard::open`].
+    #[inline]
+    pub fn accept(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        socket: usize,
+        packet: &Packet<'_>,
+    ) -> Result<(), Refusal> {
+        let (sender, cluster, sequence) =
+            (packet.sender, packet.header.cluster.get(), packet.header.sequence());
+        let known = self.unseen(socket, sender, cluster, sequence)?;
+        if self.presence.is_exempt(packet) {
+            return Ok(());
         }
         let at = known.unwrap_or_else(|| {
-            let at = self.presence.enter(seal.sender, seal.cluster);
+            let at = self.presence.enter(sender, cluster);
+            self.subkeys[at] = None;
             self.windows[at].iter_mut().for_each(ReplayWindow::clear);
             at
         });
-        if let Some(subkey) = derived {
-            self.subkeys[at] = Some((seal.key, subkey));
-        }
-        let checked = self.presence.check(now, at, from, &packet);
+        let checked = self.presence.check(now, at, from, packet);
         // What came too early to be believed may say so once.
         if matches!(checked, Ok(()) | Err(Refusal::Unanswered { questions: 0 })) {
-            self.windows[at][socket].mark(seal.sequence);
+            self.windows[at][socket].mark(sequence);
         }
-        checked.map(|()| packet)
+        checked
+    }
+
+    /// Refuses a packet that this socket has seen. Otherwise returns its sender's place, if it has one.
+    #[inline]
+    fn unseen(
+        &self,
+        socket: usize,
+        sender: ProcessId,
+        cluster: u32,
+        sequence: u64,
+    ) -> Result<Option<usize>, Refusal> {
+        match self.presence.find(sender, cluster) {
+            Some(at) if !self.windows[at][socket].is_new(sequence) => Err(Refusal::Replayed { sequence }),
+            known => Ok(known),
+        }
     }
 }
 

@@ -3,12 +3,15 @@
 //! A multicast group has one address. In a unicast group each listener gets a copy of its own: the
 //! members that the configuration lists, and all others that were heard lately. So a learner only has to
 //! find the proposers and acceptors, and says to them that it is there.
+//!
+//! The roles of a [node](crate::node) share one copy of each proposal and vote.
 
 mod silence;
 
 use super::relay::{Forwarding, RelayTree};
 use super::{ADDRESSES_MAX, Directory, ListedMember, Transmit};
 use crate::limits::ROSTER_MAX;
+use crate::node::{are_siblings, is_hosted, sharing_role};
 use crate::protocol::{Nanos, Outbox, To, listens_to};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -28,7 +31,11 @@ pub struct Roster {
     listeners: [Vec<SocketAddr>; 4],
     /// By role: how many of these are heard. The silent members follow them.
     present: [usize; 4],
+    /// By role: how many of these get proposals and votes through a sibling. They come first.
+    sharers: [usize; 4],
     trickles: [Trickle; 4],
+    /// This role belongs to a node, which delivers to its siblings without the network.
+    is_hosted: bool,
     is_named: bool,
     listed: Vec<ListedMember>,
     /// Ascending by role and id.
@@ -64,7 +71,9 @@ impl Roster {
             multicast: directory.multicast,
             listeners: [0; 4].map(|_| Vec::with_capacity(most)),
             present: [0; 4],
+            sharers: [0; 4],
             trickles: Default::default(),
+            is_hosted: false,
             is_named: directory.is_named,
             listed,
             heard: Vec::with_capacity(if is_unicast { ROSTER_MAX } else { 0 }),
@@ -77,6 +86,15 @@ impl Roster {
         };
         roster.list();
         roster
+    }
+
+    /// See [`crate::node`].
+    pub fn join_node(&mut self) {
+        self.is_hosted = true;
+    }
+
+    pub fn is_multicast(&self, group: Role) -> bool {
+        self.multicast[group as usize - 1].is_some()
     }
 
     /// Whether any group is a unicast group.
@@ -209,6 +227,12 @@ impl Roster {
     /// the listeners get proposals from here.
     pub fn recipients(&self, to: To, bytes: &[u8], copies: usize) -> (Option<SocketAddr>, &[SocketAddr]) {
         let (first, others) = self.listeners(to);
+        let others = match to {
+            To::Group(group) if !others.is_empty() && shared_group(bytes) == Some(group) => {
+                &others[self.sharers[group as usize - 1]..]
+            }
+            _ => others,
+        };
         let is_spread = to == To::Group(Role::Acceptor) && self.relays.is_some() && is_proposal(bytes);
         (first, if is_spread { &others[..others.len().min(copies)] } else { others })
     }
@@ -272,7 +296,9 @@ impl Roster {
                     }
                     return;
                 }
-                let moved = known.address != address;
+                // A restart may also have changed whether it belongs to a node.
+                let moved = known.address != address
+                    || known.sender != sender && (is_hosted(known.sender) || is_hosted(sender));
                 *known = RosterEntry { sender, address, at: now, probes: Probes::default() };
                 if moved {
                     self.list();
@@ -356,9 +382,23 @@ impl Roster {
             if self.multicast[group as usize - 1].is_some() {
                 continue;
             }
-            for role in ORDER.into_iter().filter(|role| listens(*role, group)) {
-                let present = self.heard.iter().filter(|known| known.sender.role == role);
-                listeners.extend(present.map(|known| known.address));
+            let is_remote = |known: &&RosterEntry| !(self.is_hosted && are_siblings(self.me, known.sender));
+            let shares = |known: &RosterEntry| {
+                let sharing = sharing_role(group).filter(|role| *role != known.sender.role);
+                let sibling = sharing.and_then(|role| place(&self.heard, role, known.sender.id).ok());
+                sibling.map(|at| &self.heard[at]).is_some_and(|sibling| {
+                    are_siblings(sibling.sender, known.sender) && sibling.address.ip() == known.address.ip()
+                })
+            };
+            for is_sharer in [true, false] {
+                self.sharers[group as usize - 1] = listeners.len();
+                for role in ORDER.into_iter().filter(|role| listens(*role, group)) {
+                    let present =
+                        self.heard.iter().filter(|known| known.sender.role == role).filter(is_remote);
+                    listeners.extend(
+                        present.filter(|known| shares(known) == is_sharer).map(|known| known.address),
+                    );
+                }
             }
             self.present[group as usize - 1] = listeners.len();
             for role in ORDER.into_iter().filter(|role| listens(*role, group)) {
@@ -370,7 +410,8 @@ impl Roster {
             }
         }
         if let Some(relays) = &mut self.relays {
-            let all = &self.listeners[Role::Acceptor as usize - 1];
+            let at = Role::Acceptor as usize - 1;
+            let all = &self.listeners[at][self.sharers[at]..];
             let is_heard = |address: &&SocketAddr| self.heard.iter().any(|known| known.address == **address);
             // Who they are does not matter here.
             let heard = all.iter().filter(is_heard).map(|address| Listener::new(self.me, *address));
@@ -407,7 +448,20 @@ pub fn is_proposal(bytes: &[u8]) -> bool {
     PROPOSALS.iter().any(|kind| bytes.get(KIND_AT) == Some(&(*kind as u8)))
 }
 
-/// The kinds of these packets.
+/// The group of a run of proposals or votes. The roles of a node share one copy of these.
+#[inline]
+pub fn shared_group(bytes: &[u8]) -> Option<Role> {
+    let is_vote = bytes.get(KIND_AT) == Some(&(Kind::Phase2b as u8));
+    if is_vote { Some(Role::Learner) } else { is_proposal(bytes).then_some(Role::Acceptor) }
+}
+
+/// Whether a run of packets begins with a proposal or a vote.
+#[inline]
+pub fn is_shared(bytes: &[u8]) -> bool {
+    shared_group(bytes).is_some()
+}
+
+/// The kinds of proposals.
 pub const PROPOSALS: &[Kind] = &[Kind::Phase2a, Kind::Watermark];
 
 /// Where the header of a packet has its kind, which is readable in encrypted packets, too.

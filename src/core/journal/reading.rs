@@ -125,4 +125,9 @@ impl<M: Medium> Journal<M> {
         }
         old
     }
+
+    /// What [`Journal::read`] returned last.
+    pub fn last_read(&self) -> &OldBatches {
+        &self.old
+    }
 }

@@ -1,0 +1,162 @@
+//! One role of a node, with its driver and the packets that wait for it.
+
+use super::Environment;
+use super::inbox::Inbox;
+use crate::driver::{Authentic, Driver, ReceiveBuffers};
+use crate::limits::TURN_PACKETS;
+use crate::protocol::acceptor::Acceptor;
+use crate::protocol::client::Client;
+use crate::protocol::learner::Learner;
+use crate::protocol::proposer::Proposer;
+use crate::protocol::safety::value_list::ValueCursor;
+use crate::protocol::{Nanos, Process};
+use alloc::boxed::Box;
+use core::net::SocketAddr;
+use wire::Role;
+
+/// A role that a node runs.
+pub enum HostedRole {
+    Client(Box<Client>),
+    Proposer(Box<Proposer>),
+    Acceptor(Box<Acceptor>),
+    /// It delivers a list of values. `None`: the application has taken it out.
+    Learner(Option<Box<Learner>>),
+}
+
+impl HostedRole {
+    pub fn process(&self) -> Option<&dyn Process> {
+        Some(match self {
+            HostedRole::Client(role) => &**role,
+            HostedRole::Proposer(role) => &**role,
+            HostedRole::Acceptor(role) => &**role,
+            HostedRole::Learner(role) => &**role.as_ref()?,
+        })
+    }
+
+    pub fn process_mut(&mut self) -> Option<&mut dyn Process> {
+        Some(match self {
+            HostedRole::Client(role) => &mut **role,
+            HostedRole::Proposer(role) => &mut **role,
+            HostedRole::Acceptor(role) => &mut **role,
+            HostedRole::Learner(role) => &mut **role.as_mut()?,
+        })
+    }
+}
+
+pub struct Seat {
+    pub role: HostedRole,
+    pub driver: Driver,
+    pub address: SocketAddr,
+    pub awaits_disk: bool,
+    pub wants_turn: bool,
+    inbox: Inbox,
+    /// Packets since the last turn. Windows and frames have room for [`TURN_PACKETS`].
+    taken: u64,
+    buffers: ReceiveBuffers,
+    /// What the role has not been told, because it may be busy.
+    has_new_buffers: bool,
+    has_new_address: bool,
+}
+
+impl Seat {
+    pub fn start(
+        now: Nanos,
+        mut role: HostedRole,
+        mut driver: Driver,
+        address: SocketAddr,
+        buffers: ReceiveBuffers,
+    ) -> Seat {
+        driver.start(now, buffers, role.process_mut().expect("a new role is here"));
+        Seat {
+            role,
+            driver,
+            address,
+            awaits_disk: false,
+            wants_turn: true,
+            inbox: Inbox::new(buffers.space),
+            taken: 0,
+            buffers,
+            has_new_buffers: false,
+            has_new_address: false,
+        }
+    }
+
+    pub fn name(&self) -> Role {
+        self.driver.me().role
+    }
+
+    /// The next packet would overwrite a learner's values.
+    #[inline]
+    pub fn is_busy(&self) -> bool {
+        let has_values = |learner: &Learner| learner.values().0.has_next(&ValueCursor::default());
+        self.awaits_disk
+            || matches!(&self.role, HostedRole::Learner(learner) if learner.as_deref().is_none_or(has_values))
+    }
+
+    pub fn deadline(&self) -> Option<Nanos> {
+        if self.is_busy() || self.driver.out.stopping().is_some() {
+            return None;
+        }
+        if self.wants_turn { Some(0) } else { self.driver.deadline() }
+    }
+
+    pub fn is_due(&self, now: Nanos) -> bool {
+        self.deadline().is_some_and(|deadline| deadline <= now)
+    }
+
+    /// Hands the role a packet now, or else in a later turn.
+    #[inline]
+    pub fn offer<M>(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        group: Option<Role>,
+        authentic: &Authentic<'_>,
+        env: &mut impl Environment<M>,
+    ) {
+        self.wants_turn = true;
+        let (name, is_ready) =
+            (self.name(), !self.is_busy() && self.inbox.is_empty() && self.taken < TURN_PACKETS);
+        if let Some(process) = self.role.process_mut().filter(|_| is_ready) {
+            self.taken += 1;
+            let receipt = self.driver.accept(now, from, group, authentic, process);
+            return env.received(name, group, authentic.bytes.len(), &receipt);
+        }
+        let drops = self.inbox.drops;
+        self.inbox.push(from, group, authentic.bytes);
+        self.has_new_buffers |= drops != self.inbox.drops;
+    }
+
+    /// Steps 2 and 3 of a turn.
+    pub fn act<M>(&mut self, now: Nanos, env: &mut impl Environment<M>) {
+        let (name, process) = (self.name(), self.role.process_mut().expect("a busy role takes no turn"));
+        if core::mem::take(&mut self.has_new_address) {
+            self.driver.set_address(self.address, process);
+        }
+        if core::mem::take(&mut self.has_new_buffers) {
+            let drops = self.buffers.drops.wrapping_add(self.inbox.drops);
+            self.driver.set_buffers(ReceiveBuffers { drops, ..self.buffers }, process);
+        }
+        for _ in core::mem::take(&mut self.taken)..TURN_PACKETS {
+            let Some((arrival, bytes)) = self.inbox.pop() else { break };
+            let authentic = Authentic::again(bytes).expect("it was authentic before");
+            let receipt = self.driver.accept(now, arrival.from, arrival.group, &authentic, process);
+            env.received(name, arrival.group, bytes.len(), &receipt);
+        }
+        self.wants_turn = !self.inbox.is_empty();
+        self.driver.act(now, process, |_| ());
+        env.acted(name, process, &mut self.driver.out);
+    }
+
+    pub fn set_buffers(&mut self, buffers: ReceiveBuffers) {
+        (self.buffers, self.has_new_buffers, self.wants_turn) = (buffers, true, true);
+    }
+
+    pub fn set_address(&mut self, address: SocketAddr) {
+        (self.address, self.has_new_address, self.wants_turn) = (address, true, true);
+    }
+
+    pub fn inbox_drops(&self) -> u32 {
+        self.inbox.drops
+    }
+}
