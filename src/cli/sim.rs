@@ -50,6 +50,9 @@ pub struct SimArgs {
     /// Run life cycles of a replicated service: snapshots, migrations, recoveries, backups
     #[arg(long, conflicts_with_all = ["script", "trace", "minutes"])]
     service: bool,
+    /// Run clusters of nodes: pending writes, slow applications, and crashes of whole nodes
+    #[arg(long, conflicts_with_all = ["script", "trace", "minutes", "service"])]
+    nodes: bool,
 }
 
 /// A sweep ends after this many failed seeds.
@@ -63,7 +66,7 @@ const LAST_LINES: usize = 40;
 
 pub fn run(args: &SimArgs, quiet: bool) -> Result<ExitCode, String> {
     heap::keep_freed_blocks();
-    if args.service {
+    if args.service || args.nodes {
         return Ok(service::run(args, quiet));
     }
     let script = args.script.as_deref().map(parse).transpose()?;

@@ -198,6 +198,7 @@ impl Driver {
     /// # Errors
     /// The receipt for a packet that no role may see.
     #[inline]
+    #[allow(clippy::result_large_err)] // as large as a packet, and the packet path must not allocate
     pub fn authenticate<'a>(
         &mut self,
         now: Nanos,

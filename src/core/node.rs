@@ -52,12 +52,12 @@ pub struct Node<M> {
 
 /// What a node needs from the system that it runs on.
 pub trait Environment<M> {
-    /// A role has seen or refused a packet of this length. `group`: the group that it was sent to.
-    fn received(&mut self, role: Role, group: Option<Role>, length: usize, receipt: &Receipt<'_>);
+    /// A role has seen or refused a packet. `group`: the group that it was sent to.
+    fn received(&mut self, role: Role, group: Option<Role>, receipt: &Receipt<'_>);
     /// A role has acted. The environment takes the notices, and may add packets.
     fn acted(&mut self, role: Role, process: &dyn Process, out: &mut Outbox);
     /// Sends these packets from the role's address.
-    fn send<'a>(&mut self, role: Role, transmits: &mut dyn Iterator<Item = Transmit<'a>>);
+    fn send<'a>(&mut self, role: Role, transmits: impl Iterator<Item = Transmit<'a>>);
     /// Packets went to the sibling at this address, and never left the process.
     fn passed(&mut self, role: Role, to: SocketAddr, transmit: &Transmit<'_>);
     /// Runs the job elsewhere, and then hands it to [`Node::job_done`].
@@ -138,7 +138,7 @@ impl<M: Medium> Node<M> {
             return None;
         }
         let driver = &mut self.seats[index(owner)].as_mut()?.driver;
-        let (from, length) = (driver.roster().origin(from, bytes), bytes.len());
+        let from = driver.roster().origin(from, bytes);
         let audience = routing::audience(driver.roster(), owner, group, bytes);
         match driver.authenticate(now, from, group, bytes) {
             Ok(authentic) => {
@@ -148,15 +148,16 @@ impl<M: Medium> Node<M> {
                 Some((from, None))
             }
             Err(receipt) => {
-                env.received(owner, group, length, &receipt);
+                env.received(owner, group, &receipt);
                 Some((from, receipt.packet.err()))
             }
         }
     }
 
-    /// Takes the turns that are due, and those that they cause. [`Node::deadline`] tells if more are.
-    pub fn run(&mut self, now: Nanos, env: &mut impl Environment<M>) {
-        for _ in 0..ROUNDS {
+    /// Takes the turns that are due, and those that they cause. Returns whether there were any.
+    /// [`Node::deadline`] tells if more are due.
+    pub fn run(&mut self, now: Nanos, env: &mut impl Environment<M>) -> bool {
+        for round in 0..ROUNDS {
             let mut is_quiet = true;
             for role in TURN_ORDER {
                 if let Some(mut seat) = self.seats[index(role)].take_if(|seat| seat.is_due(now)) {
@@ -166,9 +167,10 @@ impl<M: Medium> Node<M> {
                 }
             }
             if is_quiet {
-                return;
+                return round > 0;
             }
         }
+        true
     }
 
     /// The acceptor goes on after a job that [`Environment::start_job`] took.
@@ -280,7 +282,7 @@ impl<M> Node<M> {
 
     /// Whether the role can take no turn now.
     pub fn is_busy(&self, role: Role) -> bool {
-        self.seat(role).is_none_or(|seat| seat.is_busy())
+        self.seat(role).is_none_or(|seat| seat.is_busy() || seat.driver.out.stopping().is_some())
     }
 
     /// The state of the receive buffers, which all roles share.

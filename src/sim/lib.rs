@@ -27,6 +27,7 @@ pub mod failure;
 mod levels;
 pub mod network;
 pub mod node;
+pub mod nodes;
 pub mod packets;
 mod perform;
 pub mod queue;

@@ -38,7 +38,7 @@ pub struct Ended {
 }
 
 /// What a run amounted to.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub struct Counts {
     /// Packets that arrived, turns, and timers that fired.
     pub events: u64,
@@ -50,6 +50,18 @@ pub struct Counts {
     pub overflowed: u64,
     /// Damaged packets, by why they were refused.
     pub refused: [u64; Refusal::COUNT],
+}
+
+impl Default for Counts {
+    fn default() -> Counts {
+        Counts {
+            events: 0,
+            sent: [0; Kind::ALL.len() + 1],
+            campaigns: 0,
+            overflowed: 0,
+            refused: [0; Refusal::COUNT],
+        }
+    }
 }
 
 /// What holds for those who start from now on.

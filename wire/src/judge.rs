@@ -243,7 +243,7 @@ impl Judge {
             // Observers have no part in the cluster.
             Body::Probe(..) | Body::Tally(..) => {}
             // Neither have addresses.
-            Body::Roster(..) | Body::Relay(..) | Body::Successor(..) => {}
+            Body::Roster(..) | Body::Relay(..) | Body::Successor(..) | Body::Invite(..) => {}
             Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => {}
             Body::ClockReading(_) | Body::ReplicaReport(..) => {}
         }

@@ -6,6 +6,7 @@ mod catch_up;
 mod checkpoint;
 mod heartbeat;
 mod hello;
+mod invite;
 mod nack;
 mod phase1;
 mod phase2;
@@ -29,6 +30,7 @@ pub use catch_up::{CatchUp, Fetch};
 pub use checkpoint::Checkpoint;
 pub use heartbeat::Heartbeat;
 pub use hello::Hello;
+pub use invite::Invite;
 pub use nack::Nack;
 pub use phase1::{Life, Phase1a, Phase1b, RUNS_MAX, Run};
 pub use phase2::{Phase2a, Phase2b};
@@ -212,6 +214,8 @@ kinds! {
     ClockReading = 30,
     /// A replica reports on itself.
     ReplicaReport = 31 (problem: &'a [u8]),
+    /// Nodes shall join the cluster that will continue theirs.
+    Invite = 32 (conf: &'a [u8]),
 }
 
 /// What a kind's declaration says beside its fields.

@@ -23,7 +23,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
     match packet.body {
         Body::Phase2a(_, batch) | Body::Repair(_, batch) => batch.level(),
         Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => CONTROLS,
-        Body::ClockReading(_) | Body::ReplicaReport(..) => CONTROLS,
+        Body::ClockReading(_) | Body::ReplicaReport(..) | Body::Invite(..) => CONTROLS,
         _ => BASE,
     }
 }

@@ -1,8 +1,8 @@
-//! `paxos sim --service`: life cycles of a replicated service.
+//! `paxos sim --service` and `--nodes`: life cycles of a replicated service, and of a cluster of nodes.
 
 use super::{FAILURES_MAX, SimArgs, lock, print_line};
-use crate::sim::Story;
 use crate::sim::service::{self, Tally};
+use crate::sim::{Story, nodes};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::thread;
@@ -28,7 +28,7 @@ pub fn run(args: &SimArgs, quiet: bool) -> ExitCode {
         for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
                 while let Some(seed) = next_seed() {
-                    run_seed(seed, args.seed.is_some() && !quiet, &results);
+                    run_seed(seed, args.nodes, args.seed.is_some() && !quiet, &results);
                 }
             });
         }
@@ -41,9 +41,13 @@ pub fn run(args: &SimArgs, quiet: bool) -> ExitCode {
     if *failures == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn run_seed(seed: u64, is_aloud: bool, results: &Mutex<Results>) {
-    let result =
-        service::run(seed, if is_aloud { Story::Aloud(Box::new(print_line)) } else { Story::Untold });
+fn run_seed(seed: u64, has_nodes: bool, is_aloud: bool, results: &Mutex<Results>) {
+    let story = if is_aloud { Story::Aloud(Box::new(print_line)) } else { Story::Untold };
+    let (flag, result) = if has_nodes {
+        ("--nodes", nodes::run(seed, story))
+    } else {
+        ("--service", service::run(seed, story))
+    };
     let mut results = lock(results);
     match result {
         Ok(tally) => {
@@ -51,7 +55,7 @@ fn run_seed(seed: u64, is_aloud: bool, results: &Mutex<Results>) {
         }
         Err(failure) => {
             results.failures += 1;
-            print_line(&format!("seed {seed}: {failure}\n  paxos sim --service --seed {seed}"));
+            print_line(&format!("seed {seed}: {failure}\n  paxos sim {flag} --seed {seed}"));
         }
     }
 }

@@ -63,7 +63,7 @@ impl<M> Node<M> {
         }
         let is_remote =
             |transmit: &Transmit<'_>| !matches!(transmit.to, To::Peer(to) if self.role_at(to).is_some());
-        env.send(sender, &mut outgoing.transmits().filter(is_remote));
+        env.send(sender, outgoing.transmits().filter(is_remote));
         for transmit in outgoing.transmits() {
             let (audience, has_left) = match transmit.to {
                 To::Group(group) => (Audience::of_group(group), transmit.addresses().next().is_some()),

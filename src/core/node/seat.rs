@@ -120,7 +120,7 @@ impl Seat {
         if let Some(process) = self.role.process_mut().filter(|_| is_ready) {
             self.taken += 1;
             let receipt = self.driver.accept(now, from, group, authentic, process);
-            return env.received(name, group, authentic.bytes.len(), &receipt);
+            return env.received(name, group, &receipt);
         }
         let drops = self.inbox.drops;
         self.inbox.push(from, group, authentic.bytes);
@@ -141,7 +141,7 @@ impl Seat {
             let Some((arrival, bytes)) = self.inbox.pop() else { break };
             let authentic = Authentic::again(bytes).expect("it was authentic before");
             let receipt = self.driver.accept(now, arrival.from, arrival.group, &authentic, process);
-            env.received(name, arrival.group, bytes.len(), &receipt);
+            env.received(name, arrival.group, &receipt);
         }
         self.wants_turn = !self.inbox.is_empty();
         self.driver.act(now, process, |_| ());

@@ -88,6 +88,8 @@ pub struct Proposer {
     leader: Leader,
     levels: PeerLevels,
     pressures: Pressures,
+    /// The cluster exists to continue another one, so no client may be the first to use its log.
+    pub continues: bool,
     /// The end of a former log that has moved to another cluster.
     moved: Option<Sessions>,
     /// Whether this proposer last told the others that it knows all that is decided, and when.
@@ -119,6 +121,7 @@ impl Proposer {
             leader: Leader::new(&setup, &acceptors),
             levels: PeerLevels::default(),
             pressures: Pressures::default(),
+            continues: false,
             moved: None,
             told_ready: (true, 0),
             space: 0,
@@ -136,6 +139,21 @@ impl Proposer {
     /// Every instance below is decided, as far as this process knows.
     pub fn decided_until(&self) -> u64 {
         self.proposals.decided_until()
+    }
+
+    /// Whether clients must wait until `paxos migrate` has moved an order into this log.
+    pub fn awaits_migration(&self) -> bool {
+        let sessions = self.proposals.sessions();
+        sessions.phase == LogPhase::Reserved || self.continues && sessions.lineage.is_empty()
+    }
+
+    /// If the log has ended: the configuration of the cluster in which the order goes on.
+    pub fn ended_with(&self) -> Option<&str> {
+        if let LogPhase::Ended { successor } = &self.proposals.sessions().phase {
+            Some(successor)
+        } else {
+            None
+        }
     }
 
     /// The highest ballot that this proposer has heard of.
@@ -185,7 +203,10 @@ impl Proposer {
             PacketAdmission::Restart => {
                 let proposals = self.proposals.in_another_log(&self.setup);
                 let (space, drops, moved) = (self.space, self.drops, self.take_moved_log(out));
-                *self = Proposer::with(self.log.clone(), proposals, self.setup.clone());
+                *self = Proposer {
+                    continues: self.continues,
+                    ..Proposer::with(self.log.clone(), proposals, self.setup.clone())
+                };
                 (self.fitness.progress, self.candidate.starts_at, self.moved) = (now, now, moved);
                 self.election.start(now);
                 self.receive_space(space, drops);
@@ -503,8 +524,8 @@ impl Process for Proposer {
         status.mark(state::UNFIT, self.fitness.unfit);
         status.mark(state::MOVED, matches!(proposals.sessions().phase, LogPhase::Ended { .. }));
         // Watchers of level 1 refuse a status with this bit.
-        let is_reserved = proposals.sessions().phase == LogPhase::Reserved;
-        status.mark(state::RESERVED, is_reserved && proposals.sessions().level > wire::level::BASE);
+        let may_tell = self.continues || proposals.sessions().level > wire::level::BASE;
+        status.mark(state::RESERVED, self.awaits_migration() && may_tell);
         proposals.digest().tell(status);
         status.known_until = proposals.window().known().max(proposals.decided_until()).into();
         if leads {

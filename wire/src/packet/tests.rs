@@ -139,6 +139,7 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             &[b"disk full"],
         ),
         encoded(acceptor, 0, &Hello::greeting(2), &[]),
+        encoded(learner, 0, &Invite { successor: 7.into() }, &[b"continues yes"]),
         encoded(
             observer,
             0,

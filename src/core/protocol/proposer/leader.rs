@@ -12,7 +12,6 @@ use super::super::outbox::{Outbox, To};
 use super::super::rto::Rto;
 use super::super::safety::ballots::Stage;
 use super::super::safety::quorum::Acceptors;
-use super::super::safety::succession::LogPhase;
 use super::super::safety::window::VoteNews;
 use super::super::submit_queue::{AckLimits, SubmitQueue};
 use super::controls::ControlQueue;
@@ -141,7 +140,7 @@ impl Proposer {
         if self.setup.layout.is_sealed() && packet.header.log.get() == 0 {
             return self.announce(now, To::Peer(from), flags::LEADING, out);
         }
-        if !migrates && self.proposals.sessions().phase == LogPhase::Reserved {
+        if !migrates && self.awaits_migration() {
             return; // the client asks again, and then the log may have begun
         }
         let Some(entry) = body.entry(client, piece) else {

@@ -69,6 +69,7 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "A2 clock",
         "L1 replica",
         "A2 hello",
+        "L1 invite",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();

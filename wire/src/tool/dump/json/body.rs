@@ -74,7 +74,7 @@ pub fn tell(object: &mut Object, packet: &Packet) {
                 object.quoted("at", one.at());
             });
         }
-        Body::Successor(_, conf) => {
+        Body::Successor(_, conf) | Body::Invite(_, conf) => {
             fields(object, declared, bytes, &[]);
             object.text("conf", str::from_utf8(conf).unwrap_or_default());
         }
