@@ -16,6 +16,7 @@ mod log_reader;
 mod logger;
 mod manual;
 mod migrate;
+mod node;
 mod proposer;
 mod ready;
 mod recover;
@@ -58,6 +59,8 @@ pub struct CommandLine {
 #[derive(Subcommand, Debug)]
 #[allow(clippy::large_enum_variant)] // There is only one value of it.
 enum PaxosCommand {
+    /// Run a node: an acceptor and a proposer in one process
+    Node(node::NodeArgs),
     /// Run an acceptor, which votes and remembers; a majority of them must run
     Acceptor(acceptor::AcceptorArgs),
     /// Run a proposer, which leads or stands by to lead; at least one must run
@@ -185,6 +188,7 @@ fn log_level(cli: &CommandLine) -> LevelFilter {
 
 fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
     match &cli.command {
+        PaxosCommand::Node(args) => node::run(args),
         PaxosCommand::Acceptor(args) => acceptor::run(args),
         PaxosCommand::Proposer(args) => proposer::run(args),
         PaxosCommand::Learner(args) => learner::run(args),

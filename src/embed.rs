@@ -25,7 +25,10 @@ mod client;
 mod config;
 mod directory;
 mod error;
+mod fork;
+mod hub;
 mod learner;
+mod node;
 mod replica;
 #[cfg(feature = "cli")]
 #[doc(hidden)]
@@ -37,6 +40,7 @@ pub use client::{Client, Ticket};
 pub use config::{Config, ConfigBuilder};
 pub use error::{CallError, Error, Failure, FailureKind};
 pub use learner::{Learner, Value};
+pub use node::Node;
 pub use replica::{
     Agreement, ParseRequestIdError, PendingCall, Replica, ReplicaStatus, RequestId, Snapshot, StateMachine,
     Timers, request_id,

@@ -15,8 +15,8 @@ pub mod testing;
 
 pub use embed::{
     Agreement, CallError, Client, Config, ConfigBuilder, Error, Failure, FailureKind, Learner, NoPosition,
-    ParseRequestIdError, PendingCall, Position, Replica, ReplicaStatus, RequestId, Snapshot, StateMachine,
-    Ticket, Timers, Value, request_id,
+    Node, ParseRequestIdError, PendingCall, Position, Replica, ReplicaStatus, RequestId, Snapshot,
+    StateMachine, Ticket, Timers, Value, request_id,
 };
 
 // The rest serves the command line, the tests and the benchmarks.

@@ -3,17 +3,13 @@
 use super::error::CommandError;
 use super::roles::{self, RoleArgs};
 use super::{check, load};
-use crate::conf::{self, Conf, Group, data_directory, size_text};
+use crate::conf::{self, Conf, Group, data_directory};
 use crate::engine::reactor::{NextTurn, Reactor, ReactorOwner};
-use crate::engine::{heap, storage};
-use crate::journal::Owner;
-use crate::protocol::acceptor::Acceptor;
-use crate::protocol::safety::memory::Memory;
 use clap::Args;
-use paxos_engine::disk::markers;
+use paxos_engine::disk::acceptor_start::{AcceptorStart, log_directory};
+use paxos_engine::disk::storage::Unopened;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Instant;
 use wire::Role;
 
 #[derive(Args, Debug)]
@@ -30,47 +26,33 @@ pub struct AcceptorArgs {
 
 pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
     let RoleArgs { id, conf: ref path, .. } = args.role;
-    let mut conf = load(path)?;
-    if !conf.is_acceptor(id) {
-        return Err(CommandError::configuration(not_an_acceptor(id, &conf)));
-    }
-    if let Some(problem) = check::unaffordable(conf.reserve) {
-        return Err(CommandError::configuration(format!("{}: `reserve`: {problem}", path.display())));
-    }
-    // Read the log before opening sockets: nobody would empty them meanwhile, and they would
-    // overflow.
-    let mut memory = Memory::touching(heap::touch);
-    let journal = match data_of(args.data.as_deref(), id, &conf)? {
-        None => None,
-        Some(directory) => {
-            super::restore::refuse_unfinished(&directory)?;
-            let owner = Owner { cluster: conf.layout().cluster, acceptor: id };
-            let journal = storage::open(&directory, owner, &mut memory);
-            Some(journal.map_err(|error| {
-                let sentence = format!("paxos: {}", error.sentence);
-                if error.for_good { CommandError::configuration(sentence) } else { sentence.into() }
-            })?)
-        }
-    };
-    let directory = journal.as_ref().map(|journal| journal.medium.directory());
-    if directory.is_some_and(markers::is_converted) && !conf.has_line("keep") {
-        log::info!(target: "paxos", "this log began with release 0.1.0, and is not trimmed until you write `keep`");
-        conf.keep = u64::MAX;
-    }
-    // Only warnings: an acceptor that is short of space must start, so that it can trim.
-    for (_, shortage) in check::space::shortages(&conf, directory) {
+    let conf = load_for_acceptor(path, id)?;
+    let mut start = AcceptorStart::recover(&conf, id, data_of(args.data.as_deref(), id, &conf)?.as_deref())?;
+    warn_of_shortages(&start.conf, start.directory());
+    let (mut reactor, setup) =
+        Reactor::open(Role::Acceptor, id, &start.conf, start.journal.take(), ReactorOwner::Program)?;
+    let mut acceptor = start.into_acceptor(setup);
+    roles::exit_code(roles::run(&args.role, &mut reactor, &mut acceptor, |_, _| NextTurn::Whenever)?)
+}
+
+/// Reads a configuration that must list this acceptor.
+pub fn load_for_acceptor(path: &Path, id: u16) -> Result<Conf, CommandError> {
+    let conf = load(path)?;
+    if conf.is_acceptor(id) { Ok(conf) } else { Err(CommandError::configuration(not_an_acceptor(id, &conf))) }
+}
+
+/// Only warns: an acceptor that is short of space must start, so that it can trim.
+pub fn warn_of_shortages(conf: &Conf, directory: Option<&Path>) {
+    for (_, shortage) in check::space::shortages(conf, directory) {
         log::warn!(target: "paxos", "{shortage}");
     }
-    if conf.reserve > 0 {
-        let start = Instant::now();
-        memory.reserve(conf.reserve);
-        let ms = start.elapsed().as_millis();
-        log::info!(target: "paxos", "reserved {} of memory in {ms} ms", size_text(conf.reserve));
+}
+
+impl From<Unopened> for CommandError {
+    fn from(Unopened { sentence, for_good }: Unopened) -> CommandError {
+        let sentence = format!("paxos: {sentence}");
+        if for_good { CommandError::configuration(sentence) } else { sentence.into() }
     }
-    let (mut reactor, mut setup) = Reactor::open(Role::Acceptor, id, &conf, journal, ReactorOwner::Program)?;
-    setup.sizes.keep_converted = !conf.has_line("keep");
-    let mut acceptor = Acceptor::remembering(setup, memory);
-    roles::exit_code(roles::run(&args.role, &mut reactor, &mut acceptor, |_, _| NextTurn::Whenever)?)
 }
 
 /// Names the acceptors that the configuration has, and the line that would add this one.
@@ -96,16 +78,19 @@ fn not_an_acceptor(id: u16, conf: &Conf) -> String {
 
 /// Directory of an acceptor's log. `option` is the value of `--data`.
 pub fn data_of(option: Option<&Path>, id: u16, conf: &Conf) -> Result<Option<PathBuf>, CommandError> {
-    Ok(match option {
-        None => conf.data_of(id),
-        Some(directory) if directory.as_os_str() == "none" => None,
-        Some(directory) => match directory.to_str() {
-            // Shells leave the `~` of `--data=~/x` as it is.
-            Some(data) => {
-                conf::literal_path(data).map_err(|problem| format!("--data: {problem}"))?;
-                Some(data_directory(data, id))
-            }
-            None => Some(directory.into()), // A path that is not UTF-8 has no `%i` in it.
-        },
+    let data = option.map_or(Ok(conf.data_of(id)), |option| option_directory(option, id))?;
+    Ok(data.map(|data| log_directory(&data, conf)))
+}
+
+/// The directory that `--data` names.
+pub fn option_directory(option: &Path, id: u16) -> Result<Option<PathBuf>, CommandError> {
+    Ok(match option.to_str() {
+        Some("none") => None,
+        // Shells leave the `~` of `--data=~/x` as it is.
+        Some(data) => {
+            conf::literal_path(data).map_err(|problem| format!("--data: {problem}"))?;
+            Some(data_directory(data, id))
+        }
+        None => Some(option.into()), // A path that is not UTF-8 has no `%i` in it.
     })
 }

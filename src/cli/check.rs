@@ -4,7 +4,7 @@ pub mod space;
 
 use super::error::{CommandError, ExitStatus};
 use super::{complain, load, print};
-use crate::conf::{Conf, size_text};
+use crate::conf::Conf;
 use crate::engine::{files, heap};
 use crate::finding::Severity;
 use std::path::Path;
@@ -44,7 +44,7 @@ fn problems(conf: &Conf) -> Vec<String> {
     if let Some((path, error)) = unusable {
         problems.push(format!("`data`: {}: {error}", path.display()));
     }
-    problems.extend(unaffordable(conf.reserve).map(|what| format!("`reserve`: {what}")));
+    problems.extend(heap::unaffordable(conf.reserve).map(|what| format!("`reserve`: {what}")));
     problems
 }
 
@@ -60,28 +60,4 @@ fn shortages(conf: &Conf) -> Vec<(Severity, String)> {
     found.sort();
     found.dedup();
     found
-}
-
-/// Why this host cannot reserve so many bytes, if it cannot.
-pub fn unaffordable(reserve: usize) -> Option<String> {
-    let most = heap::most();
-    (reserve > most).then(|| {
-        format!(
-            "{} is more than the {}MiB of memory that processes have on this host; write less, or remove the line: \
-             then an acceptor takes memory when it needs it",
-            size_text(reserve),
-            most >> 20
-        )
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_more_can_be_reserved_than_there_is() {
-        assert_eq!(unaffordable(0), None);
-        assert!(unaffordable(1 << 60).is_some_and(|what| what.contains("write less")));
-    }
 }

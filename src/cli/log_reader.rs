@@ -25,7 +25,7 @@ pub struct LogReader {
     pub timeout: Duration,
     /// The acceptors have trimmed what the reader needed next.
     pub is_overtaken: bool,
-    reactor: Reactor,
+    pub reactor: Reactor,
     events: Events,
     /// How far the log was read, and when the reader got there or last had nothing to wait for.
     progress: (u64, Instant),

@@ -2,11 +2,12 @@
 //!
 //! [`crate::protocol::safety::succession`] explains what happens to the two logs.
 
-use super::log_reader::{LogReader, TIMEOUT};
+use super::log_reader::{LogReader, TIMEOUT, spare_id};
 use super::{CommandError, complain, load};
 use crate::conf::Conf;
 use crate::embed::{Client, Config};
 use crate::engine::reactor::ReactorOwner;
+use crate::protocol::To;
 use crate::protocol::learner::Learner;
 use crate::protocol::safety::deliver::ValueFormat;
 use crate::protocol::safety::migration::{
@@ -18,8 +19,10 @@ use crate::text::counted;
 use clap::Args;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Instant;
-use wire::{Control, MIGRATION};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+use wire::{Control, Invite, MIGRATION, Role};
 
 #[derive(Args, Debug)]
 pub struct MigrateArgs {
@@ -40,7 +43,7 @@ pub fn run(args: &MigrateArgs) -> Result<ExitCode, CommandError> {
         Conf::parse(text, "").is_ok_and(|told| told.agreed() == new.agreed() && told.groups == new.groups)
     };
     // The old cluster is busy, and would wait for a learner that does not read meanwhile.
-    let (mut there, mut here) = (MigrationSide::open(&new)?, MigrationSide::open(&old)?);
+    let (mut there, mut here) = (open_successor(&old, &new, &successor)?, MigrationSide::open(&old)?);
     let begun = Instant::now();
     loop {
         match next_step(here.log(), there.log(), is_new_cluster, args.accept_loss) {
@@ -50,7 +53,7 @@ pub fn run(args: &MigrateArgs) -> Result<ExitCode, CommandError> {
             }
             Ok(MigrationStep::Begin) => break,
             Ok(MigrationStep::Done) => {
-                complain(&format!("The order goes on there already. {}", advice(args)));
+                complain(&format!("The order goes on there already. {}", advice(args, &new)));
                 return Ok(ExitCode::SUCCESS);
             }
 
@@ -76,12 +79,54 @@ pub fn run(args: &MigrateArgs) -> Result<ExitCode, CommandError> {
         "The order goes on in the cluster of {}, with the sessions of {}. {}",
         args.new.display(),
         counted(sessions as u64, "client", "clients"),
-        advice(args)
+        advice(args, &new)
     ));
     Ok(ExitCode::SUCCESS)
 }
 
-fn advice(args: &MigrateArgs) -> String {
+/// Invites the nodes of the old cluster into the new one, until that answers.
+fn open_successor(old: &Conf, new: &Conf, text: &str) -> Result<MigrationSide, CommandError> {
+    const EVERY: Duration = Duration::from_millis(250);
+
+    if !new.continues {
+        return MigrationSide::open(new);
+    }
+    let is_open = AtomicBool::new(false);
+    let invite = || -> Result<(), CommandError> {
+        let learner = |setup| Learner::new(setup, ValueFormat::Value, Some(HEAD));
+        let mut reader = LogReader::open(old, spare_id(), ReactorOwner::Embedder, learner)?;
+        let mut due = Instant::now();
+        while !is_open.load(Ordering::Relaxed) {
+            if reader.learner.has_read_to_end() && due <= Instant::now() {
+                due = Instant::now() + EVERY;
+                let body = Invite { successor: new.layout().cluster.into() };
+                reader.reactor.send(To::Group(Role::Proposer), &body, text.as_bytes());
+            }
+            reader.turn()?;
+        }
+        Ok(())
+    };
+    thread::scope(|scope| {
+        // The nodes of a log that has ended need no invitation, and other failures show in the next step.
+        scope.spawn(invite);
+        let opened = MigrationSide::open(new);
+        is_open.store(true, Ordering::Relaxed);
+        opened.map_err(|mut error| {
+            error.sentence += ". Every node that the file lists must run: the new ones with this file, and the old \
+                ones as before. The log of an old node says why it has not joined";
+            error
+        })
+    })
+}
+
+fn advice(args: &MigrateArgs, new: &Conf) -> String {
+    if new.continues {
+        return format!(
+            "Nodes that run have gone there by themselves. Give them {} for their next start, with the same data \
+             directories. Stop a node that it does not list once the replicas of the others are ready.",
+            args.new.display()
+        );
+    }
     format!(
         "Clients, learners and replicas that run go there by themselves. Start everything with the new file from now on. \
          Stop the old proposers and acceptors once `paxos status {}` shows no clients and learners, and your replicas \

@@ -9,7 +9,9 @@ use std::process::ExitCode;
 use wire::Role;
 
 pub fn run(args: &RoleArgs) -> Result<ExitCode, CommandError> {
-    let (mut reactor, setup) =
-        Reactor::open(Role::Proposer, args.id, &load(&args.conf)?, None, ReactorOwner::Program)?;
-    roles::exit_code(roles::run(args, &mut reactor, &mut Proposer::new(setup), |_, _| NextTurn::Whenever)?)
+    let conf = load(&args.conf)?;
+    let (mut reactor, setup) = Reactor::open(Role::Proposer, args.id, &conf, None, ReactorOwner::Program)?;
+    let mut proposer = Proposer::new(setup);
+    proposer.continues = conf.continues;
+    roles::exit_code(roles::run(args, &mut reactor, &mut proposer, |_, _| NextTurn::Whenever)?)
 }

@@ -19,7 +19,7 @@ pub struct RoleArgs {
     /// Write counters (packets, system calls, drops, resends) to a file at the end, as one JSON
     /// object
     #[arg(long, value_name = "FILE")]
-    stats: Option<PathBuf>,
+    pub stats: Option<PathBuf>,
     #[command(flatten)]
     trace: TraceArgs,
 }
@@ -46,6 +46,13 @@ struct TraceArgs {
     trace_snap: usize,
 }
 
+impl RoleArgs {
+    pub fn trace_options(&self) -> Option<trace::TraceOptions> {
+        let TraceArgs { trace, trace_max, trace_snap } = &self.trace;
+        Some(trace::TraceOptions { path: trace.clone()?, bytes_max: *trace_max, snap: *trace_snap })
+    }
+}
+
 /// Runs a role until it ends, then writes its counters. Calls `command` in every turn.
 pub fn run<R: Process>(
     args: &RoleArgs,
@@ -53,9 +60,8 @@ pub fn run<R: Process>(
     role: &mut R,
     command: impl FnMut(Nanos, &mut R) -> NextTurn,
 ) -> Result<End, String> {
-    if let Some(path) = &args.trace.trace {
-        let TraceArgs { trace_max, trace_snap, .. } = args.trace;
-        reactor.trace(&trace::TraceOptions { path: path.clone(), bytes_max: trace_max, snap: trace_snap })?;
+    if let Some(options) = args.trace_options() {
+        reactor.trace(&options)?;
     }
     let end = reactor.run(role, command).map_err(|failure| format!("paxos: {failure}"));
     if let Some(path) = &args.stats {

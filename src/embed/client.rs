@@ -1,17 +1,17 @@
 //! The client inside a program.
 
-use super::{Config, Error, Failure, FailureKind, spawn};
-use crate::engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
-use crate::limits::{ACK_DELAY, VALUE_MAX};
+use super::fork::ProcessBound;
+use super::hub::{ClientEnd, ClientSlot, Hub, HubGuard, HubOwner, HubState, Tenant};
+use super::{Config, Error, Failure, FailureKind};
+use crate::engine::reactor::ReactorOwner;
+use crate::limits::VALUE_MAX;
 use crate::protocol;
-use polling::{Events, Poller};
-use std::collections::BTreeMap;
+use paxos_core::node::HostedRole;
+use paxos_engine::node::NodeReactor;
 use std::fmt;
 use std::future::{self, Future};
-use std::panic::{self, AssertUnwindSafe};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::task::{Poll, Waker};
-use std::thread::JoinHandle;
+use std::sync::{Arc, OnceLock};
+use std::task::Poll;
 use std::time::Duration;
 use wire::{MIGRATION, Role};
 
@@ -21,8 +21,7 @@ use wire::{MIGRATION, Role};
 /// lost and whichever leader dies. Dropping a client ends it at once: values that are not decided yet
 /// may or may not be. [`Client::finish`] waits for them.
 pub struct Client {
-    shared: Arc<ClientShared>,
-    thread: Option<JoinHandle<()>>,
+    session: ProcessBound<ClientSession>,
 }
 
 /// Tells one submitted value from others.
@@ -42,33 +41,10 @@ impl From<u64> for Ticket {
     }
 }
 
-struct ClientShared {
-    poller: Arc<Poller>,
-    state: Mutex<ClientState>,
-    /// More is decided, or the client has ended.
-    changed: Condvar,
-    /// There is much room, or the client has ended. Whoever was woken for each packet that is decided
-    /// could submit little before it had to wait again.
-    has_room: Condvar,
-}
-
-/// Whoever holds the lock may take a turn of the reactor. The client's thread does so when packets
-/// come and timers are due. A program that submits a value while little is on the way does so itself,
-/// which saves the value a wake-up.
-struct ClientState {
-    /// `None` once it is closed. The next client may need the port, while a handle still lives.
-    reactor: Option<Reactor>,
-    role: protocol::client::Client,
-    /// What a turn is told of that no event has caused.
-    no_events: Events,
-    finished: bool,
-    /// How many threads wait for a change. Waking nobody would cost a system call, too.
-    sleepers: usize,
-    /// See [`Client::with_role`].
-    expects_more: bool,
-    /// Who waits for which value.
-    wakers: BTreeMap<u64, Vec<Waker>>,
-    ended: Option<Failure>,
+/// Dropping it ends the client.
+struct ClientSession {
+    hub: Arc<HubOwner>,
+    end: Arc<OnceLock<ClientEnd>>,
 }
 
 impl Client {
@@ -78,41 +54,43 @@ impl Client {
     /// # Errors
     /// [`Error::Ended`] when the system does not grant sockets or a thread.
     pub fn open(config: &Config, id: u16) -> Result<Client, Error> {
-        if id == MIGRATION {
-            return Err(Error::Configuration("the client id 65535 belongs to `paxos migrate`".into()));
-        }
+        Client::refuse_reserved(id).map_err(Failure::into_error)?;
         Client::start(config, id)
     }
 
+    pub(super) fn refuse_reserved(id: u16) -> Result<(), Failure> {
+        if id == MIGRATION {
+            return Err(Failure::new(
+                FailureKind::Configuration,
+                "the client id 65535 belongs to `paxos migrate`",
+            ));
+        }
+        Ok(())
+    }
+
     pub(crate) fn start(config: &Config, id: u16) -> Result<Client, Error> {
-        let opened = Reactor::open(Role::Client, id, &config.0, None, ReactorOwner::Embedder);
-        let (mut reactor, setup) = opened.map_err(Error::Ended)?;
-        let mut role = protocol::client::Client::new(setup);
-        reactor.start(&mut role);
-        let poller = reactor.poller();
-        let state = ClientState {
-            reactor: Some(reactor),
-            role,
-            no_events: Events::new(),
-            finished: false,
-            sleepers: 0,
-            expects_more: false,
-            wakers: BTreeMap::new(),
-            ended: None,
-        };
-        let shared = Arc::new(ClientShared {
-            poller,
-            state: Mutex::new(state),
-            changed: Condvar::new(),
-            has_room: Condvar::new(),
-        });
-        let run = Arc::clone(&shared);
-        let thread = spawn(&format!("client {id}"), move || {
-            let _ = panic::catch_unwind(AssertUnwindSafe(|| run.run())); // the lock knows of a panic
-            run.tell(&mut run.lock());
-        })
-        .map_err(Failure::into_error)?;
-        Ok(Client { shared, thread: Some(thread) })
+        Client::alone(config, id).map_err(Failure::into_error)
+    }
+
+    /// Starts a client with a reactor of its own.
+    pub(super) fn alone(config: &Config, id: u16) -> Result<Client, Failure> {
+        let reactor = NodeReactor::open(id, ReactorOwner::Embedder);
+        let reactor = reactor.map_err(|sentence| Failure::new(FailureKind::System, sentence))?;
+        Client::join(&HubOwner::start(&format!("client {id}"), reactor)?, config)
+    }
+
+    /// Starts the client of a hub.
+    pub(super) fn join(hub: &Arc<HubOwner>, config: &Config) -> Result<Client, Failure> {
+        let mut state = hub.lock();
+        if state.client.is_some() {
+            return Err(Failure::new(FailureKind::DuplicateId, "the node has a client or a replica already"));
+        }
+        let make = |setup| HostedRole::Client(Box::new(protocol::client::Client::new(setup)));
+        let added = state.running()?.add(&config.0, Role::Client, make);
+        added.map_err(|sentence| Failure::new(FailureKind::System, sentence))?;
+        let end = Arc::clone(&state.client.insert(ClientSlot::default()).end);
+        hub.turn(state);
+        Ok(Client { session: ProcessBound::new(ClientSession { hub: Arc::clone(hub), end }) })
     }
 
     /// Submits a value, which may have any bytes. Waits while too many are on the way.
@@ -160,24 +138,17 @@ impl Client {
         patience: Duration,
         work: impl FnOnce(&mut protocol::client::Client) -> T,
     ) -> Result<T, Error> {
-        let is_full = |state: &ClientState| state.ended.is_none() && !state.role.has_room_for(length);
-        let mut state = self.shared.lock();
+        let session = self.session()?;
+        let is_full =
+            |state: &HubState| role(state, &session.end).is_ok_and(|role| !role.has_room_for(length));
+        let mut state = session.hub.lock();
         if is_full(&state) {
-            state = wait(&self.shared.has_room, state, patience, is_full);
+            state = session.hub.wait(&session.hub.has_room, state, patience, is_full);
+            if is_full(&state) {
+                return Err(Error::TimedOut);
+            }
         }
-        if let Some(error) = &state.ended {
-            return Err(error.clone().into_error());
-        }
-        if is_full(&state) {
-            return Err(Error::TimedOut);
-        }
-        // If much is in flight, its ack will cause a turn. Ask before `work`, whose entries are not sent yet.
-        let sends_at_once = state.role.sends_at_once();
-        let result = work(&mut state.role);
-        if sends_at_once {
-            self.shared.turn(&mut state);
-        }
-        Ok(result)
+        session.work(state, |role| (work(role), true)).map_err(Failure::into_error)
     }
 
     /// Returns how many values of earlier clients with this id are in the order. No more of them will
@@ -189,47 +160,54 @@ impl Client {
     /// ended.
     pub fn resume_after(&self, patience: Duration) -> Result<u64, Error> {
         self.enter(0, patience, |role| role.begin_session())?;
-        let is_unknown = |state: &ClientState| state.ended.is_none() && state.role.former().is_none();
-        let state = wait(&self.shared.changed, self.shared.lock(), patience, is_unknown);
-        match (state.role.former(), &state.ended) {
-            (Some(former), _) => Ok(former),
-            (None, Some(error)) => Err(error.clone().into_error()),
-            (None, None) => Err(Error::TimedOut),
+        let ClientSession { hub, end } = self.session()?;
+        let is_unknown = |state: &HubState| role(state, end).is_ok_and(|role| role.former().is_none());
+        match role(&hub.wait(&hub.decided, hub.lock(), patience, is_unknown), end) {
+            Ok(role) => role.former().ok_or(Error::TimedOut),
+            Err(end) => end.former.ok_or_else(|| end.failure.clone().into_error()),
         }
     }
 
     /// Runs `work` without waiting for room, and takes a turn if it says that it has offered something.
-    ///
-    /// `is_lone`: nobody waits for the ack, and another value will probably follow. Whoever submits
-    /// that one reads the ack, so the client's thread need not wake for it.
-    pub(super) fn with_role<T>(
+    pub(super) fn with_role(
         &self,
-        is_lone: bool,
-        work: impl FnOnce(&mut protocol::client::Client) -> (T, bool),
-    ) -> Result<T, Failure> {
-        let mut state = self.shared.lock();
-        if let Some(failure) = &state.ended {
-            return Err(failure.clone());
+        work: impl FnOnce(&mut protocol::client::Client) -> bool,
+    ) -> Result<(), Failure> {
+        let session = self.session.get()?;
+        session.work(session.hub.lock(), |role| ((), work(role)))
+    }
+
+    /// Lets a replica submit in every turn, until the client ends.
+    pub(super) fn set_tenant(&self, tenant: Arc<dyn Tenant>) {
+        let ClientSession { hub, end } = self.session.peek();
+        if let Some(slot) = hub.lock().client.as_mut().filter(|_| end.get().is_none()) {
+            slot.tenant = Some(tenant);
         }
-        let sends_at_once = state.role.sends_at_once();
-        let (result, has_offered) = work(&mut state.role);
-        if has_offered && sends_at_once {
-            state.expects_more = is_lone;
-            self.shared.turn(&mut state);
-        }
-        Ok(result)
+    }
+
+    /// The caller has ruled out a fork.
+    pub(super) fn hub(&self) -> &Hub {
+        &self.session.peek().hub
     }
 
     /// Ends the client at once.
     pub(super) fn close(&self) {
-        let mut state = self.shared.lock();
-        state.close();
-        self.shared.tell(&mut state);
+        if let Ok(session) = self.session.get() {
+            session.close();
+        }
     }
 
     /// Why the client has ended, if it has.
     pub fn failure(&self) -> Option<Failure> {
-        self.shared.lock().ended.clone()
+        self.session.get().map_or_else(Some, |session| Some(session.end.get()?.failure.clone()))
+    }
+
+    /// Reads the key file again. The client of a node does so for all roles of that node.
+    ///
+    /// # Errors
+    /// [`Error::Configuration`] when the file is wrong. The keys from before stay in use.
+    pub fn reload_keys(&self) -> Result<(), Error> {
+        self.session()?.hub.reload_keys()
     }
 
     /// Waits until a value is decided, and so are all that were submitted before it.
@@ -238,20 +216,23 @@ impl Client {
     /// [`Error::TimedOut`] when that takes longer than `patience`. Otherwise the client has ended, and
     /// nobody can say whether the value is decided.
     pub fn wait(&self, ticket: Ticket, patience: Duration) -> Result<(), Error> {
-        let is_undecided = |state: &ClientState| state.outcome(ticket).is_none();
-        let state = wait(&self.shared.changed, self.shared.lock(), patience, is_undecided);
-        state.outcome(ticket).unwrap_or(Err(Error::TimedOut))
+        let ClientSession { hub, end } = self.session()?;
+        let is_undecided = |state: &HubState| outcome(state, end, ticket).is_none();
+        outcome(&hub.wait(&hub.decided, hub.lock(), patience, is_undecided), end, ticket)
+            .unwrap_or(Err(Error::TimedOut))
     }
 
     /// The same for programs with an async runtime, whichever that is.
     pub fn decided(&self, ticket: Ticket) -> impl Future<Output = Result<(), Error>> + Send + use<> {
-        let shared = Arc::clone(&self.shared);
+        let shared = self.session().map(|session| (Arc::clone(session.hub.hub()), Arc::clone(&session.end)));
+        let shared = ProcessBound::new(shared);
         future::poll_fn(move |context| {
-            let mut state = shared.lock();
-            if let Some(outcome) = state.outcome(ticket) {
+            let (hub, end) = shared.get().map_err(Failure::into_error)?.as_ref().map_err(Error::clone)?;
+            let mut state = hub.lock();
+            if let Some(outcome) = outcome(&state, end, ticket) {
                 return Poll::Ready(outcome);
             }
-            let wakers = state.wakers.entry(ticket.0).or_default();
+            let wakers = state.client.as_mut().expect("it has not ended").wakers.entry(ticket.0).or_default();
             if !wakers.iter().any(|waker| waker.will_wake(context.waker())) {
                 wakers.push(context.waker().clone());
             }
@@ -263,25 +244,24 @@ impl Client {
     ///
     /// # Errors
     /// When the client ends before that.
-    pub fn finish(mut self) -> Result<(), Error> {
-        let mut state = self.shared.lock();
-        state.finished = true;
-        self.shared.turn(&mut state);
-        drop(state);
-        if let Some(thread) = self.thread.take() {
-            let _ = thread.join(); // if it has panicked, the lock knows
+    pub fn finish(self) -> Result<(), Error> {
+        let session @ ClientSession { hub, end } = self.session()?;
+        let mut state = hub.lock();
+        if let Some(slot) = state.client.as_mut().filter(|_| end.get().is_none()) {
+            slot.is_finishing = true;
         }
-        let state = self.shared.lock();
-        state.outcome(Ticket(state.role.progress().offered)).unwrap_or(Ok(()))
+        let _ = session.work(state, |_| ((), true)); // `end` tells of a failure
+        drop(hub.wait(&hub.decided, hub.lock(), Duration::MAX, |_| end.get().is_none()));
+        match end.get() {
+            Some(end) if end.progress.decided < end.progress.offered => Err(end.failure.clone().into_error()),
+            _ => Ok(()),
+        }
     }
-}
 
-impl Drop for Client {
-    fn drop(&mut self) {
-        if let Some(thread) = self.thread.take() {
-            self.close();
-            let _ = thread.join();
-        }
+    #[inline]
+    fn session(&self) -> Result<&ClientSession, Error> {
+        let session = self.session.get().map_err(Failure::into_error)?;
+        session.hub.refuse_reentry().map(|()| session)
     }
 }
 
@@ -291,109 +271,63 @@ impl fmt::Debug for Client {
     }
 }
 
-/// Waits for this change while `holds` does, but no longer than `patience`.
-fn wait<'a>(
-    change: &Condvar,
-    mut state: MutexGuard<'a, ClientState>,
-    patience: Duration,
-    holds: impl Fn(&ClientState) -> bool,
-) -> MutexGuard<'a, ClientState> {
-    state.sleepers += 1;
-    let waited = change.wait_timeout_while(state, patience, |state| holds(state));
-    let mut state = waited.unwrap_or_else(PoisonError::into_inner).0;
-    state.sleepers -= 1;
-    state
-}
-
-impl ClientShared {
-    fn lock(&self) -> MutexGuard<'_, ClientState> {
-        self.state.lock().unwrap_or_else(|poisoned| {
-            let mut state = poisoned.into_inner();
-            state
-                .ended
-                .get_or_insert_with(|| Failure::new(FailureKind::Internal, "a thread has panicked in it"));
-            state
-        })
+impl ClientSession {
+    /// See [`Client::with_role`].
+    #[inline]
+    fn work<T>(
+        &self,
+        mut state: HubGuard<'_>,
+        work: impl FnOnce(&mut protocol::client::Client) -> (T, bool),
+    ) -> Result<T, Failure> {
+        if let Some(end) = self.end.get() {
+            return Err(end.failure.clone());
+        }
+        let reactor = state.running()?;
+        let role = reactor.client_mut().expect("it has not ended");
+        // If much is in flight, its ack will cause a turn. Ask before `work`, whose entries are not sent yet.
+        let sends_at_once = role.sends_at_once();
+        let (result, has_offered) = work(role);
+        if has_offered && sends_at_once {
+            reactor.request_turn(Role::Client);
+            self.hub.turn(state);
+        }
+        Ok(result)
     }
 
-    /// What the client's thread does.
-    fn run(&self) {
-        let mut events = Events::new();
-        loop {
-            let mut state = self.lock();
-            state.turn(Some(&events));
-            if state.ended.is_some() {
-                return;
-            }
-            self.tell(&mut state);
-            drop(state);
-            events.clear();
-            if let Err(error) = self.poller.wait(&mut events, None) {
-                self.lock().ended.get_or_insert(Failure::system(error));
-            }
+    fn close(&self) {
+        let mut state = self.hub.lock();
+        if self.end.get().is_none() {
+            self.hub.end_client(&mut state, Failure::closed());
+            self.hub.turn(state); // for the siblings that have heard its farewell
         }
-    }
-
-    /// Takes a turn in the thread of the program.
-    fn turn(&self, state: &mut ClientState) {
-        let before = state.role.decided_until();
-        state.turn(None);
-        if state.ended.is_some() {
-            let _ = self.poller.notify(); // if that fails, the alarm wakes the client's thread
-        } else if state.role.decided_until() != before {
-            self.tell(state);
-        }
-    }
-
-    /// Tells all who wait that more is decided, or that the client has ended.
-    fn tell(&self, state: &mut ClientState) {
-        if state.sleepers > 0 {
-            self.changed.notify_all();
-            if state.role.has_much_room() || state.ended.is_some() {
-                self.has_room.notify_all();
-            }
-        }
-        let later = match state.ended {
-            Some(_) => BTreeMap::new(),
-            None => state.wakers.split_off(&(state.role.progress().decided + 1)),
-        };
-        core::mem::replace(&mut state.wakers, later).into_values().flatten().for_each(Waker::wake);
     }
 }
 
-impl ClientState {
-    fn turn(&mut self, events: Option<&Events>) {
-        let Some(reactor) = self.reactor.as_mut().filter(|_| self.ended.is_none()) else { return };
-        let finished = self.finished;
-        let mut command = |_, role: &mut protocol::client::Client| {
-            if finished {
-                role.end();
-            }
-            NextTurn::Whenever
-        };
-        let events = events.unwrap_or(&self.no_events);
-        let may_wait =
-            core::mem::take(&mut self.expects_more) && self.sleepers == 0 && self.wakers.is_empty();
-        reactor.read_delay = if may_wait { ACK_DELAY } else { 0 };
-        self.ended = Failure::of_turn(reactor.turn(events, &mut self.role, &mut command))
-            .or_else(|| reactor.set_alarm().err().map(Failure::system));
+impl Drop for ClientSession {
+    fn drop(&mut self) {
+        self.close();
     }
+}
 
-    /// Ends the client, unless it has ended.
-    fn close(&mut self) {
-        let Some(mut reactor) = self.reactor.take() else { return };
-        if self.ended.is_none() {
-            self.ended = Failure::of_turn(reactor.finish(End::Command, &self.role).map(Some));
+/// The client of a handle, or how it has ended. A node may have a later client by now.
+#[inline]
+fn role<'a>(
+    state: &'a HubState,
+    end: &'a OnceLock<ClientEnd>,
+) -> Result<&'a protocol::client::Client, &'a ClientEnd> {
+    match end.get() {
+        Some(end) => Err(end),
+        None => {
+            Ok(state.reactor.as_ref().ok().and_then(|reactor| reactor.client()).expect("it has not ended"))
         }
-        let _ = reactor.poller().notify();
     }
+}
 
-    /// What has become of a value, if that is known.
-    fn outcome(&self, ticket: Ticket) -> Option<Result<(), Error>> {
-        if self.role.progress().decided >= ticket.0 {
-            Some(Ok(()))
-        } else {
-            self.ended.clone().map(|failure| Err(failure.into_error()))
-        }
+/// What has become of a value, if that is known.
+fn outcome(state: &HubState, end: &OnceLock<ClientEnd>, ticket: Ticket) -> Option<Result<(), Error>> {
+    match role(state, end) {
+        Ok(role) => (role.progress().decided >= ticket.0).then_some(Ok(())),
+        Err(end) if end.progress.decided >= ticket.0 => Some(Ok(())),
+        Err(end) => Some(Err(end.failure.clone().into_error())),
     }
 }

@@ -98,6 +98,8 @@ pub enum FailureKind {
     Diverged,
     /// Timers or request ids met a state machine that implements `position`.
     Unsupported,
+    /// This process is a forked child of the one that opened it.
+    Forked,
 }
 
 // `Error` has no `From` impls, because the first one would break type inference in existing programs.

@@ -4,8 +4,11 @@
 //! `docs/internals/replica.md` explains the threads.
 
 mod advice;
+mod applier;
+mod handle;
 mod machine;
 mod peers;
+mod pending;
 mod request;
 mod saver;
 mod shared;
@@ -15,28 +18,30 @@ mod worker;
 
 pub use machine::{Snapshot, StateMachine};
 pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};
+pub use pending::PendingCall;
 pub use request::request_id;
-pub use shared::PendingCall;
 pub use status::ReplicaStatus;
 pub use wire::Agreement;
 
-use super::{CallError, Client, Config, Error, Failure, lock, spawn};
-use shared::Shared;
+use super::fork::ProcessBound;
+use super::hub::HubOwner;
+use super::{CallError, Client, Config, Error, Failure};
+use handle::Handle;
+use pending::{ReplySlot, Waiter};
 use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::Duration;
-use worker::{Event, TICK, Worker};
+use worker::{Event, TICK};
 
 /// A state machine that applies all commands of the cluster, and submits some.
 ///
 /// Threads can share it. Dropping it saves the state and ends it, as [`Replica::close`] does.
 pub struct Replica<M> {
-    shared: Arc<Shared<M>>,
-    thread: Mutex<Option<JoinHandle<()>>>,
+    handle: ProcessBound<Handle<M>>,
 }
 
 impl<M: StateMachine> Replica<M> {
@@ -67,10 +72,17 @@ impl<M: StateMachine> Replica<M> {
         directory: impl AsRef<Path>,
         machine: M,
     ) -> Result<Replica<M>, Failure> {
-        let (worker, learner) = Worker::open(config, id, directory.as_ref(), machine)?;
-        let shared = Arc::clone(&worker.shared);
-        let thread = spawn(&format!("replica {id}"), move || worker.run(learner))?;
-        Ok(Replica { shared, thread: Mutex::new(Some(thread)) })
+        Replica::start(None, config, id, directory.as_ref(), machine)
+    }
+
+    pub(super) fn start(
+        node: Option<&Arc<HubOwner>>,
+        config: &Config,
+        id: u16,
+        directory: &Path,
+        machine: M,
+    ) -> Result<Replica<M>, Failure> {
+        Ok(Replica { handle: ProcessBound::new(Handle::open(node, config, id, directory, machine)?) })
     }
 
     /// Submits a command, and returns the reply of this replica's `apply`. A new replica first catches up.
@@ -89,8 +101,7 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// What became of the command, with the error that [`Replica::call`] would return.
     pub fn try_call(&self, command: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
-        self.refuse_reentry().map_err(CallError::NotSubmitted)?;
-        self.call_async(command).wait(timeout)
+        self.blocking().map_err(CallError::NotSubmitted)?.call(None, command).wait(timeout)
     }
 
     /// Like [`Replica::try_call`], for any async runtime.
@@ -98,7 +109,7 @@ impl<M: StateMachine> Replica<M> {
     /// The command is queued at once, so calls keep their order however they are polled. Dropping the
     /// future withdraws a command that is still queued. A submitted one is applied regardless.
     pub fn call_async(&self, command: &[u8]) -> PendingCall<M, Vec<u8>> {
-        self.shared.start(Some((None, command)), |reply, _| reply)
+        self.handle().map_or_else(PendingCall::refused, |handle| handle.call(None, command))
     }
 
     /// Like [`Replica::try_call`], but the command takes effect once, however often it is submitted
@@ -110,13 +121,12 @@ impl<M: StateMachine> Replica<M> {
     /// machine that implements `position`. [`Error::TooLong`] within 48 bytes of the usual limit. After
     /// any other error, retry with the same id.
     pub fn call_once(&self, id: RequestId, command: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
-        self.refuse_reentry().map_err(CallError::NotSubmitted)?;
-        self.call_once_async(id, command).wait(timeout)
+        self.blocking().map_err(CallError::NotSubmitted)?.call(Some(id), command).wait(timeout)
     }
 
     /// Like [`Replica::call_once`], as a future like that of [`Replica::call_async`].
     pub fn call_once_async(&self, id: RequestId, command: &[u8]) -> PendingCall<M, Vec<u8>> {
-        self.shared.start(Some((Some(id), command)), |reply, _| reply)
+        self.handle().map_or_else(PendingCall::refused, |handle| handle.call(Some(id), command))
     }
 
     /// Looks at the state, which holds everything that any replica had replied before this call. That
@@ -125,8 +135,7 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// As [`Replica::call`].
     pub fn read<T>(&self, patience: Duration, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
-        self.refuse_reentry()?;
-        self.shared.start(None, |_, _| ()).wait(patience).map_err(CallError::into_cause)?;
+        self.blocking()?.start(None, Waiter::Reply).wait(patience).map_err(CallError::into_cause)?;
         self.read_local(look)
     }
 
@@ -137,8 +146,15 @@ impl<M: StateMachine> Replica<M> {
         T: Send + 'static,
         F: FnOnce(&M) -> T + Send + 'static,
     {
-        let read =
-            self.shared.start(None, |_, machine| panic::catch_unwind(AssertUnwindSafe(|| look(machine))));
+        let waiter = |slot: ReplySlot<_>| {
+            Waiter::Look(Box::new(move |machine, wakers| {
+                slot.fill(
+                    machine.map(|machine| panic::catch_unwind(AssertUnwindSafe(|| look(machine)))),
+                    wakers,
+                );
+            }))
+        };
+        let read = self.handle().map_or_else(PendingCall::refused, |handle| handle.start(None, waiter));
         async {
             Ok(read.await.map_err(CallError::into_cause)?.unwrap_or_else(|panic| panic::resume_unwind(panic)))
         }
@@ -150,10 +166,10 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// When the replica has ended, and [`Error::Reentrant`].
     pub fn read_local<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
-        self.refuse_reentry()?;
+        let shared = &self.blocking()?.shared;
         loop {
-            let state = self.shared.machine.lock();
-            self.shared.check_running()?;
+            let state = shared.machine.lock();
+            shared.check_running()?;
             if state.is_whole {
                 return Ok(look(state.machine()));
             }
@@ -167,10 +183,10 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// [`Error::NotSaved`] with the reason. Otherwise as [`Replica::call`].
     pub fn save(&self, timeout: Duration) -> Result<(), Error> {
-        self.refuse_reentry()?;
-        self.shared.check_running()?;
+        let shared = &self.blocking()?.shared;
+        shared.check_running()?;
         let (done, result) = mpsc::channel();
-        self.shared.mailbox.send(Event::Save(done));
+        shared.mailbox.send(Event::Save(done));
         match result.recv_timeout(timeout) {
             Ok(saved) => saved,
             Err(RecvTimeoutError::Timeout) => Err(Error::TimedOut),
@@ -182,19 +198,31 @@ impl<M: StateMachine> Replica<M> {
 
     /// Submits commands without a reply, and tells what is decided. See also [`Client::resume_after`].
     pub fn client(&self) -> &Client {
-        &self.shared.client
+        &self.handle.peek().client
     }
 }
 
 impl<M> Replica<M> {
     /// How the replica fares. This never waits for the cluster or for `apply`.
     pub fn status(&self) -> ReplicaStatus {
-        ReplicaStatus::of(&self.shared)
+        ReplicaStatus::of(self.handle.get().ok().map(|handle| &*handle.shared))
     }
 
     /// Why the replica has ended, if it has.
     pub fn failure(&self) -> Option<Failure> {
-        self.shared.failure.get().cloned()
+        self.handle.get().map_or_else(Some, |handle| handle.shared.failure.get().cloned())
+    }
+
+    /// Reads the key file again. The replica of a node does so for all roles of that node.
+    ///
+    /// # Errors
+    /// [`Error::Configuration`] when the file is wrong. The keys from before stay in use.
+    pub fn reload_keys(&self) -> Result<(), Error> {
+        let handle = self.blocking()?;
+        handle.client.reload_keys()?;
+        let (done, result) = mpsc::channel();
+        handle.shared.mailbox.send(Event::ReloadKeys(done));
+        result.recv().unwrap_or_else(|_| Err(self.failure().unwrap_or_else(Failure::closed).into_error()))
     }
 
     /// Fails all waiting calls, saves the state, and releases the directory.
@@ -203,27 +231,18 @@ impl<M> Replica<M> {
     /// [`Error::NotSaved`] if the last save failed. The replica has ended anyway, and the next start
     /// resumes from its earlier snapshot. [`Error::Reentrant`] within `apply` or a read.
     pub fn close(&self) -> Result<(), Error> {
-        self.refuse_reentry()?;
-        self.shared.mailbox.send(Event::Close);
-        let mut thread = lock(&self.thread); // held, so that a second caller waits as well
-        if let Some(thread) = thread.take_if(|thread| thread.thread().id() != thread::current().id()) {
-            let _ = thread.join(); // it catches its panics
-        }
-        self.shared.client.close();
-        lock(&self.shared.save_error).clone().map_or(Ok(()), Err)
+        self.handle()?.close()
     }
 
-    fn refuse_reentry(&self) -> Result<(), Error> {
-        if self.shared.machine.is_held_here() { Err(Error::Reentrant) } else { Ok(()) }
+    #[inline]
+    fn handle(&self) -> Result<&Handle<M>, Error> {
+        self.handle.get().map_err(Failure::into_error)
     }
-}
 
-impl<M> Drop for Replica<M> {
-    fn drop(&mut self) {
-        // A failed save is logged. Within `apply`, the thread closes after that has returned.
-        if self.close() == Err(Error::Reentrant) {
-            self.shared.mailbox.send(Event::Close);
-        }
+    /// For a method that waits for the replica.
+    fn blocking(&self) -> Result<&Handle<M>, Error> {
+        let handle = self.handle()?;
+        handle.refuse_reentry().map(|()| handle)
     }
 }
 

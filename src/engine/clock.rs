@@ -2,7 +2,7 @@
 
 use paxos_core::protocol::Nanos;
 use rustix::rand::{GetRandomFlags, getrandom};
-use std::hash::{BuildHasher, Hasher, RandomState};
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -38,9 +38,13 @@ pub fn incarnation() -> u64 {
     (since.as_millis() as u64) << 22 | random() >> 42
 }
 
-/// A random number from the operating system, through the standard library's hash keys.
+/// A random number from the operating system. Nothing is cached, so a forked child draws other ones.
 pub fn random() -> u64 {
-    RandomState::new().build_hasher().finish()
+    let mut bytes = [0; 8];
+    match fill_random(&mut bytes) {
+        Ok(()) => u64::from_ne_bytes(bytes),
+        Err(_) => RandomState::new().hash_one(std::process::id()), // a sandbox refuses the system call
+    }
 }
 
 /// Fills up to 256 bytes with random ones that nobody can guess.

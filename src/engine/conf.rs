@@ -102,6 +102,8 @@ pub struct Conf {
     pub encrypt: bool,
     /// The name of the cluster, which is part of its id.
     pub cluster: Option<String>,
+    /// Whether the cluster takes no values until a migration has moved an order into it.
+    pub continues: bool,
     /// The keys that the file has. `acceptors` is among them if the file lists the ids.
     written: Vec<&'static str>,
 }
@@ -152,6 +154,7 @@ impl Conf {
             key: None,
             encrypt: false,
             cluster: None,
+            continues: false,
             written: Vec::new(),
         }
     }
@@ -309,6 +312,7 @@ impl fmt::Display for Conf {
                 _ if self.written.contains(&name) => true,
                 // Older releases must be able to read the output.
                 "cluster" => self.cluster.is_some(),
+                "continues" => self.continues,
                 "interface" | "ttl" => !self.is_unicast(),
                 _ => true,
             }

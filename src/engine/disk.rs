@@ -1,5 +1,6 @@
 //! An acceptor's disk: the files that hold its journal.
 
+pub mod acceptor_start;
 pub mod conversion;
 pub mod device;
 pub(crate) mod direct_file;

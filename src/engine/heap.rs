@@ -2,6 +2,7 @@
 
 mod cgroup;
 
+use crate::conf::size_text;
 use cgroup::{ControlGroup, number_after};
 use std::fs::File;
 
@@ -81,9 +82,28 @@ impl MemoryGauge {
     }
 }
 
+/// Why this host cannot reserve so many bytes, if it cannot.
+pub fn unaffordable(reserve: usize) -> Option<String> {
+    let most = most();
+    (reserve > most).then(|| {
+        format!(
+            "{} is more than the {}MiB of memory that processes have on this host; write less, or remove the line: \
+             then an acceptor takes memory when it needs it",
+            size_text(reserve),
+            most >> 20
+        )
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_more_can_be_reserved_than_there_is() {
+        assert_eq!(unaffordable(0), None);
+        assert!(unaffordable(1 << 60).is_some_and(|what| what.contains("write less")));
+    }
 
     #[test]
     fn a_host_has_some_memory_and_no_more_than_there_is() {

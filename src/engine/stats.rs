@@ -3,6 +3,7 @@
 //! The engine counts in plain integers, a few times per turn. Counts that need a system call are
 //! read once, at the end.
 
+use crate::net::batch::SendCounts;
 use serde_json::{Map, Value, json};
 use std::fs;
 use std::io;
@@ -46,12 +47,19 @@ impl Stats {
         self.refused.iter().sum()
     }
 
+    /// Adds the outcome of a send.
+    pub fn count(&mut self, sent: SendCounts) {
+        self.sent += sent.packets;
+        self.send_calls += sent.system_calls;
+        self.unsent += sent.refused;
+    }
+
     /// Writes the counters of this process to a new or emptied file.
     pub fn write(&self, path: &Path, me: ProcessId) -> io::Result<()> {
         fs::write(path, format!("{}\n", self.to_json(me)))
     }
     /// The counts as an object, with the reasons of refusals that occurred.
-    fn to_json(self, me: ProcessId) -> Value {
+    pub fn to_json(self, me: ProcessId) -> Value {
         let reasons = Refusal::NAMES.iter().zip(self.refused).filter(|(_, count)| *count > 0);
         let refused: Map<String, Value> =
             reasons.map(|(name, count)| (name.to_string(), count.into())).collect();

@@ -59,7 +59,11 @@ impl Cluster {
 
     /// A configuration without multicast, in which all processes run on this host.
     pub fn unicast(host: &str, more: &str) -> Cluster {
-        let members = [(Role::Proposer, 2), (Role::Acceptor, 3)];
+        Cluster::listing([(Role::Proposer, 2), (Role::Acceptor, 3)], host, more)
+    }
+
+    /// The same with so many processes of each role.
+    pub fn listing(members: [(Role, u16); 2], host: &str, more: &str) -> Cluster {
         let members = members.map(|(role, count)| (1..=count).map(move |id| (role, id, host.to_string())));
         let members: Vec<_> = members.into_iter().flatten().collect();
         let files = ClusterFiles::unicast(&members, more).expect("the temporary directory can be written");

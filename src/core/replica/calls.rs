@@ -201,6 +201,11 @@ impl<W> Calls<W> {
         self.answers.pop_front().map(|answer| (answer.waiter, answer.data))
     }
 
+    /// Like [`Calls::next_answer`], if `is_wanted` holds for that caller.
+    pub fn next_answer_if(&mut self, is_wanted: impl FnOnce(&W) -> bool) -> Option<(W, Answer)> {
+        if is_wanted(&self.answers.front()?.waiter) { self.next_answer() } else { None }
+    }
+
     /// Withdraws a caller, and tells what became of its command. `None`: it was answered already.
     pub fn cancel(&mut self, id: CallId) -> Option<(W, NoReply)> {
         if let Some(call) = remove(&mut self.submitted, id) {
@@ -242,6 +247,11 @@ impl<W> Calls<W> {
         let is_skipped =
             self.submitted.front().is_some_and(|call| call.data <= latest.values - latest.former);
         is_skipped || !self.queued.is_empty() || !self.reads.is_empty() || self.due_tick.is_some()
+    }
+
+    /// Whether a caller waits for the host to catch up, to brief, or to hand out a refusal.
+    pub fn needs_host(&self) -> bool {
+        self.has_queued() && (self.session.is_none() || self.is_gated) || self.has_answers()
     }
 
     /// Whether a caller waits for room in the client.

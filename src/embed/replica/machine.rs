@@ -8,7 +8,7 @@ use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
 use std::io::{self, Read, Write};
 use std::ops::{Deref, DerefMut};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard, TryLockError};
 use std::thread::{self, ThreadId};
 
 /// What a service does with the values of the cluster.
@@ -70,8 +70,9 @@ pub trait StateMachine: Send + 'static {
         batch();
     }
 
-    /// Whether `apply` and `snapshot` never wait, and may run in any thread. This only permits the
-    /// library to run them elsewhere. At present it runs both in the replica's thread.
+    /// Whether `apply`, `on_timer` and `digest` never wait, and may run in any thread. A [node](crate::Node)
+    /// then runs them in its reactor, which makes calls quicker. While they run, the node does not vote.
+    /// They must not use the node or its client, which return [`crate::Error::Reentrant`].
     fn is_nonblocking(&self) -> bool {
         false
     }
@@ -157,7 +158,20 @@ impl<M> MachineLock<M> {
 
     /// Ignores poisoning: a reader's panic changes nothing, and writers maintain `is_whole`.
     pub fn lock(&self) -> MachineGuard<'_, M> {
-        let state = lock(&self.state);
+        self.guard(lock(&self.state))
+    }
+
+    /// Like [`MachineLock::lock`], if nobody holds it and the state is whole.
+    pub fn try_lock(&self) -> Option<MachineGuard<'_, M>> {
+        let state = match self.state.try_lock() {
+            Ok(state) => state,
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            Err(TryLockError::WouldBlock) => return None,
+        };
+        state.is_whole.then(|| self.guard(state))
+    }
+
+    fn guard<'a>(&'a self, state: MutexGuard<'a, MachineState<M>>) -> MachineGuard<'a, M> {
         *lock(&self.holder) = Some(thread::current().id());
         MachineGuard { state, holder: &self.holder }
     }

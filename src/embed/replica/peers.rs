@@ -3,8 +3,9 @@
 use super::StateMachine;
 use super::shared::Shared;
 use super::worker::{Event, Mailbox};
+use crate::embed::learner::Subscription;
 use crate::embed::transfer::{self, Download, Secrets, Server};
-use crate::embed::{Config, Failure, FailureKind, Learner, spawn};
+use crate::embed::{Config, Failure, FailureKind, spawn};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -44,7 +45,7 @@ impl Peers {
 
     /// Listens at the address from which the learner's packets come. A new learner, a migration or
     /// the host's network may have changed it.
-    pub fn serve(&mut self, learner: &Learner) -> Result<(), Failure> {
+    pub fn serve(&mut self, learner: &Subscription) -> Result<(), Failure> {
         let Some(address) = learner.address() else { return Ok(()) };
         let serves = (learner.incarnation(), address);
         if self.serves.replace(serves) == Some(serves) {
@@ -66,6 +67,11 @@ impl Peers {
             }
         }
         Ok(())
+    }
+
+    /// Makes the next [`Peers::serve`] read the keys again.
+    pub fn forget_keys(&mut self) {
+        self.serves = None;
     }
 
     /// [`Event::Offered`] or [`Event::Transferred`] follows.

@@ -1,83 +1,79 @@
-//! What callers and the replica's thread share. Locks nest in one order: machine, client, calls.
+//! What callers, the replica's thread and the reactor share.
+//!
+//! Locks nest in one order: applier, machine, hub, calls. The reactor holds the hub's lock, so it only
+//! tries the first two.
 
+use super::StateMachine;
+use super::applier::Applier;
 use super::machine::MachineLock;
-use super::slot::Slot;
+use super::pending::Waiter;
 use super::worker::Mailbox;
-use crate::embed::{CallError, Client, Error, Failure, lock};
+use crate::embed::hub::{LearnerSlot, Tenant};
+use crate::embed::{CallError, Error, Failure, lock};
 use crate::engine::clock::Clock;
-use crate::limits::VALUE_MAX;
-use paxos_core::replica::RequestId;
 use paxos_core::replica::calls::{CallId, Calls, Command};
-use std::fmt;
-use std::pin::Pin;
-use std::sync::{Arc, Mutex, OnceLock, Weak};
-use std::task::{Context, Poll};
-use std::time::Duration;
+use paxos_engine::node::NodeReactor;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, OnceLock};
+use std::task::Waker;
+use wire::Role;
 
 pub struct Shared<M> {
+    pub applier: Mutex<Applier<M>>,
     pub machine: MachineLock<M>,
-    pub client: Client,
-    pub clock: Clock,
     pub calls: Mutex<Calls<Waiter<M>>>,
+    pub traffic: Traffic,
+    pub clock: Clock,
     pub failure: OnceLock<Failure>,
     /// Why the last save failed, if it did.
     pub save_error: Mutex<Option<Error>>,
     pub mailbox: Mailbox,
 }
 
-/// Fills a caller's slot from the reply and the state.
-pub type Waiter<M> = Box<dyn FnOnce(Result<(Vec<u8>, &M), CallError>) + Send>;
+/// Decides who submits a call. The flags change only under the lock of the calls.
+#[derive(Default)]
+pub struct Traffic {
+    /// The reactor will take a turn soon, so nobody needs to wake it.
+    is_turn_due: AtomicBool,
+    /// A call was queued since the reactor last looked.
+    has_news: AtomicBool,
+    /// Calls have overlapped since the replica was last idle.
+    is_pipelined: AtomicBool,
+}
 
-/// A call in flight, and a future for its reply. Dropping it withdraws the caller.
-pub struct PendingCall<M, T> {
-    /// Weak, so that a forgotten future keeps no socket open.
-    shared: Weak<Shared<M>>,
-    /// `None`: there is nothing to withdraw.
-    id: Option<CallId>,
-    slot: Arc<Slot<Result<T, CallError>>>,
+/// What a caller must do so that its call is submitted.
+pub enum Submission {
+    /// Take a turn itself. Nothing else would share the packet, and waking the reactor takes longer.
+    Turn,
+    /// Wake the reactor, which sends all that has gathered by then.
+    Wake,
+    Nothing,
 }
 
 impl<M> Shared<M> {
-    /// Starts a call, or a read if there is no command. `finish` runs in the replica's thread.
-    pub fn start<T: Send + 'static>(
-        self: &Arc<Self>,
-        command: Option<(Option<RequestId>, &[u8])>,
-        finish: impl FnOnce(Vec<u8>, &M) -> T + Send + 'static,
-    ) -> PendingCall<M, T> {
-        let slot = Arc::new(Slot::new());
-        let own = Arc::clone(&slot);
-        let waiter: Waiter<M> =
-            Box::new(move |answer| own.fill(answer.map(|(reply, machine)| finish(reply, machine))));
-        let id =
-            self.enqueue(command, waiter).map_err(|error| slot.fill(Err(CallError::NotSubmitted(error))));
-        PendingCall { shared: Arc::downgrade(self), id: id.ok(), slot }
-    }
-
-    fn enqueue(
+    /// Queues a call, or a read if there is no command.
+    #[inline]
+    pub fn enqueue(
         &self,
-        command: Option<(Option<RequestId>, &[u8])>,
+        command: Option<Command>,
         waiter: Waiter<M>,
-    ) -> Result<CallId, Error> {
-        if command.is_some_and(|(_, bytes)| bytes.len() > VALUE_MAX) {
-            return Err(Error::TooLong);
-        }
-        let command = command.map(|(id, bytes)| Command { id, bytes: bytes.to_vec() });
+    ) -> Result<(CallId, Submission), Error> {
+        let Traffic { is_turn_due, has_news, is_pipelined } = &self.traffic;
         let mut calls = lock(&self.calls);
         self.check_running()?; // under the lock, so that `fail` cannot miss this caller
-        let is_lone = calls.is_idle();
-        let id = calls.push(command, waiter);
-        drop(calls);
-        let needs_help = self.client.with_role(is_lone, |client| {
-            let mut calls = lock(&self.calls);
-            let has_offered = calls.submit(client, || self.clock.now());
-            (calls.needs_room() || calls.has_queued() || !has_offered && calls.has_answers(), has_offered)
-        });
-        if needs_help != Ok(false) {
-            self.mailbox.wake(); // the replica's thread submits the rest, or finds that the client has ended
-        }
-        Ok(id)
+        let submission = match (is_turn_due.load(Relaxed), calls.is_idle() && !is_pipelined.load(Relaxed)) {
+            (_, true) => Submission::Turn,
+            (false, false) => Submission::Wake,
+            (true, false) => Submission::Nothing,
+        };
+        is_pipelined.store(!calls.is_idle(), Relaxed);
+        is_turn_due.store(true, Relaxed);
+        has_news.store(true, Relaxed);
+        Ok((calls.push(command, waiter), submission))
     }
 
+    #[inline]
     pub fn check_running(&self) -> Result<(), Error> {
         self.failure.get().map_or(Ok(()), |failure| Err(failure.clone().into_error()))
     }
@@ -85,50 +81,34 @@ impl<M> Shared<M> {
     /// Ends the replica for all callers. The first failure counts.
     pub fn fail(&self, failure: Failure) {
         let cause = self.failure.get_or_init(|| failure).clone().into_error();
-        let waiters = lock(&self.calls).cancel_all();
+        let (waiters, mut wakers) = (lock(&self.calls).cancel_all(), Vec::new());
         for (waiter, outcome) in waiters {
-            waiter(Err(CallError::new(outcome, cause.clone())));
+            waiter.answer(Err(CallError::new(outcome, cause.clone())), &mut wakers);
         }
+        wakers.into_iter().for_each(Waker::wake);
     }
 }
 
-impl<M, T> PendingCall<M, T> {
-    /// Blocks until the reply comes, or withdraws the caller after `timeout`.
-    ///
-    /// # Errors
-    /// As [`super::Replica::try_call`].
-    pub fn wait(mut self, timeout: Duration) -> Result<T, CallError> {
-        let result = self.slot.wait(timeout).or_else(|| self.cancel().map(Err));
-        self.id = None;
-        // If it was too late to cancel, the replica's thread is filling the slot right now.
-        result.or_else(|| self.slot.wait(Duration::MAX)).expect("the wait has no timeout")
-    }
-
-    fn cancel(&mut self) -> Option<CallError> {
-        let (id, shared) = (self.id.take()?, self.shared.upgrade()?);
-        let (_waiter, outcome) = lock(&shared.calls).cancel(id)?;
-        Some(CallError::new(outcome, Error::TimedOut))
-    }
-}
-
-impl<M, T> Future for PendingCall<M, T> {
-    type Output = Result<T, CallError>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let result = std::task::ready!(self.slot.poll(context));
-        self.id = None;
-        Poll::Ready(result)
-    }
-}
-
-impl<M, T> fmt::Debug for PendingCall<M, T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PendingCall").finish_non_exhaustive()
-    }
-}
-
-impl<M, T> Drop for PendingCall<M, T> {
-    fn drop(&mut self) {
-        self.cancel();
+impl<M: StateMachine> Tenant for Shared<M> {
+    fn serve(&self, reactor: &mut NodeReactor, learner: Option<&mut LearnerSlot>, wakers: &mut Vec<Waker>) {
+        if let Some(slot) = learner
+            && slot.has_news(reactor)
+            && let Ok(mut applier) = self.applier.try_lock()
+            && applier.serve_in_reactor(self, reactor, wakers)
+        {
+            slot.skip_news(reactor);
+        }
+        let mut calls = lock(&self.calls);
+        reactor.urgency.awaits_values = !calls.is_idle();
+        let Some(client) = reactor.client_mut() else { return };
+        let has_offered = calls.submit(client, || self.clock.now());
+        // With this much in flight, an ack will cause a turn.
+        self.traffic.is_turn_due.store(!client.sends_at_once(), Relaxed);
+        if self.traffic.has_news.swap(false, Relaxed) && calls.needs_host() {
+            self.mailbox.wake();
+        }
+        if has_offered {
+            reactor.request_turn(Role::Client);
+        }
     }
 }

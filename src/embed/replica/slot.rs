@@ -1,39 +1,51 @@
 //! A result that one thread hands to another thread, or to a task.
 
 use crate::embed::lock;
-use std::sync::{Condvar, Mutex, PoisonError};
-use std::task::{Context, Poll, Waker};
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::task::{Poll, Wake, Waker};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
 
-pub struct Slot<T> {
-    state: Mutex<(Option<T>, Option<Waker>)>,
-    filled: Condvar,
-}
+pub struct Slot<T>(Mutex<(Option<T>, Option<Waker>)>);
 
 impl<T> Slot<T> {
     pub fn new() -> Slot<T> {
-        Slot { state: Mutex::new((None, None)), filled: Condvar::new() }
+        Slot(Mutex::new((None, None)))
     }
 
-    pub fn fill(&self, value: T) {
-        let (_, waker) = std::mem::replace(&mut *lock(&self.state), (Some(value), None));
-        match waker {
-            Some(waker) => waker.wake(),
-            None => self.filled.notify_one(),
-        }
+    /// The caller runs `wakers` once it holds no lock.
+    #[inline]
+    pub fn fill(&self, value: T, wakers: &mut Vec<Waker>) {
+        let (_, waker) = std::mem::replace(&mut *lock(&self.0), (Some(value), None));
+        wakers.extend(waker.filter(|waker| wakers.last().is_none_or(|last| !last.will_wake(waker))));
     }
 
-    pub fn wait(&self, timeout: Duration) -> Option<T> {
-        let waited = self.filled.wait_timeout_while(lock(&self.state), timeout, |(value, _)| value.is_none());
-        waited.unwrap_or_else(PoisonError::into_inner).0.0.take()
-    }
-
-    pub fn poll(&self, context: &Context<'_>) -> Poll<T> {
-        let (value, waker) = &mut *lock(&self.state);
+    #[inline]
+    pub fn poll(&self, waker: &Waker) -> Poll<T> {
+        let (value, waiting) = &mut *lock(&self.0);
         if let Some(value) = value.take() {
             return Poll::Ready(value);
         }
-        *waker = Some(context.waker().clone());
+        *waiting = Some(waker.clone());
         Poll::Pending
+    }
+
+    pub fn wait(&self, timeout: Duration) -> Option<T> {
+        let (waker, begun) = (Waker::from(Arc::new(Unparker(thread::current()))), Instant::now());
+        loop {
+            match (self.poll(&waker), timeout.checked_sub(begun.elapsed())) {
+                (Poll::Ready(value), _) => return Some(value),
+                (Poll::Pending, Some(left)) => thread::park_timeout(left),
+                (Poll::Pending, None) => return None,
+            }
+        }
+    }
+}
+
+struct Unparker(Thread);
+
+impl Wake for Unparker {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
     }
 }

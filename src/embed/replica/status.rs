@@ -29,16 +29,17 @@ pub struct ReplicaStatus {
 }
 
 impl ReplicaStatus {
-    pub(super) fn of<M>(shared: &Shared<M>) -> ReplicaStatus {
-        let status = lock(&shared.calls).status();
-        let failure = shared.failure.get().map(|failure| failure.kind());
+    /// `None`: the replica belongs to another process.
+    pub(super) fn of<M>(shared: Option<&Shared<M>>) -> ReplicaStatus {
+        let status = shared.map(|shared| lock(&shared.calls).status()).unwrap_or_default();
+        let failure = shared.and_then(|shared| shared.failure.get()).map(|failure| failure.kind());
         ReplicaStatus {
             is_ready: status.is_ready && failure.is_none(),
             applied: status.applied,
             saved: status.saved,
             lag: status.lag,
             leader: status.leader,
-            snapshot_error: lock(&shared.save_error).as_ref().map(Error::to_string),
+            snapshot_error: shared.and_then(|shared| lock(&shared.save_error).as_ref().map(Error::to_string)),
             agreement: if failure == Some(FailureKind::Diverged) {
                 Agreement::Diverged
             } else {

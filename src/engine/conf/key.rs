@@ -30,7 +30,7 @@ pub(super) enum ValueReader {
 }
 
 /// All keys, in the order in which a configuration is printed. The first four are the groups.
-pub static KEYS: [ConfKey; 19] = [
+pub static KEYS: [ConfKey; 20] = [
     ConfKey {
         name: "clients",
         form: "ADDRESS PORT|unicast [PORT]",
@@ -185,7 +185,7 @@ pub static KEYS: [ConfKey; 19] = [
         form: "yes|no",
         example: "yes",
         meaning: "Whether what packets carry is encrypted as well. It needs key.",
-        read: Word(|conf, word| value::encrypt(word).map(|encrypt| conf.encrypt = encrypt)),
+        read: Word(|conf, word| value::yes_or_no(word).map(|encrypt| conf.encrypt = encrypt)),
         text: |conf| if conf.encrypt { "yes" } else { "no" }.into(),
     },
     ConfKey {
@@ -196,6 +196,15 @@ pub static KEYS: [ConfKey; 19] = [
                   those with another name. It must agree everywhere, and only paxos-migrate(1) changes it.",
         read: Word(|conf, word| value::cluster(word).map(|cluster| conf.cluster = cluster)),
         text: |conf| conf.cluster.clone().unwrap_or("none".into()),
+    },
+    ConfKey {
+        name: "continues",
+        form: "yes|no",
+        example: "yes",
+        meaning: "Whether the cluster continues another one. It then takes no values before paxos-migrate(1) has run, and \
+                  the running nodes that it lists join it by themselves.",
+        read: Word(|conf, word| value::yes_or_no(word).map(|continues| conf.continues = continues)),
+        text: |conf| if conf.continues { "yes" } else { "no" }.into(),
     },
 ];
 

@@ -170,7 +170,7 @@ pub(super) fn cluster(word: &str) -> Result<Option<String>, String> {
     Ok((word != "none").then(|| word.into()))
 }
 
-pub(super) fn encrypt(word: &str) -> Result<bool, String> {
+pub(super) fn yes_or_no(word: &str) -> Result<bool, String> {
     match word {
         "yes" => Ok(true),
         "no" => Ok(false),

@@ -17,6 +17,42 @@ pub const FORMAT_SEGMENT: u64 = 999_999_999_999;
 /// An empty file: the log has values of release 0.1.0, which never trimmed.
 const CONVERTED: &str = "from-0.1.0";
 
+/// An empty file that `paxos restore` removes when it has finished.
+pub const UNFINISHED_RESTORE: &str = "unfinished-restore";
+
+/// The configuration of the cluster that a node has joined from this one.
+const SUCCESSOR: &str = "successor";
+
+/// What [`note_successor`] has written.
+pub fn successor(directory: &Path) -> Option<String> {
+    fs::read_to_string(directory.join(SUCCESSOR)).ok()
+}
+
+/// Notes, durably, the configuration of the cluster that shall continue this log.
+pub fn note_successor(directory: &Path, text: &str) -> io::Result<()> {
+    if successor(directory).is_some_and(|noted| noted == text) {
+        return Ok(()); // so that a node with a full disk can restart
+    }
+    let draft = directory.join(SUCCESSOR).with_extension("new");
+    let _ = fs::remove_file(&draft); // only a crash leaves one
+    let mut file = create_private(&draft)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    fs::rename(draft, directory.join(SUCCESSOR))?;
+    sync_directory(directory)
+}
+
+/// Refuses a directory that holds only a part of a backup.
+///
+/// # Errors
+/// A sentence that begins with the directory.
+pub fn check_restored(directory: &Path) -> Result<(), String> {
+    if directory.join(UNFINISHED_RESTORE).exists() {
+        return Err(format!("{}: `paxos restore` has not finished here; run it again", directory.display()));
+    }
+    Ok(())
+}
+
 /// Returns whether the log in this directory began with release 0.1.0.
 pub fn is_converted(directory: &Path) -> bool {
     directory.join(CONVERTED).exists()

@@ -13,7 +13,7 @@ use super::roster::{PROPOSALS, Roster};
 use super::sockets::{self, Port};
 use crate::conf::Conf;
 use paxos_core::limits::MS;
-use paxos_core::protocol::Nanos;
+use paxos_core::protocol::{Nanos, listens_to};
 use rustix::io::Errno;
 use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -212,8 +212,8 @@ impl Endpoints {
             port => port,
         };
         let own = sockets::unicast_at(via, port, ttl, self.buffer)?;
-        let is_multicast = |(_, group): &(Role, GroupSocket)| matches!(group, GroupSocket::Multicast(_));
-        if !self.groups.iter().any(is_multicast) && !via.loopback {
+        let is_multicast = |group: &Role| self.conf.group(*group).multicast().is_some();
+        if !listens_to(self.me.0).iter().any(is_multicast) && !via.loopback {
             sockets::send_copies(&own);
         }
         let address =

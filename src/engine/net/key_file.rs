@@ -25,8 +25,11 @@ impl KeyFile {
         Ok((KeyFile { path, encrypts, hangups }, keys))
     }
 
-    /// Reads the keys again after SIGHUP. Returns `None` if the file is wrong.
-    pub fn reload(&mut self) -> Option<Keys> {
+    /// Reads the keys again after SIGHUP.
+    ///
+    /// # Errors
+    /// A sentence about the file, which is also logged.
+    pub fn reload(&mut self) -> Result<Keys, String> {
         // Several signals need only one reading.
         let mut told = [0; 64];
         if let Some(hangups) = &mut self.hangups {
@@ -35,11 +38,11 @@ impl KeyFile {
         match Keys::load(&self.path) {
             Ok(keys) => {
                 log::info!(target: "paxos", "{}", self.text(&keys));
-                Some(keys)
+                Ok(keys)
             }
             Err(error) => {
                 log::error!(target: "paxos", "{error}; the keys from before stay in use");
-                None
+                Err(error.to_string())
             }
         }
     }

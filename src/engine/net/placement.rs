@@ -87,6 +87,16 @@ pub fn problems(conf: &Conf) -> Vec<String> {
     }
 }
 
+/// Whether the configuration lists this process at an address of this host, or has no list.
+pub fn is_here(conf: &Conf, role: Role, id: u16) -> Result<bool> {
+    let Some(at) = conf.members().position(|(of, member)| (of, member.id) == (role, id)) else {
+        return Ok(true);
+    };
+    let lookup = Lookup::start(conf, Duration::from_secs(3))?;
+    let survey = Survey::new(conf, &lookup)?;
+    Ok(survey.loopbacks[at].is_some() || survey.own(at)?.is_some())
+}
+
 /// Says so if full packets do not fit the interface.
 pub fn mtu_problem(conf: &Conf, via: &Interface) -> Option<String> {
     let most = interface::mtu(via, &UdpSocket::bind(via.at(0)).ok()?)?;

@@ -3,12 +3,11 @@
 mod successor;
 
 use super::end::ReactorError;
-use super::{Reactor, unwatch};
+use super::{Reactor, plan};
 use crate::conf::Conf;
 use crate::net::interface;
+use crate::station::Station;
 use paxos_core::protocol::{Nanos, Process};
-use std::mem;
-use std::sync::Arc;
 use wire::status::state::ENDING;
 
 impl Reactor {
@@ -16,39 +15,32 @@ impl Reactor {
     /// to take what was delivered here.
     pub(super) fn leave<R: Process>(&mut self, now: Nanos, role: &R) -> Result<(), ReactorError> {
         self.driver.out.farewell();
-        self.report(now, role, ENDING);
+        self.station.report(now, role, &mut self.driver.out, ENDING);
         self.flush(now, role)?;
         (self.leaves, self.wake) = (true, Some(now));
         Ok(())
     }
 
-    /// Opens everything anew for the configuration that the role was told. What belongs to the process
+    /// Opens a station for the configuration that the role was told. What belongs to the process
     /// stays: its output, its signals, its counts and its clock.
     pub(super) fn go_over<R: Process>(&mut self, role: &mut R) -> Result<(), ReactorError> {
-        let path = self.conf.path.clone();
+        let path = self.conf().path.clone();
         let failed = |sentence| ReactorError::Successor { path: path.clone(), sentence };
-        let text = role.successor().unwrap_or_default();
-        let has_interface = |conf: &Conf| interface::find(&conf.interface, conf.ip_version()).is_ok();
-        let conf =
-            self.conf.successor(text, has_interface).map_err(|problems| failed(problems.to_string()))?;
-        let (role_name, id, is_program) = (self.me.role, self.me.id, self.is_program);
-        let (stats, now) = (self.stats(), self.clock.now());
-        // First, because the new sockets may need the same ports.
-        unwatch(&self.poller, self.endpoints.sockets());
-        self.endpoints.close();
-        let built = Reactor::build(Arc::clone(&self.poller), role_name, id, &conf, None, is_program);
-        let (next, setup) = built.map_err(failed)?;
-        let old = mem::replace(self, next);
-        self.take_over(old, stats, now);
+        let conf = successor_of(self.conf(), role.successor().unwrap_or_default()).map_err(failed)?;
+        let stats = self.stats();
+        self.station.close(); // first, because the new sockets may need the same ports
+        let opened = Station::open(&self.event_loop, plan(self.me.role, self.me.id, &conf));
+        let setup;
+        (self.station, self.driver, setup) = opened.map_err(failed)?;
+        (self.station.stats, self.me, self.leaves) = (stats, setup.me, false);
         role.go_over(setup);
         self.start(role);
         Ok(())
     }
+}
 
-    fn take_over(&mut self, mut old: Reactor, stats: crate::stats::Stats, now: Nanos) {
-        (self.clock, self.stats) = (old.clock, stats);
-        self.hearing.begin(now);
-        (self.signals, self.supervisor) = (old.signals.take(), old.supervisor.take());
-        (self.output, self.trace) = (old.output.take(), old.trace.take());
-    }
+/// The configuration of this host in the cluster that a migration has described with this text.
+pub(crate) fn successor_of(conf: &Conf, text: &str) -> Result<Conf, String> {
+    let has_interface = |conf: &Conf| interface::find(&conf.interface, conf.ip_version()).is_ok();
+    conf.successor(text, has_interface).map_err(|problems| problems.to_string())
 }

@@ -6,7 +6,7 @@
 use crate::conf::{Conf, Diagnostics};
 use paxos_core::protocol::safety::succession::SUCCESSOR_MAX;
 
-const HOST_KEYS: [&str; 4] = ["interface", "buffer", "rate", "key"];
+const HOST_KEYS: [&str; 5] = ["interface", "buffer", "rate", "key", "data"];
 const LOCAL_NOTE: &str = "#local";
 
 impl Conf {

@@ -1,0 +1,70 @@
+//! What an acceptor does before it opens its sockets. Nobody would empty them meanwhile.
+
+use super::files::Files;
+use super::markers;
+use super::storage::{self, Unopened};
+use crate::conf::{Conf, size_text};
+use crate::heap;
+use paxos_core::journal::{Journal, Owner};
+use paxos_core::protocol::Setup;
+use paxos_core::protocol::acceptor::Acceptor;
+use paxos_core::protocol::safety::memory::Memory;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+/// An acceptor's memory and its journal, ready to start.
+pub struct AcceptorStart {
+    /// With the `keep` that applies to this log.
+    pub conf: Conf,
+    pub journal: Option<Journal<Files>>,
+    memory: Memory,
+}
+
+impl AcceptorStart {
+    /// Reads the log in `directory`. Without one the acceptor is volatile.
+    ///
+    /// # Errors
+    /// As [`storage::open`], and when `reserve` exceeds the memory or a restore is unfinished.
+    pub fn recover(conf: &Conf, id: u16, directory: Option<&Path>) -> Result<AcceptorStart, Unopened> {
+        let refuse = |sentence| Err(Unopened { sentence, for_good: true });
+        if let Some(problem) = heap::unaffordable(conf.reserve) {
+            return refuse(format!("{}: `reserve`: {problem}", conf.path.display()));
+        }
+        if let Some(Err(sentence)) = directory.map(markers::check_restored) {
+            return refuse(sentence);
+        }
+        let (mut conf, mut memory) = (conf.clone(), Memory::touching(heap::touch));
+        let owner = Owner { cluster: conf.layout().cluster, acceptor: id };
+        let journal = directory.map(|directory| storage::open(directory, owner, &mut memory)).transpose()?;
+        if directory.is_some_and(markers::is_converted) && !conf.has_line("keep") {
+            log::info!(target: "paxos", "this log began with release 0.1.0, and is not trimmed until you write `keep`");
+            conf.keep = u64::MAX;
+        }
+        if conf.reserve > 0 {
+            let start = Instant::now();
+            memory.reserve(conf.reserve);
+            let ms = start.elapsed().as_millis();
+            log::info!(target: "paxos", "reserved {} of memory in {ms} ms", size_text(conf.reserve));
+        }
+        Ok(AcceptorStart { conf, journal, memory })
+    }
+
+    pub fn directory(&self) -> Option<&Path> {
+        self.journal.as_ref().map(|journal| journal.medium.directory())
+    }
+
+    pub fn into_acceptor(self, mut setup: Setup) -> Acceptor {
+        setup.sizes.keep_converted = !self.conf.has_line("keep");
+        Acceptor::remembering(setup, self.memory)
+    }
+}
+
+/// The directory in `data` that a node gives a cluster which it joins while it runs.
+pub fn joined_directory(data: &Path, conf: &Conf) -> PathBuf {
+    data.join(format!("cluster-{:08x}", conf.layout().cluster))
+}
+
+/// Where the log of this cluster is, in the data directory `data`.
+pub fn log_directory(data: &Path, conf: &Conf) -> PathBuf {
+    Some(joined_directory(data, conf)).filter(|joined| joined.is_dir()).unwrap_or_else(|| data.into())
+}

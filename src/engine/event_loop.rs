@@ -1,0 +1,146 @@
+//! What a reactor has once, however many roles it runs.
+
+use crate::alarm::Alarm;
+use crate::clock::{self, Clock};
+use crate::net::batch::BatchReceiver;
+use crate::supervisor::Supervisor;
+use crate::trace::PacketTrace;
+use paxos_core::protocol::Nanos;
+use polling::{Event, Events, PollMode, Poller};
+use std::io;
+use std::os::fd::{AsFd, AsRawFd};
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+// Keys of the poller. Stations have those below `SIGNALS`, and stdin has `stdin::KEY`.
+/// SIGTERM or SIGINT came.
+pub const SIGNALS: usize = 1000;
+/// The reader of the output may have closed it.
+pub const OUTPUT: usize = 1004;
+/// A timer may be due.
+pub const ALARM: usize = 1005;
+
+/// Who runs a reactor.
+#[derive(Debug)]
+pub enum ReactorOwner {
+    /// A program of its own. It ends with SIGTERM and SIGINT, reads its keys again with SIGHUP, and
+    /// reports to its service manager.
+    Program,
+    /// Another program.
+    Embedder,
+}
+
+pub struct EventLoop {
+    pub poller: Arc<Poller>,
+    pub clock: Clock,
+    alarm: Alarm,
+    /// Readable when a signal asks this process to end. Signals of a program that embeds the reactor
+    /// are its own.
+    pub signals: Option<UnixStream>,
+    /// The service manager that started this process, if it wants to be told.
+    pub supervisor: Option<Supervisor>,
+    pub receiver: BatchReceiver,
+    pub trace: Option<PacketTrace>,
+    /// Holds a copy of a packet for the trace, because decryption is in place.
+    pub scratch: Vec<u8>,
+}
+
+impl EventLoop {
+    pub fn open(owner: ReactorOwner) -> Result<EventLoop, String> {
+        let poller = Arc::new(Poller::new().map_err(|error| system("wait for packets", error))?);
+        let (mut supervisor, mut signals) = (None, None);
+        if matches!(owner, ReactorOwner::Program) {
+            supervisor = Supervisor::of_environment().unwrap_or_else(|sentence| {
+                log::warn!(target: "paxos", "{sentence}");
+                None
+            });
+            // Before the process says that it is there, or a signal right after that would end it like a failure.
+            let caught = catch_signals(supervisor.is_some()).and_then(|signals| {
+                watch(&poller, &signals, SIGNALS)?;
+                Ok(signals)
+            });
+            signals = Some(caught.map_err(|error| system("catch signals", error))?);
+        }
+        let alarm = Alarm::new().map_err(|error| system("set timers", error))?;
+        watch(&poller, &alarm.as_fd(), ALARM).map_err(|error| system("set timers", error))?;
+        Ok(EventLoop {
+            poller,
+            clock: Clock::start(),
+            alarm,
+            signals,
+            supervisor,
+            receiver: BatchReceiver::new(),
+            trace: None,
+            scratch: Vec::with_capacity(wire::PACKET_MAX),
+        })
+    }
+
+    /// Whether the process belongs to nobody else, so that it may use signals.
+    pub fn is_program(&self) -> bool {
+        self.signals.is_some()
+    }
+
+    /// Waits for an event, until the deadline, or for `most`. It may return early.
+    pub fn wait(&mut self, events: &mut Events, deadline: Option<Nanos>, most: Duration) -> io::Result<()> {
+        let now = self.clock.now();
+        let until = now.saturating_add(clock::nanos(most));
+        let is_due = self.set_alarm(now, Some(deadline.map_or(until, |deadline| deadline.min(until))))?;
+        events.clear();
+        self.poller.wait(events, is_due.then_some(Duration::ZERO)).map(drop)
+    }
+
+    /// Makes the poller report an event by the deadline, or when the trace or the service manager
+    /// needs a turn. Returns true instead if that time has come.
+    pub fn set_alarm(&mut self, now: Nanos, deadline: Option<Nanos>) -> io::Result<bool> {
+        let traced = self.trace.as_mut().and_then(PacketTrace::turn).map(|after| now + after);
+        let alive = self.supervisor.as_ref().map(|supervisor| supervisor.next);
+        let deadline = [deadline, traced, alive].into_iter().flatten().min().unwrap_or(Nanos::MAX);
+        if deadline > now {
+            self.alarm.ring_by(now, deadline)?;
+        }
+        Ok(deadline <= now)
+    }
+
+    /// Makes the poller report an event at once.
+    pub fn ring(&mut self, now: Nanos) -> io::Result<()> {
+        self.alarm.ring_by(now, now)
+    }
+}
+
+impl Drop for EventLoop {
+    fn drop(&mut self) {
+        let _ = self.poller.delete(&self.alarm);
+        if let Some(signals) = &self.signals {
+            let _ = self.poller.delete(signals);
+        }
+    }
+}
+
+/// Makes the poller report this key while there is something to read.
+pub fn watch(poller: &Poller, source: &impl AsRawFd, key: usize) -> io::Result<()> {
+    // SAFETY: the caller owns the source, and makes the poller forget it before it closes it.
+    unsafe { poller.add_with_mode(source, Event::readable(key), PollMode::Level) }
+}
+
+pub fn system(doing: &str, error: io::Error) -> String {
+    format!("cannot {doing}: {error}")
+}
+
+/// A stream that becomes readable with the first SIGTERM or SIGINT. The second one ends the process
+/// at once, even if its output is blocked. SIGHUP does not end a process that a service manager has
+/// started, because there it asks for a reload. Elsewhere it does, because the terminal was closed.
+fn catch_signals(supervised: bool) -> io::Result<UnixStream> {
+    let (read, write) = UnixStream::pair()?;
+    let seen = Arc::new(AtomicBool::new(false));
+    for signal in [signal_hook::consts::SIGTERM, signal_hook::consts::SIGINT] {
+        signal_hook::flag::register_conditional_shutdown(signal, 1, Arc::clone(&seen))?;
+        signal_hook::flag::register(signal, Arc::clone(&seen))?;
+        signal_hook::low_level::pipe::register(signal, write.try_clone()?)?;
+    }
+    if supervised {
+        signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())?;
+    }
+    Ok(read)
+}

@@ -1,0 +1,115 @@
+//! How a running node joins the cluster that continues its own.
+//!
+//! `paxos migrate` invites the nodes, because the new cluster must run before the old log ends. A node
+//! that has missed the invitation reads the same text at the end of the log. Only a configuration that
+//! says `continues yes` is joined, because other migrations reuse the ids on other hosts.
+
+use super::NodeReactor;
+use super::site::Site;
+use crate::conf::Conf;
+use crate::disk::acceptor_start::{AcceptorStart, joined_directory, log_directory};
+use crate::disk::markers;
+use crate::net::placement;
+use crate::reactor::successor_of;
+use std::mem;
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, Receiver, TryRecvError};
+use std::thread;
+use wire::Role;
+
+/// Reading a log or a name may take long, so another thread prepares the acceptor.
+pub type Preparation = Receiver<Result<Option<AcceptorStart>, String>>;
+
+/// What that thread needs.
+struct Admission {
+    id: u16,
+    conf: Conf,
+    text: String,
+    /// The directories of the log in this cluster and in the next.
+    present: Option<PathBuf>,
+    next: Option<PathBuf>,
+}
+
+impl NodeReactor {
+    /// Starts the roles that were prepared, and acts on the next invitation.
+    pub(super) fn review_growth(&mut self) {
+        match self.preparation.as_ref().map(Receiver::try_recv) {
+            Some(Err(TryRecvError::Empty)) => return,
+            Some(Ok(prepared)) => {
+                let started =
+                    prepared.and_then(|start| start.map_or(Ok(()), |start| self.add_members(start)));
+                started.unwrap_or_else(|sentence| refuse(&sentence));
+            }
+            Some(Err(TryRecvError::Disconnected)) | None => {}
+        }
+        self.preparation = None;
+        let invited =
+            self.sites.iter_mut().enumerate().find_map(|(at, site)| Some((at, site.take_successor()?)));
+        if let Some((at, text)) = invited {
+            self.join(at, text).unwrap_or_else(|sentence| refuse(&sentence));
+        }
+    }
+
+    fn join(&mut self, at: usize, text: String) -> Result<(), String> {
+        let conf = successor_of(&self.sites[at].conf, &text)?;
+        let is_member = |site: &Site| site.node.has(Role::Acceptor) && site.is_of(&conf);
+        if !conf.continues || !conf.is_acceptor(self.id) || self.sites.iter().any(is_member) {
+            return Ok(());
+        }
+        // An operator may correct the file after a first try. The cluster of that try holds no order.
+        let is_abandoned =
+            |site: &Site| site.node.proposer().is_some_and(|proposer| proposer.awaits_migration());
+        if let Some(abandoned) = self.sites.iter().skip(at + 1).position(is_abandoned) {
+            self.leave(at + 1 + abandoned, "another one continues the order");
+        }
+        let next = (self.data)(&conf).map(|data| {
+            let is_taken = self.sites.iter().any(|site| (self.data)(&site.conf).as_ref() == Some(&data));
+            if is_taken { joined_directory(&data, &conf) } else { log_directory(&data, &conf) }
+        });
+        let admission =
+            Admission { id: self.id, conf, text, present: self.sites[at].directory.clone(), next };
+        let ((done, preparation), poller) = (mpsc::channel(), self.poller());
+        let prepare = move || {
+            let _ = done.send(admission.prepare()); // the node may have ended
+            let _ = poller.notify(); // otherwise the next heartbeat finds it
+        };
+        thread::Builder::new().name("paxos join".into()).spawn(prepare).map_err(|error| error.to_string())?;
+        self.preparation = Some(preparation);
+        Ok(())
+    }
+}
+
+impl Admission {
+    /// `None`: the next cluster has this id on another host.
+    fn prepare(self) -> Result<Option<AcceptorStart>, String> {
+        if !placement::is_here(&self.conf, Role::Acceptor, self.id)? {
+            return Ok(None);
+        }
+        let start = AcceptorStart::recover(&self.conf, self.id, self.next.as_deref());
+        let start = start.map_err(|unopened| unopened.sentence)?;
+        // Before the first vote there, so that a restart with the old file brings that acceptor back.
+        if let Some(present) = &self.present {
+            markers::note_successor(present, &self.text)
+                .map_err(|error| format!("{}: {error}", present.display()))?;
+        }
+        let place = self.next.as_deref().unwrap_or(Path::new("memory")).display();
+        log::info!(target: "paxos", "joining cluster {:08x}, with the log in {place}", self.conf.layout().cluster);
+        Ok(Some(start))
+    }
+}
+
+impl Site {
+    /// The configuration of a cluster that may continue this one, if there is news of it.
+    fn take_successor(&mut self) -> Option<String> {
+        let invitation = self.take_invitation();
+        match self.node.proposer()?.ended_with() {
+            Some(_) if mem::replace(&mut self.has_ended, true) => None,
+            Some(text) => Some(text.into()),
+            None => invitation,
+        }
+    }
+}
+
+fn refuse(sentence: &str) {
+    log::error!(target: "paxos", "this node cannot join the next cluster: {sentence}");
+}

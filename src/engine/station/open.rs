@@ -1,0 +1,143 @@
+//! Opening everything that a role needs.
+
+use super::{CHANGES, HANGUPS, SocketState, Station, chatty, space};
+use crate::clock;
+use crate::conf::Conf;
+use crate::event_loop::{EventLoop, system, watch};
+use crate::net::batch::BatchSender;
+use crate::net::endpoints::Endpoints;
+use crate::net::hearing::Hearing;
+use crate::net::key_file::KeyFile;
+use crate::net::refusals::Refusals;
+use crate::net::roster::Roster;
+use crate::notices::NoticeLog;
+use crate::stats::Stats;
+use crate::status::Reporter;
+use paxos_core::driver::{Driver, DriverOptions};
+use paxos_core::protocol::{LogSizes, Setup, listens_to};
+use std::path::Path;
+use std::sync::Arc;
+use wire::{Keys, ProcessId, Role};
+
+/// What a station is opened for.
+pub struct StationPlan<'a> {
+    pub me: ProcessId,
+    pub conf: &'a Conf,
+    /// The directory of its journal, if it keeps one.
+    pub data: Option<&'a Path>,
+    /// Another station of the process reads the packets of its groups.
+    pub shares_groups: bool,
+    /// The first of its [`super::KEYS`] keys of the poller.
+    pub first_key: usize,
+}
+
+impl Station {
+    /// Opens the sockets of a role, and makes its driver.
+    pub fn open(event_loop: &EventLoop, plan: StationPlan<'_>) -> Result<(Station, Driver, Setup), String> {
+        let StationPlan { me, conf, data, shares_groups, first_key } = plan;
+        let ProcessId { role, id, .. } = me;
+        let endpoints = Endpoints::open(conf, role, id, if shares_groups { &[] } else { listens_to(role) })?;
+        let [.., own] = endpoints.sockets() else { unreachable!("a role has a socket of its own") };
+        let catches_hangups = event_loop.is_program() && !shares_groups;
+        let opened = conf.key_file().map(|path| KeyFile::open(path, conf.encrypt, catches_hangups));
+        let (key_file, keys) = opened.transpose()?.unzip();
+        let mut station = Station {
+            me,
+            conf: conf.clone(),
+            layout: conf.layout(),
+            clock: event_loop.clock,
+            poller: Arc::clone(&event_loop.poller),
+            first_key,
+            groups: endpoints.groups().collect(),
+            states: vec![SocketState::default(); endpoints.sockets().len()],
+            space: space(endpoints.sockets()),
+            sender: BatchSender::new(own),
+            endpoints,
+            stats: Stats::default(),
+            refusals: Refusals::default(),
+            notices: NoticeLog::new(data.is_some()),
+            hearing: Hearing::new(conf.heartbeat, role != Role::Client),
+            is_unicast: conf.has_unicast(),
+            print_packets: log::log_enabled!(log::Level::Debug),
+            reporter: Reporter::new(conf, role, data),
+            state: None,
+            key_file,
+        };
+        station.hearing.begin(event_loop.clock.now());
+        station.watch_all()?;
+        station.announce(keys.as_ref());
+        let multicast =
+            listens_to(role).iter().copied().filter(|group| conf.group(*group).multicast().is_some());
+        let groups = if shares_groups { multicast.collect() } else { station.groups.clone() };
+        let options = DriverOptions {
+            groups: &groups,
+            keys,
+            encrypts: conf.encrypt,
+            is_durable: data.is_some(),
+            secret: clock::random(),
+        };
+        let setup = station.setup();
+        let mut driver = Driver::new(&setup, Roster::new(&conf.directory(), me), options);
+        driver.set_loopback(station.is_loopback());
+        Ok((station, driver, setup))
+    }
+
+    fn watch_all(&self) -> Result<(), String> {
+        self.watch_sockets().map_err(|error| system("wait for packets", error))?;
+        if let Some(changes) = self.endpoints.changes() {
+            watch(&self.poller, &changes, self.first_key + CHANGES)
+                .map_err(|error| system("hear of changed addresses", error))?;
+        }
+        if let Some(KeyFile { hangups: Some(hangups), .. }) = &self.key_file {
+            watch(&self.poller, hangups, self.first_key + HANGUPS)
+                .map_err(|error| system("catch SIGHUP", error))?;
+        }
+        Ok(())
+    }
+
+    fn setup(&self) -> Setup {
+        let conf = &self.conf;
+        Setup {
+            me: self.me,
+            layout: self.layout,
+            address: self.address().expect("a role has a socket of its own"),
+            acceptors: conf.acceptor_ids.clone(),
+            heartbeat: clock::nanos(conf.heartbeat),
+            suspect: clock::nanos(conf.suspect),
+            seed: clock::random(),
+            sizes: LogSizes {
+                keep: conf.keep,
+                cache: conf.cache,
+                headroom: conf.headroom(),
+                ..LogSizes::default()
+            },
+        }
+    }
+
+    fn announce(&self, keys: Option<&Keys>) {
+        let (ProcessId { role, id, .. }, via) = (self.me, &self.endpoints.interface);
+        log::log!(
+            target: "paxos",
+            chatty(role),
+            "{role} {id} on {} ({}), cluster {:08x}, receive buffers of {} bytes{}",
+            via.name,
+            via.address,
+            self.layout.cluster,
+            self.buffer(),
+            if via.loopback && !self.conf.is_unicast() {
+                "; nothing leaves this host: write `interface NAME` in the configuration to change that"
+            } else {
+                ""
+            }
+        );
+        if let Some((key_file, keys)) = self.key_file.as_ref().zip(keys) {
+            log::log!(target: "paxos", chatty(role), "{}", key_file.text(keys));
+        }
+    }
+
+    /// The receive buffer as `buffer` in the configuration and net.core.rmem_max count it. The kernel
+    /// grants twice that and uses half of it for itself.
+    pub(super) fn buffer(&self) -> usize {
+        self.space / 2
+    }
+}

@@ -1,0 +1,147 @@
+//! Reading packets, and counting what became of them.
+
+use super::Station;
+use crate::event_loop::EventLoop;
+use crate::net::batch::{BatchReceiver, DATAGRAM_MAX, PacketRun, ReadLimit};
+use crate::net::roster::Roster;
+use paxos_core::driver::Receipt;
+use paxos_core::limits::TURN_ENOUGH;
+use paxos_core::protocol::{Nanos, flow};
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::{fmt, io};
+use wire::{Refusal, Role};
+
+/// One read of a socket. Its packets are in the [`EventLoop`]'s receiver.
+#[derive(Clone, Copy)]
+pub struct Read {
+    /// The address to which they were sent.
+    to: SocketAddr,
+    /// More packets may be waiting.
+    is_full: bool,
+    /// The socket has dropped packets since the read before.
+    pub has_dropped: bool,
+}
+
+/// What one turn has read from a socket.
+#[derive(Default)]
+pub struct Intake {
+    packets: u64,
+    cost: u64,
+}
+
+impl Read {
+    /// Hands each packet to `receive`, which returns its sender and why it was refused, or `None` for an
+    /// echo. Returns whether the turn should read again. One read of runs is enough, while single packets
+    /// take several. The bound lets the role act before more is read: a learner's window holds the
+    /// pipeline and one such turn.
+    #[inline]
+    pub fn deliver(
+        self,
+        event_loop: &mut EventLoop,
+        intake: &mut Intake,
+        mut receive: impl FnMut(SocketAddr, &mut [u8]) -> Option<(SocketAddr, Option<Refusal>)>,
+    ) -> bool {
+        let EventLoop { receiver, trace, scratch, .. } = event_loop;
+        for (from, bytes) in receiver.packets_mut() {
+            if trace.is_some() {
+                (*bytes).clone_into(scratch);
+            }
+            let Some((from, refusal)) = receive(from, bytes) else { continue };
+            intake.packets += 1;
+            intake.cost += flow::cost(bytes.len());
+            if let Some(trace) = trace {
+                trace.received(from, self.to, scratch, refusal.as_ref().map(|why| why as &dyn fmt::Display));
+            }
+        }
+        self.is_full && intake.packets < TURN_ENOUGH
+    }
+}
+
+impl Station {
+    /// The indexes of its sockets, most important first.
+    pub fn sockets(&self) -> Range<usize> {
+        0..self.endpoints.sockets().len()
+    }
+
+    /// The group of a socket. `None`: it is the role's own.
+    pub fn group(&self, socket: usize) -> Option<Role> {
+        self.groups.get(socket).copied()
+    }
+
+    /// Whether the poller has reported the socket since the last call.
+    pub fn take_readable(&mut self, socket: usize) -> bool {
+        std::mem::take(&mut self.states[socket].is_readable)
+    }
+
+    /// Whether the socket does not wake the process, so that a turn must look at it.
+    pub fn is_polled(&self, socket: usize) -> bool {
+        self.states[socket].wake.look.is_some()
+    }
+
+    /// Reads a socket once. `is_first_enough`: see [`paxos_core::protocol::Process::first_packet_suffices`].
+    pub fn read(
+        &mut self,
+        now: Nanos,
+        (socket, is_first_enough): (usize, bool),
+        event_loop: &mut EventLoop,
+        roster: &Roster,
+    ) -> io::Result<Read> {
+        let EventLoop { receiver, trace, .. } = event_loop;
+        self.stats.receive_calls += 1;
+        let state = &mut self.states[socket];
+        // One byte more than a packet may have, so that a longer one is refused as too long.
+        let bytes = if is_first_enough { self.layout.packet + 1 } else { DATAGRAM_MAX };
+        let limit = ReadLimit { datagrams: state.batch.datagrams(), bytes };
+        let count = receiver.read_up_to(&self.endpoints.sockets()[socket], limit)?;
+        state.batch.learn(count, receiver.bytes());
+        if let Some(trace) = trace {
+            trace.clock();
+        }
+        let to = self.endpoints.addresses()[socket];
+        let drops = receiver.drops.filter(|drops| *drops != state.drops);
+        if let Some(drops) = drops {
+            self.stats.drops = self.stats.drops.wrapping_add(drops.wrapping_sub(state.drops));
+            state.drops = drops;
+            if let Some(trace) = trace {
+                trace.dropped(self.stats.drops.into(), to);
+            }
+        }
+        self.pass_on(now, receiver, roster);
+        Ok(Read { to, is_full: count == limit.datagrams, has_dropped: drops.is_some() })
+    }
+
+    /// The turn has finished reading this socket.
+    pub fn has_read(&mut self, socket: usize, intake: Intake) {
+        self.states[socket].cost += intake.cost;
+    }
+
+    /// Counts a packet that the role has seen or refused. `group`: the group that it was sent to.
+    #[inline]
+    pub fn count(&mut self, now: Nanos, group: Option<Role>, Receipt { from, packet, fault }: &Receipt<'_>) {
+        self.stats.received += 1;
+        if let Ok(packet) = packet {
+            if (group.is_some() || self.is_unicast) && packet.header.cluster.get() == self.layout.cluster {
+                self.hearing.heard(now, *from, self.endpoints.interface.address);
+            }
+            if self.print_packets {
+                log::debug!(target: "paxos", "< {packet}");
+            }
+        } else if let Some(refusal) = fault {
+            self.stats.refused[refusal.index()] += 1;
+            self.refusals.note(*refusal, *from);
+        }
+    }
+
+    /// Passes the proposals of the last read on, if a leader has asked for that.
+    fn pass_on(&mut self, now: Nanos, receiver: &BatchReceiver, roster: &Roster) {
+        let Some(own) = self.endpoints.sockets().last().filter(|_| roster.forwards(now)) else {
+            return;
+        };
+        let whole = receiver.datagrams().filter(|datagram| !datagram.truncated);
+        let runs = whole
+            .flat_map(|datagram| roster.forwarded(now, datagram.from, datagram.bytes, datagram.segment))
+            .flat_map(PacketRun::copies);
+        self.stats.count(self.sender.send(own, runs));
+    }
+}

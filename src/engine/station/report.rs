@@ -1,0 +1,76 @@
+//! What a role says about itself, while it runs and when it ends.
+
+use super::{Station, chatty};
+use crate::net::batch::SendMode;
+use crate::net::hearing::Change;
+use crate::net::sockets;
+use crate::stats::Stats;
+use crate::supervisor::StatusLine;
+use crate::trace::{PacketTrace, TraceCounts};
+use paxos_core::protocol::{Nanos, Outbox, Process, To};
+use wire::Role;
+
+impl Station {
+    /// The counts so far. This asks the kernel about each socket, so it does not belong on the
+    /// packet path.
+    pub fn stats(&self, out: &Outbox, trace: Option<&PacketTrace>) -> Stats {
+        let TraceCounts { traced, left_out } = trace.map(|trace| trace.counts).unwrap_or_default();
+        Stats {
+            traced,
+            trace_left_out: left_out,
+            unsent: self.stats.unsent + out.overflowed,
+            drops: self.endpoints.drops(),
+            repeats: out.repeats,
+            elsewhere: out.elsewhere,
+            gso: self.sender.mode() == SendMode::Gso,
+            gro: self.endpoints.sockets().iter().all(sockets::coalesces),
+            ..self.stats
+        }
+    }
+
+    /// Sends the role's status to the proposers' group, where `paxos status` hears it. `state` is one
+    /// more bit of [`wire::status::state`].
+    pub fn report<R: Process + ?Sized>(&mut self, now: Nanos, role: &R, out: &mut Outbox, state: u32) {
+        if out.room() == 0 {
+            return;
+        }
+        let mut status = self.reporter.report(now, &self.stats(out, None));
+        status.space = u32::try_from(self.buffer()).unwrap_or(u32::MAX).into();
+        self.hearing.report(now, &mut status);
+        role.status(now, &mut status);
+        status.mark(state, true);
+        role.send_details(out);
+        out.send(To::Group(Role::Proposer), &status, &[]);
+    }
+
+    /// Logs refused packets, and when the role hears nobody, or others again.
+    pub fn log_network(&mut self, now: Nanos) {
+        self.refusals.log(now, &self.stats);
+        match self.hearing.change(now) {
+            None => {}
+            Some(Change::Lost(silence)) => log::warn!(
+                target: "paxos",
+                "nothing came from other processes for {} s: see that they run, and that `interface` in the configuration names \
+                 their network; `paxos doctor` looks at what is between",
+                silence.as_secs()
+            ),
+            Some(Change::Heard) => log::warn!(target: "paxos", "other processes are heard again"),
+        }
+    }
+
+    /// What the service manager shows of the role.
+    pub fn status_line(&self, decided_until: u64) -> StatusLine<'_> {
+        StatusLine { state: self.state, decided_until, stats: &self.stats }
+    }
+
+    /// Logs the counts of a role that ends.
+    pub fn log_end(&self, stats: Stats) {
+        let Stats { turns, received, sent, send_calls, unsent, drops, .. } = stats;
+        log::log!(
+            target: "paxos",
+            chatty(self.me.role),
+            "{turns} turns, {received} packets read, {sent} sent in {send_calls} calls, {unsent} not sent, {drops} drops in \
+             receive buffers"
+        );
+    }
+}
