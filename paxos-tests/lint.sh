@@ -8,8 +8,8 @@ tools=target/lint
 [[ -x $tools/bin/pip ]] || python3 -m venv "$tools"
 "$tools/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.8 mypy==2.5.0
 
-exempt=(':!'{docs/examples/counter,paxos-tests/lib/{bindings,flow_page}}.py)
+exempt=(':!'paxos-tests/lib/{bindings,flow_page}.py)
 files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exempt[@]}" "$@"; }
 files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/lib/ruff.toml
-files ':!*/test_*.py' ':!paxos-tests/'{compat,hosts,lib} |
+files ':!*/test_*.py' ':!paxos-tests/'{compat,hosts,lib,python/{conftest,machines}.py} |
     MYPYPATH=src/capi/python xargs -0 "$tools/bin/mypy" --strict --follow-imports silent --cache-dir "$tools/cache"

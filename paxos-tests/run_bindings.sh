@@ -1,53 +1,64 @@
 #!/usr/bin/env bash
-# run_bindings.sh DIR: installs the library for C and the package for Python, as a user would, below target/bindings. Then
-# counters in C, Python and Rust count together, and bindings.py asks the package what the Rust tests ask the library.
+# run_bindings.sh DIR: installs the workspace's dev build of the libraries for C and Python below target/bindings. Then nodes
+# in C and Python count together, programs/whole_api.c runs under AddressSanitizer, and bindings.py asks the package what
+# the Rust tests ask the library. python/run.sh has the other tests of the package.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_bindings.sh DIR, where DIR holds the role scripts'
 (($# == 1)) || set --
 root=$(dirname "$suite")
+built=$root/target/debug
 installed=$root/target/bindings
-python=$installed/python/bin/python3
-if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
-    command -v cargo pkg-config cc >/dev/null || skip "cargo, pkg-config or a C compiler is missing"
+export PYTHONPATH=$installed/python PKG_CONFIG_PATH=$installed/lib/pkgconfig
+if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where cargo has a network
+    for tool in cargo pkg-config cc python3; do command -v $tool >/dev/null || skip "$tool is missing"; done
+    ls "$built"/{paxos,libpaxos_c.so,libpaxos_python.so,examples/{counter,api}} >/dev/null 2>&1 ||
+        (cd "$root" && cargo build --workspace --lib --bins --example counter --example api)
     rm -rf -- "$installed"
-    CARGO_PROFILE_DEV_OPT_LEVEL=0 PROFILE=dev "$root/scripts/capi.sh" "$installed"
-    python3 -m venv "$installed/python" || skip "python3 has no venv"
-    CARGO_PROFILE_DEV_OPT_LEVEL=0 MATURIN_PEP517_ARGS='--profile dev' "$python" -m pip install -q --disable-pip-version-check "$root/src/capi"
-    [[ -x $root/target/debug/examples/counter && -x $root/target/debug/examples/api && -x $root/target/debug/paxos ]] ||
-        (cd "$root" && cargo build --profile test --example counter --example api --bin paxos)
-    PAXOS_BIN=$root/target/debug/paxos PAXOS_PYTHON=$python "$suite/compat/run.sh" test_programs || (($? == SKIPPED))
+    BUILT=$built "$root/scripts/capi.sh" "$installed"
+    BUILT=$built "$suite/python/assemble.sh" "$PYTHONPATH"
+    PAXOS_BIN=$built/paxos PAXOS_PYTHON=python3 "$suite/compat/run.sh" test_programs || (($? == SKIPPED))
 fi
 begin "$@" 1000
 
 examples=$root/docs/examples
 cp -- "$examples/counter.py" "$examples/counter.c" "$examples/table.py" "$RESULTS" # not from the source tree
 cd "$RESULTS"
-export PKG_CONFIG_PATH=$installed/lib/pkgconfig LD_LIBRARY_PATH=$installed/lib
-# shellcheck disable=SC2046 # several words
-cc -Wall -Wextra -Werror counter.c $(pkg-config --cflags --libs paxos) -o counter
+read -ra flags <<<"$(pkg-config --cflags --libs paxos)"
+cc -Wall -Wextra -Werror counter.c "${flags[@]}" -o counter
 
-start_acceptors 1 2 3
-start_proposers 1
+"$built/paxos" init --dir nodes 127.0.0.1:7100 127.0.0.1:7102 127.0.0.1:7104 >logs/init.log
 # shellcheck disable=SC2317 # `await` calls it
-counted() { (($(cat counted* 2>/dev/null | wc -l) >= 12)); }
+counted() { [[ -s counted1 && -s counted2 && -s counted3 ]] && (($(cat counted* | wc -l) >= 9)); }
 counters=()
-for command in "./counter 11" "$python counter.py 12" "$root/target/debug/examples/counter 13"; do
+for command in "./counter 1" "python3 counter.py 2" "./counter 3"; do
     # shellcheck disable=SC2086 # a program and its first argument
-    $command "$CONF" >"counted${command##* }" 2>>logs/counters.log &
+    $command nodes/paxos.conf >"counted${command##* }" 2>>logs/counters.log &
     counters+=("$!")
 done
+trap 'kill "${counters[@]}" 2>/dev/null; clean_up' EXIT
 await counted
 kill "${counters[@]}"
 wait "${counters[@]}" 2>/dev/null || true
+arm
+rm -rf data-?
 sort -n counted* >all
 [[ -z $(uniq -d all) ]] || problem "some numbers came twice"
 (($(tail -n 1 all) - $(wc -l <all) <= 3)) || problem "numbers are missing" # each may have been killed before it printed one
 
-table() { "$python" table.py 14 "$CONF" "$@"; }
-table 'CREATE TABLE pets (name TEXT)' "INSERT INTO pets VALUES ('cat')" nonsense >/dev/null
-[[ $(table 'SELECT * FROM pets') == '[["cat"]]' ]] || problem "the table has other rows"
+cc -std=c11 -Wall -Wextra -Werror -g -fsanitize=address,undefined -fno-sanitize-recover=all "$suite/programs/whole_api.c" \
+    "${flags[@]}" -o whole_api
+readelf -d whole_api | grep -qF '[libpaxos.so.0]' || problem "the library lacks its SONAME"
+timeout 120 ./whole_api 2>>logs/whole_api.log || problem "whole_api.c failed; see logs/whole_api.log"
 
-"$python" "$suite/lib/bindings.py" "$CONF" "$RESULTS" 2>>logs/bindings.log || problem "bindings.py failed; see logs/bindings.log"
+start_acceptors 1 2 3
+start_proposers 1
+if python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))'; then
+    table() { python3 table.py 14 "$CONF" "$@"; }
+    table 'CREATE TABLE pets (name TEXT)' "INSERT INTO pets VALUES ('cat')" nonsense >/dev/null
+    [[ $(table 'SELECT * FROM pets') == '[["cat"]]' ]] || problem "the table has other rows"
+fi
+
+python3 "$suite/lib/bindings.py" "$CONF" "$RESULTS" 2>>logs/bindings.log || problem "bindings.py failed; see logs/bindings.log"
 finish

@@ -1,4 +1,4 @@
-/* A counter that has the same value everywhere: ./counter ID paxos.conf
+/* A counter that has the same value on every node: ./counter ID paxos.conf
    cc counter.c $(pkg-config --cflags --libs paxos) -o counter */
 
 #include <paxos.h>
@@ -29,9 +29,13 @@ int main(int count, char **arguments) {
     if (count != 3) return fprintf(stderr, "usage: counter ID paxos.conf\n"), 2;
     long counter = 0;
     char directory[32];
-    snprintf(directory, sizeof directory, "counter-%s", arguments[1]);
-    paxos_machine machine = {.context = &counter, .apply = apply, .snapshot = snapshot, .restore = restore};
-    paxos_replica *replica = paxos_replica_open(arguments[2], atoi(arguments[1]), directory, machine);
+    snprintf(directory, sizeof directory, "data-%s", arguments[1]);
+    paxos_service service = {
+        .size = sizeof service,
+        .machine = {.context = &counter, .apply = apply, .snapshot = snapshot, .restore = restore},
+    };
+    paxos_node *node = paxos_node_open(arguments[2], atoi(arguments[1]), directory);
+    paxos_replica *replica = node ? paxos_node_replica(node, &service) : NULL;
     paxos_bytes reply;
     while (replica && paxos_call(replica, "count", 5, -1, &reply) == PAXOS_OK) {
         printf("%.*s\n", (int)reply.length, (const char *)reply.bytes);

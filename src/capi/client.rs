@@ -85,6 +85,16 @@ pub unsafe extern "C" fn paxos_resume_after(
     })
 }
 
+/// Reads the key file again. After an error the old keys stay in use.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_client_reload_keys(client: *const paxos_client) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let client = unsafe { &arg(client, "client")?.0 };
+        client.reload_keys().map_err(|error| Fault::of(error, client.failure()))
+    })
+}
+
 /// Waits until all submitted values are decided, and frees the client.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn paxos_client_finish(client: *mut paxos_client) -> c_int {

@@ -84,6 +84,16 @@ pub unsafe extern "C" fn paxos_learner_fd(learner: *const paxos_learner) -> c_in
     descriptor
 }
 
+/// Reads the key file again. After an error the old keys stay in use.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_learner_reload_keys(learner: *mut paxos_learner) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let learner = &mut unsafe { learner.as_mut() }.ok_or_else(|| Fault::null("learner"))?.0;
+        learner.reload_keys().map_err(|error| Fault::of(error, learner.failure()))
+    })
+}
+
 /// Ends the learner, and frees it. Null is ignored.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn paxos_learner_close(learner: *mut paxos_learner) {

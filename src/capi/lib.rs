@@ -11,12 +11,12 @@ mod client;
 mod learner;
 mod logger;
 mod machine;
+mod node;
 mod outcome;
 mod replica;
 mod streams;
 mod timers;
 
-pub use outcome::PAXOS_KIND_FORKED;
 use outcome::{Fault, PAXOS_OK, guard};
 use paxos::{Config, Position, Value};
 use std::ffi::{CStr, OsStr, c_char, c_void};

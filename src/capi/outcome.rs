@@ -213,6 +213,7 @@ fn kind_number(kind: FailureKind) -> c_int {
         FailureKind::StateMachine => PAXOS_KIND_STATE_MACHINE,
         FailureKind::Storage => PAXOS_KIND_STORAGE,
         FailureKind::System => PAXOS_KIND_SYSTEM,
+        FailureKind::Forked => PAXOS_KIND_FORKED,
         FailureKind::Diverged => PAXOS_KIND_DIVERGED,
         FailureKind::Unsupported => PAXOS_KIND_UNSUPPORTED,
         _ => PAXOS_KIND_INTERNAL,

@@ -133,6 +133,10 @@ typedef struct paxos_client paxos_client;
 // Gets all values in their order. One thread at a time can use it.
 typedef struct paxos_learner paxos_learner;
 
+// An acceptor and a proposer in this process, and with them a replica, or a client and a learner. Threads
+// can share it.
+typedef struct paxos_node paxos_node;
+
 // A snapshot that is being read.
 typedef struct paxos_reader paxos_reader;
 
@@ -308,6 +312,9 @@ int paxos_wait(const struct paxos_client *client, uint64_t ticket, int64_t timeo
 // Tells how many values of earlier clients with this id are in the order.
 int paxos_resume_after(const struct paxos_client *client, int64_t timeout_ms, uint64_t *values);
 
+// Reads the key file again. After an error the old keys stay in use.
+int paxos_client_reload_keys(const struct paxos_client *client);
+
 // Waits until all submitted values are decided, and frees the client.
 int paxos_client_finish(struct paxos_client *client);
 
@@ -334,6 +341,9 @@ int paxos_unwrap(struct paxos_value *value);
 // latest, call `paxos_receive` with the timeout 0 until nothing comes.
 int paxos_learner_fd(const struct paxos_learner *learner);
 
+// Reads the key file again. After an error the old keys stay in use.
+int paxos_learner_reload_keys(struct paxos_learner *learner);
+
 // Ends the learner, and frees it. Null is ignored.
 void paxos_learner_close(struct paxos_learner *learner);
 
@@ -344,6 +354,40 @@ void paxos_learner_close(struct paxos_learner *learner);
 void paxos_set_logger(int level,
                       void (*log)(void *context, int level, const char *message),
                       void *context);
+
+// Starts a node, which keeps its log and its replica's snapshots in this directory. If `conf` is null, it
+// is node 1 of a cluster of one, on the UDP ports 7000 and 7001 of 127.0.0.1. Returns null after an error.
+struct paxos_node *paxos_node_open(const char *conf,
+                                   uint16_t id,
+                                   const char *directory);
+
+// The same with the text of a configuration instead of its path.
+struct paxos_node *paxos_node_open_text(const char *conf_text, uint16_t id, const char *directory);
+
+// Starts the node's replica, which takes the places of its client and learner. It copies `*service`. Returns
+// null after an error.
+struct paxos_replica *paxos_node_replica(const struct paxos_node *node,
+                                         const struct paxos_service *service);
+
+// Starts the node's client. Returns null after an error.
+struct paxos_client *paxos_node_client(const struct paxos_node *node);
+
+// Starts the node's learner after this position, or with the first value if `after` is null. Returns null
+// after an error.
+struct paxos_learner *paxos_node_learner(const struct paxos_node *node,
+                                         const struct paxos_position *after);
+
+// Returns the error that has ended the node, if it has ended. `is_leader` may be null. It gets 1 while this
+// node leads, and otherwise 0.
+int paxos_node_status(const struct paxos_node *node,
+                      int *is_leader);
+
+// Reads the key file again, for all roles of the node. After an error the old keys stay in use.
+int paxos_node_reload_keys(const struct paxos_node *node);
+
+// Hands the lead over, ends all roles, and frees the node. Its handles then fail, and must still be closed.
+// Close a replica first, so that the cluster hears of its last snapshot. Null is ignored.
+void paxos_node_close(struct paxos_node *node);
 
 // The number of the last error in this thread.
 int paxos_error_number(void);
@@ -391,6 +435,9 @@ int paxos_replica_status(const struct paxos_replica *replica,
 
 // Makes everything durable that the replica has applied.
 int paxos_replica_save(const struct paxos_replica *replica, int64_t timeout_ms);
+
+// Reads the key file again. After an error the old keys stay in use.
+int paxos_replica_reload_keys(const struct paxos_replica *replica);
 
 // Saves the state and ends the replica, without freeing it. Calls in other threads fail. Returns
 // `PAXOS_NOT_SAVED` if the save failed.

@@ -158,6 +158,13 @@ pub unsafe extern "C" fn paxos_replica_save(replica: *const paxos_replica, timeo
     unsafe { with(replica, |replica| replica.save(patience(timeout_ms))) }
 }
 
+/// Reads the key file again. After an error the old keys stay in use.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_replica_reload_keys(replica: *const paxos_replica) -> c_int {
+    // SAFETY: as the caller promises.
+    unsafe { with(replica, Replica::reload_keys) }
+}
+
 /// Saves the state and ends the replica, without freeing it. Calls in other threads fail. Returns
 /// `PAXOS_NOT_SAVED` if the save failed.
 #[unsafe(no_mangle)]

@@ -68,6 +68,10 @@ impl Client {
         Ok(state.last_ticket)
     }
 
+    fn reload_keys(&self) -> Result<(), Fault> {
+        lock(self.0.get()?).attempt(paxos::Client::reload_keys).map(drop)
+    }
+
     fn check(&self) -> Result<(), Fault> {
         let state = lock(self.0.get()?);
         state.client.as_ref().map_err(Fault::clone)?.failure().map_or(Ok(()), |failure| Err(failure.into()))

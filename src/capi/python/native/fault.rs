@@ -99,6 +99,7 @@ impl From<Failure> for Fault {
 
 impl From<Fault> for PyErr {
     fn from(fault: Fault) -> PyErr {
-        crate::gate::attach(|py| fault.exception(py).map_or_else(|error| error, PyErr::from_value))
+        // The caller holds the GIL, so it must not sleep at the gate.
+        Python::attach(|py| fault.exception(py).map_or_else(|error| error, PyErr::from_value))
     }
 }

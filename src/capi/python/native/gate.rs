@@ -19,7 +19,7 @@ thread_local! {
     static IS_FINALIZER: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs Python code in any thread.
+/// Runs Python code in a thread that has a [`Pass`], or does not hold the GIL.
 pub fn attach<T>(work: impl FnOnce(Python<'_>) -> T) -> T {
     let _pass = Pass::new();
     Python::attach(work)

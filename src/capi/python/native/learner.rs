@@ -69,6 +69,10 @@ impl Learner {
         Ok(std::os::fd::IntoRawFd::into_raw_fd(copy))
     }
 
+    fn reload_keys(&self) -> Result<(), Fault> {
+        self.with(|learner| learner.reload_keys().map_err(|error| Fault::of(error, || learner.failure())))
+    }
+
     fn check(&self) -> Result<(), Fault> {
         self.with(|learner| learner.failure().map_or(Ok(()), |failure| Err(failure.into())))
     }

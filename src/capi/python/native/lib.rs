@@ -13,6 +13,7 @@ mod gate;
 mod learner;
 mod logger;
 mod machine;
+mod node;
 mod pending;
 mod process;
 mod replica;
@@ -37,6 +38,7 @@ mod native {
         gate::{is_in_callback, reset_gate, shut_gate},
         learner::Learner,
         logger::log_to,
+        node::Node,
         pending::{Inbox, Pending},
         replica::Replica,
         run_command,

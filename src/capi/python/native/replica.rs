@@ -105,6 +105,11 @@ impl Replica {
         Ok(Pending::in_thread("save", save))
     }
 
+    fn reload_keys(&self, py: Python<'_>) -> Result<(), Fault> {
+        let replica = self.replica.get()?;
+        gate::detach(py, || replica.reload_keys()).map_err(|error| Fault::of(error, || replica.failure()))
+    }
+
     fn check(&self) -> Result<(), Fault> {
         self.replica.get()?.failure().map_or(Ok(()), |failure| Err(failure.into()))
     }

@@ -1,8 +1,8 @@
 """Total-order broadcast: every learner gets the same values in the same order.
 
-A Client submits values, a Learner gets all of them, and a Replica applies them to a state machine. See
-docs/program/python.md. Timeouts are seconds; None never ends. Calls that wait let other threads and signal
-handlers run, and have a form for asyncio. Threads can share every object.
+A Node is a member of the cluster. A Client submits values, a Learner gets all of them, and a Replica applies
+them to a state machine. See docs/program/python.md. Timeouts are seconds; None never ends. Calls that wait
+let other threads and signal handlers run, and have a form for asyncio. Threads can share every object.
 """
 
 from ._client import Client
@@ -24,6 +24,7 @@ from ._errors import (
 )
 from ._learner import Learner
 from ._machine import StateMachine
+from ._node import Node
 from ._replica import Call, Replica, request_id
 from ._status import Agreement, ReplicaStatus
 from ._timers import Timers
@@ -40,6 +41,7 @@ __all__ = [
     "FailureKind",
     "IdReused",
     "Learner",
+    "Node",
     "NotSaved",
     "Outcome",
     "Position",

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from . import _lifetime, _native
 from ._config import Config, native_config
-from ._errors import Error, FailureKind, timed_out
+from ._errors import FailureKind, timed_out
 from ._values import Path, to_bytes
 from ._waiting import deadline_after, pauses, wait, wait_async
 
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 class Client(_lifetime.Handle):
     """Submits values. As a context manager it waits at the end until all are decided."""
 
+    _inner: _native.Client
     _is_finished = False
     _is_closed = False
 
@@ -27,37 +28,37 @@ class Client(_lifetime.Handle):
         self._adopt(_native.Client(native_config(conf), id))
 
     def _adopt(self, native: _native.Client) -> None:
-        self._native = native
+        self._inner = native
         _lifetime.register(self)
 
     def submit(self, value: Buffer, timeout: float | None = None) -> int:
         """Submits a value, and returns its ticket. Waits while too many are in flight. After TimedOut the
         value is not submitted."""
         data = to_bytes(value)
-        ticket = self._native.try_submit(data)
+        ticket = self._inner.try_submit(data)
         if ticket is None:
             pause = pauses(deadline_after(timeout))
-            while (ticket := self._native.try_submit(data)) is None:
+            while (ticket := self._inner.try_submit(data)) is None:
                 time.sleep(next(pause))
         return ticket
 
     async def asubmit(self, value: Buffer, timeout: float | None = None) -> int:
         """The same for asyncio. If it is cancelled, the value is not submitted."""
         data, pause = to_bytes(value), pauses(deadline_after(timeout))
-        while (ticket := self._native.try_submit(data)) is None:
+        while (ticket := self._inner.try_submit(data)) is None:
             await asyncio.sleep(next(pause))
         return ticket
 
     def wait(self, ticket: int, timeout: float | None = None) -> None:
         """Waits until a value is decided, and so are all before it."""
-        pending = self._native.decided(ticket)
+        pending = self._inner.decided(ticket)
         if not wait(pending, deadline_after(timeout)):
             raise timed_out()
         pending.result()
 
     async def decided(self, ticket: int, timeout: float | None = None) -> None:
         """The same for asyncio."""
-        pending = self._native.decided(ticket)
+        pending = self._inner.decided(ticket)
         if not await wait_async(pending, deadline_after(timeout)):
             raise timed_out()
         pending.result()
@@ -65,24 +66,16 @@ class Client(_lifetime.Handle):
     def resume_after(self, timeout: float | None = None) -> int:
         """Returns how many values of earlier clients with this id are in the order, for ever."""
         pause = pauses(deadline_after(timeout))
-        while (values := self._native.try_resume_after()) is None:
+        while (values := self._inner.try_resume_after()) is None:
             time.sleep(next(pause))
         return values
-
-    def failure(self) -> Error | None:
-        """Returns why the client has ended, if it has."""
-        try:
-            self._native.check()
-        except Error as error:
-            return error.with_traceback(None)
-        return None
 
     def finish(self) -> None:
         """Waits until all submitted values are decided, and ends the client."""
         if self._is_finished:
             return
         try:
-            self.wait(self._native.seal())
+            self.wait(self._inner.seal())
             self._is_finished = True
         finally:
             self.close()
@@ -92,7 +85,7 @@ class Client(_lifetime.Handle):
         if self._is_finished:
             return
         try:
-            await self.decided(self._native.seal())
+            await self.decided(self._inner.seal())
             self._is_finished = True
         finally:
             self.close()
@@ -100,10 +93,7 @@ class Client(_lifetime.Handle):
     def close(self) -> None:
         """Ends the client at once. Values in flight may or may not be decided. Waiting calls raise Ended."""
         self._is_closed = True
-        self._native.close()
-
-    def _start_closing(self) -> None:
-        self.close()
+        self._inner.close()
 
     def _owes_nothing(self, error: object) -> bool:
         """Whether the end of a `with` block just closes. A forked child leaves its parent's block, too."""

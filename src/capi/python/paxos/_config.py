@@ -19,7 +19,7 @@ class Config:
         """Describes a cluster of nodes, each at "HOST" or "HOST:PORT". A node takes that UDP port (by default
         7000) and the next. Settings are keys of paxos.conf, as in cluster="orders" or keep="4GiB"."""
         lines = [(key.replace("_", "-"), _word(value)) for key, value in settings.items()]
-        self._native = _native.Config.build(list(nodes.items()), lines)
+        self._inner = _native.Config.build(list(nodes.items()), lines)
 
     @staticmethod
     def load(path: Path) -> Config:
@@ -39,15 +39,15 @@ class Config:
     @staticmethod
     def _of(native: _native.Config) -> Config:
         config = Config.__new__(Config)
-        config._native = native
+        config._inner = native
         return config
 
     def __str__(self) -> str:
-        return self._native.text()
+        return self._inner.text()
 
 
 def native_config(conf: Config | Path) -> _native.Config:
-    return conf._native if isinstance(conf, Config) else _native.Config.load(os.fsdecode(conf))
+    return conf._inner if isinstance(conf, Config) else _native.Config.load(os.fsdecode(conf))
 
 
 def _word(value: object) -> str:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 from . import _lifetime, _native
 from ._config import Config, native_config
-from ._errors import Error
 from ._values import Path, Position, Value
 from ._waiting import deadline_after, next_slice, readable
 
@@ -24,6 +23,7 @@ class Learner(_lifetime.Handle):
     """Gets all values in their order, with a loop or one by one. If threads or tasks share it, each value
     goes to one of them."""
 
+    _inner: _native.Learner
     _streak = 0
 
     def __init__(
@@ -34,18 +34,18 @@ class Learner(_lifetime.Handle):
         self._adopt(_native.Learner(native_config(conf), id, after, bool(oldest)))
 
     def _adopt(self, native: _native.Learner) -> None:
-        self._native = native
+        self._inner = native
         _lifetime.register(self)
 
     def receive(self, timeout: float | None = None) -> Value:
         """Waits for the next value."""
-        value = self._native.try_receive()
+        value = self._inner.try_receive()
         if value is None:
             deadline, poll = deadline_after(timeout), select.poll()
-            poll.register(self._native.fileno(), select.POLLIN)
+            poll.register(self._inner.fileno(), select.POLLIN)
             while value is None:
                 poll.poll(1000 * next_slice(deadline))
-                value = self._native.try_receive()
+                value = self._inner.try_receive()
         return value
 
     async def areceive(self, timeout: float | None = None) -> Value:
@@ -55,11 +55,11 @@ class Learner(_lifetime.Handle):
         if self._streak >= _VALUES_PER_TURN:
             self._streak = 0
             await asyncio.sleep(0)
-        while (value := self._native.try_receive()) is None:
+        while (value := self._inner.try_receive()) is None:
             self._streak = 0
             seconds = next_slice(deadline)
             # A loop takes one reader for each descriptor, and must be told before that one is closed.
-            descriptor = self._native.duplicate()
+            descriptor = self._inner.duplicate()
             try:
                 await readable(descriptor, seconds)
             finally:
@@ -69,22 +69,11 @@ class Learner(_lifetime.Handle):
     def fileno(self) -> int:
         """For select() and its like. When it is readable, and every 100 ms at the latest, call receive(0)
         until it raises TimedOut."""
-        return self._native.fileno()
-
-    def failure(self) -> Error | None:
-        """Returns why the learner has ended, if it has."""
-        try:
-            self._native.check()
-        except Error as error:
-            return error.with_traceback(None)
-        return None
+        return self._inner.fileno()
 
     def close(self) -> None:
         """Ends the learner. Waiting and later calls raise Ended."""
-        self._native.close()
-
-    def _start_closing(self) -> None:
-        self.close()
+        self._inner.close()
 
     def __iter__(self) -> Self:
         return self

@@ -8,7 +8,7 @@ import time
 import weakref
 
 from . import _logging, _native
-from ._errors import Ended, FailureKind
+from ._errors import Ended, Error, FailureKind
 from ._waiting import deadline_after, wait
 
 STUCK = 30.0
@@ -20,9 +20,27 @@ class Handle:
 
     _exit_order = 0
     """Handles with a lower number close first."""
+    _inner: _native.Client | _native.Learner | _native.Replica | _native.Node
+    _node: Handle | None = None
+    """Keeps the node registered while it serves this handle."""
+
+    def failure(self) -> Error | None:
+        """Returns why it has ended, if it has."""
+        try:
+            self._check()
+        except Error as error:
+            return error.with_traceback(None)
+        return None
+
+    def reload_keys(self) -> None:
+        """Reads the key file again. After WrongConfiguration the old keys stay in use."""
+        self._inner.reload_keys()
+
+    def _check(self) -> None:
+        self._inner.check()
 
     def _start_closing(self) -> None:
-        raise NotImplementedError
+        self._inner.close()
 
 
 _handles: weakref.WeakValueDictionary[int, Handle] = weakref.WeakValueDictionary()

@@ -39,7 +39,8 @@ class Replica(_lifetime.Handle):
     It saves its state and ends on close(), when it is garbage collected, and when the program exits.
     """
 
-    _closing: _native.Pending | None = None
+    _inner: _native.Replica
+    _is_closing = False
 
     def __init__(self, conf: Config | Path, id: int, directory: Path, machine: StateMachine) -> None:
         """Keeps its snapshots in this directory."""
@@ -51,7 +52,7 @@ class Replica(_lifetime.Handle):
         self._started: collections.deque[_native.Pending] = collections.deque()
         _lifetime.prepare(id)
         try:
-            self._native = open(self._adapter)
+            self._inner = open(self._adapter)
         except Error as error:
             cause = self._adapter.fatal_error or self._adapter.restore_error
             if cause is not None and not isinstance(cause, Exception):
@@ -67,7 +68,7 @@ class Replica(_lifetime.Handle):
         whether it is safe to retry. With a request id, every try gets the first reply."""
         deadline = deadline_after(timeout)
         self._refuse_reentry(Outcome.NOT_SUBMITTED)
-        pending = self._native.call(to_bytes(command), request_id)
+        pending = self._inner.call(to_bytes(command), request_id)
         try:
             wait(pending, deadline)
         except BaseException:
@@ -82,7 +83,7 @@ class Replica(_lifetime.Handle):
         applied regardless."""
         deadline = deadline_after(timeout)
         self._refuse_reentry(Outcome.NOT_SUBMITTED)
-        pending = self._native.call(to_bytes(command), request_id)
+        pending = self._inner.call(to_bytes(command), request_id)
         try:
             await wait_async(pending, deadline)
         except BaseException:
@@ -93,7 +94,7 @@ class Replica(_lifetime.Handle):
     def start_call(self, command: Buffer, *, request_id: RequestId | None = None) -> Call:
         """Queues a command and returns at once. Commands keep their order. The call goes on even if nobody
         keeps it, so this also works within apply()."""
-        pending = self._native.call(to_bytes(command), request_id)
+        pending = self._inner.call(to_bytes(command), request_id)
         self._keep(pending)
         return Call(self, pending)
 
@@ -101,7 +102,7 @@ class Replica(_lifetime.Handle):
         """Returns look(machine). The state then holds everything that any replica had replied before."""
         deadline = deadline_after(timeout)
         self._refuse_reentry()
-        pending = self._native.read(None)
+        pending = self._inner.read(None)
         wait(pending, deadline)
         self._explained(pending.result)
         return self.read_local(look)
@@ -111,7 +112,7 @@ class Replica(_lifetime.Handle):
         deadline = deadline_after(timeout)
         self._refuse_reentry()
         with _Look(self._adapter, look) as job:
-            pending = self._native.read(job.token)
+            pending = self._inner.read(job.token)
             await wait_async(pending, deadline)
             self._explained(pending.result)
             return job.result()
@@ -120,7 +121,7 @@ class Replica(_lifetime.Handle):
         """Returns look(machine) for the state as this replica has it now. Other replicas may be ahead."""
         adapter = self._adapter
         while True:
-            self._explained(self._native.check)  # first, because a forked child may have inherited the lock
+            self._check()  # first, because a forked child may have inherited the lock
             self._refuse_reentry()
             with adapter.lock:
                 machine = adapter.machine
@@ -130,7 +131,7 @@ class Replica(_lifetime.Handle):
             if is_whole:
                 # Only the library can lend the timers. Its wait ignores signals, but is now short.
                 with _Look(adapter, look) as job:
-                    self._explained(self._native.look, job.token)
+                    self._explained(self._inner.look, job.token)
                     return job.result()
             time.sleep(SLICE)
 
@@ -138,7 +139,7 @@ class Replica(_lifetime.Handle):
         """Makes everything durable that this replica has applied, or raises NotSaved."""
         deadline = deadline_after(timeout)
         self._refuse_waiting_for_itself()
-        pending = self._native.save()
+        pending = self._inner.save()
         wait(pending, deadline)
         self._explained(pending.result)
 
@@ -146,22 +147,14 @@ class Replica(_lifetime.Handle):
         """The same for asyncio."""
         deadline = deadline_after(timeout)
         self._refuse_waiting_for_itself()
-        pending = self._native.save()
+        pending = self._inner.save()
         await wait_async(pending, deadline)
         self._explained(pending.result)
 
     def status(self) -> ReplicaStatus:
         """Tells how the replica fares, without waiting. It also works after the end."""
-        fields = self._native.status()
+        fields = self._inner.status()
         return ReplicaStatus(**{**fields, "agreement": Agreement(fields["agreement"])})
-
-    def failure(self) -> Error | None:
-        """Returns why the replica has ended, if it has."""
-        try:
-            self._explained(self._native.check)
-        except Error as error:
-            return error.with_traceback(None)
-        return None
 
     def close(self) -> None:
         """Saves the state if it can, and ends the replica. Waiting and later calls raise Ended."""
@@ -178,7 +171,8 @@ class Replica(_lifetime.Handle):
             self._closed(pending)
 
     def _close(self) -> _native.Pending | None:
-        pending = self._closing = self._native.close()
+        self._is_closing = True
+        pending = self._inner.close()
         if pending is not None:
             _lifetime.closes(pending, self._id)
         return pending
@@ -188,12 +182,13 @@ class Replica(_lifetime.Handle):
         try:
             pending.result()
         except NotSaved as error:
-            warnings.warn(str(error), RuntimeWarning, stacklevel=3)
+            if self._adapter.machine is not None:  # only the first close() warns
+                warnings.warn(str(error), RuntimeWarning, stacklevel=3)
         finally:
             self._adapter.release()
 
     def _start_closing(self) -> None:
-        if self._closing is None:
+        if not self._is_closing:
             self._close()
 
     def _keep(self, pending: _native.Pending) -> None:
@@ -209,6 +204,9 @@ class Replica(_lifetime.Handle):
             if not oldest.wait(0):
                 started.appendleft(oldest)
                 return
+
+    def _check(self) -> None:
+        self._explained(self._inner.check)
 
     def _explained(self, function: Callable[..., T], *arguments: object) -> T:
         """Calls the extension module, and adds the state machine's exception to an error."""
@@ -245,7 +243,7 @@ class Replica(_lifetime.Handle):
         await self.aclose()
 
     def __del__(self) -> None:
-        if self._closing is not None or not hasattr(self, "_native"):
+        if self._is_closing or not hasattr(self, "_inner"):
             return
         pending = self._close()
         # This thread may hold a lock that the last snapshot needs, so the wait is short.

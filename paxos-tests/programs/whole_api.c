@@ -1,0 +1,212 @@
+/* Uses what paxos.h has gained since 0.2.0; compat/programs/api.c uses the rest. run_bindings.sh builds it with
+   AddressSanitizer, and runs it in an empty directory and a network of its own. */
+#define _DEFAULT_SOURCE
+#undef NDEBUG
+#include <assert.h>
+#include <paxos.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#define OK(call) do { if ((call) != PAXOS_OK) { fprintf(stderr, "line %d: %s\n", __LINE__, paxos_error()); exit(1); } } while (0)
+#define UNTIL(condition) for (int tries = 0; !(condition); usleep(5000)) assert(++tries < 6000)
+enum { LONG = 30000, CALLS = 1000, PADDING = 100000 };
+
+static const char CONF[] = "acceptors unicast 1=127.0.0.1:7200\nproposers unicast 1=127.0.0.1:7201\n"
+                           "clients unicast\nlearners unicast\nheartbeat 20ms\nsuspect 500ms\ndata none\n";
+
+typedef struct { uint64_t count, fired; int64_t now, remaining; int refused; } state;
+static atomic_int messages, views, digests;
+
+static void note(void *context, int level, const char *message) {
+    assert(context == &messages && level >= PAXOS_LOG_ERROR && level <= PAXOS_LOG_INFO && strlen(message) > 0);
+    messages++;
+}
+
+static int apply(void *context, const paxos_value *command, paxos_buffer *reply) {
+    state *s = context;
+    if (command->length == 5 && !memcmp(command->bytes, "timer", 5)) {
+        OK(paxos_timer_set("soon", 4, 20));
+        OK(paxos_timer_set("late", 4, 1000000));
+        OK(paxos_timer_set("never", 5, 20));
+        OK(paxos_timer_cancel("never", 5));
+    }
+    s->count++;
+    paxos_append(reply, &s->count, 8);
+    return 0;
+}
+static int on_timer(void *context, const uint8_t *key, size_t length) {
+    ((state *)context)->fired++;
+    return length != 4 || memcmp(key, "soon", 4);
+}
+static uint64_t digest(void *context) { digests++; return ((state *)context)->count; }
+static int capture(void *context, void **view) {
+    views++;
+    *view = memcpy(malloc(sizeof(state)), context, sizeof(state));
+    return 0;
+}
+static int write_view(void *view, paxos_writer *to) {
+    static const char padding[PADDING];
+    return paxos_snapshot_write(to, view, sizeof(state)) || paxos_snapshot_write(to, padding, PADDING);
+}
+static void free_view(void *view) { views--; free(view); }
+static int restore_from(void *context, paxos_reader *from) {
+    char chunk[4096];
+    size_t length, rest = 0;
+    if (paxos_snapshot_read(from, context, sizeof(state), &length) || length != sizeof(state)) return 1;
+    while (paxos_snapshot_read(from, chunk, sizeof chunk, &length) == PAXOS_OK && length > 0) rest += length;
+    return rest != PADDING;
+}
+static int locked_position(void *context, paxos_position *last) { return (void)context, (void)last, -1; }
+
+static void look(void *context, void *argument) {
+    state *seen = argument;
+    *seen = *(state *)context;
+    seen->now = paxos_now_us(), seen->remaining = paxos_timer_remaining_ms("late", 4);
+    seen->refused = paxos_timer_set("x", 1, 1) == PAXOS_INVALID;
+}
+static state local(const paxos_replica *replica) {
+    state seen;
+    OK(paxos_read_local(replica, look, &seen));
+    return seen;
+}
+
+static uint64_t call(const paxos_replica *replica, const paxos_request_id *id, const char *command) {
+    paxos_bytes reply;
+    uint64_t count;
+    OK(paxos_call_once(replica, id, command, strlen(command), LONG, &reply));
+    assert(reply.length == 8);
+    memcpy(&count, reply.bytes, 8);
+    paxos_free(reply);
+    return count;
+}
+
+typedef struct { sem_t done; uint64_t last; int result, outcome, kind; } progress;
+static void done(void *argument, int result, const uint8_t *reply, size_t length) {
+    progress *p = argument;
+    p->result = result, p->outcome = paxos_error_outcome(), p->kind = paxos_error_kind();
+    if (result == PAXOS_OK) assert(length == 8 && !memcmp(reply, &(uint64_t){++p->last}, 8));
+    sem_post(&p->done);
+}
+
+static paxos_service service_of(state *s) {
+    *s = (state){0};
+    return (paxos_service){sizeof(paxos_service), {.context = s, .apply = apply}, on_timer, digest, capture, write_view, free_view, restore_from};
+}
+
+static void wrong_arguments_are_errors(paxos_node *node) {
+    state s;
+    paxos_service service = service_of(&s);
+    assert(!paxos_client_open(NULL, 2) && paxos_error_number() == PAXOS_INVALID && strstr(paxos_error(), "conf"));
+    assert(!paxos_node_open_text("nonsense", 1, "none") && paxos_error_number() == PAXOS_CONFIGURATION);
+    assert(!paxos_node_open(NULL, 2, "none") && paxos_error_kind() == PAXOS_KIND_CONFIGURATION);
+    assert(paxos_submit(NULL, "x", 1, NULL) == PAXOS_INVALID && paxos_client_finish(NULL) == PAXOS_INVALID);
+    assert(paxos_learner_fd(NULL) == -1 && paxos_now_us() == -1 && !paxos_node_replica(node, NULL));
+    service.size = 8;
+    assert(!paxos_node_replica(node, &service) && strstr(paxos_error(), "size"));
+    service = service_of(&s), service.machine.apply = NULL;
+    assert(!paxos_node_replica(node, &service) && strstr(paxos_error(), "apply"));
+    service = service_of(&s), service.machine.position = locked_position;
+    assert(!paxos_node_replica(node, &service) && paxos_error_kind() == PAXOS_KIND_STATE_MACHINE);
+    paxos_free((paxos_bytes){0}), paxos_node_close(NULL);
+}
+
+static void a_child_refuses_what_it_inherits(paxos_node *node, paxos_replica *replica) {
+    int status;
+    if (fork() == 0) {
+        paxos_bytes reply;
+        assert(paxos_call(replica, "x", 1, LONG, &reply) == PAXOS_ENDED && paxos_error_kind() == PAXOS_KIND_FORKED);
+        assert(paxos_node_status(node, NULL) == PAXOS_ENDED && paxos_error_kind() == PAXOS_KIND_FORKED);
+        assert(paxos_replica_status(replica, &(paxos_status){0}) == PAXOS_ENDED);
+        paxos_replica_close(replica), paxos_node_close(node);
+        _exit(0);
+    }
+    assert(wait(&status) > 0 && status == 0);
+}
+
+static void a_service_has_all_of_it(paxos_node *node) {
+    state s;
+    paxos_service service = service_of(&s);
+    paxos_replica *replica = paxos_node_replica(node, &service);
+    assert(replica);
+    paxos_bytes reply;
+    paxos_request_id id = paxos_new_request_id();
+    assert(call(replica, &id, "once") == 1 && call(replica, &id, "once") == 1);
+    assert(paxos_call_once(replica, &id, "other", 5, LONG, &reply) == PAXOS_ID_REUSED);
+    assert(paxos_error_outcome() == PAXOS_OUTCOME_REFUSED);
+
+    progress p = {.last = 1};
+    sem_init(&p.done, 0, 0);
+    for (int i = 0; i < CALLS; i++) OK(paxos_call_async(replica, NULL, "x", 1, done, &p));
+    for (int i = 0; i < CALLS; i++) sem_wait(&p.done);
+    assert(p.last == 1 + CALLS);
+
+    a_child_refuses_what_it_inherits(node, replica);
+    UNTIL(call(replica, NULL, "x") && local(replica).now > 0 && digests > 0);
+    uint64_t count = call(replica, NULL, "timer");
+    UNTIL(local(replica).fired == 1);
+    assert(local(replica).refused && labs(local(replica).now / 1000000 - time(NULL)) < 60);
+
+    paxos_status status;
+    int is_leader;
+    OK(paxos_replica_save(replica, LONG));
+    UNTIL(paxos_replica_status(replica, &status) == PAXOS_OK && status.is_ready && status.saved.log_id);
+    assert(status.leader == 1 && status.applied.log_id && !status.save_failed);
+    assert(paxos_node_status(node, &is_leader) == PAXOS_OK && is_leader);
+    paxos_replica_close(replica);
+
+    service = service_of(&s);
+    assert((replica = paxos_node_replica(node, &service)));
+    assert(local(replica).count == count && local(replica).remaining > 900000);
+    paxos_replica_close(replica);
+    assert(views == 0);
+}
+
+static void a_client_and_a_learner_share_the_node(paxos_node *node) {
+    paxos_client *client = paxos_node_client(node);
+    paxos_learner *learner = paxos_node_learner(node, NULL);
+    assert(client && learner && !paxos_node_client(node));
+    assert(paxos_submit(client, NULL, 1, NULL) == PAXOS_INVALID);
+    UNTIL(paxos_try_submit(client, "last", 4, NULL) == PAXOS_OK);
+    OK(paxos_client_finish(client));
+    paxos_value value;
+    do OK(paxos_receive(learner, LONG, &value));
+    while (!paxos_unwrap(&value));
+    assert(value.length == 4 && !memcmp(value.bytes, "once", 4));
+    do OK(paxos_receive(learner, LONG, &value));
+    while (value.length != 4 || memcmp(value.bytes, "last", 4));
+    paxos_learner_close(learner);
+}
+
+static void closing_completes_pending_calls(void) {
+    FILE *file = fopen("silent.conf", "w");
+    assert(file && fputs(CONF, file) >= 0 && fclose(file) == 0);
+    state s;
+    paxos_service service = service_of(&s);
+    paxos_replica *replica = paxos_replica_open_service("silent.conf", 2, "alone", &service);
+    progress p = {0};
+    sem_init(&p.done, 0, 0);
+    OK(paxos_call_async(replica, NULL, "x", 1, done, &p));
+    paxos_replica_close(replica);
+    assert(sem_trywait(&p.done) == 0 && p.result == PAXOS_ENDED);
+    assert(p.kind == PAXOS_KIND_CLOSED && p.outcome == PAXOS_OUTCOME_NOT_SUBMITTED);
+}
+
+int main(void) {
+    paxos_set_logger(PAXOS_LOG_INFO, note, &messages);
+    paxos_node *node = paxos_node_open_text(CONF, 1, "node");
+    if (!node) OK(paxos_error_number());
+    wrong_arguments_are_errors(node);
+    a_service_has_all_of_it(node);
+    a_client_and_a_learner_share_the_node(node);
+    paxos_node_close(node);
+    closing_completes_pending_calls();
+    paxos_set_logger(0, NULL, NULL);
+    assert(messages > 0);
+    return puts("whole_api.c: ok"), 0;
+}

@@ -1,0 +1,106 @@
+"""The node."""
+
+from __future__ import annotations
+
+import math
+import os
+import weakref
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from . import _lifetime, _logging, _native
+from ._client import Client
+from ._config import Config, native_config
+from ._learner import Learner
+from ._machine import StateMachine
+from ._replica import Replica
+from ._values import Path, Position
+from ._waiting import wait, wait_async
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+
+class Node(_lifetime.Handle):
+    """An acceptor and a proposer in this process, and with them a replica, or a client and a learner.
+
+    It runs until it is closed, or until it and all its handles are garbage collected.
+    """
+
+    _exit_order = 1
+    _inner: _native.Node
+
+    def __init__(self, conf: Config | Path, id: int, directory: Path) -> None:
+        """Keeps its log and its replica's snapshots in this directory."""
+        self._id = id
+        self._replica: Callable[[], Replica | None] = lambda: None
+        _lifetime.prepare(id)
+        self._inner = _native.Node(native_config(conf), id, os.fsdecode(directory))
+        _lifetime.register(self)
+
+    def replica(self, machine: StateMachine) -> Replica:
+        """Starts the node's replica. It takes the places of the node's client and learner."""
+        replica = Replica.__new__(Replica)
+        replica._open(self._id, machine, self._inner.replica)
+        replica._node = self
+        self._replica = weakref.ref(replica)
+        return replica
+
+    def client(self) -> Client:
+        """Starts the node's client."""
+        _lifetime.prepare(self._id)
+        client = Client.__new__(Client)
+        client._adopt(self._inner.client())
+        client._node = self
+        return client
+
+    def learner(self, after: Position | None = None) -> Learner:
+        """Starts the node's learner after a position, or else with the first value."""
+        _lifetime.prepare(self._id)
+        learner = Learner.__new__(Learner)
+        learner._adopt(self._inner.learner(after))
+        learner._node = self
+        return learner
+
+    def is_leader(self) -> bool:
+        """Whether this node leads at the moment. Every node takes calls, but the leader's are quickest."""
+        return self._inner.is_leader()
+
+    def close(self) -> None:
+        """Closes the replica, hands the lead over, and ends all roles."""
+        if (replica := self._replica()) is not None:
+            replica.close()
+        if (pending := self._close()) is not None:
+            wait(pending, math.inf)
+            _logging.flush()
+            pending.result()
+
+    async def aclose(self) -> None:
+        """The same for asyncio."""
+        if (replica := self._replica()) is not None:
+            await replica.aclose()
+        if (pending := self._close()) is not None:
+            await wait_async(pending, math.inf)
+            _logging.flush()
+            pending.result()
+
+    def _close(self) -> _native.Pending | None:
+        pending = self._inner.close()
+        if pending is not None:
+            _lifetime.closes(pending, self._id)
+        return pending
+
+    def _start_closing(self) -> None:
+        self._close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()
