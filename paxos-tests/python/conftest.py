@@ -1,0 +1,71 @@
+"""Each test gets a cluster of one node, in its own process. run.sh provides a private network."""
+
+import faulthandler
+import gc
+import itertools
+import subprocess
+import sys
+from pathlib import Path
+from textwrap import dedent
+
+import paxos
+import pytest
+from machines import LONG, configure
+
+ports = itertools.count(20000, 10)
+
+
+def pytest_addoption(parser):
+    parser.addoption("--sequences", type=int, default=40, help="how many the stateful test runs")
+
+
+@pytest.fixture(autouse=True)
+def end_a_hang():
+    """Ends the run with all stacks. That needs no GIL, which a deadlock may hold."""
+    faulthandler.dump_traceback_later(4 * LONG, exit=True, file=sys.__stderr__)
+    yield
+    gc.collect()
+    faulthandler.cancel_dump_traceback_later()
+
+
+@pytest.fixture
+def port(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    return next(ports)
+
+
+@pytest.fixture
+def silent(port):
+    """The configuration of a cluster that does not run. It is in paxos.conf, too."""
+    config = configure(port)
+    Path("paxos.conf").write_text(str(config))
+    return config
+
+
+@pytest.fixture
+def node(silent):
+    with paxos.Node(silent, 1, "node") as node:
+        yield node
+
+
+@pytest.fixture
+def config(silent, node):
+    return silent
+
+
+@pytest.fixture
+def program(silent, monkeypatch):
+    """Starts Python code in a process of its own, which has the machines and `conf`."""
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
+    started = []
+
+    def start(code):
+        head = "import os, sys, threading, time, paxos\nfrom machines import *\nconf = 'paxos.conf'\n"
+        command = [sys.executable, "-u", "-X", "faulthandler", "-c", head + dedent(code)]
+        started.append(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        return started[-1]
+
+    yield start
+    for process in started:
+        process.kill()
+        process.communicate()

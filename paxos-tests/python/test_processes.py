@@ -1,0 +1,116 @@
+"""Signals, forks and the end of the interpreter."""
+
+import signal
+import time
+
+import paxos
+from machines import LONG, Counter
+
+
+def output(process):
+    printed, errors = process.communicate(timeout=LONG)
+    assert (process.returncode, errors) == (0, "")
+    return printed.split()
+
+
+def test_ctrl_c_ends_every_wait(program):
+    process = program("""
+        import asyncio, signal
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        client, learner = paxos.Client(conf, 2), paxos.Learner(conf, 2)
+        replica = paxos.Replica(conf, 3, "replica", Counter())
+        def fill():
+            while True:
+                client.submit(bytes(1 << 20))
+        waits = [learner.receive, fill, client.resume_after, client.finish, lambda: replica.call(b"")]
+        waits += [lambda: replica.read(value), lambda: asyncio.run(replica.acall(b""))]
+        print(len(waits))
+        for wait in waits:
+            try:
+                print("waiting")
+                wait()
+            except KeyboardInterrupt:
+                print("interrupted")
+    """)
+    for _ in range(int(process.stdout.readline())):
+        assert process.stdout.readline() == "waiting\n"
+        time.sleep(0.2)
+        process.send_signal(signal.SIGINT)
+        assert process.stdout.readline() == "interrupted\n"
+    assert process.wait(LONG) == 0
+
+
+def test_exit_saves_a_busy_replica_while_daemon_threads_wait(config, program):
+    code = """
+        replica = paxos.Replica(conf, 2, "replica", Counter())
+        client, learner = paxos.Client(conf, 3), paxos.Learner(conf, 3)
+        def repeat(use):
+            while True:
+                try:
+                    use()
+                except paxos.Ended:
+                    pass
+        uses = [lambda: replica.call(b""), lambda: replica.read(value), learner.receive]
+        for use in [*uses, lambda: client.wait(client.submit(b"")), lambda: paxos.Config.load(conf)]:
+            threading.Thread(target=repeat, args=(use,), daemon=True).start()
+        print(replica.call(b"").decode())
+    """
+    for _ in range(3):
+        [count] = output(program(code))
+    machine = Counter()
+    machine.apply = lambda _: time.sleep(0.001)
+    with paxos.Replica(config, 2, "replica", machine):
+        assert machine.value >= int(count)
+
+
+def test_exit_handlers_can_still_call_whenever_they_were_registered(silent, program):
+    code = """
+        import atexit, subprocess
+        code = '''if True:
+            import atexit
+            atexit.register(lambda: print(replica.call(b"", 30).decode()))
+            import paxos, machines
+            replica = paxos.Node("paxos.conf", 1, "node").replica(machines.Counter())
+        '''
+        subprocess.run([sys.executable, "-c", code], check=True)
+    """
+    assert output(program(code)) == ["1"]
+
+
+def test_a_child_refuses_inherited_handles_and_opens_its_own(silent, program):
+    code = """
+        import warnings
+        warnings.simplefilter("ignore", DeprecationWarning)
+        with paxos.Node(conf, 1, "node") as node, paxos.Client(conf, 2) as client:
+            replica, learner = node.replica(Counter()), paxos.Learner(conf, 2)
+            call = replica.start_call(b"parent")
+            call.result(LONG)
+            id = paxos.request_id()
+            if os.fork() == 0:
+                uses = [lambda: client.submit(b"child"), client.finish, learner.receive, node.client]
+                uses += [call.result]
+                uses += [lambda: replica.call(b"child"), lambda: replica.read_local(value), replica.save]
+                for use in uses:
+                    try:
+                        use()
+                    except paxos.Ended as error:
+                        print(error.kind.name)
+                assert paxos.request_id().client != id.client
+                with paxos.Replica(conf, 3, "child", Counter()) as own:
+                    print(own.call(b"own", LONG).decode())
+                sys.exit()
+            assert os.wait()[1] == 0
+            client.submit(b"last")
+            print(*(learner.receive(LONG).bytes.decode() for _ in range(3)), replica.read(value, LONG))
+    """
+    assert output(program(code)) == ["FORKED"] * 8 + ["2", "parent", "own", "last", "3"]
+
+
+def test_a_warning_is_printed_without_any_setup_of_logging(config, program):
+    process = program("""
+        class Forgetful(paxos.StateMachine):
+            def apply(self, command):
+                pass
+        paxos.Replica(conf, 2, "replica", Forgetful()).call(b"", LONG)
+    """)
+    assert "cannot restart" in process.communicate(timeout=LONG)[1]
