@@ -2,10 +2,11 @@
 
 use crate::cluster::{Cluster, PATIENCE, until};
 use paxos::{
-    Agreement, CallError, Config, Error, FailureKind, Learner, Position, Replica, Snapshot, StateMachine, Timers,
-    Value, request_id,
+    Agreement, CallError, Config, Error, FailureKind, Learner, Position, Replica, Snapshot, StateMachine,
+    Timers, Value, request_id,
 };
 use std::io::{self, Read};
+use std::process::Stdio;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// Lists its commands and timers. A command that is a number sets a timer for so many milliseconds.
@@ -87,7 +88,10 @@ fn timers_and_replies_outlive_the_replica_that_made_them() {
     let begun = Instant::now();
     cluster.client(7, "300\n", &[]).succeeds();
     await_text(&replicas[1], "400;fired 400;300;fired 300;");
-    assert!(begun.elapsed() >= Duration::from_millis(300), "the timer of a plain command counts from a stale time");
+    assert!(
+        begun.elapsed() >= Duration::from_millis(300),
+        "the timer of a plain command counts from a stale time"
+    );
 }
 
 #[test]
@@ -115,9 +119,10 @@ fn plain_calls_stay_plain_and_the_copy_of_an_envelope_is_a_command() {
 
 #[test]
 fn a_replica_that_differs_from_the_majority_stops_and_keeps_its_state() {
-    let cluster = Cluster::quick();
+    let cluster = Cluster::with("", "heartbeat 100ms\nsuspect 2s\nstatus 200ms\n");
     let _servers = cluster.servers();
-    let replicas = [1, 2, 3].map(|id| open(&cluster, id, Diary { is_faulty: id == 3, ..Diary::default() }).unwrap());
+    let replicas =
+        [1, 2, 3].map(|id| open(&cluster, id, Diary { is_faulty: id == 3, ..Diary::default() }).unwrap());
     let await_agreements = |expected: [(bool, Agreement); 3]| {
         until(|| {
             let all = replicas.each_ref().map(Replica::status);
@@ -128,13 +133,20 @@ fn a_replica_that_differs_from_the_majority_stops_and_keeps_its_state() {
     replicas[0].call(b"fine", PATIENCE).unwrap();
     replicas[0].save(PATIENCE).unwrap();
     let [status, ..] = await_agreements([(true, Agreement::Agreed); 3]);
-    assert!(status.applied.is_some() && status.saved == status.applied && status.leader.is_some(), "{status:?}");
+    assert!(
+        status.applied.is_some() && status.saved == status.applied && status.leader.is_some(),
+        "{status:?}"
+    );
 
     replicas[0].call(b"trap", PATIENCE).unwrap();
     await_agreements([(true, Agreement::Agreed), (true, Agreement::Agreed), (false, Agreement::Diverged)]);
     let failure = replicas[2].failure().unwrap();
     assert_eq!((failure.kind(), failure.position()), (FailureKind::Diverged, replicas[0].status().applied));
     assert_eq!(replicas[2].read_local(|_| ()), Err(failure.into_error()));
+    let status =
+        String::from_utf8(cluster.run(&["status"], cluster.conf(), &[], Stdio::null()).fails().stdout)
+            .unwrap();
+    assert!(status.contains("replica-diverged: replica L3") && status.contains("  ready"), "{status}");
     assert_eq!(replicas[1].call(b"on", PATIENCE), Ok(b"fine;trap;on;".into()));
     drop(replicas);
     let kept = std::fs::read(cluster.conf().with_file_name("replica-3/snapshot.diverged")).unwrap();

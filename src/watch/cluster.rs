@@ -10,7 +10,7 @@ mod tests;
 
 use super::hosts::HostNames;
 use super::listen::HeardPacket;
-use super::process::{ObservedProcess, ProcessKey, StatusReport};
+use super::process::{ObservedProcess, ObservedReplica, ProcessKey, StatusReport};
 use super::strangers::{self, Stranger, StrangerReason};
 use crate::conf::Conf;
 use crate::limits::{WATCH_DIGESTS, WATCH_EVENTS, WATCH_HISTORY, WATCH_PROCESSES, WATCH_VOICES};
@@ -116,6 +116,12 @@ impl ClusterView {
         {
             self.retention = Some((log, *new));
         }
+        let ProcessId { role, id, incarnation } = packet.sender;
+        if let Body::ReplicaReport(report, problem) = packet.body
+            && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
+        {
+            process.replica = Some(ObservedReplica::new(*report, problem));
+        }
         if let Body::ProcessStatus(status) = packet.body {
             let lag = self.lag(packet.sender.role, log, status);
             self.report(from, packet.sender, StatusReport { at: now, status: *status, log, lag, key });
@@ -164,6 +170,7 @@ impl ClusterView {
                     last: report,
                     before: None,
                     history,
+                    replica: None,
                 };
                 self.observed.insert(key, process);
             }

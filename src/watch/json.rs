@@ -1,7 +1,7 @@
 //! `paxos status --json`: the table as one object. `docs/operate/watching.md` explains the fields.
 
 use super::cluster::ClusterView;
-use super::process::ObservedProcess;
+use super::process::{ObservedProcess, ObservedReplica};
 use crate::finding::{self, Finding};
 use crate::protocol::Nanos;
 use serde_json::{Value, json};
@@ -82,11 +82,24 @@ fn process(observed: &ObservedProcess, now: Nanos) -> Value {
         "unheard_hosts_s": f64::from(status.unheard_hosts_ms.get()) / 1e3,
         "decided_per_s": rates.map(|rates| rates.decided),
         "values_per_s": rates.map(|rates| rates.values),
+        "replica": observed.replica.as_ref().map(replica),
     });
     if let (Some(object), Value::Object(more)) = (object.as_object_mut(), more) {
         object.extend(more);
     }
     object
+}
+
+fn replica(replica: &ObservedReplica) -> Value {
+    let [applied, saved] = replica.positions();
+    json!({
+        "ready": replica.report.is_ready == 1,
+        "applied": applied,
+        "saved": saved,
+        "agreement": replica.agreement().to_string(),
+        "snapshot_error": replica.snapshot_error,
+        "lacks_time": replica.report.lacks_time == 1,
+    })
 }
 
 #[cfg(test)]

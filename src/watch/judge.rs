@@ -8,6 +8,7 @@ mod leaders;
 mod levels;
 mod network;
 mod order;
+mod replicas;
 mod settings;
 #[cfg(test)]
 mod tests;
@@ -23,7 +24,7 @@ use wire::status::state;
 use wire::{Role, VERSION};
 
 /// All kinds of findings.
-pub const KINDS: [(&str, Severity); 37] = [
+pub const KINDS: [(&str, Severity); 41] = [
     ("nobody", Problem),
     ("no-status", Problem),
     ("no-majority", Problem),
@@ -48,6 +49,9 @@ pub const KINDS: [(&str, Severity); 37] = [
     ("outdated", Problem),
     ("replicas-unsaved", Problem),
     ("reserved", Problem),
+    ("replica-diverged", Problem),
+    ("replicas-differ", Problem),
+    ("snapshot-fails", Problem),
     ("acceptor-blind", Warning),
     ("direct-path", Warning),
     ("disk-slow", Warning),
@@ -55,6 +59,7 @@ pub const KINDS: [(&str, Severity); 37] = [
     ("filling", Warning),
     ("keys-differ", Warning),
     ("moved", Warning),
+    ("no-cluster-time", Warning),
     ("no-learner", Warning),
     ("no-standby", Warning),
     ("unanswered", Warning),
@@ -92,6 +97,7 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.moved();
         judge.level();
         judge.saves();
+        judge.replicas();
     }
     judge.strangers();
     judge.findings.into_sorted()

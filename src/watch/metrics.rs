@@ -6,7 +6,7 @@
 
 use super::cluster::ClusterView;
 use super::judge::KINDS;
-use super::process::{ObservedProcess, ProcessKey};
+use super::process::{ObservedProcess, ObservedReplica, ProcessKey};
 use crate::finding::{self, Finding, Severity};
 use crate::protocol::Nanos;
 use std::collections::BTreeMap;
@@ -79,6 +79,21 @@ const METRICS: &[Metric] = metrics! {
         |s| f64::from(s.suspect_us.get()) / 1e6;
 };
 
+/// A gauge of a replica: its name, its help and its value.
+type ReplicaGauge = (&'static str, &'static str, fn(&ObservedReplica) -> f64);
+
+const REPLICA_GAUGES: [ReplicaGauge; 5] = [
+    ("paxos_replica_ready", "Whether the replica has caught up and answers.", |r| r.report.is_ready.into()),
+    ("paxos_replica_applied_instance", "Instance of the last command applied.", |r| {
+        r.report.applied.instance.get() as f64
+    }),
+    ("paxos_replica_saved_instance", "Instance of the last command saved.", |r| {
+        r.report.saved.instance.get() as f64
+    }),
+    ("paxos_replica_snapshot_failing", "Whether the last save failed.", |r| flag(r.snapshot_error.is_some())),
+    ("paxos_replica_differs", "Whether the replica is disputed or has diverged.", |r| flag(r.differs())),
+];
+
 /// The page that a scraper reads.
 pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
     let mut page = MetricsPage(String::new());
@@ -119,6 +134,13 @@ pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
             |process: &&&ObservedProcess| metric.of.is_empty() || metric.of.contains(&process.sender.role);
         let sample = |process: &&ObservedProcess| (labels(process), (metric.value)(&process.last.status));
         page.family(metric.kind, metric.name, metric.help, live.iter().filter(has_it).map(sample));
+    }
+    for (name, help, value) in REPLICA_GAUGES {
+        page.gauge(
+            name,
+            help,
+            live.iter().filter_map(|one| Some((labels(one), value(one.replica.as_ref()?)))),
+        );
     }
     page.syncs(live.into_iter().filter(|process| process.is(state::DURABLE)));
     page.0

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 use wire::status::state;
-use wire::{ProcessId, ProcessStatus, Role};
+use wire::{Agreement, PositionField, ProcessId, ProcessStatus, ReplicaReport, Role};
 
 /// Identity of a process: role, id, incarnation.
 pub type ProcessKey = (Role, u16, u64);
@@ -35,6 +35,35 @@ pub struct ObservedProcess {
     pub before: Option<StatusReport>,
     /// Instances per second between reports, the latest last. For a client: values.
     pub history: VecDeque<f64>,
+    /// `None`: it is no replica's learner, or the log has level 1.
+    pub replica: Option<ObservedReplica>,
+}
+
+#[derive(Clone, Debug)]
+pub struct ObservedReplica {
+    pub report: ReplicaReport,
+    pub snapshot_error: Option<String>,
+}
+
+impl ObservedReplica {
+    pub fn new(report: ReplicaReport, problem: &[u8]) -> ObservedReplica {
+        let text = String::from_utf8_lossy(problem).replace(char::is_control, " ");
+        ObservedReplica { report, snapshot_error: Some(text).filter(|text| !text.is_empty()) }
+    }
+
+    pub fn agreement(&self) -> Agreement {
+        self.report.agreement()
+    }
+
+    pub fn differs(&self) -> bool {
+        matches!(self.agreement(), Agreement::Disputed | Agreement::Diverged)
+    }
+
+    /// The last command that it has applied, and the last that it has saved.
+    pub fn positions(&self) -> [Option<String>; 2] {
+        let text = |position: PositionField| (position.log.get() != 0).then(|| position.to_string());
+        [self.report.applied, self.report.saved].map(text)
+    }
 }
 
 /// Rates of a process between its last two reports, per second.

@@ -1,15 +1,15 @@
 //! `paxos status`: a table of the processes, and the findings below it.
 
 use super::cluster::{ClusterView, ListedProcess};
-use super::process::ObservedProcess;
+use super::process::{ObservedProcess, ObservedReplica};
 use crate::finding::{self, Finding};
 use crate::protocol::Nanos;
 use crate::text::{align, bytes, counted, grouped, list, micros, rate, span, wrap};
 use anstyle::{AnsiColor, Style};
 use std::fmt::{self, Write};
 use std::time::Duration;
-use wire::Role;
 use wire::status::state;
+use wire::{Agreement, Role};
 
 struct TableColumn {
     title: &'static str,
@@ -27,7 +27,7 @@ const fn number(title: &'static str, rank: u8) -> TableColumn {
     TableColumn { title, is_left: false, rank }
 }
 
-const COLUMNS: [TableColumn; 17] = [
+const COLUMNS: [TableColumn; 19] = [
     words("PROCESS", 9),
     words("HOST", 9),
     number("PORT", 2),
@@ -44,6 +44,8 @@ const COLUMNS: [TableColumn; 17] = [
     number("REPEATS", 1),
     number("SYNC P99", 4),
     number("KEEPS", 7),
+    number("APPLIED", 4),
+    number("SAVED", 4),
     number("MEMORY", 7),
 ];
 
@@ -140,7 +142,7 @@ fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> Str
         Role::Acceptor if process.is(state::DURABLE) => "votes, disk",
         Role::Acceptor => "votes",
         Role::Learner if process.is_stuck() => "stuck",
-        Role::Learner => "delivers",
+        Role::Learner => process.replica.as_ref().map_or("delivers", replica_activity),
         Role::Client if process.is_stuck() => "waits",
         Role::Client => "submits",
         Role::Observer => "observes",
@@ -148,11 +150,25 @@ fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> Str
     word.into()
 }
 
+fn replica_activity(replica: &ObservedReplica) -> &'static str {
+    match replica.agreement() {
+        Agreement::Diverged => "diverged",
+        Agreement::Disputed => "disputed",
+        _ if replica.snapshot_error.is_some() => "unsaved",
+        _ if replica.report.is_ready == 1 => "ready",
+        _ => "not ready",
+    }
+}
+
 /// Whether somebody should look at a process now.
 pub fn needs_attention(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> bool {
     let Some(process) = listed.observed else { return true };
     process.is_silent(now)
         || cluster.deafness(process, now).is_some()
+        || process
+            .replica
+            .as_ref()
+            .is_some_and(|replica| replica.differs() || replica.snapshot_error.is_some())
         || match process.sender.role {
             Role::Acceptor => !process.is(state::MEMBER) || process.is(state::FULL),
             Role::Learner | Role::Client => process.is_stuck(),
@@ -173,6 +189,7 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
     let is_client = process.sender.role == Role::Client;
     let has_in_flight = is_client || process.is(state::LEADING);
     let ballot = status.ballot.get();
+    let [applied, saved] = process.replica.as_ref().map(ObservedReplica::positions).unwrap_or_default();
     [
         name,
         cluster.host(process.address.ip()),
@@ -196,6 +213,8 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
             }
             _ => none(),
         },
+        applied.unwrap_or_else(none),
+        saved.unwrap_or_else(none),
         bytes(status.memory.get()),
     ]
 }

@@ -112,7 +112,6 @@ impl Replica {
 
     fn update_report(&mut self, now: Nanos, learner: &mut Learner) -> Status {
         let has_caught_up = self.may_answer() && self.is_current(learner) && learner.has_read_to_end();
-        let saved_until = self.saves.saved.filter(|saved| saved.log_id == learner.log_id());
         let (lag, link) = (learner.lag(), learner.link());
         let status = Status {
             is_ready: has_caught_up && link.leader.is_some() && link.hears_majority,
@@ -129,7 +128,7 @@ impl Replica {
         };
         link.report = ReplicaReport {
             applied: field(status.applied.unwrap_or_default()),
-            saved_until: saved_until.map_or(0, |saved| saved.instance).into(),
+            saved: field(status.saved.unwrap_or_default()),
             lag: lag.into(),
             is_ready: status.is_ready.into(),
             lacks_time: status.lacks_time.into(),

@@ -69,11 +69,11 @@ body! {
     }
     /// Replica → watchers with each status, level 2: what the status of its learner cannot say. A
     /// replica with digests also sends it to the learners, where other replicas compare them.
-    pub struct ReplicaReport: 107 bytes, then PROBLEM {
+    pub struct ReplicaReport: 115 bytes, then PROBLEM {
         /// The last command that it has applied.
         pub applied: PositionField,
-        /// A restart needs no instance of this log below this one.
-        pub saved_until: U64,
+        /// The last command that is durable there.
+        pub saved: PositionField,
         /// Decided instances that it has heard of and not applied.
         pub lag: U64,
         /// 1 if it has caught up, answers calls, and hears a leader and a majority; otherwise 0.
@@ -142,14 +142,7 @@ impl ReplicaReport {
     }
 
     pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, problem: &[u8]) -> fmt::Result {
-        write!(
-            f,
-            " applied {} saved<{} lag {} {}",
-            self.applied,
-            self.saved_until,
-            self.lag,
-            self.agreement()
-        )?;
+        write!(f, " applied {} saved {} lag {} {}", self.applied, self.saved, self.lag, self.agreement())?;
         let notes = [
             (self.is_ready == 1, "ready"),
             (self.lacks_time == 1, "no time"),

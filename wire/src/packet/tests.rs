@@ -131,7 +131,7 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             0,
             &ReplicaReport {
                 applied: PositionField { log: 0x3132_3334.into(), instance: 8.into(), index: 1.into() },
-                saved_until: 5.into(),
+                saved: PositionField { log: 0x3132_3334.into(), instance: 5.into(), index: 0.into() },
                 is_ready: 1,
                 agreement: Agreement::Agreed as u8,
                 ..ReplicaReport::new_zeroed()

@@ -80,7 +80,8 @@ pub fn tell(object: &mut Object, packet: &Packet) {
         }
         Body::ReplicaReport(body, problem) => {
             object.quoted("applied", body.applied);
-            fields(object, declared, bytes, &["applied", "agreement", "newest", "second", "third"]);
+            object.quoted("saved", body.saved);
+            fields(object, declared, bytes, &["applied", "saved", "agreement", "newest", "second", "third"]);
             object.quoted("agreement", body.agreement());
             object.objects("digests", body.digests(), |object, one| {
                 object.quoted("after", one.after);
