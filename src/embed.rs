@@ -41,6 +41,8 @@ pub use config::{Config, ConfigBuilder};
 pub use error::{CallError, Error, Failure, FailureKind};
 pub use learner::{Learner, Value};
 pub use node::Node;
+#[cfg(feature = "testing")]
+pub(crate) use replica::Hosted;
 pub use replica::{
     Agreement, ParseRequestIdError, PendingCall, Replica, ReplicaStatus, RequestId, Snapshot, StateMachine,
     Timers, request_id,

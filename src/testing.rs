@@ -28,15 +28,12 @@
 //! Simulation::new(Counter::default, |random| format!("add {}", random.below(10))).seeds(1..=2).run();
 //! ```
 
-use crate::embed::{StateMachine, Timers, Value};
+use crate::embed::{Hosted, StateMachine};
 use paxos_core::protocol::Nanos;
-use paxos_core::protocol::safety::value_list::ValueOrigin;
-use paxos_core::replica::service::Machine;
 use paxos_sim::service::{self, Subject, Transcript, Workload};
 use paxos_sim::{Chance, Failure};
 use std::cell::RefCell;
 use std::fmt;
-use std::io::{self, Read};
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
@@ -175,31 +172,6 @@ impl<M: StateMachine, C: Into<Vec<u8>>, N: Fn() -> M, G: FnMut(&mut Random) -> C
 
     fn command(&self, chance: &mut Chance, _: Nanos) -> Vec<u8> {
         self.command.borrow_mut()(&mut Random(Chance::new(chance.draw()))).into()
-    }
-}
-
-struct Hosted<M>(M);
-
-impl<M: StateMachine> Machine for Hosted<M> {
-    fn apply(&mut self, origin: &ValueOrigin, bytes: &[u8], reply: &mut Vec<u8>) {
-        let ValueOrigin { position, client, session, sequence } = *origin;
-        self.0.apply(&Value { position, client, session, sequence, bytes }, reply);
-    }
-
-    fn timers(&mut self) -> Option<&mut Timers> {
-        self.0.timers()
-    }
-
-    fn on_timer(&mut self, key: &[u8]) {
-        self.0.on_timer(key);
-    }
-
-    fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
-        self.0.restore(from)
-    }
-
-    fn has_position(&self) -> bool {
-        self.0.position().is_some()
     }
 }
 

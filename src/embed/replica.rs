@@ -16,6 +16,8 @@ mod slot;
 mod status;
 mod worker;
 
+#[cfg(feature = "testing")]
+pub(crate) use machine::Hosted;
 pub use machine::{Snapshot, StateMachine};
 pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};
 pub use pending::PendingCall;

@@ -69,7 +69,11 @@ impl Service {
         if self.mode == (Mode::Requests { has_timers: true }) {
             self.settle(); // ticks may be in flight
             let length = self.model.len();
-            assert!(!self.run_for(SUSPECT, |service| service.model.len() > length), "an idle service writes");
+            self.run_for(2 * SUSPECT, |service| {
+                service.model.len() > length || !service.hosts.iter().all(is_at_rest)
+            });
+            assert_eq!(self.model.len(), length, "an idle service writes");
+            assert!(self.hosts.iter().all(is_at_rest), "an idle replica is not ready");
         }
     }
 
