@@ -208,6 +208,7 @@ impl<M: Medium> Node<M> {
 
     fn end_turn(&mut self, seat: &mut Seat, env: &mut impl Environment<M>) {
         seat.wants_turn |= seat.driver.out.take_again();
+        seat.timer = seat.driver.deadline();
         if let Some(job) = self.disk.start_read(seat) {
             env.start_job(job);
         }
@@ -283,6 +284,17 @@ impl<M> Node<M> {
     /// Whether the role can take no turn now.
     pub fn is_busy(&self, role: Role) -> bool {
         self.seat(role).is_none_or(|seat| seat.is_busy() || seat.driver.out.stopping().is_some())
+    }
+
+    /// A number that changes whenever a role hears of a decision.
+    pub fn progress(&self) -> u64 {
+        let processes = self
+            .seats
+            .iter()
+            .flatten()
+            .filter(|seat| seat.name() != Role::Learner)
+            .filter_map(|seat| seat.role.process());
+        processes.fold(0, |sum, process| sum.wrapping_add(process.decided_until()))
     }
 
     /// The state of the receive buffers, which all roles share.

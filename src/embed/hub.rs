@@ -5,11 +5,13 @@
 //! a wake-up. Wakers run only after the lock is released, because they may call the library.
 
 mod guests;
+mod lease;
 
 pub use guests::{ClientEnd, ClientSlot, LearnerSlot, Tenant};
 
 use super::{Error, Failure, FailureKind, lock, spawn};
 use crate::engine::reactor::{End, ReactorError};
+use lease::Lease;
 use paxos_engine::node::NodeReactor;
 use polling::{Events, Poller};
 use std::cell::Cell;
@@ -30,6 +32,7 @@ pub struct HubOwner {
 pub struct Hub {
     poller: Arc<Poller>,
     state: Mutex<HubState>,
+    lease: Lease,
     /// More of the client's values are decided, or the client has ended.
     pub decided: Condvar,
     /// The client has much room, or has ended. Whoever was woken for each packet that is decided
@@ -88,6 +91,7 @@ impl HubOwner {
         let hub = Arc::new(Hub {
             poller,
             state: Mutex::new(state),
+            lease: Lease::default(),
             decided: Condvar::new(),
             has_room: Condvar::new(),
         });
@@ -182,9 +186,11 @@ impl Hub {
         self.lock().running().map_err(Failure::into_error)?.reload_keys().map_err(Error::Configuration)
     }
 
-    /// Makes the hub's thread take a turn.
+    /// Makes the thread that polls take a turn.
     pub fn wake(&self) {
-        let _ = self.poller.notify(); // if that fails, the alarm wakes it
+        if !self.lease.defer_turn() {
+            let _ = self.poller.notify(); // if that fails, the alarm wakes it
+        }
     }
 
     /// Releases the lock, and then runs the wakers.
@@ -206,6 +212,9 @@ impl Hub {
                 return;
             }
             events.clear();
+            if self.lease.stand_by(&self.poller) {
+                continue;
+            }
             if let Err(error) = self.poller.wait(&mut events, is_due.then_some(Duration::ZERO)) {
                 return self.end(self.lock(), Failure::system(error));
             }
@@ -263,6 +272,7 @@ impl Hub {
         }
         state.reactor = Err(failure.clone());
         self.end_client(state, failure);
+        self.lease.end();
         self.wake();
     }
 }

@@ -207,7 +207,7 @@ impl NodeReactor {
     }
 
     fn deadline(&self) -> Option<Nanos> {
-        self.sites.iter().filter_map(Site::deadline).min()
+        self.sites.iter().map(Site::deadline).min()
     }
 
     /// Lets the roles and the application act in turn, until neither has work for the other.

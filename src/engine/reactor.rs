@@ -193,7 +193,7 @@ impl Reactor {
             self.driver.set_buffers(self.station.buffers(), role);
         }
         for socket in self.station.sockets() {
-            if self.station.take_readable(socket) || self.station.is_polled(socket) {
+            if self.station.take_readable(socket) || self.station.is_muted(socket) {
                 self.read(now, socket, role)?;
             }
         }
@@ -242,11 +242,7 @@ impl Reactor {
 
     /// When the next turn is due, even if no packet comes.
     fn deadline(&self) -> Option<Nanos> {
-        let station = &self.station;
-        [self.driver.deadline(), self.wake, station.deadline(), station.reporter.due()]
-            .into_iter()
-            .flatten()
-            .min()
+        [self.driver.deadline(), self.wake, self.station.deadline()].into_iter().flatten().min()
     }
 
     /// Hands the role what waits at a socket, up to a bound.

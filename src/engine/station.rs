@@ -25,7 +25,7 @@ use crate::stats::Stats;
 use crate::status::Reporter;
 use paxos_core::driver::guard::SOCKETS;
 use paxos_core::driver::{Driver, ReceiveBuffers};
-use paxos_core::protocol::{Nanos, Notice, listens_to};
+use paxos_core::protocol::{Nanos, Notice};
 use polling::{Event, PollMode, Poller};
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -52,6 +52,8 @@ pub struct Station {
     endpoints: Endpoints,
     /// The groups that have a socket of their own, in the order of these.
     groups: Vec<Role>,
+    /// Those whose packets come to the role's own socket.
+    unicast_groups: Vec<Role>,
     states: Vec<SocketState>,
     /// The smallest receive buffer, in bytes as the kernel counts them.
     space: usize,
@@ -71,6 +73,8 @@ pub struct Station {
 #[derive(Clone, Copy, Default)]
 struct SocketState {
     is_readable: bool,
+    /// It does not wake the process.
+    is_muted: bool,
     /// How many datagrams it has dropped, as far as is known.
     drops: u32,
     /// What its packets of this turn have cost its buffer.
@@ -121,35 +125,60 @@ impl Station {
         Ok(self.address())
     }
 
-    /// When the station needs a turn, even if no packet comes. The status is not included.
-    pub fn deadline(&self) -> Option<Nanos> {
-        let looks = self.states.iter().map(|socket| socket.wake.look);
-        looks.chain([self.endpoints.look_at, self.endpoints.lookup.next]).flatten().min()
+    /// When [`Station::refresh`] is due at the latest.
+    pub fn refresh_due(&self) -> Option<Nanos> {
+        earlier(self.endpoints.look_at, self.endpoints.lookup.next)
     }
 
-    /// Decides which sockets wake the process. `delay` tells how long a group's packets may wait, and
-    /// `least` how long all may.
+    /// When the station needs a turn after [`Station::choose_wakers`], even if no packet comes.
+    pub fn deadline(&self) -> Option<Nanos> {
+        self.states
+            .iter()
+            .map(|socket| socket.wake.look)
+            .fold(earlier(self.refresh_due(), self.reporter.due()), earlier)
+    }
+
+    /// Decides by its traffic which socket wakes the process. `delay` tells how long a group's packets
+    /// may wait, and `least` how long all may.
     pub fn choose_wakers(
         &mut self,
         now: Nanos,
         least: Nanos,
         delay: impl Fn(Role) -> Nanos,
     ) -> io::Result<()> {
-        let unicast = listens_to(self.me.role).iter().filter(|group| !self.groups.contains(group));
-        // What comes to the process alone may not wait, unless all packets come that way.
-        let unicast = unicast.filter(|group| self.conf.group(**group).multicast().is_none());
-        let own = unicast.map(|group| delay(*group)).min().unwrap_or(0);
-        for (at, (socket, state)) in self.endpoints.sockets().iter().zip(&mut self.states).enumerate() {
-            let patience = self.groups.get(at).map_or(own, |group| delay(*group));
-            if state.wake.turn(now, std::mem::take(&mut state.cost), patience.max(least)) {
-                let interest = match state.wake.look {
-                    Some(_) => Event::none(self.first_key + at),
-                    None => Event::readable(self.first_key + at),
-                };
-                self.poller.modify_with_mode(socket, interest, PollMode::Level)?;
-            }
+        for socket in self.sockets() {
+            let patience = self.groups_at(socket).map(&delay).min().unwrap_or(0).max(least);
+            let state = &mut self.states[socket];
+            state.wake.turn(now, std::mem::take(&mut state.cost), patience);
+            self.set_muted(socket, self.states[socket].wake.look.is_some())?;
         }
         Ok(())
+    }
+
+    /// Mutes the sockets whose groups may wait, and no others. The caller must look at them in time.
+    pub fn mute(&mut self, may_wait: impl Fn(Role) -> bool) -> io::Result<()> {
+        for socket in self.sockets() {
+            let is_muted = self.groups_at(socket).map(&may_wait).reduce(|all, one| all && one);
+            // A client gets only acks, whichever way they come.
+            let is_client = self.me.role == Role::Client;
+            self.set_muted(socket, is_muted.unwrap_or_else(|| is_client && may_wait(Role::Client)))?;
+        }
+        Ok(())
+    }
+
+    /// The groups whose packets come to a socket. What is sent to the process alone is of none.
+    fn groups_at(&self, socket: usize) -> impl Iterator<Item = Role> {
+        let own = self.groups.get(socket).map_or(&self.unicast_groups[..], std::slice::from_ref);
+        own.iter().copied()
+    }
+
+    #[inline]
+    fn set_muted(&mut self, socket: usize, is_muted: bool) -> io::Result<()> {
+        if std::mem::replace(&mut self.states[socket].is_muted, is_muted) == is_muted {
+            return Ok(());
+        }
+        let interest = Event::new(self.first_key + socket, !is_muted, false);
+        self.poller.modify_with_mode(&self.endpoints.sockets()[socket], interest, PollMode::Level)
     }
 
     /// Uses the keys that the file has now.
@@ -191,6 +220,10 @@ impl Drop for Station {
             let _ = self.poller.delete(hangups);
         }
     }
+}
+
+fn earlier(one: Option<Nanos>, other: Option<Nanos>) -> Option<Nanos> {
+    one.zip(other).map(|(one, other)| one.min(other)).or(one).or(other)
 }
 
 /// The smallest receive buffer, in bytes as the kernel counts them.

@@ -49,6 +49,8 @@ pub struct Seat {
     pub address: SocketAddr,
     pub awaits_disk: bool,
     pub wants_turn: bool,
+    /// The driver's deadline at the end of the last turn. Whatever changes it also asks for a turn.
+    pub timer: Option<Nanos>,
     inbox: Inbox,
     /// Packets since the last turn. Windows and frames have room for [`TURN_PACKETS`].
     taken: u64,
@@ -73,6 +75,7 @@ impl Seat {
             address,
             awaits_disk: false,
             wants_turn: true,
+            timer: None,
             inbox: Inbox::new(buffers.space),
             taken: 0,
             buffers,
@@ -93,15 +96,15 @@ impl Seat {
             || matches!(&self.role, HostedRole::Learner(learner) if learner.as_deref().is_none_or(has_values))
     }
 
+    #[inline]
     pub fn deadline(&self) -> Option<Nanos> {
-        if self.is_busy() || self.driver.out.stopping().is_some() {
-            return None;
-        }
-        if self.wants_turn { Some(0) } else { self.driver.deadline() }
+        let deadline = if self.wants_turn { Some(0) } else { self.timer };
+        deadline.filter(|_| !self.is_busy() && self.driver.out.stopping().is_none())
     }
 
+    #[inline]
     pub fn is_due(&self, now: Nanos) -> bool {
-        self.deadline().is_some_and(|deadline| deadline <= now)
+        (self.wants_turn || self.timer.is_some_and(|timer| timer <= now)) && self.deadline().is_some()
     }
 
     /// Hands the role a packet now, or else in a later turn.

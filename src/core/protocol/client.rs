@@ -301,7 +301,11 @@ impl Client {
     /// Whether so little is on the way that the next turn sends what was offered, even if it does not
     /// fill a packet.
     pub fn sends_at_once(&self) -> bool {
-        self.closed_until - self.decided_until < NAGLE_INSTANCES
+        self.undecided_entries() < NAGLE_INSTANCES
+    }
+
+    pub fn undecided_entries(&self) -> u64 {
+        self.closed_until - self.decided_until
     }
 
     /// Nothing more will be offered.

@@ -3,7 +3,7 @@
 use super::shared::Shared;
 use super::slot::Slot;
 use crate::embed::fork::{self, Origin};
-use crate::embed::{CallError, Error, lock};
+use crate::embed::{CallError, Error, hub, lock};
 use paxos_core::replica::calls::CallId;
 use std::fmt;
 use std::pin::Pin;
@@ -54,10 +54,19 @@ impl<M, T> PendingCall<M, T> {
     /// As [`super::Replica::try_call`].
     pub fn wait(mut self, timeout: Duration) -> Result<T, CallError> {
         self.check_origin()?;
-        let result = self.slot.wait(timeout).or_else(|| self.cancel().map(Err));
+        let result = self.slot.take().or_else(|| self.block(timeout)).or_else(|| self.cancel().map(Err));
         self.call = None;
         // If it was too late to cancel, the replica is filling the slot right now.
         result.or_else(|| self.slot.wait(Duration::MAX)).expect("the wait has no timeout")
+    }
+
+    fn block(&self, timeout: Duration) -> Option<Result<T, CallError>> {
+        let sleep = |timeout| self.slot.wait(timeout);
+        let hub = self.call.as_ref().and_then(|(shared, _)| shared.upgrade()?.reactor.upgrade());
+        match hub.filter(|_| !hub::is_any_held_here()) {
+            Some(hub) => hub.wait_for(timeout, |waker| self.slot.poll(waker), sleep),
+            None => sleep(timeout),
+        }
     }
 
     fn cancel(&mut self) -> Option<CallError> {

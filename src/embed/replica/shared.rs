@@ -8,14 +8,14 @@ use super::applier::Applier;
 use super::machine::MachineLock;
 use super::pending::Waiter;
 use super::worker::Mailbox;
-use crate::embed::hub::{LearnerSlot, Tenant};
+use crate::embed::hub::{Hub, LearnerSlot, Tenant};
 use crate::embed::{CallError, Error, Failure, lock};
 use crate::engine::clock::Clock;
 use paxos_core::replica::calls::{CallId, Calls, Command};
 use paxos_engine::node::NodeReactor;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Mutex, OnceLock};
+use std::sync::{Mutex, OnceLock, Weak};
 use std::task::Waker;
 use wire::Role;
 
@@ -29,6 +29,8 @@ pub struct Shared<M> {
     /// Why the last save failed, if it did.
     pub save_error: Mutex<Option<Error>>,
     pub mailbox: Mailbox,
+    /// The node whose reactor applies the commands, if one does. A waiting caller may run it.
+    pub reactor: Weak<Hub>,
 }
 
 /// Decides who submits a call. The flags change only under the lock of the calls.

@@ -21,6 +21,11 @@ impl<T> Slot<T> {
     }
 
     #[inline]
+    pub fn take(&self) -> Option<T> {
+        lock(&self.0).0.take()
+    }
+
+    #[inline]
     pub fn poll(&self, waker: &Waker) -> Poll<T> {
         let (value, waiting) = &mut *lock(&self.0);
         if let Some(value) = value.take() {

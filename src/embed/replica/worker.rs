@@ -107,6 +107,9 @@ impl<M: StateMachine> Worker<M> {
                 failure: OnceLock::new(),
                 save_error: Mutex::default(),
                 mailbox,
+                reactor: node
+                    .filter(|_| is_nonblocking)
+                    .map_or_else(Weak::new, |node| Arc::downgrade(node.hub())),
             }),
             client: Arc::new(client),
             node: node.cloned(),

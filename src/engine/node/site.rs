@@ -13,6 +13,7 @@ use crate::stats::Stats;
 use crate::supervisor::Supervisor;
 use crate::trace::PacketTrace;
 use paxos_core::driver::{Receipt, ReceiveBuffers, Transmit};
+use paxos_core::limits::{ACK_DELAY, MS, US};
 use paxos_core::node::{DiskJob, Environment, HostedRole, Node, NodeTag};
 use paxos_core::protocol::proposer::Proposer;
 use paxos_core::protocol::{Nanos, Outbox, Process, Setup};
@@ -28,6 +29,12 @@ pub const KEYS: usize = Role::GROUPS.len() * station::KEYS;
 /// The order in which sockets are read: values before the votes on them.
 const READ_ORDER: [Role; 4] = [Role::Acceptor, Role::Proposer, Role::Learner, Role::Client];
 
+/// While values flow, sockets whose packets can wait are *muted*: they do not wake the process. That
+/// ends after this time without a decision, because looking at them would then cost more.
+const ACTIVE_FOR: Nanos = 10 * MS;
+/// A turn looks at the muted sockets if this time has passed since the last look. [`ACK_DELAY`] is the most.
+const LOOKS_APART: Nanos = 300 * US;
+
 pub struct Site {
     pub conf: Conf,
     pub node: Node<Files>,
@@ -39,6 +46,9 @@ pub struct Site {
     id: u16,
     tag: NodeTag,
     io: SiteIo,
+    /// How far the roles had come when they last advanced, and when that was.
+    advanced: (u64, Nanos),
+    looked: Nanos,
 }
 
 #[derive(Default)]
@@ -73,6 +83,8 @@ impl Site {
             id,
             tag,
             io: SiteIo::default(),
+            advanced: (0, 0),
+            looked: 0,
         }
     }
 
@@ -174,7 +186,9 @@ impl Site {
             if let Some(address) = station.refresh(now, driver_mut(&mut self.node, station))? {
                 self.node.set_address(station.me.role, address);
             }
-            if station.reporter.is_due(now) {
+            let has_resolved =
+                driver_mut(&mut self.node, station).roster().next.is_some_and(|next| next <= now);
+            if station.reporter.is_due(now) || has_resolved {
                 self.node.request_turn(station.me.role);
             }
         }
@@ -193,10 +207,21 @@ impl Site {
 
     /// Reads the sockets that the poller has reported, or else those that do not wake the process.
     pub fn read(&mut self, now: Nanos, event_loop: &mut EventLoop, are_reported: bool) -> io::Result<()> {
+        let is_look_due = !are_reported && now >= self.looked + LOOKS_APART;
+        if is_look_due {
+            self.looked = now;
+        }
+        // A client must hear of its decisions before it holds values back.
+        let needs_acks = self.node.client().is_some_and(|client| client.undecided_entries() > 1);
         for role in READ_ORDER {
+            let looks = is_look_due || role == Role::Client && needs_acks;
             for socket in self.station(role).map(Station::sockets).unwrap_or_default() {
                 let station = self.io.station(role);
-                if if are_reported { station.take_readable(socket) } else { station.is_polled(socket) } {
+                if if are_reported {
+                    station.take_readable(socket)
+                } else {
+                    looks && station.is_muted(socket)
+                } {
                     self.read_socket(now, event_loop, role, socket)?;
                 }
             }
@@ -224,7 +249,6 @@ impl Site {
             let receive =
                 |from, bytes: &mut [u8]| node.receive(now, (role, group), from, bytes, &mut surroundings);
             if !read.deliver(event_loop, &mut intake, receive) {
-                io.station(role).has_read(socket, intake);
                 return Ok(());
             }
         }
@@ -237,23 +261,36 @@ impl Site {
 
     /// Decides which sockets wake the process, and logs what is due.
     pub fn end_turn(&mut self, now: Nanos, urgency: super::Urgency) -> io::Result<()> {
+        let progress = self.node.progress();
+        if progress != self.advanced.0 {
+            self.advanced = (progress, now);
+        }
+        let is_active = now < self.advanced.1 + ACTIVE_FOR;
         for station in self.io.stations.iter_mut().flatten() {
             let role = station.me.role;
-            let least = if role == Role::Client { urgency.ack_delay } else { 0 };
-            station.choose_wakers(now, least, |group| {
-                self.node.read_delay(role, group, urgency.awaits_values)
-            })?;
+            let delay = |group| match role {
+                Role::Client => urgency.ack_delay,
+                Role::Learner => 0, // the leader waits until it has read its proposals
+                _ => self.node.read_delay(role, group, urgency.awaits_values),
+            };
+            station.mute(|group| is_active && delay(group) >= ACK_DELAY)?;
             station.log_network(now);
         }
         Ok(())
     }
 
     /// When the next turn is due, even if no packet comes.
-    pub fn deadline(&self) -> Option<Nanos> {
-        let stations = self.io.stations.iter().flatten().flat_map(|station| {
-            [station.deadline(), station.reporter.due().filter(|_| !self.node.is_busy(station.me.role))]
-        });
-        stations.chain([self.node.deadline()]).flatten().min()
+    pub fn deadline(&self) -> Nanos {
+        let mut deadline = self.node.deadline().unwrap_or(Nanos::MAX);
+        for station in self.io.stations.iter().flatten() {
+            let report =
+                station.reporter.due().filter(|due| *due < deadline && !self.node.is_busy(station.me.role));
+            deadline = report.unwrap_or(deadline).min(station.refresh_due().unwrap_or(Nanos::MAX));
+            if station.sockets().any(|socket| station.is_muted(socket)) {
+                deadline = deadline.min(self.looked + ACK_DELAY);
+            }
+        }
+        deadline
     }
 }
 

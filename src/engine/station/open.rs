@@ -41,6 +41,13 @@ impl Station {
         let catches_hangups = event_loop.is_program() && !shares_groups;
         let opened = conf.key_file().map(|path| KeyFile::open(path, conf.encrypt, catches_hangups));
         let (key_file, keys) = opened.transpose()?.unzip();
+        let is_unicast = |group: &Role| conf.group(*group).multicast().is_none();
+        let has_socket = |group: &Role| endpoints.groups().any(|read| read == *group);
+        let unicast_groups = listens_to(role)
+            .iter()
+            .copied()
+            .filter(|group| is_unicast(group) && !has_socket(group))
+            .collect();
         let mut station = Station {
             me,
             conf: conf.clone(),
@@ -49,6 +56,7 @@ impl Station {
             poller: Arc::clone(&event_loop.poller),
             first_key,
             groups: endpoints.groups().collect(),
+            unicast_groups,
             states: vec![SocketState::default(); endpoints.sockets().len()],
             space: space(endpoints.sockets()),
             sender: BatchSender::new(own),
@@ -66,8 +74,7 @@ impl Station {
         station.hearing.begin(event_loop.clock.now());
         station.watch_all()?;
         station.announce(keys.as_ref());
-        let multicast =
-            listens_to(role).iter().copied().filter(|group| conf.group(*group).multicast().is_some());
+        let multicast = listens_to(role).iter().copied().filter(|group| !is_unicast(group));
         let groups = if shares_groups { multicast.collect() } else { station.groups.clone() };
         let options = DriverOptions {
             groups: &groups,

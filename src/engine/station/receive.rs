@@ -75,8 +75,8 @@ impl Station {
     }
 
     /// Whether the socket does not wake the process, so that a turn must look at it.
-    pub fn is_polled(&self, socket: usize) -> bool {
-        self.states[socket].wake.look.is_some()
+    pub fn is_muted(&self, socket: usize) -> bool {
+        self.states[socket].is_muted
     }
 
     /// Reads a socket once. `is_first_enough`: see [`paxos_core::protocol::Process::first_packet_suffices`].

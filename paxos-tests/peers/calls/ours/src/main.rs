@@ -94,28 +94,20 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-/// One call at a time blocks this thread, unless `PAXOS_ALWAYS_ASYNC` is set. More are futures on tokio.
+/// This thread waits for the oldest call. With `PAXOS_ALWAYS_ASYNC` a task on tokio does.
 fn call(replica: &Replica<Service>, shape: Shape) -> Result<Report> {
     let runtime = tokio::runtime::Builder::new_current_thread().build()?;
-    let blocks = shape.in_flight == 1 && env::var_os("PAXOS_ALWAYS_ASYNC").is_none();
-    let mut load = Load::new(shape);
-    if blocks {
-        while let Some(command) = load.start() {
-            let reply = replica.call(command, TIMEOUT)?;
-            load.complete(decode(&reply)?)?;
-        }
-    } else {
-        runtime.block_on(async {
-            let mut calls = VecDeque::new();
-            loop {
-                while let Some(command) = load.start() {
-                    calls.push_back(replica.call_async(command));
-                }
-                let Some(oldest) = calls.pop_front() else { return anyhow::Ok(()) };
-                load.complete(decode(&oldest.await?)?)?;
+    let blocks = env::var_os("PAXOS_ALWAYS_ASYNC").is_none();
+    let (mut load, mut calls) = (Load::new(shape), VecDeque::new());
+    runtime.block_on(async {
+        loop {
+            while let Some(command) = load.start() {
+                calls.push_back(replica.call_async(command));
             }
-        })?;
-    }
+            let Some(oldest) = calls.pop_front() else { return anyhow::Ok(()) };
+            load.complete(decode(&if blocks { oldest.wait(TIMEOUT) } else { oldest.await }?)?)?;
+        }
+    })?;
     load.report().context("calls are left")
 }
 
