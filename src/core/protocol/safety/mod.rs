@@ -47,6 +47,8 @@
 //! - No two starts of a process have the same incarnation.
 //! - The engine prints a turn's output before it hands in more packets. Until then the output lies
 //!   where the batches are held: see [`output`].
+//! - A [node](crate::node) reports a write to [`persist`] only when its job has run, and gives a busy role
+//!   no packet and no turn.
 //! - Roles hand in only packets that [`identity`] and [`log_follower`] have admitted, each with its
 //!   sender's own index among the acceptors. They start anew in a new log, and stop at a conflict.
 //! - Within one cluster a client never changes an entry that it has sent, and forgets only decided

@@ -1,0 +1,192 @@
+//! Lets a thread that calls in a loop run the reactor while it waits.
+//!
+//! Otherwise each reply wakes two threads: the hub's, and then the caller's. With a lease the hub's
+//! thread stands by. It takes over again when another thread waits, or after [`STANDBY`] without a
+//! call. So packets lie unread for that long at most, once, when the loop ends.
+
+use super::Hub;
+use crate::embed::lock;
+use polling::{Events, Poller};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::task::{Poll, Wake, Waker};
+use std::thread::{self, ThreadId};
+use std::time::{Duration, Instant};
+
+const STANDBY: Duration = Duration::from_millis(1);
+/// A thread gets the lease after so many waits in a row, with no longer pauses between them.
+const STREAK: u8 = 8;
+const PAUSE: Duration = Duration::from_micros(200);
+/// A caller that has waited this long gives the lease back, and sleeps.
+const WAIT_MAX: Duration = Duration::from_millis(20);
+
+#[derive(Default)]
+pub struct Lease {
+    /// Changes only under the lock.
+    is_granted: AtomicBool,
+    state: Mutex<LeaseState>,
+    returned: Condvar,
+}
+
+#[derive(Default)]
+struct LeaseState {
+    /// The thread that has waited last, and how often in a row.
+    caller: Option<ThreadId>,
+    streak: u8,
+    /// When that wait ended. `None`: it goes on.
+    ended: Option<Instant>,
+    /// When it must stop polling.
+    deadline: Option<Instant>,
+    /// The caller has left a turn to its next wait.
+    owes_turn: bool,
+    /// Kept for the next wait.
+    tools: Option<(Events, Waker)>,
+}
+
+impl Lease {
+    /// The hub's thread waits here while a caller has the lease. Returns whether it did.
+    pub(super) fn stand_by(&self, poller: &Poller) -> bool {
+        if !self.is_granted.load(Relaxed) {
+            return false;
+        }
+        let _ = poller.notify(); // this thread may have taken a notification that the caller needs
+        let mut state = lock(&self.state);
+        while self.is_granted.load(Relaxed) {
+            let idle = state.ended.map_or(Duration::ZERO, |ended| ended.elapsed());
+            match STANDBY.checked_sub(idle) {
+                Some(left) => {
+                    state = self.returned.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0
+                }
+                None => self.revoke(&mut state),
+            }
+            if state.ended.is_none() && state.deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+                let _ = poller.notify(); // a timeout of its own would cost each of the caller's waits two system calls
+            }
+        }
+        true
+    }
+
+    /// A turn is due. Returns true if the caller will take it, so that nobody needs to wake.
+    pub(super) fn defer_turn(&self) -> bool {
+        if !self.is_granted.load(Relaxed) {
+            return false;
+        }
+        let mut state = lock(&self.state);
+        if state.caller == Some(thread::current().id()) && self.is_granted.load(Relaxed) {
+            state.owes_turn = true;
+            return true;
+        }
+        if state.ended.is_some() {
+            self.revoke(&mut state);
+        }
+        false
+    }
+
+    pub(super) fn end(&self) {
+        self.revoke(&mut lock(&self.state));
+    }
+
+    fn revoke(&self, state: &mut LeaseState) {
+        state.streak = 0;
+        if self.is_granted.swap(false, Relaxed) {
+            self.returned.notify_one(); // the hub's thread begins with a turn
+        }
+    }
+}
+
+impl Hub {
+    /// Waits until `poll` is ready: by running the reactor if this thread has the lease, and otherwise
+    /// with `sleep`, which gets the time that is left.
+    pub fn wait_for<T>(
+        &self,
+        timeout: Duration,
+        poll: impl Fn(&Waker) -> Poll<T>,
+        sleep: impl FnOnce(Duration) -> Option<T>,
+    ) -> Option<T> {
+        let (me, begun) = (Some(thread::current().id()), Instant::now());
+        let (mut result, deadline) = (None, begun + timeout.min(WAIT_MAX));
+        if let Some((mut tools, owes_turn)) = self.begin_wait(begun, deadline) {
+            result = self.run_until(&mut tools, owes_turn, deadline, poll);
+            let mut state = lock(&self.lease.state);
+            if state.caller == me {
+                state.tools = Some(tools);
+            }
+            if result.is_none() {
+                self.lease.revoke(&mut state);
+            }
+            if !self.lease.is_granted.load(Relaxed) {
+                let _ = self.poller.notify(); // for a turn that this thread owes, or a notification that it took
+            }
+        }
+        let result = result.or_else(|| sleep(timeout.saturating_sub(begun.elapsed())));
+        let mut state = lock(&self.lease.state);
+        if state.caller == me {
+            state.ended = Some(Instant::now());
+        }
+        result
+    }
+
+    /// If this thread has the lease, returns what it needs to poll, and whether it owes a turn.
+    fn begin_wait(&self, now: Instant, deadline: Instant) -> Option<((Events, Waker), bool)> {
+        let (lease, me) = (&self.lease, thread::current().id());
+        let mut state = lock(&lease.state);
+        let is_same = state.caller.replace(me) == Some(me);
+        if !is_same {
+            state.tools = None;
+        }
+        if state.ended.take().is_none_or(|ended| !is_same || now > ended + PAUSE) {
+            if lease.is_granted.load(Relaxed) {
+                let _ = self.poller.notify(); // the former caller may be polling
+            }
+            lease.revoke(&mut state);
+        }
+        state.streak = state.streak.saturating_add(1);
+        if state.streak < STREAK {
+            return None;
+        }
+        if !lease.is_granted.swap(true, Relaxed) {
+            let _ = self.poller.notify(); // the hub's thread must leave the poller
+        }
+        state.deadline = Some(deadline);
+        let new = || (Events::new(), Waker::from(Arc::new(Interrupt(Arc::clone(&self.poller), me))));
+        Some((state.tools.take().unwrap_or_else(new), std::mem::take(&mut state.owes_turn)))
+    }
+
+    fn run_until<T>(
+        &self,
+        (events, waker): &mut (Events, Waker),
+        mut is_due: bool,
+        deadline: Instant,
+        poll: impl Fn(&Waker) -> Poll<T>,
+    ) -> Option<T> {
+        events.clear();
+        loop {
+            if is_due {
+                let mut state = self.lock();
+                is_due = self.take_turn(&mut state, events);
+                Hub::release(state);
+            }
+            if let Poll::Ready(result) = poll(waker) {
+                lock(&self.lease.state).owes_turn |= is_due;
+                return Some(result);
+            }
+            if !self.lease.is_granted.load(Relaxed) || Instant::now() >= deadline {
+                return None;
+            }
+            events.clear();
+            self.poller.wait(events, is_due.then_some(Duration::ZERO)).ok()?;
+            is_due = true;
+        }
+    }
+}
+
+/// Ends the caller's wait in the poller, unless it wakes itself.
+struct Interrupt(Arc<Poller>, ThreadId);
+
+impl Wake for Interrupt {
+    fn wake(self: Arc<Self>) {
+        if thread::current().id() != self.1 {
+            let _ = self.0.notify(); // otherwise the alarm ends the wait
+        }
+    }
+}
