@@ -2,11 +2,12 @@
 
 use crate::cluster::{Cluster, PATIENCE, Proc, until};
 use paxos::{CallError, Config, Error, FailureKind, Node, Position, Replica, Snapshot, StateMachine, Value};
+use std::env;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 use std::pin::pin;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak, mpsc};
 use std::task::{Context, Poll, Wake, Waker};
@@ -149,6 +150,23 @@ fn pipelined_calls_keep_their_order_and_a_cancelled_one_steals_no_reply() {
         }
         assert_eq!(block_on(last).unwrap(), (before + 3001).to_string().as_bytes());
         assert!(block_on(read).unwrap() > before);
+    }
+}
+
+#[test]
+fn a_node_goes_on_when_the_loop_that_ran_its_reactor_ends_times_out_or_gets_company() {
+    let cluster = nodes(3, true, "data none\n");
+    let [first, second, third] = [1, 2, 3].map(|id| serve(cluster.conf(), id));
+    let run = |replica: &Replica<Counter>| (0..200).map(|_| count(replica)).last().unwrap();
+    assert_eq!((run(&first), count(&second)), (200, 201));
+    assert_eq!((run(&first), block_on(first.call_async(b"count")).unwrap()), (401, b"402".into()));
+    thread::scope(|scope| {
+        [&first, &first, &first, &third].map(|replica| scope.spawn(|| run(replica))).map(drop)
+    });
+    assert_eq!(run(&first), 1402);
+    drop((second, third));
+    for timeout in [0; 20].into_iter().chain([1, 50]).map(Duration::from_millis) {
+        assert!(matches!(first.try_call(b"count", timeout), Err(CallError::OutcomeUnknown { .. })));
     }
 }
 
@@ -364,6 +382,15 @@ fn a_service_grows_under_load_with_multicast() {
 
 #[test]
 fn a_forked_child_can_neither_use_nor_disturb_a_node() {
+    // In a process of its own, or the child would hold the ports of other tests.
+    if env::var_os("PAXOS_FORKS").is_none() {
+        let mut alone = Command::new(env::current_exe().unwrap());
+        let output = alone.arg("nodes::a_forked_child").env("PAXOS_FORKS", "1").output().unwrap();
+        return assert!(
+            output.status.success() && String::from_utf8_lossy(&output.stdout).contains("1 passed"),
+            "{output:?}"
+        );
+    }
     let cluster = nodes(1, true, "data none\n");
     let node = open(cluster.conf(), 1);
     let replica = node.replica(Counter::default()).unwrap();

@@ -2,6 +2,7 @@
 
 use crate::engine::files::create_private;
 use paxos_core::replica::store::Directory;
+use paxos_engine::disk::files::FileLock;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use std::fs::{self, File};
@@ -12,7 +13,7 @@ use std::path::{self, Path, PathBuf};
 #[derive(Debug)]
 pub struct SnapshotDirectory {
     path: PathBuf,
-    _lock: File,
+    _lock: FileLock,
 }
 
 impl SnapshotDirectory {
@@ -31,7 +32,7 @@ impl SnapshotDirectory {
             }
             error => error.into(),
         })?;
-        Ok(SnapshotDirectory { path, _lock: lock })
+        Ok(SnapshotDirectory { path, _lock: FileLock(lock) })
     }
 }
 

@@ -38,7 +38,18 @@ pub struct Files {
     deleter: SegmentDeleter,
     aside: Option<PathBuf>,
     /// Locks the directory as long as it is open.
-    _lock: File,
+    _lock: FileLock,
+}
+
+/// A file that is locked until it is dropped.
+#[derive(Debug)]
+pub struct FileLock(pub File);
+
+impl Drop for FileLock {
+    /// Closing is not enough, because a forked child may have a copy of the descriptor.
+    fn drop(&mut self) {
+        let _ = flock(&self.0, FlockOperation::Unlock);
+    }
 }
 
 impl Files {
@@ -62,7 +73,7 @@ impl Files {
             allocator: SegmentAllocator::start(directory, segment_len).map_err(no_thread)?,
             deleter: SegmentDeleter::start(directory).map_err(no_thread)?,
             aside: None,
-            _lock: lock,
+            _lock: FileLock(lock),
         };
         files.list_again().map_err(|error| refused("read this directory", &error))?;
         Ok(files)

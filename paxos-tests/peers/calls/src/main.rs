@@ -111,7 +111,11 @@ fn calls(options: &Options, round: usize, samples: &mut Samples) -> Result<()> {
     for &storage in &options.storage {
         let start = |system: &System| Cluster::start(&options.site, *system, storage, Layout::Replicas);
         let mut clusters: Vec<Cluster> = options.systems.iter().map(start).collect::<Result<_>>()?;
-        clusters.iter_mut().try_for_each(|cluster| cluster.explain(Cluster::leader).map(drop))?;
+        for cluster in &mut clusters {
+            // A log that still grows takes fresh pages, which a virtual machine provides slowly.
+            let warm_up = Shape { in_flight: 256, size: 1024, time: 5 * options.time() };
+            cluster.explain(|cluster| cluster.call(Place::Leader, warm_up))?;
+        }
         clusters.rotate_left(round % options.systems.len());
         for row in options.rows(storage) {
             for cluster in &mut clusters {
