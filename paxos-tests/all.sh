@@ -184,7 +184,7 @@ packages=()
 if [[ ! $quick ]]; then
     for pair in iptables:iptables ip:iproute2 tshark:tshark shellcheck:shellcheck perl:perl mkfs.ext4:e2fsprogs \
         tcpdump:tcpdump python3:python3 chromium:chromium systemd-analyze:systemd groff:groff-base tmux:tmux \
-        prometheus:prometheus faketime:faketime pkg-config:pkg-config /usr/bin/time:time; do
+        prometheus:prometheus faketime:faketime pkg-config:pkg-config /usr/bin/time:time curl:curl; do
         command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
     done
     python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
@@ -234,7 +234,7 @@ else
         behind "unit tests" 900 cargo test --workspace --no-fail-fast --lib --bins
         # Each benchmark runs once, to see that it does; `cargo bench` measures.
         behind "other Rust tests without real processes" 900 cargo test --workspace --no-fail-fast \
-            --test allocations --test check --test fuzz --test model --test roles --bench codec --bench turns
+            --test allocations --test check --test fuzz --test kit --test model --test roles --bench codec --bench turns
         # Some of these measure, so no other cluster runs beside them.
         beside "Rust tests with real processes" 600 cargo test --workspace --test processes --test speed
         while running "step${active[-1]}" && ((SECONDS < done_by[${active[-1]}])); do rest 0.1; done
@@ -318,6 +318,7 @@ if [[ $long ]]; then
     alone "cargo build --release --workspace" 900 cargo build --release --workspace
     beside "paxos sim --seeds 10000" 900 target/release/paxos -qq sim --seeds 10000
     beside "paxos sim --service --seeds 5000" 1800 target/release/paxos -qq sim --service --seeds 5000
+    beside "paxos sim --nodes --seeds 2000" 1800 target/release/paxos -qq sim --nodes --seeds 2000
     beside "run_package.sh" 900 "$suite/run_package.sh"
     beside "run_survivors.sh 1000" 900 "$suite/run_survivors.sh" "$scripts" 1000
     beside "chaos.sh 600" 900 "$suite/chaos.sh" 600

@@ -12,6 +12,7 @@ use crate::protocol::safety::memory::{Memory, Remains};
 use crate::protocol::safety::recovery::{Founding, NoRecovery, Recovery};
 use crate::text::grouped;
 use clap::Args;
+use paxos_engine::disk::markers::check_restored;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -37,7 +38,7 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
     if !acceptor.directory.exists() {
         return Err(format!("{directory}: no such directory").into());
     }
-    super::restore::refuse_unfinished(&acceptor.directory)?;
+    check_restored(&acceptor.directory).map_err(CommandError::configuration)?;
     let mut memory = Memory::default();
     let mut journal = acceptor.open(&mut memory)?;
     let text = match Recovery::plan(&memory, &mut journal) {

@@ -10,16 +10,13 @@ use crate::engine::output_file::sync_parent;
 use crate::protocol::safety::memory::Memory;
 use crate::protocol::safety::recovery::Restoration;
 use clap::Args;
+use paxos_engine::disk::markers::UNFINISHED_RESTORE;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-
-/// While a data directory has this file, its journal is incomplete. The directory may be a mount
-/// point, so it cannot be written aside and renamed. The file lists the states that are installed.
-const MARKER: &str = "unfinished-restore";
 
 #[derive(Args, Debug)]
 pub struct RestoreArgs {
@@ -66,23 +63,12 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     }
     drop(reader);
     restoration.finish(&mut journal, manifest.log_id.get()).map_err(&failed)?;
-    let path = acceptor.directory.join(MARKER);
+    let path = acceptor.directory.join(UNFINISHED_RESTORE);
     fs::remove_file(&path).and_then(|()| sync_parent(&path)).map_err(&failed)?;
     print(
         format!("{}\nDone. {}", backup::describe(&manifest), next_steps(args.id, founding.log_id)).as_bytes(),
     )?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// Keeps other commands away from half a log.
-pub fn refuse_unfinished(directory: &Path) -> Result<(), CommandError> {
-    if !directory.join(MARKER).exists() {
-        return Ok(());
-    }
-    Err(CommandError::configuration(format!(
-        "{}: `paxos restore` has not finished here; run it again",
-        directory.display()
-    )))
 }
 
 fn check_fit(args: &RestoreArgs, conf: &Conf, manifest: &Manifest) -> Result<(), CommandError> {
@@ -104,10 +90,12 @@ fn check_fit(args: &RestoreArgs, conf: &Conf, manifest: &Manifest) -> Result<(),
     Err(CommandError::configuration(format!("{}: {sentence}", args.file.display())))
 }
 
-/// Marks an empty directory, or clears what an interrupted restore has left. Returns the locked marker.
+/// Marks an empty directory, or clears what an interrupted restore has left. Returns the locked marker,
+/// which lists the states that are installed. The directory may be a mount point, so it cannot be
+/// written aside and renamed.
 fn claim(directory: &Path) -> io::Result<File> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    let path = directory.join(MARKER);
+    let path = directory.join(UNFINISHED_RESTORE);
     let mut files =
         fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     files.retain(|file| !file.is_dir());
