@@ -99,7 +99,8 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
     let from = resumed.or(args.after.map(Position::next)).or(args.from.unwrap_or(Some(Position::START)));
     let mut finish = Finish {
         idle: args.until_idle.map(clock::nanos),
-        timeout: setup.suspect,
+        // With `--from oldest` the learner first waits half a second for the acceptors to say what they keep.
+        timeout: setup.suspect + if from.is_none() { 1000 * MS } else { 0 },
         last: None,
         asked: None,
         is_complete: false,
