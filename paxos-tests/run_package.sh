@@ -164,7 +164,7 @@ submit() {
 expect_all() { until_true 20 "$1: the learners do not print what was submitted" learned_all; }
 
 install first
-inside systemd-analyze verify --man=no /usr/lib/systemd/system/paxos-{acceptor,proposer,learner}@.service >"$RESULTS/logs/verify.log" 2>&1 ||
+inside systemd-analyze verify --man=no /usr/lib/systemd/system/paxos-{acceptor,proposer,learner,node}@.service >"$RESULTS/logs/verify.log" 2>&1 ||
     problem "systemd-analyze verify fails"
 if [[ -s $RESULTS/logs/verify.log ]]; then problem "systemd-analyze verify: $(head -n 3 "$RESULTS/logs/verify.log")"; fi
 [[ $(inside paxos check /etc/paxos/paxos.conf | wc -l) -ge 13 ]] || problem "the configuration is not understood"
@@ -294,6 +294,21 @@ expect_all "after the upgrade to another version of the wire"
 values 1 | head -c "$(stat -c %s "$RESULTS/before")" | cmp -s - "$RESULTS/before" || problem "the order before the upgrade is no prefix of the one after it"
 [[ $(inside paxos --version) == "paxos 99.0.0" ]] || problem "the next program does not run"
 say "upgraded from version $version of the wire to $((version + 1)): the other version was named by both sides and harmed neither; stopped and started, $(wc -l <"$RESULTS/expected") values in one order"
+
+# --- from separate roles to nodes -----------------------------------------------------------------------------------
+
+for id in 1 2 3; do
+    start_units "node@$id"
+    [[ $(property "acceptor@$id" ActiveState) == inactive ]] || problem "node $id runs beside acceptor $id"
+    inside paxos ready "$id" /etc/paxos/paxos.conf --wait 20s || fail "node $id is not ready"
+    inside systemctl reload "paxos-node@$id" || problem "systemctl reload node@$id fails"
+done
+submit paxos 7 500
+expect_all "with nodes"
+for id in 1 2 3; do
+    [[ $(property "node@$id" ActiveState) == active && $(property "node@$id" NRestarts) == 0 ]] || problem "node $id has ended"
+done
+say "three nodes took over the acceptors' logs, one after the other"
 
 # --- purge ----------------------------------------------------------------------------------------------------------
 

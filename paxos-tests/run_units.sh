@@ -52,8 +52,9 @@ start_unit() {
     role[$1$2]=$1
     groups+=("$!")
 }
-for id in 1 2 3; do start_unit acceptor "$id"; done
+for id in 1 2; do start_unit acceptor "$id"; done
 start_unit proposer 1
+start_unit node 3
 echo "from an earlier release" >"$place/state/learner-1.values"
 start_unit learner 1
 "$suite/generate.sh" 1 "$n" >"$RESULTS/prop1"
@@ -62,8 +63,9 @@ timeout "$time_limit" "$place/bin/paxos" client 1 "$place/etc/paxos.conf" <"$RES
 # shellcheck disable=SC2317 # called by await
 all_there() { cmp -s "$RESULTS/prop1" "$place/state/learner-1.values"; }
 await all_there
-# After a rotation and a restart the learner writes only the new value.
-stop learner1
+# Node 1 takes over the acceptor's directory. After a rotation and a restart the learner writes only the new value.
+stop acceptor1 acceptor2 proposer1 learner1
+start_unit node 1
 mv "$place"/state/learner-1.values{,.1}
 start_unit learner 1
 echo "one more" >"$RESULTS/prop1"

@@ -1,13 +1,16 @@
 #!/usr/bin/env bash
-# run_containers.sh DIR N: the configuration, commands and probe of docs/containers/kubernetes.yaml, without Kubernetes.
+# run_containers.sh DIR N [nodes]: the configuration, commands and probe of docs/containers/kubernetes[-nodes].yaml, without Kubernetes.
 # Each pod is a network namespace with an overlay's MTU, and runs as the manifest's user. N values are submitted before and
 # after a rolling update in which every acceptor loses its volume, and the learner is killed.
 # ci: scenario 1000
+# ci: scenario 1000 nodes
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
-usage='run_containers.sh DIR N, where DIR holds the role scripts and N is the number of values'
-manifest=$suite/../docs/containers/kubernetes.yaml
+usage='run_containers.sh DIR N [nodes], where DIR holds the role scripts and N is the number of values'
+separate=$suite/../docs/containers/kubernetes.yaml
+manifest=$separate voter=acceptor pods=(acceptor-{0,1,2} proposer-{0,1})
+if [[ ${3-} == nodes ]]; then manifest=${separate%.yaml}-nodes.yaml voter=node pods=(node-{0,1,2}); fi
 setting() { grep -m 1 -oP "$1: \K\d+" "$manifest"; }
 as_user=(setpriv --reuid "$(setting runAsUser)" --regid "$(setting fsGroup)" --clear-groups --no-new-privs)
 "${as_user[@]}" true 2>/dev/null || skip "only root can become the user of the manifest"
@@ -21,7 +24,7 @@ chmod 755 "$place"
 install -m 755 "$paxos" "$place/paxos"
 "$paxos" -q keygen "$place/paxos.key"
 use_interface eth0
-for pod in acceptor-{0,1,2} proposer-{0,1} learner-0; do
+for pod in "${pods[@]}" learner-0; do
     node "$pod"
     inside "$pod" ip link set eth0 mtu 1370
     echo "$(address_at ${#namespaces[@]}) $pod.paxos" >>"$place/hosts"
@@ -35,7 +38,8 @@ mount --bind "$place/hosts" /etc/hosts
 # in_pod POD COMMAND: sets `line` to the manifest's `paxos COMMAND`, with its paths below the pod's directory.
 in_pod() {
     local script
-    script=$(grep -o "exec paxos $2 [^']*" "$manifest")
+    # The manifest of the nodes leaves the learner to the user's program.
+    script=$(cat "$manifest" "$separate" | grep -o "exec paxos $2 [^']*" | sed -n 1p)
     line=(nsenter --net="/run/netns/${net_of[$1]}" "${as_user[@]}" env HOSTNAME="$1" PATH="$place:$PATH"
         sh -c "${script// \// $place/$1/}")
 }
@@ -56,7 +60,7 @@ submit() {
 
 for pod in "${!net_of[@]}"; do start_pod "$pod"; done
 submit 1
-for pod in acceptor-{2,1,0}; do
+for pod in "$voter"-{2,1,0}; do
     stop "$pod"
     find "$place/$pod/data" -mindepth 1 -delete
     start_pod "$pod"
