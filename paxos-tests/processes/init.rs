@@ -37,7 +37,7 @@ fn init_writes_nothing_after_a_mistake() {
     for (arguments, cause) in [
         (&["root@a"][..], "is not a host"),
         (&["a", "--cluster", "a/b"], "is not a name"),
-        (&["a", "a", "--data", "/data"], "--data /data/%i"),
+        (&["a", "a", "--data", "/data"], "name /data/%i"),
     ] {
         let ended = init(&cluster, &directory, arguments);
         assert!(ended.code == Some(78) && ended.stderr.contains(cause), "{}", ended.stderr);

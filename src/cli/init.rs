@@ -1,9 +1,11 @@
 //! `paxos init`: writes the configuration and the key of a new cluster of nodes.
 
+mod successor;
+
 use super::error::CommandError;
 use super::{complain, print};
 use crate::engine::clock;
-use crate::{Config, keygen};
+use crate::{Config, ConfigBuilder, keygen};
 use clap::Args;
 use std::fs;
 use std::io::{self, Write};
@@ -35,17 +37,32 @@ pub struct InitArgs {
     /// Directory to write paxos.conf and paxos.key into
     #[arg(long, value_name = "DIR", default_value = ".")]
     dir: PathBuf,
+    /// Write paxos-new.conf beside this file, to move its running cluster to these hosts
+    ///
+    /// Name all hosts, also those that stay. They keep their ids, and all settings stay.
+    #[arg(long, value_name = "CONF", conflicts_with_all = ["data", "dir"])]
+    continues: Option<PathBuf>,
 }
 
 pub fn run(args: &InitArgs) -> Result<ExitCode, CommandError> {
     let name = args.cluster.clone().map_or_else(random_name, Ok)?;
-    let builder = Config::builder().cluster(&name).key(KEY_FILE).set("data", &args.data);
-    let builder = (1..).zip(&args.hosts).fold(builder, |builder, (id, host)| builder.node(id, host));
-    let config = builder.build().map_err(|error| CommandError::configuration(error.to_string()))?;
-    if args.data != "none" && !args.data.contains("%i") && shares_a_host(&config) {
-        let sentence = format!("nodes of one host cannot share {0}; write --data {0}/%i", args.data);
-        return Err(CommandError::configuration(sentence));
+    let steps = match &args.continues {
+        Some(old) => successor::write(old, &name, &args.hosts)?,
+        None => write_first(args, &name)?,
+    };
+    let count = args.hosts.len();
+    if count.is_multiple_of(2) {
+        complain(&format!("warning: {count} nodes survive no more failures than {}", count - 1));
     }
+    print(steps.as_bytes())?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Returns what to do next.
+fn write_first(args: &InitArgs, name: &str) -> Result<String, CommandError> {
+    let builder = Config::builder().cluster(name).key(KEY_FILE).set("data", &args.data);
+    let builder = (1..).zip(&args.hosts).fold(builder, |builder, (id, host)| builder.node(id, host));
+    let config = build(builder)?;
 
     let directory = args.dir.strip_prefix(".").unwrap_or(&args.dir);
     let (conf, key) = (directory.join(CONF_FILE), directory.join(KEY_FILE));
@@ -60,13 +77,17 @@ pub fn run(args: &InitArgs) -> Result<ExitCode, CommandError> {
         let _ = fs::remove_file(&key);
         return Err(format!("{}: {error}", conf.display()).into());
     }
+    Ok(next_steps(&args.hosts, &conf, &key))
+}
 
-    let count = args.hosts.len();
-    if count.is_multiple_of(2) {
-        complain(&format!("warning: {count} nodes survive no more failures than {}", count - 1));
+fn build(builder: ConfigBuilder) -> Result<Config, CommandError> {
+    let config = builder.build().map_err(|error| CommandError::configuration(error.to_string()))?;
+    match &config.conf().data {
+        Some(data) if !data.contains("%i") && shares_a_host(&config) => Err(CommandError::configuration(
+            format!("nodes of one host cannot share {data}; name {data}/%i as their data directory"),
+        )),
+        _ => Ok(config),
     }
-    print(next_steps(&args.hosts, &conf, &key).as_bytes())?;
-    Ok(ExitCode::SUCCESS)
 }
 
 fn random_name() -> Result<String, String> {

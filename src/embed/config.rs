@@ -62,7 +62,12 @@ impl Config {
     /// # Ok::<(), paxos::Error>(())
     /// ```
     pub fn builder() -> ConfigBuilder {
-        let empty = ConfigBuilder { nodes: Vec::new(), settings: Vec::new(), problems: Vec::new() };
+        let empty = ConfigBuilder {
+            nodes: Vec::new(),
+            settings: Vec::new(),
+            problems: Vec::new(),
+            first_port: NODE_PORT,
+        };
         // Four heartbeats in a row may be lost, and an election still ends within a second.
         empty.set("heartbeat", "100ms").set("suspect", "500ms")
     }
@@ -96,6 +101,7 @@ pub struct ConfigBuilder {
     nodes: Vec<NodeAddress>,
     settings: Vec<(String, String)>,
     problems: Vec<String>,
+    first_port: u16,
 }
 
 #[derive(Clone, Debug)]
@@ -114,12 +120,18 @@ impl ConfigBuilder {
         match split_address(address) {
             Ok((host, port)) => {
                 let is_free = |port: &u16| self.nodes.iter().all(|node| !node.overlaps(&host, *port));
-                let port = port.or_else(|| (NODE_PORT..u16::MAX).step_by(2).find(is_free));
+                let port = port.or_else(|| (self.first_port..u16::MAX).step_by(2).find(is_free));
                 self.nodes.push(NodeAddress { id, host, port: port.unwrap_or(NODE_PORT) });
             }
             Err(problem) => self.problems.push(problem),
         }
         self
+    }
+
+    /// Where the search for free ports begins, for the nodes that are added later.
+    #[cfg(feature = "cli")]
+    pub(crate) fn first_port(self, first_port: u16) -> ConfigBuilder {
+        ConfigBuilder { first_port, ..self }
     }
 
     /// Names the cluster. Processes ignore clusters of other names.
