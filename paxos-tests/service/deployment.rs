@@ -5,7 +5,7 @@ use crate::registers::Connection;
 use fastrand::Rng;
 use rustix::process::Signal;
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -24,23 +24,47 @@ pub enum Node {
 }
 use Node::{Acceptor, Learner, Proposer, Replica};
 
-pub const SERVERS: [Node; 5] = [Acceptor(1), Acceptor(2), Acceptor(3), Proposer(1), Proposer(2)];
+pub const SERVERS: [Node; 6] = [Acceptor(1), Acceptor(2), Acceptor(3), Proposer(1), Proposer(2), Proposer(3)];
 pub const REPLICAS: [Node; 3] = [Replica(1), Replica(2), Replica(3)];
 
 pub fn everything() -> Vec<Node> {
     [&SERVERS[..], &REPLICAS, &[Learner]].concat()
 }
 
-#[derive(Default)]
+/// Which roles of one id share a process while they all run. When one of them stops, the others
+/// restart without it, on the same directories.
+#[derive(Clone, Copy, PartialEq)]
+enum Sharing {
+    None,
+    /// `paxos node`
+    Servers,
+    /// A program with a `paxos::Node` and its replica.
+    All,
+}
+
 pub struct Deployment {
     /// Counts the configurations. Each has ports and acceptor disks of its own.
     generation: u16,
-    running: BTreeMap<Node, Process>,
+    /// By the roles that each process has.
+    running: BTreeMap<Vec<Node>, Process>,
+    /// For the ids 1 to 3.
+    sharing: [Sharing; 3],
     /// Whether acceptors and proposers start from the previous release.
     pub is_old_release: bool,
 }
 
 impl Deployment {
+    pub fn new(layout: &str, seed: u64) -> Deployment {
+        let mut sharing = match layout {
+            "separate" => [Sharing::None; 3],
+            "nodes" => [Sharing::All; 3],
+            "mixed" => [Sharing::All, Sharing::Servers, Sharing::None],
+            _ => panic!("{layout:?} is not separate, nodes or mixed"),
+        };
+        sharing.rotate_left(seed as usize % 3);
+        Deployment { generation: 0, running: BTreeMap::new(), sharing, is_old_release: false }
+    }
+
     pub fn conf(&self) -> String {
         format!("cluster{}.conf", self.generation)
     }
@@ -56,7 +80,8 @@ impl Deployment {
             )
         } else {
             format!(
-                "clients unicast\nlearners unicast\nproposers unicast 1=127.0.0.1:{n}21 2=127.0.0.1:{n}22\n\
+                "clients unicast\nlearners unicast\n\
+                 proposers unicast 1=127.0.0.1:{n}21 2=127.0.0.1:{n}22 3=127.0.0.1:{n}23\n\
                  acceptors unicast 1=127.0.0.1:{n}31 2=127.0.0.1:{n}32 3=127.0.0.1:{n}33"
             )
         };
@@ -81,28 +106,77 @@ impl Deployment {
         }
     }
 
-    pub fn spawn(&self, node: Node) -> Process {
-        let (conf, disk) = (self.conf(), self.disk(node));
+    /// Starts one process with these roles.
+    pub fn spawn(&self, roles: &[Node]) -> Process {
+        let (conf, disk) = (self.conf(), self.disk(roles[0]));
         let server = if self.is_old_release { "old-paxos" } else { "paxos" };
-        let line = match node {
-            Acceptor(id) => format!("{server} acceptor {id} {conf}"),
-            Proposer(id) => format!("{server} proposer {id} {conf}"),
-            Replica(id) => format!("service replica {id} {conf} {disk}/data"),
-            Learner => format!("paxos learner 9 {conf} --from oldest --output {OUTPUT}"),
+        let line = match *roles {
+            [Acceptor(id)] => format!("{server} acceptor {id} {conf}"),
+            [Proposer(id)] => format!("{server} proposer {id} {conf}"),
+            [Replica(id)] => format!("service replica {id} {conf} {disk}/data"),
+            [Learner] => format!("paxos learner 9 {conf} --from oldest --output {OUTPUT}"),
+            [Acceptor(id), _] => format!("paxos node {id} {conf}"),
+            [Acceptor(id), _, replica] => {
+                // The replica keeps its own disk, which fills and fails by itself.
+                let (state, link) = (format!("{}/data", self.disk(replica)), format!("{disk}/data/replica"));
+                [&state, &format!("{disk}/data")].into_iter().try_for_each(fs::create_dir_all).unwrap();
+                if !Path::new(&link).is_symlink() {
+                    std::os::unix::fs::symlink(fs::canonicalize(state).unwrap(), link).unwrap();
+                }
+                format!("service node {id} {conf} {disk}/data")
+            }
+            _ => unreachable!("{roles:?} share no process"),
         };
-        Process::start(&self.name(node), &mut command(&line))
+        Process::start(&self.name(roles[0]), &mut command(&line))
     }
 
-    /// Starts processes, and waits until the acceptors among them are ready.
+    /// Starts roles, and waits until the acceptors that this starts or restarts are ready.
     pub fn start(&mut self, nodes: &[Node]) {
-        for &node in nodes {
-            assert!(self.running.insert(node, self.spawn(node)).is_none(), "{node:?} was running");
-        }
-        for node in nodes {
+        assert!(
+            !self.running.keys().flatten().any(|node| nodes.contains(node)),
+            "one of {nodes:?} was running"
+        );
+        for node in self.rearrange(nodes, &[], shut_down) {
             if let Acceptor(id) = node {
-                self.await_ready(*id);
+                self.await_ready(id);
             }
         }
+    }
+
+    /// Adds and removes roles. It ends the processes of their ids that no longer fit, and starts the
+    /// missing ones. Returns the roles of those.
+    fn rearrange(&mut self, added: &[Node], removed: &[Node], end: fn(&[Node], Process)) -> Vec<Node> {
+        let kept = self.running.keys().flatten().filter(|node| !removed.contains(node));
+        let roles: BTreeSet<Node> = kept.chain(added).copied().collect();
+        let shared: Vec<Vec<Node>> = (1..=3).filter_map(|id| self.shared_roles(id, &roles)).collect();
+        let process_of =
+            |node: &Node| shared.iter().find(|all| all.contains(node)).cloned().unwrap_or(vec![*node]);
+        let changed = [added, removed].concat();
+        let former =
+            self.running.keys().filter(|all| all.iter().any(|node| changed.contains(node))).flatten();
+        let wanted: BTreeSet<Vec<Node>> =
+            former.chain(added).filter(|node| roles.contains(node)).map(process_of).collect();
+        let is_replaced =
+            |node: &Node| removed.contains(node) || wanted.iter().flatten().any(|new| new == node);
+        let ended: Vec<Vec<Node>> =
+            self.running.keys().filter(|all| all.iter().any(is_replaced)).cloned().collect();
+        for roles in ended {
+            end(&roles, self.running.remove(&roles).expect("it runs"));
+        }
+        for roles in &wanted {
+            self.running.insert(roles.clone(), self.spawn(roles));
+        }
+        wanted.into_iter().flatten().collect()
+    }
+
+    fn shared_roles(&self, id: u16, roles: &BTreeSet<Node>) -> Option<Vec<Node>> {
+        let (sharing, mut shared) = (self.sharing[usize::from(id) - 1], vec![Acceptor(id), Proposer(id)]);
+        if sharing == Sharing::None || self.is_old_release || !shared.iter().all(|node| roles.contains(node))
+        {
+            return None;
+        }
+        shared.extend(roles.get(&Replica(id)).filter(|_| sharing == Sharing::All));
+        Some(shared)
     }
 
     pub fn await_ready(&self, acceptor: u16) {
@@ -111,21 +185,12 @@ impl Deployment {
 
     pub fn kill(&mut self, nodes: &[Node]) {
         self.assert_runs();
-        self.running.retain(|node, _| !nodes.contains(node));
+        self.rearrange(&[], nodes, |_, process| drop(process));
     }
 
     /// Shuts processes down in an orderly way.
     pub fn stop(&mut self, nodes: &[Node]) {
-        for node in nodes {
-            let mut process = self.running.remove(node).expect("it runs");
-            if let Replica(_) = node {
-                process.succeeds();
-            } else {
-                process.signal(Signal::TERM);
-                // A process that has only just started dies of the signal.
-                assert!(matches!(process.wait().code(), None | Some(0)), "{node:?} failed at SIGTERM");
-            }
-        }
+        self.rearrange(&[], nodes, shut_down);
     }
 
     pub fn assert_runs(&mut self) {
@@ -155,7 +220,7 @@ impl Deployment {
 
     /// A number in the status of each running acceptor.
     pub fn of_acceptors(&mut self, field: &str) -> Vec<u64> {
-        let count = self.running.keys().filter(|node| matches!(node, Acceptor(_))).count();
+        let count = self.running.keys().flatten().filter(|node| matches!(node, Acceptor(_))).count();
         let all = wait_for("the acceptors' status", || {
             Some(self.status("acceptor")).filter(|all| all.len() == count)
         });
@@ -164,10 +229,18 @@ impl Deployment {
 
     /// Moves to a new cluster, and destroys the old one as soon as everybody has switched.
     pub fn migrate(&mut self, random: &mut Rng) {
-        let running = SERVERS.iter().filter_map(|node| self.running.remove_entry(node)).collect();
+        // The old servers are destroyed, and the replicas must outlive them.
+        let sharing = std::mem::replace(&mut self.sharing, [Sharing::None; 3]);
+        let shared: Vec<Node> = self.running.keys().filter(|all| all.len() > 1).flatten().copied().collect();
+        self.stop(&shared);
+        self.start(&shared);
+        let (running, mut others): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            std::mem::take(&mut self.running).into_iter().partition(|(all, _)| SERVERS.contains(&all[0]));
         let mut old = Deployment { running, ..*self };
+        self.sharing = sharing;
         self.configure(random);
         self.start(&SERVERS);
+        self.running.append(&mut others);
         run(&format!("paxos migrate {} {}", old.conf(), self.conf()));
         for (role, count) in [("learner", REPLICAS.len() + 1), ("client", REPLICAS.len())] {
             wait_for(&format!("every {role} to switch"), || (self.status(role).len() == count).then_some(()));
@@ -208,5 +281,15 @@ impl Deployment {
 
     pub fn enlarge_disk(&self, node: Node) {
         run(&format!("mount -o remount,size={DISK_SIZE} {}", self.disk(node)));
+    }
+}
+
+fn shut_down(roles: &[Node], mut process: Process) {
+    if let [.., Replica(_)] = roles {
+        process.succeeds();
+    } else {
+        process.signal(Signal::TERM);
+        // A process that has only just started dies of the signal.
+        assert!(matches!(process.wait().code(), None | Some(0)), "{roles:?} failed at SIGTERM");
     }
 }

@@ -31,8 +31,8 @@ const LENGTH: usize = 6;
 /// Bytes of a value that is there to fill the log.
 const PADDING: usize = 32 << 10;
 
-pub fn run(seed: u64) {
-    let mut sequence = Sequence::new(seed);
+pub fn run(seed: u64, layout: &str) {
+    let mut sequence = Sequence::new(seed, layout);
     // Any twelve seeds in a row take every step. Most faults show only once the log is trimmed.
     let mut steps = vec![STEPS[seed as usize % STEPS.len()]];
     steps.extend((1..LENGTH).map(|_| STEPS[sequence.random.usize(..STEPS.len())]));
@@ -70,8 +70,8 @@ struct Sequence {
 }
 
 impl Sequence {
-    fn new(seed: u64) -> Sequence {
-        let (mut random, mut cluster) = (Rng::with_seed(seed), Deployment::default());
+    fn new(seed: u64, layout: &str) -> Sequence {
+        let (mut random, mut cluster) = (Rng::with_seed(seed), Deployment::new(layout, seed));
         cluster.is_old_release = random.u8(..3) == 0 && std::env::var_os("OLD_PAXOS_BIN").is_some();
         process::run("paxos keygen paxos.key");
         cluster.configure(&mut random);
@@ -293,7 +293,7 @@ impl Sequence {
         self.write();
 
         // The learner has written values that no longer exist, and must not mix the two histories.
-        let status = self.cluster.spawn(Learner).wait();
+        let status = self.cluster.spawn(&[Learner]).wait();
         assert_eq!(status.code(), Some(65), "exit status of a learner that is ahead of the backup");
         assert!(fs::read(OUTPUT).unwrap() == seen, "the learner has changed its file");
         self.cluster.lose_disks(&[Learner]);

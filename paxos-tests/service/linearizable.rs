@@ -9,6 +9,7 @@ use crate::registers::{Connection, KEYS};
 use fastrand::Rng;
 use porcupine_rs::{CheckResult, Operation};
 use rustix::process::Signal;
+use std::collections::BTreeSet;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::SeqCst};
@@ -29,11 +30,14 @@ enum Request {
     ReadLocal,
 }
 
-/// `namespaces`: those of three acceptors, three proposers and three replicas, in this order. The n-th
-/// is linked to the bridge `br0` by `portN`, and the bridge `br1` is empty.
+/// `namespaces`: one for each process, whose name they end with. Together these are three acceptors,
+/// three proposers and three replicas. The n-th is linked to the bridge `br0` by `portN`, and the
+/// bridge `br1` is empty.
 pub fn run(seed: u64, faults: usize, namespaces: &[&str]) {
     let mut random = Rng::with_seed(seed);
     let mut hosts: Vec<Host> = namespaces.iter().enumerate().map(|(at, name)| Host::new(at, name)).collect();
+    let host_of: Vec<usize> =
+        (0..9).map(|role| hosts.iter().position(|host| host.has(role)).unwrap()).collect();
     let shared = Arc::new(Shared::default());
     let mut callers = Vec::new();
     for replica in 1..=3 {
@@ -51,10 +55,10 @@ pub fn run(seed: u64, faults: usize, namespaces: &[&str]) {
     await_answers(&mut hosts, &callers, |_| true);
 
     // Replica 3 is certain to be stale once the others have written without it.
-    hosts[8].strike(Fault::Partition);
+    hosts[host_of[8]].strike(Fault::Partition);
     await_answers(&mut hosts, &callers, |caller| caller.replica != 3);
     await_answers(&mut hosts, &callers, |caller| caller.request == Request::ReadLocal);
-    hosts[8].heal(Fault::Partition);
+    hosts[host_of[8]].heal(Fault::Partition);
 
     for fault in [Fault::Kill, Fault::Pause, Fault::Partition].into_iter().cycle().take(faults) {
         let role = 3 * random.usize(..3);
@@ -64,6 +68,7 @@ pub fn run(seed: u64, faults: usize, namespaces: &[&str]) {
             1 => vec![random.usize(..3), 3, random.usize(6..9)],
             count => random.choose_multiple(0..9, count.into()),
         };
+        let victims: BTreeSet<usize> = victims.into_iter().map(|role| host_of[role]).collect();
         eprintln!("{fault:?} {:?}", victims.iter().map(|at| &hosts[*at].name).collect::<Vec<_>>());
         victims.iter().for_each(|at| hosts[*at].strike(fault));
         thread::sleep(Duration::from_millis(random.u64(50..800)));
@@ -112,15 +117,23 @@ struct Host {
 
 impl Host {
     fn new(at: usize, namespace: &str) -> Host {
-        let (role, id) = (["acceptor", "proposer", "replica"][at / 3], at % 3 + 1);
+        let name = namespace.rsplit('-').next().unwrap().to_string();
+        let (role, id) = name.split_at(name.len() - 1);
         let inner = match role {
             "replica" => command(&format!("service replica {id} paxos.conf disks/replica{id}")),
+            "service" => command(&format!("service node {id} paxos.conf disks/acceptor{id}")),
             _ => command(&format!("paxos {role} {id} paxos.conf")),
         };
         let mut command = command(&format!("nsenter --net=/run/netns/{namespace}"));
         command.arg(inner.get_program()).args(inner.get_args());
-        let name = format!("{role}{id}");
         Host { process: Process::start(&name, &mut command), name, port: at + 1, command }
+    }
+
+    /// `role` counts the acceptors, then the proposers, then the replicas, from 0.
+    fn has(&self, role: usize) -> bool {
+        let kinds: [&[&str]; 3] =
+            [&["acceptor", "node", "service"], &["proposer", "node", "service"], &["replica", "service"]];
+        kinds[role / 3].iter().any(|kind| self.name == format!("{kind}{}", role % 3 + 1))
     }
 
     fn strike(&mut self, fault: Fault) {

@@ -4,7 +4,7 @@
 
 use crate::number;
 use crate::process::TIMEOUT;
-use paxos::{Config, Error, Replica, Snapshot, StateMachine, Value};
+use paxos::{Config, Error, Node, Replica, Snapshot, StateMachine, Value};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -54,6 +54,11 @@ impl StateMachine for Registers {
         *self = Registers::decode(&io::read_to_string(from)?)?;
         Ok(())
     }
+
+    /// In a node, half of all runs apply on the reactor's thread.
+    fn is_nonblocking(&self) -> bool {
+        std::process::id().is_multiple_of(2)
+    }
 }
 
 fn socket(id: u16) -> String {
@@ -63,7 +68,18 @@ fn socket(id: u16) -> String {
 /// Runs a replica until stdin ends, and then closes it.
 pub fn serve(id: u16, conf: &str, directory: &str) {
     simple_logger::init_with_level(log::Level::Info).unwrap();
-    let replica = Replica::open(&Config::load(conf).unwrap(), id, directory, Registers::default()).unwrap();
+    listen(id, Replica::open(&Config::load(conf).unwrap(), id, directory, Registers::default()).unwrap());
+}
+
+/// The same inside a node.
+pub fn serve_in_node(id: u16, conf: &str, directory: &str) {
+    simple_logger::init_with_level(log::Level::Info).unwrap();
+    let node = Node::open(&Config::load(conf).unwrap(), id, directory).unwrap();
+    listen(id, node.replica(Registers::default()).unwrap());
+    assert_eq!(node.failure(), None);
+}
+
+fn listen(id: u16, replica: Replica<Registers>) {
     let replica = Arc::new(RwLock::new(Some(replica)));
     let _ = std::fs::remove_file(socket(id)); // The first run finds none.
     let listener = UnixListener::bind(socket(id)).unwrap();
