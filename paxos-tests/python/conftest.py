@@ -17,6 +17,7 @@ ports = itertools.count(20000, 10)
 
 def pytest_addoption(parser):
     parser.addoption("--sequences", type=int, default=40, help="how many the stateful test runs")
+    parser.addoption("--seed", type=int, default=1, help="chooses the sequences")
 
 
 @pytest.fixture(autouse=True)

@@ -267,7 +267,7 @@ def test_sequences(config, node, request):
     gc.freeze()  # so that each collection is quick
     try:
         run_state_machine_as_test(
-            seed(1)(lambda: Sequence(world)),
+            seed(request.config.getoption("--seed"))(lambda: Sequence(world)),
             settings=settings(
                 max_examples=count,
                 stateful_step_count=12,
