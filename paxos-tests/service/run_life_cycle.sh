@@ -5,8 +5,7 @@
 # JOBS sequences run at once (default: one for each processor). Each takes up to 2 GiB of memory for its disks.
 # With OLD_PAXOS_BIN, the program of the previous release, a third of them begin on that release.
 # ci: scenario 2 8
-# ci: scenario 1 4 nodes
-# ci: scenario 1 5 mixed
+# ci: scenario 1 7 nodes
 # long: scenario 200
 # long: scenario 60 200 nodes
 # long: scenario 60 260 mixed
