@@ -141,7 +141,7 @@ impl Adversary {
     pub(in crate::adversary) fn restart_is_rehearsed(&mut self, _: &World) {
         if self.cluster.durable {
             let id = self.acceptor();
-            for bits in [0, 1, self.chance.pick(&[1, 2, 4, 30, 300])] {
+            for bits in [0, 1, self.chance.pick(&[1, 2, 4, 30]), 300] {
                 self.say(format!("rehearse a restart of acceptor {id} with {bits} flipped bits"));
             }
         }
