@@ -23,6 +23,7 @@ const STEPS: &[Step] = &[
     }),
     ("crash", Service::crash),
     ("crash a server", Service::crash_server),
+    ("restart without an acceptor", Service::restart_without_acceptor),
     ("cut all power", Service::cut_all_power),
     ("cut off", Service::cut_off),
     ("fill disks", Service::fill_disks),
@@ -205,6 +206,19 @@ impl Service {
             Some(at) => self.cluster.proposers[at] = None,
             None => self.cluster.cut_power(at, &mut self.network),
         }
+    }
+
+    /// If one of the other two clocks is wrong, the replica cannot tell which.
+    fn restart_without_acceptor(&mut self) {
+        let (acceptor, at) = (self.any(ACCEPTORS.len()), self.any(self.hosts.len()));
+        self.cluster.cut_power(acceptor, &mut self.network);
+        self.hosts[at].crash(false, &mut self.network);
+        self.hosts[at].heal(self.cluster.number, &mut self.network, &self.model);
+        self.run_for(2 * SUSPECT, |_| false);
+        self.ask(100, 20);
+        self.run_for(8 * SUSPECT, |service| {
+            service.hosts[at].process.as_ref().is_none_or(|process| process.is_idle())
+        });
     }
 
     pub(super) fn cut_all_power(&mut self) {
