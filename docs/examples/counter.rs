@@ -1,6 +1,6 @@
-//! A counter that has the same value everywhere: `cargo run --example counter ID paxos.conf`.
+//! A counter that has the same value everywhere: `cargo run --example counter [ID paxos.conf]`.
 
-use paxos::{Config, Replica, Snapshot, StateMachine, Value};
+use paxos::{Config, Node, Snapshot, StateMachine, Value};
 use std::io;
 use std::time::Duration;
 
@@ -25,9 +25,12 @@ impl StateMachine for Counter {
 
 fn main() -> Result<(), paxos::Error> {
     let arguments: Vec<String> = std::env::args().collect();
-    let [_, id, conf] = &arguments[..] else { panic!("usage: counter ID paxos.conf") };
-    let id = id.parse().expect("the id is a number");
-    let counter = Replica::open(&Config::load(conf)?, id, format!("counter-{id}"), Counter(0))?;
+    let node = match &arguments[1..] {
+        [] => Node::open(&Config::single_node(), 1, "counter-data")?,
+        [id, conf] => Node::open(&Config::load(conf)?, id.parse().expect("an id"), format!("data-{id}"))?,
+        _ => panic!("usage: counter [ID paxos.conf]"),
+    };
+    let counter = node.replica(Counter(0))?;
     loop {
         let reply = counter.call(b"count", Duration::MAX)?;
         println!("{}", String::from_utf8_lossy(&reply));
