@@ -1,6 +1,6 @@
 //! The example of the README.
 
-use paxos::{Config, Replica, StateMachine, Value};
+use paxos::{Config, Node, StateMachine, Value};
 use std::time::Duration;
 
 struct Counter(u64);
@@ -13,7 +13,7 @@ impl StateMachine for Counter {
 }
 
 fn main() -> Result<(), paxos::Error> {
-    let counter = Replica::open(&Config::load("paxos.conf")?, 7, "counter-7", Counter(0))?;
+    let counter = Node::open(&Config::single_node(), 1, "data-1")?.replica(Counter(0))?;
     let reply = counter.call(b"count", Duration::from_secs(30))?;
     println!("{}", String::from_utf8_lossy(&reply));
     Ok(())
