@@ -167,8 +167,14 @@ impl Replica {
             }
     }
 
-    /// The position under which a peer may get a snapshot that is taken now.
+    /// The position under which a peer may get a snapshot that is taken now. The copy of a disputed state
+    /// would vote for it, and could outvote the correct one.
     pub fn offer(&self) -> Option<Position> {
+        self.settled().filter(|_| self.digests.agreement != wire::Agreement::Disputed)
+    }
+
+    /// The last command of a state that may be looked at.
+    fn settled(&self) -> Option<Position> {
         self.prefix.last.filter(|_| self.is_following() && self.prefix.until.is_some())
     }
 

@@ -28,10 +28,11 @@ fn main() -> ExitCode {
 /// Ctrl-C ends all three.
 fn start_three() -> Result<(), Box<dyn Error>> {
     let start = |id| Command::new(env::current_exe()?).arg(id).spawn();
+    let mut has_failed = false;
     for node in ["1", "2", "3"].map(start) {
-        node?.wait()?;
+        has_failed |= node?.wait()?.code().is_some_and(|code| code != 0);
     }
-    Ok(())
+    if has_failed { Err("a node has failed".into()) } else { Ok(()) }
 }
 
 fn run_node(id: &str, conf: Option<&String>, address: Option<&String>) -> Result<(), Box<dyn Error>> {

@@ -51,6 +51,10 @@ impl Digests {
             self.is_due = core::mem::replace(&mut self.resting, last) == last && last != self.asked;
             self.is_news = !self.own.is_empty();
             self.peers.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
+            let is_alone = self.peers.values().all(|(_, digests)| digests.is_empty());
+            if is_alone && self.agreement == Agreement::Disputed {
+                self.agreement = Agreement::Unchecked;
+            }
         }
         self.is_due &= last.is_some();
     }
@@ -147,6 +151,19 @@ mod tests {
         assert_eq!(verdict(&[(9, 2), (9, 3)]), Agreement::Disputed);
         assert_eq!(verdict(&[(9, 2), (9, 2), (8, 1), (8, 1)]), Agreement::Disputed);
         assert_eq!(verdict(&[(9, 2), (9, 2)]), Agreement::Diverged);
+    }
+
+    #[test]
+    fn a_dispute_ends_when_the_other_replica_is_gone() {
+        let mut digests = Digests::default();
+        let newest = StateDigest { after: field(at(9)), digest: 2.into() };
+        digests.hears(0, 2, &ReplicaReport { newest, ..ReplicaReport::new_zeroed() });
+        digests.taken(at(9), Some(1));
+        for (now, agreement) in [(PEER_LIFE - PERIOD, Agreement::Disputed), (PEER_LIFE, Agreement::Unchecked)]
+        {
+            digests.turn(now, Some(at(9)));
+            assert_eq!(digests.agreement, agreement);
+        }
     }
 
     #[test]

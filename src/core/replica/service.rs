@@ -127,8 +127,15 @@ impl<M: Machine> Service<M> {
         reply: &mut Vec<u8>,
     ) -> Result<Verdict, Unsupported> {
         let Envelope { time, id, tick, command } = envelope;
-        if self.has_position == Some(true) && (time.is_some() || id.is_some()) {
-            return Err(Unsupported);
+        if self.now == 0 && self.replies.is_empty() {
+            self.ask_position()?; // a database may have committed since its first command
+        }
+        if self.has_position == Some(true) {
+            // Its sender did not know yet. To end here would end every replica at every restart.
+            if tick.is_none() {
+                self.machine.apply(origin, command, reply);
+            }
+            return Ok(Ok(()));
         }
         self.now = self.now.max(time.unwrap_or(0));
         self.show_time(time.is_some());

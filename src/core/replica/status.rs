@@ -2,7 +2,7 @@
 
 use super::calls::Refusal;
 use super::digests::field;
-use super::{Action, Phase, Replica};
+use super::{Action, Persistence, Phase, Replica};
 use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
@@ -55,7 +55,9 @@ impl Replica {
         let status = self.update_report(now, learner);
         let (needs, offset) = (self.needs, self.clock.offset);
         let gate = match self.level_since {
-            _ if needs.has_position => Gate::Refuse(Refusal::Database),
+            _ if needs.has_position || self.saves.persistence == Persistence::Database => {
+                Gate::Refuse(Refusal::Database)
+            }
             _ if self.level >= level::CONTROLS => {
                 if needs.has_timers && offset.is_none() && !status.lacks_time {
                     Gate::Wait
@@ -94,7 +96,7 @@ impl Replica {
             let last = self.prefix.last.expect("it has a digest");
             return Some(Action::Quarantine { last, differs_after: self.digests.compared });
         }
-        self.digests.turn(now, self.offer());
+        self.digests.turn(now, self.settled());
         if self.digests.is_due {
             return Some(Action::Digest);
         }

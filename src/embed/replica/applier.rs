@@ -191,10 +191,14 @@ impl<M: StateMachine> Applier<M> {
     fn hand_out(&mut self, machine: &M, runner: &mut Runner<'_>) {
         let mut own = Vec::new();
         let wakers = if let Runner::Reactor(wakers) = runner { wakers } else { &mut own };
-        for (waiter, answer) in self.answers.drain(..) {
+        // Replies go first. A caller that was too late to cancel waits for its reply, perhaps with a lock
+        // that the closure of a read needs.
+        let mut give = |(waiter, answer): (Waiter<M>, Answer)| {
             let answer = answer.map(|reply| (reply, machine));
             waiter.answer(answer.map_err(|outcome| CallError::new(outcome, Error::TimedOut)), wakers);
-        }
+        };
+        self.answers.extract_if(.., |(waiter, _)| matches!(waiter, Waiter::Reply(_))).for_each(&mut give);
+        self.answers.drain(..).for_each(give);
         own.into_iter().for_each(Waker::wake);
     }
 }

@@ -122,9 +122,20 @@ fn a_database_is_refused_timers_and_request_ids() {
         database(Some(Timers::default()), 0).unwrap().apply(&ORIGIN, b"", &mut Vec::new()),
         Err(Unsupported)
     );
-    for applied in [0, 1] {
-        let mut service = database(None, applied).unwrap();
-        assert_eq!(service.send(Envelope { id: ID, ..Envelope::default() }), Err(Unsupported));
-        assert_eq!(service.machine.applied, 1);
+    let mut new = database(None, 0).unwrap();
+    assert_eq!(new.send(Envelope { id: ID, ..Envelope::default() }), Err(Unsupported));
+    assert_eq!(new.machine.applied, 1);
+}
+
+#[test]
+fn a_database_passes_the_request_ids_and_ticks_that_reached_its_log() {
+    let mut restarted = Service::new(Alarm { is_database: true, applied: 1, ..Alarm::default() }).unwrap();
+    let mut committed_late = Service::new(Alarm::default()).unwrap();
+    committed_late.apply(&ORIGIN, b"", &mut Vec::new()).unwrap().unwrap();
+    committed_late.machine.is_database = true;
+    for service in [&mut restarted, &mut committed_late] {
+        assert_eq!(service.send(Envelope { id: ID, ..Envelope::default() }), Ok(Ok(vec![2])));
+        assert_eq!((service.tick(100, 0), service.machine.applied), (vec![], 2));
+        assert!(service.needs().has_position && service.bookkeeping().is_empty());
     }
 }
