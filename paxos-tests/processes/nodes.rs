@@ -375,6 +375,36 @@ fn a_service_grows_under_load() {
 }
 
 #[test]
+fn a_node_that_missed_the_move_or_could_not_join_gets_there_with_its_directory() {
+    let [old, new] = ["no", "yes"].map(|more| nodes(3, true, &format!("continues {more}\ncluster {more}\n")));
+    let path = old.conf().with_file_name("new.conf");
+    std::fs::copy(new.conf(), &path).unwrap();
+    let [first, second, third] = [1, 2, 3].map(|id| serve(old.conf(), id));
+    assert_eq!(count(&third), 1);
+    drop(third);
+    old.run(&["migrate"], old.conf(), &[path.to_str().unwrap()], Stdio::null()).succeeds();
+    assert_eq!([&first, &second].map(count), [2, 3]);
+
+    // A directory in the place of its marker keeps node 3 from joining.
+    let obstacle = old.conf().with_file_name("data-3/successor.new");
+    std::fs::create_dir(&obstacle).unwrap();
+    let third = open(old.conf(), 3);
+    let joined = || {
+        let entries =
+            std::fs::read_dir(obstacle.parent().unwrap()).unwrap().map(|entry| entry.unwrap().path());
+        entries.into_iter().find(|path| path.file_name().unwrap().to_string_lossy().starts_with("cluster-"))
+    };
+    until(|| joined().ok_or("no attempt".into()));
+    thread::sleep(Duration::from_millis(500));
+    std::fs::remove_dir(&obstacle).unwrap();
+    until(|| obstacle.with_extension("").exists().then_some(()).ok_or("no second attempt".into()));
+    drop(third);
+
+    std::fs::remove_dir_all(joined().unwrap()).unwrap();
+    assert_eq!(count(&serve(&path, 3)), 4);
+}
+
+#[test]
 #[ignore = "slow: it begins nine logs"]
 fn a_service_grows_under_load_with_multicast() {
     grow_from_one_node_to_three_to_five(false);

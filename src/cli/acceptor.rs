@@ -79,7 +79,7 @@ fn not_an_acceptor(id: u16, conf: &Conf) -> String {
 /// Directory of an acceptor's log. `option` is the value of `--data`.
 pub fn data_of(option: Option<&Path>, id: u16, conf: &Conf) -> Result<Option<PathBuf>, CommandError> {
     let data = option.map_or(Ok(conf.data_of(id)), |option| option_directory(option, id))?;
-    Ok(data.map(|data| log_directory(&data, conf)))
+    Ok(data.map(|data| log_directory(&data, conf, id)))
 }
 
 /// The directory that `--data` names.

@@ -26,6 +26,7 @@ use std::time::Duration;
 /// Keeps a hub running. Dropping it ends all roles.
 pub struct HubOwner {
     hub: Arc<Hub>,
+    thread_id: thread::ThreadId,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -100,7 +101,7 @@ impl HubOwner {
             let _ = panic::catch_unwind(AssertUnwindSafe(|| own.run()));
             own.end(own.lock(), panicked()); // unless it has ended in order
         })?;
-        Ok(Arc::new(HubOwner { hub, thread: Mutex::new(Some(thread)) }))
+        Ok(Arc::new(HubOwner { hub, thread_id: thread.thread().id(), thread: Mutex::new(Some(thread)) }))
     }
 
     pub fn hub(&self) -> &Arc<Hub> {
@@ -110,8 +111,11 @@ impl HubOwner {
     /// Ends all roles, and waits until their ports and their directory are free.
     pub fn close(&self) {
         self.end(self.lock(), Failure::closed());
+        if self.thread_id == thread::current().id() {
+            return; // in a waker, while another caller may be joining this thread
+        }
         let mut thread = lock(&self.thread); // held, so that a second caller waits as well
-        if let Some(thread) = thread.take_if(|thread| thread.thread().id() != thread::current().id()) {
+        if let Some(thread) = thread.take() {
             let _ = thread.join(); // it catches its panics
         }
     }

@@ -108,6 +108,7 @@ impl Node {
     }
 
     /// Whether this node leads at the moment. Every node takes calls, but the leader's are quickest.
+    /// Within a [non-blocking](StateMachine::is_nonblocking) `apply` it may say false.
     pub fn is_leader(&self) -> bool {
         self.hub().is_ok_and(|hub| hub.lock().reactor.as_ref().is_ok_and(|reactor| reactor.is_leader()))
     }
@@ -128,7 +129,7 @@ impl Node {
     }
 
     /// Hands the lead over, ends all roles, and releases the ports and the log. Close a replica first,
-    /// so that the cluster hears of its last snapshot.
+    /// so that the cluster hears of its last snapshot. Within a non-blocking `apply` it may do nothing.
     pub fn close(&self) {
         if let Ok(hub) = self.hub() {
             hub.close();

@@ -40,6 +40,8 @@ pub struct NodeReactor {
     id: u16,
     data: DataDirectory,
     preparation: Option<growth::Preparation>,
+    /// When the node tries again to join a cluster.
+    next_attempt: Option<Nanos>,
     departures: Vec<Departure>,
     pub urgency: Urgency,
 }
@@ -65,6 +67,7 @@ impl NodeReactor {
             id,
             data: Box::new(|_| None),
             preparation: None,
+            next_attempt: None,
             departures: Vec::new(),
             urgency: Urgency::default(),
         })
@@ -79,7 +82,7 @@ impl NodeReactor {
         AcceptorStart::recover(
             conf,
             self.id,
-            (self.data)(conf).map(|data| log_directory(&data, conf)).as_deref(),
+            (self.data)(conf).map(|data| log_directory(&data, conf, self.id)).as_deref(),
         )
     }
 
@@ -183,9 +186,9 @@ impl NodeReactor {
         if let Some(end) = self.review_members()? {
             return Ok(Some(end));
         }
-        self.review_growth();
-        self.review_guests();
         let now = self.event_loop.clock.now();
+        self.review_growth(now);
+        self.review_guests(now);
         self.sites.iter_mut().try_for_each(|site| site.end_turn(now, self.urgency))?;
         self.tell_supervisor(now);
         Ok(None)
@@ -240,12 +243,16 @@ impl NodeReactor {
         Ok(Site::new(conf.clone(), self.id, first_key))
     }
 
-    /// The site whose members the service depends on: the first whose log has not ended, or the last.
+    /// The site whose members the service depends on: the last that the order has moved into, or else
+    /// the first whose log has not ended. An earlier cluster may lack the majority to tell its end.
     fn current(&self) -> Option<usize> {
-        let mut members =
+        let members =
             self.sites.iter().enumerate().filter_map(|(at, site)| Some((at, site.node.proposer()?)));
-        let open = members.clone().find(|(_, proposer)| proposer.ended_with().is_none());
-        open.or_else(|| members.next_back()).map(|(at, _)| at)
+        let continued =
+            members.clone().rfind(|(_, proposer)| proposer.continues && !proposer.awaits_migration());
+        let mut later = members.filter(|(at, _)| continued.is_none_or(|(first, _)| first <= *at));
+        let open = later.clone().find(|(_, proposer)| proposer.ended_with().is_none());
+        open.or_else(|| later.next_back()).map(|(at, _)| at)
     }
 
     /// Notices an acceptor or a proposer that has stopped.

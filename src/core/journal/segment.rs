@@ -69,6 +69,11 @@ const _: () = assert!(size_of::<SegmentHeader>() == SECTOR);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OtherVersion(pub u32);
 
+/// Whose log it is, if these bytes begin with the whole header of segment `number`.
+pub fn owner_of(bytes: &[u8], number: u64) -> Option<Owner> {
+    SegmentHeader::read(bytes, number).ok()?.map(|header| header.owner())
+}
+
 impl SegmentHeader {
     /// The header of segment `number`, `length` bytes long, whose first frame is `first` and goes
     /// on `chain`. Between them stands a summary of `summary` bytes.

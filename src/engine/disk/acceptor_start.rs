@@ -1,6 +1,7 @@
 //! What an acceptor does before it opens its sockets. Nobody would empty them meanwhile.
 
 use super::files::Files;
+use super::files::Segments;
 use super::markers;
 use super::storage::{self, Unopened};
 use crate::conf::{Conf, size_text};
@@ -59,12 +60,15 @@ impl AcceptorStart {
     }
 }
 
-/// The directory in `data` that a node gives a cluster which it joins while it runs.
-pub fn joined_directory(data: &Path, conf: &Conf) -> PathBuf {
-    data.join(format!("cluster-{:08x}", conf.layout().cluster))
-}
-
-/// Where the log of this cluster is, in the data directory `data`.
-pub fn log_directory(data: &Path, conf: &Conf) -> PathBuf {
-    Some(joined_directory(data, conf)).filter(|joined| joined.is_dir()).unwrap_or_else(|| data.into())
+/// Where the log of this cluster is, in the data directory `data`. A cluster that continues the one
+/// whose log is there gets a folder of its own.
+pub fn log_directory(data: &Path, conf: &Conf, id: u16) -> PathBuf {
+    let cluster = conf.layout().cluster;
+    let joined = data.join(format!("cluster-{cluster:08x}"));
+    let is_joined = match Segments::of(data).owner() {
+        Some(owner) if owner.cluster == cluster => false,
+        Some(owner) if conf.continues && owner.acceptor == id => true,
+        _ => joined.is_dir(),
+    };
+    if is_joined { joined } else { data.into() }
 }

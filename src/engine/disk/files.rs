@@ -13,7 +13,9 @@ use super::direct_file::DirectFile;
 use super::markers::{self, FORMAT_SEGMENT};
 use super::segment_allocator::{SegmentAllocator, path};
 use super::segment_deleter::SegmentDeleter;
-use paxos_core::journal::{Features, Medium, OpenError, SECTOR, SegmentSource, format_of, is_readable};
+use paxos_core::journal::{
+    Features, Medium, OpenError, Owner, SECTOR, SegmentSource, format_of, is_readable, owner_of,
+};
 use rustix::fs::{Access, Advice, FlockOperation, access, fadvise, flock};
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
@@ -358,10 +360,19 @@ impl Segments {
         self.list()?.into_iter().filter_map(|segment| self.format(segment).transpose()).collect()
     }
 
+    /// Whose log this is, if any header tells.
+    pub fn owner(&self) -> Option<Owner> {
+        self.list().ok()?.into_iter().find_map(|segment| owner_of(&self.header(segment).ok()??, segment))
+    }
+
     pub(super) fn format(&self, segment: u64) -> io::Result<Option<u32>> {
+        Ok(self.header(segment)?.and_then(|header| format_of(&header)))
+    }
+
+    fn header(&self, segment: u64) -> io::Result<Option<[u8; SECTOR]>> {
         let (path, mut header) = (path(&self.directory, segment), [0; SECTOR]);
         match File::open(&path).and_then(|mut file| file.read_exact(&mut header)) {
-            Ok(()) => Ok(format_of(&header)),
+            Ok(()) => Ok(Some(header)),
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) => Ok(None),
             Err(error) => Err(named(&path, error)),
         }

@@ -7,15 +7,19 @@
 use super::NodeReactor;
 use super::site::Site;
 use crate::conf::Conf;
-use crate::disk::acceptor_start::{AcceptorStart, joined_directory, log_directory};
+use crate::disk::acceptor_start::{AcceptorStart, log_directory};
 use crate::disk::markers;
 use crate::net::placement;
 use crate::reactor::successor_of;
+use paxos_core::limits::MS;
+use paxos_core::protocol::Nanos;
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::thread;
 use wire::Role;
+
+const ATTEMPTS_APART: Nanos = 5000 * MS;
 
 /// Reading a log or a name may take long, so another thread prepares the acceptor.
 pub type Preparation = Receiver<Result<Option<AcceptorStart>, String>>;
@@ -32,22 +36,31 @@ struct Admission {
 
 impl NodeReactor {
     /// Starts the roles that were prepared, and acts on the next invitation.
-    pub(super) fn review_growth(&mut self) {
+    pub(super) fn review_growth(&mut self, now: Nanos) {
         match self.preparation.as_ref().map(Receiver::try_recv) {
             Some(Err(TryRecvError::Empty)) => return,
             Some(Ok(prepared)) => {
                 let started =
                     prepared.and_then(|start| start.map_or(Ok(()), |start| self.add_members(start)));
-                started.unwrap_or_else(|sentence| refuse(&sentence));
+                started.unwrap_or_else(|sentence| self.postpone(now, &sentence));
             }
             Some(Err(TryRecvError::Disconnected)) | None => {}
         }
         self.preparation = None;
+        if self.next_attempt.take_if(|due| *due <= now).is_some() {
+            self.sites.iter_mut().for_each(Site::recall_successor);
+        }
         let invited =
             self.sites.iter_mut().enumerate().find_map(|(at, site)| Some((at, site.take_successor()?)));
         if let Some((at, text)) = invited {
-            self.join(at, text).unwrap_or_else(|sentence| refuse(&sentence));
+            self.join(at, text).unwrap_or_else(|sentence| self.postpone(now, &sentence));
         }
+    }
+
+    /// A disk may get room, a name an address, and a port free.
+    fn postpone(&mut self, now: Nanos, sentence: &str) {
+        log::error!(target: "paxos", "this node cannot join the next cluster: {sentence}");
+        self.next_attempt = Some(now + ATTEMPTS_APART);
     }
 
     fn join(&mut self, at: usize, text: String) -> Result<(), String> {
@@ -62,10 +75,7 @@ impl NodeReactor {
         if let Some(abandoned) = self.sites.iter().skip(at + 1).position(is_abandoned) {
             self.leave(at + 1 + abandoned, "another one continues the order");
         }
-        let next = (self.data)(&conf).map(|data| {
-            let is_taken = self.sites.iter().any(|site| (self.data)(&site.conf).as_ref() == Some(&data));
-            if is_taken { joined_directory(&data, &conf) } else { log_directory(&data, &conf) }
-        });
+        let next = (self.data)(&conf).map(|data| log_directory(&data, &conf, self.id));
         let admission =
             Admission { id: self.id, conf, text, present: self.sites[at].directory.clone(), next };
         let ((done, preparation), poller) = (mpsc::channel(), self.poller());
@@ -108,8 +118,4 @@ impl Site {
             None => invitation,
         }
     }
-}
-
-fn refuse(sentence: &str) {
-    log::error!(target: "paxos", "this node cannot join the next cluster: {sentence}");
 }

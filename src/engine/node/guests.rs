@@ -7,7 +7,7 @@ use crate::reactor::{End, ReactorError, successor_of};
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::client::Client;
 use paxos_core::protocol::learner::Learner;
-use paxos_core::protocol::{Setup, Stop};
+use paxos_core::protocol::{Nanos, Setup, Stop};
 use std::net::SocketAddr;
 use wire::Role;
 
@@ -118,10 +118,10 @@ impl NodeReactor {
     }
 
     /// Notices a client or learner that has stopped.
-    pub(super) fn review_guests(&mut self) {
+    pub(super) fn review_guests(&mut self, now: Nanos) {
         for name in [Role::Client, Role::Learner] {
             match self.stop_of(name) {
-                None => {}
+                None => self.warn_if_stranded(now, name),
                 Some(Stop::Moved) if name == Role::Learner => {}
                 Some(Stop::Moved) => self.go_over(name),
                 Some(stop) => {
@@ -130,6 +130,20 @@ impl NodeReactor {
                     self.departures.extend(departure);
                 }
             }
+        }
+    }
+
+    /// A role leaves a cluster only at the end of its log, which it cannot reach without a majority.
+    fn warn_if_stranded(&mut self, now: Nanos, role: Role) {
+        if self.sites.len() > 1
+            && let Some(at) = self.site_of(role).filter(|at| Some(*at) < self.current())
+            && self.sites[at].has_stalled(now)
+        {
+            log::error!(
+                target: "paxos",
+                "the order has moved on, and the cluster of {} does not answer; start this node with the new file",
+                self.sites[at].conf.path.display()
+            );
         }
     }
 

@@ -34,6 +34,7 @@ const READ_ORDER: [Role; 4] = [Role::Acceptor, Role::Proposer, Role::Learner, Ro
 const ACTIVE_FOR: Nanos = 10 * MS;
 /// A turn looks at the muted sockets if this time has passed since the last look. [`ACK_DELAY`] is the most.
 const LOOKS_APART: Nanos = 300 * US;
+const STALLED_AFTER: Nanos = 10_000 * MS;
 
 pub struct Site {
     pub conf: Conf,
@@ -48,6 +49,7 @@ pub struct Site {
     io: SiteIo,
     /// How far the roles had come when they last advanced, and when that was.
     advanced: (u64, Nanos),
+    is_stall_noted: bool,
     looked: Nanos,
 }
 
@@ -84,6 +86,7 @@ impl Site {
             tag,
             io: SiteIo::default(),
             advanced: (0, 0),
+            is_stall_noted: false,
             looked: 0,
         }
     }
@@ -97,7 +100,7 @@ impl Site {
             proposer.continues = start.conf.continues;
             HostedRole::Proposer(proposer)
         })?;
-        self.io.invitation = self.directory.as_deref().and_then(markers::successor);
+        self.recall_successor();
         self.add(event_loop, Role::Acceptor, |setup| {
             HostedRole::Acceptor(Box::new(start.into_acceptor(setup)))
         })?;
@@ -125,6 +128,7 @@ impl Site {
         };
         let (station, driver, setup) = Station::open(event_loop, plan)?;
         self.io.stations[index(role)] = Some(station);
+        self.advanced.1 = event_loop.clock.now();
         let address = setup.address;
         self.node.add(event_loop.clock.now(), make(setup), driver, address, self.io.buffers());
         Ok(())
@@ -143,6 +147,17 @@ impl Site {
     /// Whether this is the cluster of `conf`. Its id leaves the addresses of hosts out.
     pub fn is_of(&self, conf: &Conf) -> bool {
         self.conf.agreed() == conf.agreed() && self.conf.groups == conf.groups
+    }
+
+    /// Makes the successor that the disk or the end of the log names count as news.
+    pub fn recall_successor(&mut self) {
+        (self.has_ended, self.io.invitation) =
+            (false, self.directory.as_deref().and_then(markers::successor));
+    }
+
+    /// Whether no role has advanced for a while. It says so once.
+    pub fn has_stalled(&mut self, now: Nanos) -> bool {
+        now > self.advanced.1 + STALLED_AFTER && !std::mem::replace(&mut self.is_stall_noted, true)
     }
 
     pub fn take_invitation(&mut self) -> Option<String> {
