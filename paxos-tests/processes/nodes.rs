@@ -3,7 +3,7 @@
 use crate::cluster::{Cluster, PATIENCE, Proc, until};
 use paxos::{CallError, Config, Error, FailureKind, Node, Position, Replica, Snapshot, StateMachine, Value};
 use std::env;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 use std::pin::pin;
@@ -255,6 +255,24 @@ fn the_client_and_the_learner_of_a_node_come_and_go_and_end_with_it() {
 }
 
 #[test]
+fn a_node_reloads_the_keys_of_its_state_transfers() {
+    let cluster = sealed(1, true);
+    let (key, backup) = (cluster.conf().with_file_name("key"), cluster.conf().with_file_name("backup"));
+    let node = open(cluster.conf(), 1);
+    let replica = node.replica(Counter::default()).unwrap();
+    assert_eq!(count(&replica), 1);
+    fs::remove_file(&key).unwrap();
+    paxos::keygen::create(&key, None).unwrap();
+    node.reload_keys().unwrap();
+    let ended = cluster.run(&["backup"], cluster.conf(), &[backup.to_str().unwrap()], Stdio::null()).ends();
+    assert!(
+        ended.code == Some(0) && String::from_utf8_lossy(&ended.stdout).contains("up to position"),
+        "{}",
+        ended.stderr
+    );
+}
+
+#[test]
 fn a_wrong_id_or_directory_is_refused_with_its_cause() {
     let cluster = nodes(3, false, "");
     let (config, directory) =
@@ -318,7 +336,7 @@ fn grow(
 ) -> (Vec<Replica<Counter>>, u64) {
     // All nodes keep their directories, as on hosts where only the file changes.
     let path = old.conf().with_file_name(format!("{size}.conf"));
-    std::fs::copy(new.conf(), &path).unwrap();
+    fs::copy(new.conf(), &path).unwrap();
     let old_path =
         Some(old.conf().with_file_name(format!("{}.conf", replicas.len()))).filter(|path| path.exists());
     let joiners: Vec<_> = (replicas.len() as u16 + 1..=size).map(|id| serve(&path, id)).collect();
@@ -375,33 +393,34 @@ fn a_service_grows_under_load() {
 }
 
 #[test]
-fn a_node_that_missed_the_move_or_could_not_join_gets_there_with_its_directory() {
+fn a_node_without_its_new_log_joins_again_with_either_file_and_after_a_failure() {
     let [old, new] = ["no", "yes"].map(|more| nodes(3, true, &format!("continues {more}\ncluster {more}\n")));
-    let path = old.conf().with_file_name("new.conf");
-    std::fs::copy(new.conf(), &path).unwrap();
+    let [path, data] = ["new.conf", "data-3"].map(|name| old.conf().with_file_name(name));
+    fs::copy(new.conf(), &path).unwrap();
     let [first, second, third] = [1, 2, 3].map(|id| serve(old.conf(), id));
     assert_eq!(count(&third), 1);
-    drop(third);
     old.run(&["migrate"], old.conf(), &[path.to_str().unwrap()], Stdio::null()).succeeds();
     assert_eq!([&first, &second].map(count), [2, 3]);
-
-    // A directory in the place of its marker keeps node 3 from joining.
-    let obstacle = old.conf().with_file_name("data-3/successor.new");
-    std::fs::create_dir(&obstacle).unwrap();
-    let third = open(old.conf(), 3);
     let joined = || {
-        let entries =
-            std::fs::read_dir(obstacle.parent().unwrap()).unwrap().map(|entry| entry.unwrap().path());
-        entries.into_iter().find(|path| path.file_name().unwrap().to_string_lossy().starts_with("cluster-"))
+        let mut entries = fs::read_dir(&data).unwrap().map(|entry| entry.unwrap());
+        entries
+            .find(|entry| entry.file_name().to_string_lossy().starts_with("cluster-"))
+            .map(|entry| entry.path())
     };
-    until(|| joined().ok_or("no attempt".into()));
-    thread::sleep(Duration::from_millis(500));
-    std::fs::remove_dir(&obstacle).unwrap();
-    until(|| obstacle.with_extension("").exists().then_some(()).ok_or("no second attempt".into()));
     drop(third);
-
-    std::fs::remove_dir_all(joined().unwrap()).unwrap();
+    fs::remove_dir_all(joined().unwrap()).unwrap();
     assert_eq!(count(&serve(&path, 3)), 4);
+
+    // A directory in the place of its draft keeps the node from noting the successor.
+    let (marker, obstacle) = (data.join("successor"), data.join("successor.new"));
+    fs::remove_dir_all(joined().unwrap()).unwrap();
+    fs::remove_file(&marker).unwrap();
+    fs::create_dir(&obstacle).unwrap();
+    let _third = open(old.conf(), 3);
+    until(|| joined().ok_or("no attempt".into()));
+    thread::sleep(Duration::from_secs(1));
+    fs::remove_dir(&obstacle).unwrap();
+    until(|| marker.exists().then_some(()).ok_or("no second attempt".into()));
 }
 
 #[test]

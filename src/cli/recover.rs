@@ -105,7 +105,8 @@ pub fn next_steps(id: u16, log_id: u32) -> String {
     format!(
         "Now start acceptor {id}, and every other acceptor with an empty data directory. Do not repeat this\n\
          command for them. If they have old directories, move those aside and keep them. Together they begin\n\
-         log {log_id:08x} with the kept values. Then start proposers, learners, replicas and clients.\n"
+         log {log_id:08x} with the kept values. Then start proposers, learners, replicas and clients.\n\
+         A node's folder `replica` may hold the last copy of the state: put it back into the new directory.\n"
     )
 }
 

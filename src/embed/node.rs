@@ -3,14 +3,15 @@
 use super::fork::ProcessBound;
 use super::hub::HubOwner;
 use super::learner::Subscription;
-use super::{Client, Config, Error, Failure, FailureKind, Learner, Position, Replica, StateMachine};
+use super::replica::Mailbox;
+use super::{Client, Config, Error, Failure, FailureKind, Learner, Position, Replica, StateMachine, lock};
 use crate::conf::Conf;
 use crate::engine::reactor::ReactorOwner;
 use crate::engine::storage::Unopened;
 use paxos_engine::node::NodeReactor;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 /// An acceptor and a proposer in this process, and with them a replica, or a client and a learner.
 ///
@@ -31,6 +32,8 @@ pub struct Node {
     config: Config,
     id: u16,
     directory: PathBuf,
+    /// That of the latest replica, whose state transfers use the keys too.
+    mailbox: Mutex<Option<Mailbox>>,
 }
 
 impl Node {
@@ -68,7 +71,7 @@ impl Node {
         })?;
         reactor.start_members(start).map_err(system)?;
         let hub = ProcessBound::new(HubOwner::start(&format!("node {id}"), reactor)?);
-        Ok(Node { hub, config: config.clone(), id, directory: directory.into() })
+        Ok(Node { hub, config: config.clone(), id, directory: directory.into(), mailbox: Mutex::default() })
     }
 
     /// Starts the node's replica, with its snapshots in `replica` within the node's directory. It takes
@@ -85,7 +88,10 @@ impl Node {
     /// # Errors
     /// As [`Node::replica`].
     pub fn try_replica<M: StateMachine>(&self, machine: M) -> Result<Replica<M>, Failure> {
-        Replica::start(Some(self.hub()?), &self.config, self.id, &self.directory.join("replica"), machine)
+        let directory = self.directory.join("replica");
+        let replica = Replica::start(Some(self.hub()?), &self.config, self.id, &directory, machine)?;
+        *lock(&self.mailbox) = replica.mailbox();
+        Ok(replica)
     }
 
     /// Starts the node's client. See [`Client::open`].
@@ -125,7 +131,9 @@ impl Node {
     /// # Errors
     /// [`Error::Configuration`] when the file is wrong. The keys from before stay in use.
     pub fn reload_keys(&self) -> Result<(), Error> {
-        self.hub.get().map_err(Failure::into_error)?.reload_keys()
+        self.hub.get().map_err(Failure::into_error)?.reload_keys()?;
+        lock(&self.mailbox).iter().for_each(Mailbox::reload_keys);
+        Ok(())
     }
 
     /// Hands the lead over, ends all roles, and releases the ports and the log. Close a replica first,

@@ -37,6 +37,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
+pub(super) use worker::Mailbox;
 use worker::{Event, TICK};
 
 /// A state machine that applies all commands of the cluster, and submits some.
@@ -237,6 +238,10 @@ impl<M> Replica<M> {
     }
 
     #[inline]
+    pub(super) fn mailbox(&self) -> Option<Mailbox> {
+        self.handle().ok().map(|handle| handle.shared.mailbox.clone())
+    }
+
     fn handle(&self) -> Result<&Handle<M>, Error> {
         self.handle.get().map_err(Failure::into_error)
     }

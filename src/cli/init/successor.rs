@@ -93,7 +93,8 @@ fn next_steps(old: &Conf, new: &Conf, path: &Path) -> String {
     let starts: String = new.group(Role::Acceptor).members().iter().map(line).collect();
     let files = if new.key.is_some() { "it and the key" } else { "it" };
     format!(
-        "Wrote {path}. Copy {files} to every host, and let in the UDP ports that it lists. Then:\n\n\
+        "Wrote {path}. Copy {files} to every host, and let in the UDP ports that it lists, and TCP to the\n\
+         learners' port. Then:\n\n\
          {starts}    paxos migrate {old_path} {path}\n\n\
          When that has succeeded, replace {old_path} with {path} on every host.\n"
     )

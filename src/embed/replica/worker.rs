@@ -57,6 +57,11 @@ impl Mailbox {
         self.wake();
     }
 
+    /// It does not wait, because the caller may be the replica's own thread.
+    pub fn reload_keys(&self) {
+        self.send(Event::ReloadKeys(std::sync::mpsc::channel().0));
+    }
+
     pub fn wake(&self) {
         if let Some(poller) = lock(&self.poller).upgrade() {
             let _ = poller.notify(); // otherwise the thread wakes within a tick
