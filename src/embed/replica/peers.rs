@@ -51,7 +51,13 @@ impl Peers {
         if self.serves.replace(serves) == Some(serves) {
             return Ok(());
         }
-        (self.server, self.secrets) = (None, secrets(&learner.config())?);
+        self.server = None;
+        match secrets(&learner.config()) {
+            Ok(secrets) => self.secrets = secrets,
+            Err(failure) => {
+                log::error!(target: "paxos", "{failure}; state transfers keep the keys from before")
+            }
+        }
         let mailbox = self.mailbox.clone();
         let snapshot = move || {
             let (asker, answer) = mpsc::channel();

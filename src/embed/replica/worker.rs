@@ -260,8 +260,7 @@ impl<M: StateMachine> Worker<M> {
                 self.save_waiters.push(waiter);
             }
             Event::ReloadKeys(done) => {
-                self.peers.forget_keys();
-                let _ = done.send(learner.reload_keys()); // its caller waits for nothing else
+                let _ = done.send(learner.reload_keys().inspect(|()| self.peers.forget_keys())); // its caller waits for nothing else
             }
             Event::Written(result) => {
                 core.snapshot_written(self.shared.clock.now(), result.as_ref().ok().copied());

@@ -78,13 +78,13 @@ fn shown(name: &str, value: &str, bytes: &[u8]) -> String {
     let number = || bytes.iter().fold(0u64, |number, byte| number << 8 | u64::from(*byte));
     let raw = || bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":");
     match name {
-        "magic" | "bytes" | "padding" | "conf" | "beyond" | "reserved" | "host" => raw(),
+        "magic" | "bytes" | "padding" | "conf" | "beyond" | "reserved" | "host" | "problem" => raw(),
         "role" | "status" => number().to_string(),
         "flags" | "heard" | "blank" | "state" => format!("0x{:0width$x}", number(), width = bytes.len() * 2),
         "ballot" | "refused" | "promised" => value.split('/').next().unwrap_or(value).into(),
         "tag" | "cluster" | "log" | "incarnation" | "session" | "life" | "answered" | "joiner" | "former"
         | "remembers" | "remembered" | "holds" | "acceptor_ids" | "digest" | "digest_8" | "digest_14"
-        | "digest_20" => {
+        | "digest_20" | "successor" => {
             format!("0x{value}")
         }
         _ => value.into(),
