@@ -143,6 +143,13 @@ impl Cluster {
         })
     }
 
+    /// Makes calls without measuring. In a new cluster the lead may still pass to the lowest id.
+    pub fn warm_up(&mut self, shape: Shape) -> Result<()> {
+        let leader = self.leader()?;
+        let report: Report = self.members[leader].ask(Request::Call(shape))?;
+        self.settle(report.calls)
+    }
+
     /// Makes calls for a fifth of the time to warm up, and then measures.
     pub fn call(&mut self, place: Place, shape: Shape) -> Result<Report> {
         let leader = self.leader()?;

@@ -68,6 +68,11 @@ fn between(least: u64, most: u64) -> RangedU64ValueParser<usize> {
 }
 
 impl Options {
+    /// A log that still grows takes fresh pages, which a virtual machine provides slowly.
+    fn warm_up(&self) -> Shape {
+        Shape { in_flight: 256, size: 1024, time: 5 * self.time() }
+    }
+
     fn time(&self) -> Duration {
         Duration::from_millis(self.millis as u64)
     }
@@ -112,9 +117,7 @@ fn calls(options: &Options, round: usize, samples: &mut Samples) -> Result<()> {
         let start = |system: &System| Cluster::start(&options.site, *system, storage, Layout::Replicas);
         let mut clusters: Vec<Cluster> = options.systems.iter().map(start).collect::<Result<_>>()?;
         for cluster in &mut clusters {
-            // A log that still grows takes fresh pages, which a virtual machine provides slowly.
-            let warm_up = Shape { in_flight: 256, size: 1024, time: 5 * options.time() };
-            cluster.explain(|cluster| cluster.call(Place::Leader, warm_up))?;
+            cluster.explain(|cluster| cluster.warm_up(options.warm_up()))?;
         }
         clusters.rotate_left(round % options.systems.len());
         for row in options.rows(storage) {
@@ -160,6 +163,7 @@ fn streaming(options: &Options, round: usize, samples: &mut Samples) -> Result<(
 fn slow_disk(options: &Options, samples: &mut Samples) -> Result<()> {
     for system in options.ours() {
         Cluster::start(&options.site, system, Storage::Durable, Layout::Replicas)?.explain(|cluster| {
+            cluster.warm_up(options.warm_up())?;
             for &size in &options.sizes {
                 let shape = Shape { in_flight: SLOW_DISK_IN_FLIGHT, size, time: 2 * options.time() };
                 for is_slow in [false, true] {
@@ -182,7 +186,7 @@ fn idle(options: &Options, samples: &mut Samples) -> Result<()> {
     let mut clusters: Vec<Cluster> = options.ours().map(start).collect::<Result<_>>()?;
     for cluster in &mut clusters {
         let shape = Shape { in_flight: 1, size: 64, time: Duration::from_millis(10) };
-        cluster.explain(|cluster| cluster.call(Place::Leader, shape))?;
+        cluster.explain(|cluster| cluster.warm_up(shape))?;
     }
     // The journals prepare their next segments meanwhile.
     thread::sleep(5 * options.time());
