@@ -22,6 +22,7 @@ pub struct Paths {
 struct Path {
     peer: (Role, u16),
     samples: heapless::HistoryBuf<Nanos, 8>,
+    least: Nanos,
     sampled: Nanos,
 }
 
@@ -40,11 +41,16 @@ impl Paths {
         self.peers.retain(|path| path.peer == peer || now < path.sampled + self.lifetime);
         if self.peers.iter().all(|path| path.peer != peer) {
             // More peers than a cluster can have go unmeasured.
-            let _ = self.peers.push(Path { peer, samples: heapless::HistoryBuf::new(), sampled: now });
+            let _ = self.peers.push(Path {
+                peer,
+                samples: heapless::HistoryBuf::new(),
+                least: FAR,
+                sampled: now,
+            });
         }
         if let Some(path) = self.peers.iter_mut().find(|path| path.peer == peer) {
             path.samples.write(round_trip.min(FAR));
-            path.sampled = now;
+            (path.least, path.sampled) = (path.least.min(round_trip), now);
         }
         let acceptors = self.peers.iter().filter(|path| path.peer.0 == Role::Acceptor);
         let mut delays: heapless::Vec<Nanos, ACCEPTORS_MAX> =
@@ -53,6 +59,7 @@ impl Paths {
         RoundTrips {
             quorum: delays.get(self.majority - 1).copied().unwrap_or(0),
             farthest: self.peers.iter().map(Path::delay).max().unwrap_or(0),
+            distance: self.peers.iter().map(|path| path.delay().min(path.least)).max().unwrap_or(0),
         }
     }
 }
@@ -82,8 +89,23 @@ mod tests {
             assert_eq!(measured(0, id, 90 * MS), RoundTrips::default());
         }
         assert_eq!(measured(0, 1, MS / 5), RoundTrips::default());
-        assert_eq!(measured(0, 3, 30 * MS), RoundTrips { quorum: 0, farthest: 30 * MS });
-        assert_eq!(measured(50, 2, 10 * MS), RoundTrips { quorum: 10 * MS, farthest: 30 * MS });
-        assert_eq!(measured(100, 1, 50 * MS), RoundTrips { quorum: 10 * MS, farthest: 10 * MS });
+        assert_eq!(measured(0, 3, 30 * MS), RoundTrips { quorum: 0, farthest: 30 * MS, distance: 30 * MS });
+        assert_eq!(
+            measured(50, 2, 10 * MS),
+            RoundTrips { quorum: 10 * MS, farthest: 30 * MS, distance: 30 * MS }
+        );
+        assert_eq!(
+            measured(100, 1, 50 * MS),
+            RoundTrips { quorum: 10 * MS, farthest: 10 * MS, distance: 10 * MS }
+        );
+    }
+
+    #[test]
+    fn neither_a_reader_that_takes_its_time_nor_a_full_link_makes_a_peer_too_far_for_relays() {
+        let mut paths = Paths { peers: heapless::Vec::new(), majority: 2, lifetime: 100 };
+        let standby = ProcessId { role: Role::Proposer, id: 2, incarnation: 1 };
+        paths.measured(0, standby, crate::limits::READ_DELAY + MS / 10);
+        let last = (1..20).map(|now| paths.measured(now, standby, 150 * MS)).last().unwrap();
+        assert!(last.farthest == 150 * MS && last.distance < crate::driver::relay::FAR, "{last:?}");
     }
 }

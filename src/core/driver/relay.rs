@@ -17,7 +17,7 @@
 //! mistake here costs time, and never a value. Members that are not heard get no proposals meanwhile. They
 //! catch up when they are back.
 
-use crate::limits::{MS, ROSTER_MAX};
+use crate::limits::{MS, READ_DELAY, ROSTER_MAX};
 use crate::protocol::{Nanos, Outbox, To};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -28,8 +28,9 @@ use zerocopy::IntoBytes;
 const COPIES: usize = 2;
 /// With more listeners a tree is as fast as a chain, at 1 Gbit/s.
 const CHAIN_MAX: usize = 6;
-/// From this round trip on, the hops of a chain cost more than the copies that it saves.
-pub const FAR: Nanos = 3 * MS / 2;
+/// From this round trip on, the hops of a chain cost more than the copies that it saves. A sample
+/// includes the time for which a proposer that does not lead leaves packets unread.
+pub const FAR: Nanos = 3 * MS / 2 + READ_DELAY;
 /// How often the leader asks.
 const ASK: Nanos = 20 * MS;
 /// How long an answer counts. A busy host may pause for some tens of milliseconds.

@@ -167,7 +167,7 @@ impl Roster {
                 |(to, bytes, _): &(To, &[u8], usize)| *to == To::Group(Role::Acceptor) && is_proposal(bytes);
             let bytes: usize = out.runs(held).filter(is_spread).map(|(_, bytes, _)| bytes.len()).sum();
             let new = relays.watch_repeats(now, bytes, out);
-            if out.round_trips.farthest < super::relay::FAR {
+            if out.round_trips.distance < super::relay::FAR {
                 relays.sends(now, new);
             }
             relays.ask(now, out);

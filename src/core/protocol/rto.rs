@@ -29,6 +29,8 @@ pub struct RoundTrips {
     pub quorum: Nanos,
     /// To the farthest proposer or acceptor.
     pub farthest: Nanos,
+    /// The same by the least sample ever. A link that stays full stretches all the recent ones.
+    pub distance: Nanos,
 }
 
 impl RoundTrips {
