@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# measure.sh DIR: measures everything that docs/reference/performance.md shows, and writes the tables and the plot into DIR.
+# measure.sh DIR: measures what docs/reference/performance.md shows, and writes the tables and the plot into DIR.
 # It takes about eight minutes after the builds, and needs root for its network namespaces. Leave the machine idle meanwhile.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
