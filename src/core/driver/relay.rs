@@ -13,7 +13,7 @@
 //! ```
 //!
 //! The leader asks those who are to pass something on again and again, and sends all copies itself as soon
-//! as one of them does not answer in time. What was lost until then is repaired like any other loss. So a
+//! as one of them does not answer in time, or keeps stalling. What was lost until then is repaired like any other loss. So a
 //! mistake here costs time, and never a value. Members that are not heard get no proposals meanwhile. They
 //! catch up when they are back.
 
@@ -35,6 +35,8 @@ pub const FAR: Nanos = 3 * MS / 2 + READ_DELAY;
 const ASK: Nanos = 20 * MS;
 /// How long an answer counts. A busy host may pause for some tens of milliseconds.
 const TRUST: Nanos = 200 * MS;
+/// A relay that leaves all questions without an answer for longer has stalled.
+const STALL: Nanos = 2 * ASK;
 /// How long a receiver passes on what it gets, after it was asked.
 const SERVE: Nanos = 2 * TRUST;
 /// If the copies for all listeners have more bytes than this in a [`PERIOD`], others shall pass them on.
@@ -57,8 +59,8 @@ pub struct RelayTree {
     listeners: Vec<Listener>,
     /// How many there are with those that are not heard.
     all: usize,
-    /// When each that passes something on has last answered.
-    answers: Vec<Nanos>,
+    /// Those of each that passes something on.
+    answers: Vec<Answers>,
     asked: Nanos,
     /// When the present period began, and how many bytes were sent in it.
     counted: (Nanos, u64),
@@ -67,6 +69,31 @@ pub struct RelayTree {
     /// [`Outbox::repeats`] at the end of the last turn.
     repeats: u64,
     avoided_until: Nanos,
+}
+
+/// How a relay answers. One that is slow but never silent for long would set the pace for all behind it.
+#[derive(Clone, Copy, Default)]
+struct Answers {
+    last: Option<Nanos>,
+    /// The first question since then.
+    asked: Option<Nanos>,
+    /// The time for which it has stalled, less the time in which it has kept up.
+    stalled: Nanos,
+}
+
+impl Answers {
+    fn note(&mut self, now: Nanos) {
+        self.last = Some(now);
+        self.stalled = match self.asked.take().map(|asked| now - asked) {
+            Some(waited) if waited > STALL => (self.stalled + waited.min(TRUST / 2)).min(2 * TRUST),
+            Some(_) => self.stalled.saturating_sub(ASK),
+            None => self.stalled,
+        };
+    }
+
+    fn are_timely(&self, now: Nanos) -> bool {
+        self.last.is_some_and(|last| now < last + TRUST) && self.stalled <= TRUST
+    }
 }
 
 impl RelayTree {
@@ -84,7 +111,10 @@ impl RelayTree {
         self.listeners.extend(listeners.take(ROSTER_MAX));
         self.copies = if self.listeners.len() <= CHAIN_MAX { 1 } else { COPIES };
         self.answers.clear();
-        self.answers.resize(self.listeners.len().saturating_sub(self.copies).div_ceil(self.copies), 0);
+        self.answers.resize(
+            self.listeners.len().saturating_sub(self.copies).div_ceil(self.copies),
+            Answers::default(),
+        );
         self.asked = 0;
     }
 
@@ -113,7 +143,7 @@ impl RelayTree {
 
     /// How many of the listeners get copies from this process. The others get them from these.
     pub fn copies(&self, now: Nanos) -> usize {
-        let is_there = |answered: &Nanos| *answered > 0 && now < answered + TRUST;
+        let is_there = |answers: &Answers| answers.are_timely(now);
         let passed_on =
             now < self.pays_until && !self.answers.is_empty() && self.answers.iter().all(is_there);
         if passed_on { self.copies } else { self.all }
@@ -130,6 +160,7 @@ impl RelayTree {
             let children = &self.listeners[self.copies * (at + 1)..];
             let children = &children[..children.len().min(self.copies)];
             let to = To::Peer(self.listeners[at].at());
+            self.answers[at].asked.get_or_insert(now);
             out.send_flagged(to, flags::ASK, &body, &[children.as_bytes()]);
         }
     }
@@ -138,7 +169,7 @@ impl RelayTree {
     pub fn hears(&mut self, now: Nanos, from: SocketAddr, answer: &Relay) {
         let asked = self.listeners.iter().take(self.answers.len()).position(|one| one.at() == from);
         if let Some(at) = asked.filter(|_| answer.arrangement.get() == self.arrangement) {
-            self.answers[at] = now;
+            self.answers[at].note(now);
         }
     }
 }
@@ -253,6 +284,26 @@ mod tests {
         assert_eq!(tree.copies(300 * MS), 5, "they answer for another arrangement");
         ready(&mut tree, 600 * MS);
         assert_eq!(tree.copies(600 * MS + LULL), 8);
+    }
+
+    #[test]
+    fn a_relay_that_keeps_stalling_is_bypassed_until_it_keeps_up() {
+        let mut tree = RelayTree::new();
+        tree.arrange((1..=2).map(listener), 2);
+        let answer = Relay { arrangement: tree.arrangement.into(), reserved: 0.into() };
+        let mut now = S;
+        let mut copies_after = |answers, apart| {
+            for _ in 0..answers {
+                tree.sends(now, MUCH as usize);
+                asks(&mut tree, now);
+                now += apart;
+                tree.hears(now, listener(1).at(), &answer);
+            }
+            tree.copies(now)
+        };
+        assert_eq!(copies_after(1, 100 * MS), 1, "a busy host may pause");
+        assert_eq!(copies_after(2, 100 * MS), 2);
+        assert_eq!(copies_after(10, ASK), 1);
     }
 
     #[test]
