@@ -18,6 +18,8 @@ use crate::limits::{CATCH_UP_MAX, MS, US};
 pub struct CatchUpTimer {
     random: Random,
     limit: u64,
+    /// How far beyond its frontier the process keeps batches. It must not wait for an answer beyond that.
+    reach: u64,
     /// How long the network takes for a request and its answer.
     path: Nanos,
     /// A repair came since the last step.
@@ -56,6 +58,7 @@ impl CatchUpTimer {
         CatchUpTimer {
             random: Random::new(seed),
             limit: 16,
+            reach: CATCH_UP_MAX,
             path: 0,
             flows: false,
             highest: 0,
@@ -63,6 +66,11 @@ impl CatchUpTimer {
             waiting: None,
             announced: false,
         }
+    }
+
+    /// For a process whose window keeps only so many instances beyond its frontier.
+    pub fn within(self, reach: u64) -> CatchUpTimer {
+        CatchUpTimer { reach, ..self }
     }
 
     /// Asks for no more at a time than a receive buffer of `space` bytes can hold beside live
@@ -159,7 +167,7 @@ impl CatchUpTimer {
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
             out.notice(Notice::CatchingUp { from: frontier, until: known });
         }
-        let until = known.min(frontier + self.limit);
+        let until = known.min(frontier + self.limit.min(self.reach));
         // Over a long path a late answer is likelier than a lost one, and a second copy is expensive.
         // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.
         let is_lost = core::mem::take(&mut self.highest) > frontier || self.probed == Some(frontier);
@@ -226,6 +234,14 @@ mod tests {
         let now = waits(&mut catch_up, 0, 0, 1000, &mut out);
         assert_eq!(catch_up.step(now, 0, 1000, &mut out), Some(16));
         assert_eq!(catch_up.step(now + 1, 16, 1000, &mut out), Some(32));
+    }
+
+    #[test]
+    fn an_answer_that_fills_a_small_window_is_complete() {
+        let (mut catch_up, mut out) = (CatchUpTimer::new(1).within(8), outbox());
+        let now = waits(&mut catch_up, 0, 0, 1000, &mut out);
+        assert_eq!(catch_up.step(now, 0, 1000, &mut out), Some(8));
+        assert_eq!(catch_up.step(now + 1, 8, 1000, &mut out), Some(16));
     }
 
     #[test]

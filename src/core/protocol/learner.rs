@@ -94,7 +94,7 @@ impl Learner {
         Learner {
             identity: IdentityCheck::new(&setup),
             learned: LearnedLog::new(&setup, format, from),
-            catch_up: CatchUpTimer::new(setup.seed),
+            catch_up: CatchUpTimer::new(setup.seed).within(setup.sizes.reach()),
             reader: ReadReporter::default(),
             controls: Requests::new(setup.me.id, None),
             space: 0,
@@ -284,7 +284,8 @@ impl Learner {
     fn belongs(&mut self, now: Nanos, packet: &Packet<'_>, out: &mut Outbox) -> bool {
         let admission = self.learned.admit(now, packet, out);
         if admission == PacketAdmission::Restart {
-            (self.catch_up, self.reader) = (CatchUpTimer::new(self.setup.seed), ReadReporter::default());
+            self.catch_up = CatchUpTimer::new(self.setup.seed).within(self.setup.sizes.reach());
+            self.reader = ReadReporter::default();
             (self.end, self.asks) = (LogEnd::new(&self.setup), true);
             self.receive_space(self.space, self.drops);
         }
@@ -374,8 +375,9 @@ impl Process for Learner {
                 self.catch_up.overheard(now, body.have_until.get(), end);
             }
             Body::Pressure(body) => self.controls.hears(self.log_id(), body.wanted.get()),
-            Body::Retention(body) if body.holds_clients == 1 => {
-                self.controls.hears(self.log_id(), body.newest.get().saturating_add(1));
+            // While a release is in flight no position counts, and nobody could save beyond that.
+            Body::Retention(body) if body.holds_clients == 1 && body.newest.get() < u64::MAX => {
+                self.controls.hears(self.log_id(), body.newest.get() + 1);
             }
             Body::Checkpoint(body) => {
                 let next = self.delivered_until();

@@ -159,6 +159,11 @@ pub struct LogSizes {
 }
 
 impl LogSizes {
+    /// How far beyond its frontier a proposer or a learner keeps batches.
+    pub fn reach(&self) -> u64 {
+        2 * self.pipeline
+    }
+
     /// Instances that a proposer remembers, decided or not.
     pub fn proposer_window(&self) -> usize {
         4 * self.pipeline as usize

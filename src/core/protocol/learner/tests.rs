@@ -1,7 +1,7 @@
 use super::super::safety::checkpoint::CheckpointWriter;
 use super::super::tests::{Driver, LOG, setup};
 use super::*;
-use wire::{Ballot, Checkpoint, EntryHeader, JoinAnswer, ProcessId, Repair};
+use wire::{Ballot, Checkpoint, EntryHeader, JoinAnswer, ProcessId, Repair, Retention};
 use zerocopy::FromZeros;
 
 const FIRST: Ballot = Ballot::new(1, 1, 1);
@@ -46,6 +46,20 @@ fn a_new_ballot_is_delivered_only_if_it_continues_the_same_history() {
         assert_eq!(decide(&mut learner, 2, SECOND, &value(3)), b"1\n");
         assert_eq!(decide(&mut learner, 0, SECOND, &value(again)), printed);
         assert_eq!(learner.out.stopping(), stop);
+    }
+}
+
+#[test]
+fn a_replica_still_saves_on_demand_after_it_has_heard_of_a_release() {
+    let mut learner = learner(Position::START);
+    (0..3).for_each(|instance| drop(decide(&mut learner, instance, FIRST, &[])));
+    learner.role.set_saved(Position::START);
+    let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: 1 };
+    for (newest, is_wanted) in [(u64::MAX, false), (0, true)] {
+        let waiting =
+            Retention { newest: newest.into(), level: 2, holds_clients: 1, ..Retention::new_zeroed() };
+        learner.hears(leader, 0, &waiting, &[]);
+        assert_eq!(learner.role.is_save_wanted(), is_wanted);
     }
 }
 

@@ -59,12 +59,7 @@ impl LearnedLog {
         let space = SlotLayout { batch: setup.layout.batch_room(), ..SlotLayout::default() };
         LearnedLog {
             log: LogFollower::new(&acceptors, setup.suspect).following(from.map_or(0, |from| from.log_id)),
-            window: InstanceWindow::new(
-                &acceptors,
-                2 * setup.sizes.pipeline as usize,
-                2 * setup.sizes.pipeline,
-                space,
-            ),
+            window: InstanceWindow::new(&acceptors, setup.sizes.reach() as usize, setup.sizes.reach(), space),
             deliver: Deliver::new(format, from.unwrap_or_default(), space.batch),
             digest: Digest::new(setup.sizes.interval),
             acceptors,

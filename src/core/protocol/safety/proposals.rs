@@ -112,7 +112,12 @@ impl Proposals {
         Proposals {
             ballots,
             phase1: Phase1::new(&acceptors, pipeline),
-            window: InstanceWindow::new(&acceptors, setup.sizes.proposer_window(), 2 * pipeline, space),
+            window: InstanceWindow::new(
+                &acceptors,
+                setup.sizes.proposer_window(),
+                setup.sizes.reach(),
+                space,
+            ),
             pipeline,
             state: LogState::new(setup.sizes.interval),
             applied: 0,
