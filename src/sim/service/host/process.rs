@@ -254,7 +254,9 @@ impl ReplicaProcess {
     }
 
     fn schedule(&mut self, job: Job, network: &mut Network) {
-        let is_slow = network.level == level::HIGHEST && network.chance.once_in(8);
+        // Until the log records a position, nothing holds clients back for a slow replica.
+        let is_protected = self.learner.role.sessions().saved.iter().len() > 0;
+        let is_slow = is_protected && network.chance.once_in(8);
         self.jobs.push((network.now + network.chance.below(if is_slow { 200 * MS } else { 6 * MS }), job));
     }
 
