@@ -46,7 +46,7 @@ const SETTLE_TIME: Nanos = 10 * MS;
 
 /// How many entries may be on the way to a leader that has not said yet how much it can take.
 const FIRST_CREDIT: u64 = 2;
-/// After this many timeouts in vain the client no longer addresses the leader directly.
+/// After this many timeouts in a row the client no longer addresses the leader directly.
 const DIRECT_FAILURES: u32 = 3;
 
 /// Bytes that each end takes in the list of an entry.
@@ -66,6 +66,8 @@ struct SentEntry {
     sends: u16,
     /// The sequence number of the packet in which it was sent last.
     sequence: u64,
+    /// That packet went straight to the leader.
+    is_direct: bool,
 }
 
 /// What a person wants to know of a client.
@@ -107,6 +109,8 @@ pub struct Client {
     sent_until: u64,
     /// Entries below are closed: they do not change any more. The entry after them may be open.
     closed_until: u64,
+    /// Entries below were closed by the end of the last turn.
+    turned_until: u64,
     /// Values of earlier sessions that are in the order. Known once an entry of this one is decided.
     former: u64,
     resumption: Resumption,
@@ -162,6 +166,7 @@ impl Client {
             decided_until: 0,
             sent_until: 0,
             closed_until: 0,
+            turned_until: 0,
             former: 0,
             resumption: Resumption::default(),
             ack: AckRecord::new_zeroed(),
@@ -299,9 +304,9 @@ impl Client {
     }
 
     /// Whether so little is on the way that the next turn sends what was offered, even if it does not
-    /// fill a packet.
+    /// fill a packet. What that turn sends does not count: the end of a burst must not wait for its beginning.
     pub fn sends_at_once(&self) -> bool {
-        self.undecided_entries() < NAGLE_INSTANCES
+        self.turned_until.saturating_sub(self.decided_until) < NAGLE_INSTANCES
     }
 
     pub fn undecided_entries(&self) -> u64 {
@@ -416,16 +421,13 @@ impl Process for Client {
                     return self.rto.expired();
                 }
                 if core::mem::take(&mut self.progressed) {
-                    self.rto.progress();
-                    if self.direct.is_some() && self.direct_failures < DIRECT_FAILURES {
-                        self.direct_failures = 0;
-                    }
-                    return;
+                    return self.rto.progress();
                 }
                 self.rto.expired();
-                self.direct_failures += u32::from(self.direct.take().is_some());
                 let waiting = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
                 let mut probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
+                // If the leader has everything, its disks are slow or it is gone. The path is fine.
+                self.direct_failures += u32::from(self.direct.take().is_some() && !probe.is_empty());
                 if probe.is_empty() && self.sent_until > self.decided_until {
                     // Everything has come, but the client does not hear that it is decided. It asks
                     // by sending the first entry again.
@@ -455,6 +457,7 @@ impl Process for Client {
         if self.open() && (self.ended || self.sends_at_once()) {
             self.close_entry();
         }
+        self.turned_until = self.closed_until;
         if !self.knows_latest {
             if !core::mem::replace(&mut self.timer_set, true) {
                 let body = Submit::new(self.session, 0);

@@ -106,7 +106,11 @@ impl Client {
             && (self.decided_until..self.sent_until).contains(&last)
             && self.slots[self.slot(last)].sends == 1
         {
-            self.rto.measured(now.saturating_sub(self.slots[self.slot(last)].sent));
+            let SentEntry { sent, is_direct, .. } = self.slots[self.slot(last)];
+            self.rto.measured(now.saturating_sub(sent));
+            if is_direct {
+                self.direct_failures = 0;
+            }
         }
         self.ack = *record;
         if decided > 0 {

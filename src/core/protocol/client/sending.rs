@@ -26,6 +26,7 @@ impl Client {
             Some(leader) if self.direct_failures < DIRECT_FAILURES => To::Peer(leader),
             _ => To::Group(Role::Proposer),
         };
+        slot.is_direct = matches!(to, To::Peer(_));
         let body = Submit { ends: slot.ends.into(), ..Submit::new(self.session, number) };
         let (place, end) = (at * stride, FRONT + slot.length);
         let packet = &mut self.bytes[place..][..end + self.setup.layout.trailer];

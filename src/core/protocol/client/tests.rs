@@ -128,6 +128,39 @@ fn when_a_leader_is_known_entries_go_straight_to_it() {
 }
 
 #[test]
+fn only_losses_in_a_row_make_the_client_address_all_proposers() {
+    for (is_lost, recovers, to) in [(true, false, 0), (true, true, 1), (false, false, 1)] {
+        let (mut bench, mut decided) = (Bench::led(), 0);
+        for _ in 0..DIRECT_FAILURES {
+            bench.offers(1, 10);
+            bench.submits();
+            bench.ack(ballot(1, 1), decided, decided + u64::from(!is_lost), PLENTY);
+            while bench.submits().is_empty() {
+                bench.timeout();
+            }
+            decided += 1;
+            bench.ack(ballot(1, 1), decided, decided, PLENTY);
+            if recovers {
+                bench.offers(1, 10);
+                bench.submits();
+                decided += 1;
+                bench.ack(ballot(1, 1), decided, decided, PLENTY);
+            }
+        }
+        bench.offers(1, 10);
+        assert_eq!(bench.submits(), [(decided, to)], "lost: {is_lost}, recovers: {recovers}");
+    }
+}
+
+#[test]
+fn the_end_of_a_burst_leaves_with_its_beginning() {
+    let mut bench = Bench::led();
+    bench.offers(10, ROOM);
+    bench.offers(1, 10);
+    assert_eq!(bench.numbers().len(), 11);
+}
+
+#[test]
 fn a_value_leaves_at_once_when_little_is_under_way_and_fills_packets_when_much_is() {
     let mut bench = Bench::led();
     for number in 0..NAGLE_INSTANCES {

@@ -36,6 +36,8 @@ pub(super) struct Leader {
     pub sendings: Sendings,
     /// Instances below were sent in this ballot.
     pub sent_until: u64,
+    /// Instances below were proposed by the end of the last turn.
+    turned_until: u64,
     /// Since when this proposer leads. It takes some time to hear of all learners.
     pub since: Option<Nanos>,
     /// Clients know that this proposer leads: everything that phase 1 found is decided.
@@ -69,6 +71,7 @@ impl Leader {
             rto: Rto::new(4 * MS, 50 * MS),
             sendings: Sendings::new(setup.sizes.proposer_window()),
             sent_until: 0,
+            turned_until: 0,
             since: None,
             announced: false,
             blocked: false,
@@ -86,6 +89,7 @@ impl Leader {
     /// Begins to send with this instance, in a new ballot.
     fn begin(&mut self, first: u64) {
         (self.sent_until, self.measured_until, self.waiting_since) = (first, first, None);
+        self.turned_until = first;
         self.heard_until.fill(0);
         self.sendings.forget_from(first);
         self.flow.begin(first);
@@ -184,9 +188,10 @@ impl Proposer {
         self.propose_control(now, out);
         self.proposals.write_checkpoint(needed_from);
         self.leader.queue.drain_all(&mut self.proposals);
-        if self.proposals.proposed_until() - frontier < NAGLE_INSTANCES {
+        if self.leader.turned_until.saturating_sub(frontier) < NAGLE_INSTANCES {
             self.proposals.close_batch();
         }
+        self.leader.turned_until = self.proposals.proposed_until();
         self.send_missed(now, out);
         self.send_new(now, out);
         let limits = AckLimits {
