@@ -14,6 +14,10 @@ use alloc::boxed::Box;
 use core::net::SocketAddr;
 use wire::Role;
 
+/// A durable acceptor reports what it has read only after the sync. So it holds the packets of two turns:
+/// those that it writes, and those that wait. Its siblings keep the leader from overflowing the socket.
+const DURABLE_DEPTH: usize = 2;
+
 /// A role that a node runs.
 pub enum HostedRole {
     Client(Box<Client>),
@@ -52,7 +56,9 @@ pub struct Seat {
     /// The driver's deadline at the end of the last turn. Whatever changes it also asks for a turn.
     pub timer: Option<Nanos>,
     inbox: Inbox,
-    /// Packets since the last turn. Windows and frames have room for [`TURN_PACKETS`].
+    /// How many receive buffers the inbox stands for.
+    depth: usize,
+    /// Packets since the last turn. Windows have room for [`TURN_PACKETS`], and frames for twice that.
     taken: u64,
     buffers: ReceiveBuffers,
     /// What the role has not been told, because it may be busy.
@@ -68,7 +74,9 @@ impl Seat {
         address: SocketAddr,
         buffers: ReceiveBuffers,
     ) -> Seat {
-        driver.start(now, buffers, role.process_mut().expect("a new role is here"));
+        let depth = if driver.out.is_durable() { DURABLE_DEPTH } else { 1 };
+        let room = ReceiveBuffers { space: depth * buffers.space, ..buffers };
+        driver.start(now, room, role.process_mut().expect("a new role is here"));
         Seat {
             role,
             driver,
@@ -76,7 +84,8 @@ impl Seat {
             awaits_disk: false,
             wants_turn: true,
             timer: None,
-            inbox: Inbox::new(buffers.space),
+            inbox: Inbox::new(room.space),
+            depth,
             taken: 0,
             buffers,
             has_new_buffers: false,
@@ -138,9 +147,10 @@ impl Seat {
         }
         if core::mem::take(&mut self.has_new_buffers) {
             let drops = self.buffers.drops.wrapping_add(self.inbox.drops);
-            self.driver.set_buffers(ReceiveBuffers { drops, ..self.buffers }, process);
+            let space = self.depth * self.buffers.space;
+            self.driver.set_buffers(ReceiveBuffers { space, drops }, process);
         }
-        for _ in core::mem::take(&mut self.taken)..TURN_PACKETS {
+        for _ in core::mem::take(&mut self.taken)..self.depth as u64 * TURN_PACKETS {
             let Some((arrival, bytes)) = self.inbox.pop() else { break };
             let authentic = Authentic::again(bytes).expect("it was authentic before");
             let receipt = self.driver.accept(now, arrival.from, arrival.group, &authentic, process);
