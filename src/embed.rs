@@ -39,6 +39,8 @@ pub use crate::protocol::safety::value_list::{NoPosition, Position};
 pub use client::{Client, Ticket};
 pub use config::{Config, ConfigBuilder};
 pub use error::{CallError, Error, Failure, FailureKind};
+#[doc(hidden)]
+pub use fork::Origin;
 pub use learner::{Learner, Value};
 pub use node::Node;
 #[cfg(feature = "testing")]

@@ -22,6 +22,8 @@ pub use embed::{
 // The rest serves the command line, the tests and the benchmarks.
 
 #[doc(hidden)]
+pub use embed::Origin;
+#[doc(hidden)]
 pub use paxos_core::{journal, limits, protocol};
 #[doc(hidden)]
 pub use paxos_engine::{conf, text};

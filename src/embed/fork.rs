@@ -16,6 +16,7 @@ static DEPTH: AtomicU64 = AtomicU64::new(0);
 pub struct Origin(u64);
 
 impl Origin {
+    /// This process.
     pub fn here() -> Origin {
         extern "C" fn count() {
             DEPTH.fetch_add(1, Ordering::Relaxed);
@@ -29,6 +30,7 @@ impl Origin {
         Origin(DEPTH.load(Ordering::Relaxed))
     }
 
+    /// False in a forked child.
     #[inline]
     pub fn is_here(self) -> bool {
         self.0 == DEPTH.load(Ordering::Relaxed)

@@ -35,7 +35,12 @@ impl<'a> Envelope<'a> {
     /// `None`: the value with this session and sequence number is a plain command.
     #[inline]
     pub fn open(session: u64, sequence: u64, value: &'a [u8]) -> Option<Envelope<'a>> {
-        let mut rest = value.strip_prefix(MAGIC)?;
+        Envelope::parse(session, sequence, value.strip_prefix(MAGIC)?)
+    }
+
+    /// Not inlined, so that a plain command costs no call.
+    #[inline(never)]
+    fn parse(session: u64, sequence: u64, mut rest: &'a [u8]) -> Option<Envelope<'a>> {
         let rest = &mut rest;
         let (place, flags) = ((take_number(rest)?, take_number(rest)?), *rest.split_off_first()?);
         if place != (session, sequence) || flags > HAS_TIME | HAS_ID | IS_TICK {

@@ -7,6 +7,7 @@
 use super::Hub;
 use crate::embed::lock;
 use polling::{Events, Poller};
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::task::{Poll, Wake, Waker};
@@ -17,6 +18,9 @@ const STANDBY: Duration = Duration::from_millis(1);
 /// A thread gets the lease after so many waits in a row, with no longer pauses between them.
 const STREAK: u8 = 8;
 const PAUSE: Duration = Duration::from_micros(200);
+/// A caller whose last wait was shorter polls for this long before it sleeps. Waking it would take a
+/// large part of that time.
+const SPIN: Duration = Duration::from_micros(100);
 /// A caller that has waited this long gives the lease back, and sleeps.
 const WAIT_MAX: Duration = Duration::from_millis(20);
 
@@ -40,7 +44,15 @@ struct LeaseState {
     /// The caller has left a turn to its next wait.
     owes_turn: bool,
     /// Kept for the next wait.
-    tools: Option<(Events, Waker)>,
+    tools: Option<Tools>,
+}
+
+/// What a caller needs to poll.
+struct Tools {
+    events: Events,
+    waker: Waker,
+    /// Its last wait was shorter than [`SPIN`].
+    spins: bool,
 }
 
 impl Lease {
@@ -106,7 +118,9 @@ impl Hub {
         let (me, begun) = (Some(thread::current().id()), Instant::now());
         let (mut result, deadline) = (None, begun + timeout.min(WAIT_MAX));
         if let Some((mut tools, owes_turn)) = self.begin_wait(begun, deadline) {
-            result = self.run_until(&mut tools, owes_turn, deadline, poll);
+            let sleeps_at = if tools.spins { begun + SPIN } else { begun };
+            result = self.run_until(&mut tools, owes_turn, sleeps_at..deadline, poll);
+            tools.spins = begun.elapsed() < SPIN;
             let mut state = lock(&self.lease.state);
             if state.caller == me {
                 state.tools = Some(tools);
@@ -127,7 +141,7 @@ impl Hub {
     }
 
     /// If this thread has the lease, returns what it needs to poll, and whether it owes a turn.
-    fn begin_wait(&self, now: Instant, deadline: Instant) -> Option<((Events, Waker), bool)> {
+    fn begin_wait(&self, now: Instant, deadline: Instant) -> Option<(Tools, bool)> {
         let (lease, me) = (&self.lease, thread::current().id());
         let mut state = lock(&lease.state);
         let is_same = state.caller.replace(me) == Some(me);
@@ -148,15 +162,17 @@ impl Hub {
             let _ = self.poller.notify(); // the hub's thread must leave the poller
         }
         state.deadline = Some(deadline);
-        let new = || (Events::new(), Waker::from(Arc::new(Interrupt(Arc::clone(&self.poller), me))));
+        let waker = || Waker::from(Arc::new(Interrupt(Arc::clone(&self.poller), me)));
+        let new = || Tools { events: Events::new(), waker: waker(), spins: false };
         Some((state.tools.take().unwrap_or_else(new), std::mem::take(&mut state.owes_turn)))
     }
 
+    /// `sleep`: when the caller may begin to sleep in the poller, and when it must stop polling.
     fn run_until<T>(
         &self,
-        (events, waker): &mut (Events, Waker),
+        Tools { events, waker, .. }: &mut Tools,
         mut is_due: bool,
-        deadline: Instant,
+        sleep: Range<Instant>,
         poll: impl Fn(&Waker) -> Poll<T>,
     ) -> Option<T> {
         events.clear();
@@ -170,12 +186,15 @@ impl Hub {
                 lock(&self.lease.state).owes_turn |= is_due;
                 return Some(result);
             }
-            if !self.lease.is_granted.load(Relaxed) || Instant::now() >= deadline {
+            let now = Instant::now();
+            if !self.lease.is_granted.load(Relaxed) || now >= sleep.end {
                 return None;
             }
             events.clear();
-            self.poller.wait(events, is_due.then_some(Duration::ZERO)).ok()?;
-            is_due = true;
+            let spins = !is_due && now < sleep.start;
+            let count = self.poller.wait(events, (is_due || spins).then_some(Duration::ZERO)).ok()?;
+            // A notification comes without an event, so a turn follows the spinning in any case.
+            is_due = !spins || count > 0 || Instant::now() >= sleep.start;
         }
     }
 }

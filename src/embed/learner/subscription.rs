@@ -138,6 +138,18 @@ impl Subscription {
         Ok(()) // what came before the end comes first
     }
 
+    /// Keeps a node's learner for this long, or until the poller is notified. Its packets wait in the node.
+    pub fn rest(&mut self, time: Duration) {
+        if matches!(self.host, Host::Node(_)) && !time.is_zero() {
+            self.events.clear();
+            let begun = Instant::now();
+            self.wait(Some(time));
+            if begun.elapsed() < time {
+                let _ = self.poller.notify(); // the next turn must not sleep through that news
+            }
+        }
+    }
+
     /// Lets the node run the learner until it has news.
     fn give_back(&mut self) {
         let Host::Node(hosted) = &self.host else { return };

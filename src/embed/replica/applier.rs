@@ -28,7 +28,7 @@ const UNWATCHED_MAX: usize = 4 << 20;
 pub struct Applier<M> {
     pub core: Replica,
     id: u16,
-    is_nonblocking: bool,
+    pub is_nonblocking: bool,
     /// Why a command could not be applied. The replica's thread ends the replica then.
     pub failure: Option<Failure>,
     /// When that thread will look again by itself.

@@ -33,7 +33,7 @@ impl<M: StateMachine> Handle<M> {
     ) -> Result<Handle<M>, Failure> {
         let (worker, learner) = Worker::open(node, config, id, directory, machine)?;
         let (shared, client) = (Arc::clone(&worker.shared), Arc::clone(&worker.client));
-        let thread = spawn(&format!("replica {id}"), move || worker.run(learner))?;
+        let thread = spawn(&format!("replica {id}"), move || M::run_thread(|| worker.run(learner)))?;
         Ok(Handle { shared, client, origin: Origin::here(), thread: Mutex::new(Some(thread)) })
     }
 }

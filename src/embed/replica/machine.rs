@@ -70,6 +70,15 @@ pub trait StateMachine: Send + 'static {
         batch();
     }
 
+    /// Surrounds all work of the replica's thread, so that a binding registers that thread only once.
+    #[doc(hidden)]
+    fn run_thread(work: impl FnOnce() + Send)
+    where
+        Self: Sized,
+    {
+        work();
+    }
+
     /// Whether `apply`, `on_timer` and `digest` never wait, and may run in any thread. A [node](crate::Node)
     /// then runs them in its reactor, which makes calls quicker. While they run, the node does not vote.
     /// They must not use the node or its client, which return [`crate::Error::Reentrant`].

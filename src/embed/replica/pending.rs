@@ -60,6 +60,11 @@ impl<M, T> PendingCall<M, T> {
         result.or_else(|| self.slot.wait(Duration::MAX)).expect("the wait has no timeout")
     }
 
+    /// Lets the call go on without a caller. Dropping it instead withdraws a command that is still queued.
+    pub fn detach(mut self) {
+        self.call = None;
+    }
+
     fn block(&self, timeout: Duration) -> Option<Result<T, CallError>> {
         let sleep = |timeout| self.slot.wait(timeout);
         let hub = self.call.as_ref().and_then(|(shared, _)| shared.upgrade()?.reactor.upgrade());

@@ -42,6 +42,10 @@ pub struct Traffic {
     has_news: AtomicBool,
     /// Calls have overlapped since the replica was last idle.
     is_pipelined: AtomicBool,
+    /// A call was queued since the replica's thread last wanted to rest.
+    has_callers: AtomicBool,
+    /// That thread rests, so a caller must wake it.
+    is_resting: AtomicBool,
 }
 
 /// What a caller must do so that its call is submitted.
@@ -61,7 +65,7 @@ impl<M> Shared<M> {
         command: Option<Command>,
         waiter: Waiter<M>,
     ) -> Result<(CallId, Submission), Error> {
-        let Traffic { is_turn_due, has_news, is_pipelined } = &self.traffic;
+        let Traffic { is_turn_due, has_news, is_pipelined, has_callers, is_resting } = &self.traffic;
         let mut calls = lock(&self.calls);
         self.check_running()?; // under the lock, so that `fail` cannot miss this caller
         let submission = match (is_turn_due.load(Relaxed), calls.is_idle() && !is_pipelined.load(Relaxed)) {
@@ -72,7 +76,24 @@ impl<M> Shared<M> {
         is_pipelined.store(!calls.is_idle(), Relaxed);
         is_turn_due.store(true, Relaxed);
         has_news.store(true, Relaxed);
+        has_callers.store(true, Relaxed);
+        if is_resting.load(Relaxed) {
+            is_resting.store(false, Relaxed);
+            self.mailbox.wake();
+        }
         Ok((calls.push(command, waiter), submission))
+    }
+
+    /// Runs `sleep` in the replica's thread, unless this replica has callers. A new one wakes the mailbox.
+    pub fn rest(&self, sleep: impl FnOnce()) {
+        let Traffic { has_callers, is_resting, .. } = &self.traffic;
+        let calls = lock(&self.calls);
+        if !has_callers.swap(false, Relaxed) && calls.is_idle() {
+            is_resting.store(true, Relaxed);
+            drop(calls);
+            sleep();
+            is_resting.store(false, Relaxed);
+        }
     }
 
     #[inline]

@@ -27,6 +27,11 @@ use std::time::{Duration, Instant};
 /// The longest time between two turns.
 pub const TICK: Duration = Duration::from_millis(100);
 
+/// After a few commands of others the thread lets more gather for this long. Each wake-up costs more than
+/// a command. [`REST_BYTES`] or more are not few: they might fill the smallest receive buffer.
+const REST: Duration = Duration::from_millis(1);
+const REST_BYTES: usize = 32 << 10;
+
 const VOLATILE: &str = "the state machine offers neither `snapshot` nor `position`";
 
 /// What other threads tell the replica's thread.
@@ -140,7 +145,11 @@ impl<M: StateMachine> Worker<M> {
 
     fn take_turns(&mut self, mut learner: Subscription) -> Result<(), Failure> {
         let (shared, mut timeout) = (Arc::clone(&self.shared), Duration::ZERO);
+        let mut may_rest = false;
         loop {
+            if may_rest {
+                shared.rest(|| learner.rest(timeout.min(REST)));
+            }
             let turned = learner.turn(Some(timeout));
             let mut event = turned.is_err().then(|| self.events.recv_timeout(timeout).ok()).flatten();
             let applier = &mut *lock(&shared.applier);
@@ -187,6 +196,7 @@ impl<M: StateMachine> Worker<M> {
                 }
             }
             timeout = timeout.min(self.serve_callers(applier, &mut learner));
+            may_rest = !learner.is_empty() && applier.unwatched < REST_BYTES && !applier.is_nonblocking;
             (applier.wakes_at, applier.unwatched) = (shared.clock.now() + clock::nanos(timeout), 0);
         }
     }

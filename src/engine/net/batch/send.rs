@@ -129,23 +129,21 @@ impl BatchSender {
         self.patient = true;
         self.narrow.retain(|(_, since)| since.elapsed() < NARROW_TIME);
         let mut sent = SendCounts::default();
-        let mut messages = [PacketRun::NOTHING; MESSAGES];
-        let mut count = 0;
+        let mut messages: heapless::Vec<PacketRun, MESSAGES> = heapless::Vec::new();
         for run in runs {
             assert!(run.segment > 0 || run.bytes.is_empty(), "packets of no length");
             let mut rest = run.bytes;
             while !rest.is_empty() {
                 let (bytes, tail) = rest.split_at(rest.len().min(self.message_bytes(run)));
-                messages[count] = PacketRun { bytes, ..run };
-                count += 1;
+                messages.push(PacketRun { bytes, ..run }).expect("a full list was sent");
                 rest = tail;
-                if count == MESSAGES {
+                if messages.is_full() {
                     self.flush(socket, &messages, &mut sent, observe);
-                    count = 0;
+                    messages.clear();
                 }
             }
         }
-        self.flush(socket, &messages[..count], &mut sent, observe);
+        self.flush(socket, &messages, &mut sent, observe);
         sent
     }
 
