@@ -10,6 +10,7 @@ import asyncio
 import collections
 import itertools
 import json
+import logging
 import select
 import statistics
 import subprocess
@@ -106,6 +107,7 @@ def theirs(id: int, port: int, seconds: float, setting: dict[str, Any]) -> Figur
             self.value += 1
             return b"%d" % self.value
 
+    logging.disable()  # at its quickest settings it warns of each repeated entry
     conf = SyncObjConf(
         autoTick=False,
         appendEntriesUseBatch=setting["batch"],

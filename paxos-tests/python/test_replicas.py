@@ -44,6 +44,28 @@ def test_a_reply_is_any_buffer(node, reply, expected):
     assert node.replica(machine).call(b"", LONG) == expected
 
 
+def test_commands_that_the_machine_keeps_never_change(node):
+    kept, positions, seen = {}, {}, []
+
+    def apply(command):
+        number = int(command.bytes)
+        seen.append((command.bytes, tuple(command.position), *command[2:]))
+        if number % 5 == 0:
+            kept[number] = command
+        if number % 7 == 0:
+            positions[number] = command.position
+        assert hash(command) == hash(seen[-1])
+
+    machine = Counter()
+    machine.apply = apply
+    replica = node.replica(machine)
+    [replica.start_call(b"%d" % number) for number in range(2000)][-1].result(LONG)
+    assert [(int(data), sequence) for data, *_, sequence in seen] == [(n, n) for n in range(2000)]
+    assert sorted({position for _, position, *_ in seen}) == [position for _, position, *_ in seen]
+    assert all(command == seen[number] for number, command in kept.items())
+    assert all(position == seen[number][1] for number, position in positions.items())
+
+
 def test_a_reply_of_another_type_is_named(node):
     machine = Counter()
     machine.apply = lambda _: "text"

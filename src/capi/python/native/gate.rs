@@ -30,6 +30,19 @@ pub fn detach<T: Send>(py: Python<'_>, work: impl FnOnce() -> T + Send) -> T {
     py.detach(|| (work(), Pass::new())).0
 }
 
+/// Runs `work` without the GIL, in a thread that takes it often. Otherwise CPython would make a thread state
+/// each time, and map and unmap its stack.
+pub fn keep_thread_state(work: impl FnOnce() + Send) {
+    let pass = Pass::new();
+    let _pass = Python::attach(|py| {
+        py.detach(|| {
+            drop(pass);
+            work();
+            Pass::new()
+        })
+    });
+}
+
 /// Shuts the gate for other threads. Returns whether all that had passed have left.
 #[pyfunction]
 pub fn shut_gate() -> bool {

@@ -6,6 +6,7 @@
 //!   free before it calls the state machine. So neither can deadlock with the GIL.
 //! - A thread takes the GIL only through [`gate`], which shuts when the interpreter exits.
 
+mod batch;
 mod client;
 mod config;
 mod fault;

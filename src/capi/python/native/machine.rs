@@ -1,11 +1,11 @@
 //! A state machine that calls a `paxos._machine.Adapter`, which keeps each exception for the callers.
 
+use crate::batch;
 use crate::gate::{self, Held};
 use crate::stream::{End, Stream};
 use crate::timers::{self, Access};
 use crate::value;
 use paxos::{Position, Snapshot, StateMachine, Timers, Value};
-use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use std::cell::RefCell;
@@ -49,14 +49,27 @@ impl Machine {
 
 impl StateMachine for Machine {
     fn run_batch(batch: &mut dyn FnMut()) {
-        gate::attach(|_| batch());
+        batch::run(batch);
+    }
+
+    fn run_thread(work: impl FnOnce() + Send) {
+        gate::keep_thread_state(work);
     }
 
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
         self.call_or_end(Access::Write, |adapter| {
             let py = adapter.py();
-            let answer = adapter.call_method1(intern!(py, "apply"), (value::value(py, command)?,))?;
-            reply.extend_from_slice(answer.cast::<PyBytes>()?.as_bytes());
+            let answer =
+                batch::apply(adapter, command).and_then(|answer| match answer.cast_into::<PyBytes>() {
+                    Ok(bytes) => Ok(bytes),
+                    Err(other) => {
+                        Ok(adapter.call_method1("reply_bytes", (other.into_inner(),))?.cast_into()?)
+                    }
+                });
+            if let Err(error) = &answer {
+                adapter.call_method1("fail", ("apply", error.clone_ref(py).into_value(py)))?;
+            }
+            reply.extend_from_slice(answer?.as_bytes());
             Ok(())
         });
     }

@@ -10,7 +10,7 @@ use rustix::event::{EventfdFlags, eventfd};
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::panic::{self, AssertUnwindSafe};
 use std::pin::Pin;
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use std::{io, mem, thread};
@@ -25,6 +25,9 @@ pub trait Operation: Send {
     fn withdraw(self: Box<Self>) -> Outcome {
         Err(Error::TimedOut.into())
     }
+
+    /// Nobody can ask for the outcome any more.
+    fn abandon(self: Box<Self>) {}
 }
 
 impl<F: Future<Output = Outcome> + Send> Operation for Pin<Box<F>> {
@@ -134,6 +137,13 @@ impl Pending {
         }
     }
 
+    /// Returns the reply if it is there, and otherwise `None`, also after an error.
+    fn reply<'py>(&self, py: Python<'py>) -> Option<Bound<'py, PyBytes>> {
+        let flight = self.0.get().ok()?;
+        flight.poll();
+        if let State::Done(Ok(reply)) = &*lock(&flight.state) { Some(PyBytes::new(py, reply)) } else { None }
+    }
+
     /// Returns the reply, or raises the error. It withdraws an operation that is not done.
     fn result<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {
         Ok(self.0.get()?.conclude(|reply| PyBytes::new(py, reply))?)
@@ -165,6 +175,15 @@ impl Flight {
         let result = outcome.as_deref().map(read).map_err(Fault::clone);
         *state = State::Done(outcome);
         result
+    }
+}
+
+impl Drop for Flight {
+    fn drop(&mut self) {
+        let state = self.state.get_mut().unwrap_or_else(PoisonError::into_inner);
+        if let State::Running(operation) = mem::replace(state, State::Done(Ok(Vec::new()))) {
+            operation.abandon();
+        }
     }
 }
 

@@ -30,6 +30,7 @@ pub struct Replica {
 struct Call {
     call: PendingCall<Machine, Vec<u8>>,
     replica: Shared,
+    goes_on: bool,
 }
 
 impl Replica {
@@ -57,13 +58,14 @@ impl Replica {
         Replica::open(adapter, |machine| paxos::Replica::try_open(&config.0, id, directory, machine))
     }
 
-    fn call(&self, command: &[u8], request_id: Option<(u64, u64)>) -> Result<Pending, Fault> {
+    /// `goes_on`: dropping the result does not withdraw the call.
+    fn call(&self, command: &[u8], request_id: Option<(u64, u64)>, goes_on: bool) -> Result<Pending, Fault> {
         let replica = self.share().map_err(Fault::not_submitted)?;
         let call = match request_id {
             Some((client, sequence)) => replica.call_once_async(RequestId { client, sequence }, command),
             None => replica.call_async(command),
         };
-        Ok(Pending::new(Call { call, replica }))
+        Ok(Pending::new(Call { call, replica, goes_on }))
     }
 
     /// Is done when the state holds all that any replica had replied before. With a token, the replica's
@@ -139,6 +141,12 @@ impl Operation for Call {
 
     fn withdraw(self: Box<Self>) -> Outcome {
         outcome(self.call.wait(Duration::ZERO), &self.replica)
+    }
+
+    fn abandon(self: Box<Self>) {
+        if self.goes_on {
+            self.call.detach();
+        }
     }
 }
 

@@ -1,18 +1,19 @@
 //! Makes the named tuples of `paxos._values`.
 
 use paxos::{Position, Value};
+use pyo3::ffi;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyBytes, PyTuple};
+use pyo3::types::{PyBytes, PyInt, PyTuple, PyType};
 
 /// A position as Python passes it: log id, instance and index.
 pub type PositionFields = (u32, u64, u32);
 
 struct Classes {
-    /// `tuple.__new__`. The classes' own constructors are Python code, and take three times as long.
-    new: Py<PyAny>,
-    position: Py<PyAny>,
-    value: Py<PyAny>,
+    /// `tuple.__new__`, where an empty tuple is more than zeros: since 3.14 it caches its hash.
+    new: Option<Py<PyAny>>,
+    position: Py<PyType>,
+    value: Py<PyType>,
     errors: Py<PyAny>,
 }
 
@@ -21,10 +22,11 @@ static CLASSES: PyOnceLock<Classes> = PyOnceLock::new();
 /// Looks the classes up while the package is imported.
 pub fn prepare(py: Python<'_>) -> PyResult<()> {
     let values = py.import("paxos._values")?;
+    let new = py.get_type::<PyTuple>().getattr("__new__")?.unbind();
     let classes = Classes {
-        new: py.get_type::<PyTuple>().getattr("__new__")?.unbind(),
-        position: values.getattr("Position")?.unbind(),
-        value: values.getattr("Value")?.unbind(),
+        new: (py.version_info() >= (3, 14)).then_some(new),
+        position: values.getattr("Position")?.cast_into()?.unbind(),
+        value: values.getattr("Value")?.cast_into()?.unbind(),
         errors: py.import("paxos._errors")?.into_any().unbind(),
     };
     let _ = CLASSES.set(py, classes); // a second import finds the same ones
@@ -38,15 +40,78 @@ pub fn errors(py: Python<'_>) -> &Bound<'_, PyAny> {
 
 pub fn position(py: Python<'_>, position: Position) -> PyResult<Bound<'_, PyAny>> {
     let Position { log_id, instance, index } = position;
-    let classes = classes(py);
-    classes.new.bind(py).call1((&classes.position, (log_id, instance, index)))
+    let fields = [log_id.into(), instance, index.into()].map(|number| integer(py, number));
+    named_tuple(classes(py).position.bind(py), fields)
 }
 
 pub fn value<'py>(py: Python<'py>, value: &Value<'_>) -> PyResult<Bound<'py, PyAny>> {
-    let bytes = PyBytes::new(py, value.bytes);
-    let fields = (bytes, position(py, value.position)?, value.client, value.session, value.sequence);
-    let classes = classes(py);
-    classes.new.bind(py).call1((&classes.value, fields))
+    let (bytes, position) = (PyBytes::new(py, value.bytes).into_any(), position(py, value.position)?);
+    let [client, session, sequence] =
+        [value.client.into(), value.session, value.sequence].map(|number| integer(py, number));
+    named_tuple(classes(py).value.bind(py), [bytes, position, client, session, sequence])
+}
+
+/// Makes the values of a run of commands. Like `zip`, it fills the last tuple again if nobody has kept it.
+#[derive(Default)]
+pub struct Recycler(Option<(Py<PyAny>, Value<'static>)>);
+
+impl Recycler {
+    pub fn value<'py>(&mut self, py: Python<'py>, next: &Value<'_>) -> PyResult<Bound<'py, PyAny>> {
+        let tuple = match self.0.take() {
+            Some((tuple, last)) if refill(tuple.bind(py), &last, next) => tuple.into_bound(py),
+            _ => value(py, next)?,
+        };
+        if classes(py).new.is_none() {
+            self.0 = Some((tuple.clone().unbind(), Value { bytes: &[], ..*next }));
+        }
+        Ok(tuple)
+    }
+}
+
+/// Turns the tuple of `last` into that of `next`, unless somebody else could see that.
+fn refill(tuple: &Bound<'_, PyAny>, last: &Value<'_>, next: &Value<'_>) -> bool {
+    let session = |value: &Value<'_>| (value.position.log_id, value.client, value.session);
+    let (py, tuple) = (tuple.py(), tuple.as_ptr());
+    // SAFETY: `value` has made both tuples, so they have these places. The caller's reference is the only
+    // one, and holds the GIL.
+    unsafe {
+        let position = ffi::PyTuple_GetItem(tuple, 1);
+        if session(last) != session(next) || ffi::Py_REFCNT(tuple) != 1 || ffi::Py_REFCNT(position) != 1 {
+            return false;
+        }
+        if last.position.instance != next.position.instance {
+            ffi::PyTuple_SetItem(position, 1, integer(py, next.position.instance).into_ptr());
+        }
+        ffi::PyTuple_SetItem(position, 2, integer(py, next.position.index.into()).into_ptr());
+        ffi::PyTuple_SetItem(tuple, 0, PyBytes::new(py, next.bytes).into_ptr());
+        ffi::PyTuple_SetItem(tuple, 4, integer(py, next.sequence).into_ptr());
+    }
+    true
+}
+
+fn integer(py: Python<'_>, number: u64) -> Bound<'_, PyAny> {
+    PyInt::new(py, number).into_any()
+}
+
+/// Each command needs two. The classes' own constructors are Python code, and even `tuple.__new__` makes
+/// three other tuples on its way.
+fn named_tuple<'py, const N: usize>(
+    class: &Bound<'py, PyType>,
+    fields: [Bound<'py, PyAny>; N],
+) -> PyResult<Bound<'py, PyAny>> {
+    let py = class.py();
+    if let Some(new) = &classes(py).new {
+        return new.bind(py).call1((class, PyTuple::new(py, fields)?));
+    }
+    // SAFETY: the class is one of ours, which derive from `tuple` and add no attributes. This is what
+    // `tuple.__new__` does for them: it allocates N empty places, and fills each before anybody sees them.
+    unsafe {
+        let tuple = Bound::from_owned_ptr_or_err(py, ffi::PyType_GenericAlloc(class.as_type_ptr(), N as _))?;
+        for (at, field) in (0..).zip(fields) {
+            ffi::PyTuple_SetItem(tuple.as_ptr(), at, field.into_ptr());
+        }
+        Ok(tuple)
+    }
 }
 
 pub fn position_of((log_id, instance, index): PositionFields) -> Position {

@@ -89,20 +89,31 @@ class Adapter:
         self.is_whole = False
         self.machine = None
 
-    def apply(self, command: Value) -> bytes:
-        with self.lock:
-            try:
-                reply = self.machine.apply(command)
-                return reply if type(reply) is bytes else _reply_bytes(reply)
-            except BaseException as error:
-                self._fail("apply", error)
+    def begin_batch(self) -> Callable[[Value], object]:
+        """Takes the lock for a run of commands. The library calls the result itself, which saves each
+        command a frame."""
+        apply: Callable[[Value], object] = self.machine.apply
+        self.lock.acquire()
+        return apply
+
+    def end_batch(self) -> None:
+        self.lock.release()
+
+    @staticmethod
+    def reply_bytes(reply: Any) -> bytes:
+        try:
+            return b"" if reply is None else to_bytes(reply)
+        except TypeError:
+            if reply:
+                raise TypeError(f"apply() must return bytes or None, not {type(reply).__name__}") from None
+            return b""
 
     def on_timer(self, key: bytes) -> None:
         with self.lock:
             try:
                 self.machine.on_timer(key)
             except BaseException as error:
-                self._fail("on_timer", error)
+                self.fail("on_timer", error)
 
     def digest(self) -> int | None:
         """An exception only ends the comparison: an older program may mean something else by the name."""
@@ -120,7 +131,7 @@ class Adapter:
                 last = self.machine.position()
                 return None if last is None else _checked(Position(*last))
             except BaseException as error:
-                self._fail("position", error)
+                self.fail("position", error)
 
     def snapshot(self) -> Callable[[_native.Stream], None] | None:
         """An exception counts as a failed save, which the replica retries."""
@@ -173,7 +184,7 @@ class Adapter:
         finally:
             self.writers.discard(threading.get_ident())
 
-    def _fail(self, method: str, error: BaseException) -> NoReturn:
+    def fail(self, method: str, error: BaseException) -> NoReturn:
         self.is_whole, self.fatal_error = False, error
         logger.error("the state machine's %s() raised an exception", method, exc_info=error)
         raise error
@@ -207,15 +218,6 @@ class _File(io.RawIOBase):
 def _overrides(machine: object, name: str) -> bool:
     method = getattr(machine, name, None)
     return callable(method) and getattr(method, "__func__", None) is not getattr(StateMachine, name)
-
-
-def _reply_bytes(reply: Any) -> bytes:
-    try:
-        return b"" if reply is None else to_bytes(reply)
-    except TypeError:
-        if reply:
-            raise TypeError(f"apply() must return bytes or None, not {type(reply).__name__}") from None
-        return b""
 
 
 def _digest_number(digest: int | Buffer | str | None) -> int | None:

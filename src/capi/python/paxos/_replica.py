@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import collections
 import itertools
 import math
 import os
@@ -49,7 +48,6 @@ class Replica(_lifetime.Handle):
 
     def _open(self, id: int, machine: StateMachine, open: Callable[[Adapter], _native.Replica]) -> None:
         self._id, self._adapter = id, Adapter(machine)
-        self._started: collections.deque[_native.Pending] = collections.deque()
         _lifetime.prepare(id)
         try:
             self._inner = open(self._adapter)
@@ -68,7 +66,7 @@ class Replica(_lifetime.Handle):
         whether it is safe to retry. With a request id, every try gets the first reply."""
         deadline = deadline_after(timeout)
         self._refuse_reentry(Outcome.NOT_SUBMITTED)
-        pending = self._inner.call(to_bytes(command), request_id)
+        pending = self._inner.call(to_bytes(command), request_id, False)
         try:
             wait(pending, deadline)
         except BaseException:
@@ -83,7 +81,7 @@ class Replica(_lifetime.Handle):
         applied regardless."""
         deadline = deadline_after(timeout)
         self._refuse_reentry(Outcome.NOT_SUBMITTED)
-        pending = self._inner.call(to_bytes(command), request_id)
+        pending = self._inner.call(to_bytes(command), request_id, False)
         try:
             await wait_async(pending, deadline)
         except BaseException:
@@ -94,9 +92,11 @@ class Replica(_lifetime.Handle):
     def start_call(self, command: Buffer, *, request_id: RequestId | None = None) -> Call:
         """Queues a command and returns at once. Commands keep their order. The call goes on even if nobody
         keeps it, so this also works within apply()."""
-        pending = self._inner.call(to_bytes(command), request_id)
-        self._keep(pending)
-        return Call(self, pending)
+        # Two more Python frames would add a third to the cost of this.
+        call = object.__new__(Call)
+        data = command if type(command) is bytes else to_bytes(command)
+        call._replica, call._pending = self, self._inner.call(data, request_id, True)
+        return call
 
     def read(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
         """Returns look(machine). The state then holds everything that any replica had replied before."""
@@ -191,20 +191,6 @@ class Replica(_lifetime.Handle):
         if not self._is_closing:
             self._close()
 
-    def _keep(self, pending: _native.Pending) -> None:
-        """Dropping a pending call would withdraw it. Whoever takes one from the queue puts it back unless it
-        is done, so threads need no lock."""
-        started = self._started
-        started.append(pending)
-        for _ in range(2):
-            try:
-                oldest = started.popleft()
-            except IndexError:
-                return
-            if not oldest.wait(0):
-                started.appendleft(oldest)
-                return
-
     def _check(self) -> None:
         self._explained(self._inner.check)
 
@@ -255,9 +241,8 @@ class Call:
     """A command in flight. Await it, or ask for its result()."""
 
     __slots__ = ("_pending", "_replica")
-
-    def __init__(self, replica: Replica, pending: _native.Pending) -> None:
-        self._replica, self._pending = replica, pending
+    _pending: _native.Pending
+    _replica: Replica
 
     def done(self) -> bool:
         """Whether result() returns or raises without waiting."""
@@ -265,6 +250,8 @@ class Call:
 
     def result(self, timeout: float | None = None) -> bytes:
         """Waits for the reply. After TimedOut the call goes on, and you can wait again."""
+        if (reply := self._pending.reply()) is not None:
+            return reply
         if not self._pending.wait(0):
             self._replica._refuse_reentry(Outcome.UNKNOWN)
             if not wait(self._pending, deadline_after(timeout)):

@@ -1,0 +1,53 @@
+//! A run of commands. It takes the GIL and the adapter's lock once, and looks `apply` up once.
+
+use crate::gate;
+use crate::value::Recycler;
+use paxos::Value;
+use pyo3::intern;
+use pyo3::prelude::*;
+use std::cell::RefCell;
+
+struct Batch {
+    /// This thread holds its lock.
+    adapter: Py<PyAny>,
+    apply: Py<PyAny>,
+    values: Recycler,
+}
+
+thread_local! {
+    /// The run of this replica's thread, from its first command on.
+    static BATCH: RefCell<Option<Batch>> = const { RefCell::new(None) };
+}
+
+pub fn run(commands: &mut dyn FnMut()) {
+    gate::attach(|py| {
+        let _end = End(py);
+        commands();
+    });
+}
+
+/// Calls the machine's `apply`, within [`run`].
+pub fn apply<'py>(adapter: &Bound<'py, PyAny>, command: &Value<'_>) -> PyResult<Bound<'py, PyAny>> {
+    let py = adapter.py();
+    BATCH.with_borrow_mut(|batch| {
+        let batch = match batch {
+            Some(batch) => batch,
+            None => {
+                let apply = adapter.call_method0(intern!(py, "begin_batch"))?.unbind();
+                batch.insert(Batch { adapter: adapter.clone().unbind(), apply, values: Recycler::default() })
+            }
+        };
+        batch.apply.bind(py).call1((batch.values.value(py, command)?,))
+    })
+}
+
+/// Releases the lock, also after a panic.
+struct End<'py>(Python<'py>);
+
+impl Drop for End<'_> {
+    fn drop(&mut self) {
+        if let Some(batch) = BATCH.take() {
+            let _ = batch.adapter.call_method0(self.0, intern!(self.0, "end_batch")); // this thread holds it
+        }
+    }
+}
