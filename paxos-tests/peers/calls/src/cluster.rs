@@ -47,7 +47,7 @@ pub enum Layout {
 }
 
 /// What all clusters of a run share.
-#[derive(clap::Args, Debug)]
+#[derive(clap::Args, Clone, Debug)]
 pub struct Site {
     /// Directory on a real disk for the logs; they are removed afterwards
     #[arg(long, default_value = "/var/tmp")]
@@ -58,6 +58,18 @@ pub struct Site {
     /// A line for our configuration, such as 'mtu 9000'
     #[arg(long, value_name = "LINE")]
     set: Vec<String>,
+    /// With transparent huge pages, each buffer that is hardly used would count as 2 MiB.
+    #[arg(skip)]
+    counts_memory: bool,
+}
+
+impl Site {
+    /// For idle nodes, with the library's default timing or with that of `paxos init`.
+    pub fn for_idling(&self, has_default_timing: bool) -> Site {
+        let timing = ["heartbeat 2s", "suspect 5s"].into_iter().filter(|_| has_default_timing);
+        let set = self.set.iter().cloned().chain(timing.map(String::from)).collect();
+        Site { set, counts_memory: true, ..self.clone() }
+    }
 }
 
 pub struct Cluster {
@@ -112,7 +124,9 @@ impl Cluster {
         let member = |id: u16, job: Job| {
             let setup =
                 Setup { id, job, directory: path.clone(), is_durable: storage == Storage::Durable, port };
-            Process::start(Command::new(system.program()?).arg(serde_json::to_string(&setup)?), &path)
+            let mut command = Command::new(system.program()?);
+            command.envs(site.counts_memory.then_some(("MIMALLOC_ALLOW_THP", "0")));
+            Process::start(command.arg(serde_json::to_string(&setup)?), &path)
         };
         let job = match layout {
             Layout::Replicas => Job::Replica,

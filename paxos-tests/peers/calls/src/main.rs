@@ -102,7 +102,9 @@ fn main() -> Result<()> {
                 Part::Floor => floor(&options, &mut samples),
                 Part::Streaming => streaming(&options, round, &mut samples),
                 Part::SlowDisk => slow_disk(&options, &mut samples),
-                Part::Idle => idle(&options, &mut samples),
+                Part::Idle => {
+                    [true, false].into_iter().try_for_each(|timing| idle(&options, timing, &mut samples))
+                }
             }?;
         }
         eprintln!("round {} of {} done after {} s", round + 1, options.rounds, begun.elapsed().as_secs());
@@ -181,8 +183,9 @@ fn slow_disk(options: &Options, samples: &mut Samples) -> Result<()> {
 }
 
 /// The most that one of three durable nodes with replicas uses, after a few calls.
-fn idle(options: &Options, samples: &mut Samples) -> Result<()> {
-    let start = |system: System| Cluster::start(&options.site, system, Storage::Durable, Layout::Replicas);
+fn idle(options: &Options, has_default_timing: bool, samples: &mut Samples) -> Result<()> {
+    let site = options.site.for_idling(has_default_timing);
+    let start = |system: System| Cluster::start(&site, system, Storage::Durable, Layout::Replicas);
     let mut clusters: Vec<Cluster> = options.ours().map(start).collect::<Result<_>>()?;
     for cluster in &mut clusters {
         let shape = Shape { in_flight: 1, size: 64, time: Duration::from_millis(10) };
@@ -198,7 +201,7 @@ fn idle(options: &Options, samples: &mut Samples) -> Result<()> {
         let used =
             times(cluster)?.into_iter().zip(before).map(|(after, before)| after.saturating_sub(before));
         let share = used.max().unwrap_or_default().div_duration_f64(begun.elapsed());
-        samples.add(Figure::IdleProcessor(cluster.system), 100.0 * share);
+        samples.add(Figure::IdleProcessor { system: cluster.system, has_default_timing }, 100.0 * share);
         let sizes: Vec<f64> =
             cluster.process_ids().into_iter().map(host::resident_mib).collect::<Result<_>>()?;
         samples.add(Figure::IdleMemory(cluster.system), sizes.into_iter().fold(0.0, f64::max));

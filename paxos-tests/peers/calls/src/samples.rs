@@ -23,7 +23,7 @@ pub enum Figure {
     Streaming { system: System, storage: Storage, size: usize, has_nodes: bool },
     DiskRate { system: System, size: usize, is_slow: bool },
     IdleMemory(System),
-    IdleProcessor(System),
+    IdleProcessor { system: System, has_default_timing: bool },
 }
 
 #[derive(Default)]

@@ -107,9 +107,11 @@ fn goals(table: &mut Comparison<'_>, samples: &Samples) {
     table.row("an idle node: MiB", Some(Goal::AtMost(32.0)), |system, _| {
         samples.get(Figure::IdleMemory(system))
     });
-    table.row("an idle node: % of a core", Some(Goal::AtMost(0.5)), |system, _| {
-        samples.get(Figure::IdleProcessor(system))
-    });
+    for (timing, has_default_timing) in [("the default timing", true), ("heartbeat 100ms", false)] {
+        table.row(&format!("an idle node, {timing}: % of a core"), Some(Goal::AtMost(0.5)), |system, _| {
+            samples.get(Figure::IdleProcessor { system, has_default_timing })
+        });
+    }
 }
 
 /// A table that prints its head with its first row.
