@@ -19,6 +19,7 @@ use crate::finding::Severity::{self, Problem, Warning};
 use crate::finding::{Finding, Findings};
 use crate::protocol::Nanos;
 use crate::text::counted;
+use paxos_core::node::are_siblings;
 use std::collections::BTreeMap;
 use wire::status::state;
 use wire::{Role, VERSION};
@@ -118,7 +119,17 @@ impl ClusterJudge<'_> {
 
     /// `` `paxos acceptor 3 paxos.conf` ``
     fn command(&self, role: Role, id: u16) -> String {
+        if role == Role::Acceptor && self.is_node(id) {
+            return format!("`paxos node {id} {}` (or your program, if it runs that node)", self.conf());
+        }
         format!("`paxos {role} {id} {}`", self.conf())
+    }
+
+    /// Whether a missing acceptor is likely a node's: others are, and its proposer is missing too.
+    fn is_node(&self, id: u16) -> bool {
+        let live = |role| self.cluster.live(role, self.now).map(|process| process.sender);
+        let has_sibling = |acceptor| live(Role::Proposer).any(|proposer| are_siblings(acceptor, proposer));
+        live(Role::Acceptor).any(has_sibling) && live(Role::Proposer).all(|proposer| proposer.id != id)
     }
 
     /// `A1 at 10.0.0.1:4000`

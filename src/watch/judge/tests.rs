@@ -81,6 +81,18 @@ fn a_proposer_that_does_not_get_to_lead_says_whom_it_hears() {
 }
 
 #[test]
+fn a_missing_node_is_restarted_as_a_node() {
+    let mut scene = Scene::empty();
+    for id in [1, 2] {
+        let mut tag = paxos_core::node::NodeTag::new(id.into());
+        scene.join((Role::Acceptor, id, tag.stamp(0)), |status| status.state = state::MEMBER.into());
+        scene.join((Role::Proposer, id, tag.stamp(0)), |_| {});
+    }
+    scene.pass(5 * S);
+    contains(&scene.told("acceptor-missing").1, &["`paxos node 3 paxos.conf`"]);
+}
+
+#[test]
 fn without_a_majority_the_missing_acceptors_are_named_once() {
     let mut scene = Scene::healthy();
     for id in [2, 3] {
