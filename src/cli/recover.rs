@@ -46,7 +46,7 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
         Err(NoRecovery::Done { log_id, until }) => format!(
             "Acceptor {id} is recovered already, and holds the order up to instance {}. Nothing was changed.\n\n{}",
             grouped(until),
-            next_steps(id, log_id)
+            next_steps(id, log_id, false)
         ),
         Ok(recovery) if args.yes => {
             let founding = acceptor.founding();
@@ -54,7 +54,7 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
             format!(
                 "{}\nDone. {}Below instance {} the order is what it was, and positions stay valid.\n",
                 describe(id, &recovery.remains),
-                next_steps(id, founding.log_id),
+                next_steps(id, founding.log_id, false),
                 grouped(recovery.shared_until())
             )
         }
@@ -100,13 +100,18 @@ impl<'a> StoppedAcceptor<'a> {
     }
 }
 
-/// How to start the cluster whose log this acceptor holds.
-pub fn next_steps(id: u16, log_id: u32) -> String {
+/// How to start the cluster whose log this acceptor holds. `has_state`: a replica's state came with it.
+pub fn next_steps(id: u16, log_id: u32, has_state: bool) -> String {
+    let replicas = if has_state {
+        "Keep old snapshot directories aside too, such as a node's `replica`. Empty replicas fetch this state."
+    } else {
+        "A node's folder `replica` may hold the last copy of the state: copy it into the new directory. If\n\
+         it is ahead of this log, its replica says so and ends."
+    };
     format!(
         "Now start acceptor {id}, and every other acceptor with an empty data directory. Do not repeat this\n\
          command for them. If they have old directories, move those aside and keep them. Together they begin\n\
-         log {log_id:08x} with the kept values. Then start proposers, learners, replicas and clients.\n\
-         A node's folder `replica` may hold the last copy of the state: put it back into the new directory.\n"
+         log {log_id:08x} with the kept values. Then start proposers, learners, replicas and clients.\n{replicas}\n"
     )
 }
 

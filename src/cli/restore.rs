@@ -15,7 +15,7 @@ use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::process::ExitCode;
 
 #[derive(Args, Debug)]
@@ -29,7 +29,7 @@ pub struct RestoreArgs {
     /// The acceptor's data directory, as in `paxos acceptor --data`; it must be empty or missing
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Put the replica's state into this empty snapshot directory; may be repeated
+    /// Put the replica's state into this empty snapshot directory, for a node DATA/replica; may be repeated
     #[arg(long, value_name = "DIR")]
     state: Vec<PathBuf>,
     /// Leave out the replica's state that the backup holds
@@ -40,6 +40,7 @@ pub struct RestoreArgs {
 pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     let conf = load(&args.conf)?;
     let acceptor = StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?;
+    check_state_directories(args, &conf, &acceptor.directory)?;
     let manifest = backup::verify(&args.file)?;
     check_fit(args, &conf, &manifest)?;
     let failed = file_error(&acceptor.directory);
@@ -65,10 +66,23 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     restoration.finish(&mut journal, manifest.log_id.get()).map_err(&failed)?;
     let path = acceptor.directory.join(UNFINISHED_RESTORE);
     fs::remove_file(&path).and_then(|()| sync_parent(&path)).map_err(&failed)?;
-    print(
-        format!("{}\nDone. {}", backup::describe(&manifest), next_steps(args.id, founding.log_id)).as_bytes(),
-    )?;
+    let steps = next_steps(args.id, founding.log_id, manifest.has_state != 0 && !args.state.is_empty());
+    print(format!("{}\nDone. {steps}", backup::describe(&manifest)).as_bytes())?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// A node would not find a state in its data directory itself, and start without one.
+fn check_state_directories(args: &RestoreArgs, conf: &Conf, own: &Path) -> Result<(), CommandError> {
+    let data = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).chain([own.to_owned()]);
+    let data: Vec<PathBuf> = data.filter_map(|directory| path::absolute(directory).ok()).collect();
+    let is_data = |state: &&PathBuf| path::absolute(state).is_ok_and(|state| data.contains(&state));
+    args.state.iter().find(is_data).map_or(Ok(()), |state| {
+        Err(CommandError::configuration(format!(
+            "{} is an acceptor's data directory. A node keeps its snapshots in {}: name that with --state",
+            state.display(),
+            state.join("replica").display()
+        )))
+    })
 }
 
 fn check_fit(args: &RestoreArgs, conf: &Conf, manifest: &Manifest) -> Result<(), CommandError> {
@@ -80,7 +94,8 @@ fn check_fit(args: &RestoreArgs, conf: &Conf, manifest: &Manifest) -> Result<(),
             conf.path.display()
         )
     } else if manifest.has_state != 0 && args.state.is_empty() && !args.log_only {
-        "it holds a replica's state. Name an empty snapshot directory with --state DIR, or add --log-only"
+        "it holds a replica's state. Name an empty snapshot directory with --state DIR, which for a node is \
+         the folder `replica` in its data directory. Or add --log-only"
             .into()
     } else if manifest.has_state == 0 && manifest.is_whole == 0 && !args.state.is_empty() {
         "it holds neither a replica's state nor the whole order, so it cannot start a replica".into()
