@@ -87,7 +87,8 @@ impl Deployment {
         };
         let key = if random.u8(..4) == 0 { "paxos.key" } else { "none" };
         // A successor must differ in more than its hosts. Small packets bring checkpoints sooner.
-        let mtu = 1280 + 8 * self.generation;
+        // Each step makes up for a key, so that earlier backups still fit.
+        let mtu = 1280 + 16 * self.generation;
         // With a short `suspect`, the leaders on a saturated machine would only depose each other.
         let text = format!(
             "{groups}\nkey {key}\nmtu {mtu}\ndata disks/cluster{}-acceptor%i/data\nkeep {KEEP}\ncache 4MiB\n\
