@@ -42,7 +42,8 @@ impl DecidedLookup {
         });
         let reader = self.reader.take_if(|reader| reader.is_finished())?;
         let check = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        Some(check.and_then(|check| check.accept_coverage(self.trusts_input)))
+        // Release 0.2 compared nothing, and what ran on it must go on after an upgrade.
+        Some(check.and_then(|check| check.accept_coverage(self.trusts_input || point.predates_digests)))
     }
 }
 

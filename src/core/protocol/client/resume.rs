@@ -5,7 +5,7 @@
 //! the count of decided values, it survives trimming, and no server hashes anything.
 
 use super::super::outbox::{Outbox, To};
-use super::super::safety::sessions::InputNote;
+use super::super::safety::sessions::{InputNote, OMITTED_DIGEST};
 use super::{Client, FRONT, Nanos, QUESTION};
 use alloc::boxed::Box;
 use core::hash::Hasher;
@@ -23,6 +23,8 @@ pub struct ResumePoint {
     pub values: u64,
     /// `None` if the last of them came without a digest.
     pub digest: Option<u64>,
+    /// The last of them is from level 1, so it could have none.
+    pub predates_digests: bool,
 }
 
 #[derive(Default)]
@@ -60,8 +62,9 @@ impl Client {
     pub fn resume_point(&mut self) -> Option<ResumePoint> {
         self.begin_session();
         self.resumption.is_asking = self.resumption.answer.is_none();
-        let digest = Some(self.resumption.answer?.digest.get()).filter(|digest| *digest != 0);
-        Some(ResumePoint { values: self.former, digest })
+        let noted = self.resumption.answer?.digest.get();
+        let digest = (noted > OMITTED_DIGEST).then_some(noted);
+        Some(ResumePoint { values: self.former, digest, predates_digests: noted == 0 })
     }
 
     /// Sends digests from now on, if the log's protocol level allows it. `skipped` has hashed the

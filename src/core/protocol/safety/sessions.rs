@@ -34,9 +34,13 @@ pub struct Session {
     pub partial: u32,
     /// The session broke a limit. Nothing more of it is delivered.
     pub ended: bool,
-    /// The client's own digest of its `values`; 0 if the last of them came without one.
+    /// The client's own digest of its `values`. 0 if the last of them is from level 1, which has none, and
+    /// [`OMITTED_DIGEST`] if it came without one later.
     pub input_digest: u64,
 }
+
+/// See [`Session::input_digest`].
+pub const OMITTED_DIGEST: u64 = 1;
 
 /// What [`AckRecord::beyond`] holds in the answer to a client that asks for its latest session.
 /// All zeros at protocol level 1.
@@ -276,7 +280,8 @@ impl Sessions {
         session.partial = after as u32;
         session.values = session.values.wrapping_add(entry.count().into()); // a client may lie
         if entry.count() > 0 && !migrates {
-            session.input_digest = entry.input_digest().unwrap_or(0);
+            let none = if self.level >= level::CONTROLS { OMITTED_DIGEST } else { 0 };
+            session.input_digest = entry.input_digest().unwrap_or(none);
             let before = if self.end.instance == self.instance { self.end.index } else { 0 };
             let index = before.saturating_add(entry.count().into());
             self.end = Position { instance: self.instance, index, ..Position::START };
