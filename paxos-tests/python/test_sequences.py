@@ -56,6 +56,8 @@ class World:
 class Sequence(RuleBasedStateMachine):
     def __init__(self, world):
         super().__init__()
+        gc.collect()
+        gc.freeze()  # Hypothesis keeps every sequence, which would make each collection slower
         faulthandler.dump_traceback_later(2 * LONG, exit=True, file=sys.__stderr__)
         self.world, self.loop = world, asyncio.new_event_loop()
         self.handles, self.closed = {}, set()
@@ -263,8 +265,6 @@ class Sequence(RuleBasedStateMachine):
 
 def test_sequences(config, node, request):
     world, count = World(config, node), request.config.getoption("--sequences")
-    gc.collect()
-    gc.freeze()  # so that each collection is quick
     try:
         run_state_machine_as_test(
             seed(request.config.getoption("--seed"))(lambda: Sequence(world)),
