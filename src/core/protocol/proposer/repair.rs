@@ -136,13 +136,18 @@ impl Proposer {
         let keeps = self.repairs.keeps(now, asker, first);
         let stored_until = if keeps { 0 } else { self.stored_until(now, packet) };
         let shares = asker.0 == Role::Learner && !self.leader.flow.has_left(asker);
+        // A learner that gets instance 0 begins there. If this process went on from a checkpoint, the
+        // acceptors may have trimmed what it skipped, so they must tell where the log begins.
+        let is_held = |instance| self.proposals.repair(instance).is_some();
+        let served_from =
+            u64::from(first == 0 && asker.0 == Role::Learner && !(0..decided_until).all(is_held));
         let mut elsewhere = RangeSet::default();
         for range in RangeRecord::all(ranges) {
             let until = range.until.min(decided_until).min(range.first.saturating_add(CATCH_UP_MAX));
             for instance in range.first..until {
                 let near = decided_until - instance < NEARLY;
                 let repair = self.proposals.repair(instance).filter(|_| near || instance >= stored_until);
-                let Some(repair) = repair else {
+                let Some(repair) = repair.filter(|_| instance >= served_from) else {
                     if elsewhere.accepts(instance) {
                         elsewhere.insert(instance);
                     }
