@@ -18,6 +18,18 @@ fn whoever_starts_late_begins_with_a_checkpoint() {
     assert!(world.frontier() >= 2000 && world.sent(wire::Kind::Repair) < 500);
 }
 
+/// Proposer 2 holds the first instances, and goes on from a checkpoint. What lies between is trimmed.
+#[test]
+fn a_late_learner_does_not_begin_in_a_leaders_history_that_has_a_hole() {
+    let world = run(&format!(
+        "{SHORT}; 3 acceptors; 2 proposers; client 1 submits 40 values of 1400 bytes; \
+         expect clients done within 5s; wait 1s; proposer 2 is cut off; \
+         client 2 submits 150 values of 1400 bytes at 2000/s; expect clients done within 5s; wait 1s; \
+         crash proposer 1; heal; wait 15s; start learner 1; wait 10s; expect all delivered within 1s"
+    ));
+    assert!(world.ended().iter().all(|ended| ended.stop == Stop::Done), "{:?}", world.ended());
+}
+
 #[test]
 fn acceptors_remember_where_their_logs_begin_though_their_segments_are_deleted() {
     sweep(30, |seed| {
