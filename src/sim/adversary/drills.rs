@@ -51,6 +51,7 @@ const MISHAPS: &[Mishap] = &[
     mishap("pause F for T; pass T", (100, 0), 0),
     mishap("F is cut off; pass T; heal", (100, 0), 0),
     mishap("F, G are cut off; pass T; heal; pass T", (100, 0), 0),
+    mishap("revive F; proposer 2, G are cut off; pass T; pass 500ms; heal; pass T", (100, 0), 0),
     mishap("F hears no P; pass T", (600, 0), 0),
     // The acceptor believes a checkpoint only after the heartbeat of the one that offers it.
     mishap("restart A; expect acceptors whole within 3s", (100, 0), 2),

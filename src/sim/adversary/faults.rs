@@ -24,12 +24,13 @@ pub(crate) enum Area {
 }
 
 /// All kinds, with their names. Each run has some of them, and always the last one.
-pub(crate) const FAULTS: [(&str, Area, Move); 49] = [
+pub(crate) const FAULTS: [(&str, Area, Move); 51] = [
     ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
     ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
     ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),
     ("another majority is left", Area::Leaders, Adversary::majority_changes),
     ("a follower holds an outvoted proposal", Area::Leaders, Adversary::follower_misses_a_ballot),
+    ("an entry is proposed in two instances", Area::Leaders, Adversary::entry_is_proposed_twice),
     ("a proposer crashes", Area::Leaders, Adversary::proposer_crashes),
     ("a proposer restarts", Area::Leaders, Adversary::proposer_restarts),
     ("a proposer is paused", Area::Leaders, Adversary::proposer_sleeps),
@@ -60,6 +61,7 @@ pub(crate) const FAULTS: [(&str, Area, Move); 49] = [
     ("a client misses packets", Area::Sessions, Adversary::client_misses_packets),
     ("a process restarts again and again", Area::CatchUp, Adversary::anybody_restarts_again_and_again),
     ("a learner restarts", Area::CatchUp, Adversary::learner_restarts),
+    ("a learner is cut off within a value", Area::CatchUp, Adversary::learner_misses_rest_of_value),
     ("an operator releases the log", Area::CatchUp, Adversary::log_is_released),
     ("a process is paused", Area::CatchUp, Adversary::anybody_sleeps),
     ("a process falls behind", Area::CatchUp, Adversary::process_falls_behind),
@@ -77,7 +79,7 @@ pub(crate) const FAULTS: [(&str, Area, Move); 49] = [
 ];
 
 /// The first kinds leave a new leader a difficult start, so they often end a storm.
-pub(super) const TAKEOVERS: u64 = 5;
+pub(super) const TAKEOVERS: u64 = 6;
 
 /// Kinds of packets that decide something.
 const PAXOS: [&str; 4] = ["1a", "1b", "2a", "2b"];

@@ -83,6 +83,21 @@ impl Adversary {
         }
     }
 
+    /// If the acceptors trim meanwhile, the learner goes on from a checkpoint that has the start of the value.
+    pub(super) fn learner_misses_rest_of_value(&mut self, _: &World) {
+        self.say("heal");
+        self.say("crash clients");
+        self.next_client("1 value of 100000 bytes");
+        for _ in 0..self.chance.between(1, 6) {
+            self.say("wait for 2b at most 100ms");
+            self.say("wait 100us");
+        }
+        self.say("learner 1 is cut off");
+        self.say(format!("pass {}ms", self.cluster.suspect * 3 / 2));
+        self.say("heal");
+        self.say("pass 500ms");
+    }
+
     /// Clients fall silent within long values until the leader expires some, while others restart.
     pub(in crate::adversary) fn abandon_values(&mut self, world: &World) {
         self.cluster.is_long = true;

@@ -139,6 +139,29 @@ impl Adversary {
         self.say("wait 10ms");
     }
 
+    /// One acceptor holds an entry behind those of a dead client. The next leader decides it in an earlier
+    /// instance, and the third finds the first copy.
+    pub(super) fn entry_is_proposed_twice(&mut self, _: &World) {
+        let (acceptors, informed) = (self.cluster.acceptors, self.acceptor());
+        let others = || (1..=acceptors).filter(move |id| *id != informed);
+        self.say("heal");
+        self.revive("proposer", 1..=self.cluster.proposers);
+        others().for_each(|id| self.say(format!("acceptor {id} hears no 2a")));
+        self.next_client("2 values of 1400 bytes");
+        self.say("wait for 2a at most 1s");
+        self.say("crash clients");
+        self.propose_one_value();
+        self.say("wait 20ms");
+        for absent in [informed, others().next().unwrap_or(informed)] {
+            self.say("crash proposers");
+            self.say("heal");
+            self.say(format!("acceptor {absent} is cut off"));
+            self.revive("proposer", 1..=1);
+            self.say(format!("wait for 2a at most {}ms", 2 * self.cluster.suspect));
+            self.say("wait 20ms");
+        }
+    }
+
     fn propose_one_value(&mut self) {
         self.next_client("1 value");
         self.say("wait for 2a at most 1s");
