@@ -13,8 +13,7 @@ const BLOCK: core::ops::RangeInclusive<usize> = 4 << 10..=1 << 20;
 /// How many bytes of a block get memory from the system at once. That stalls the acceptor for some
 /// 40 µs. 32 shorter stalls would take half as long again.
 const TOUCH: usize = 128 << 10;
-/// Blocks that are free may be a quarter of those in use, and this many more. The system gets the
-/// others back, one with each new block: all at once would stall the acceptor.
+/// So many blocks may stay free although they are never needed.
 const FREE: usize = 64;
 /// Bytes of each block that is reserved in advance.
 const RESERVED: usize = 64 << 20;
@@ -43,6 +42,7 @@ pub struct BatchMemory {
     freed: u32,
     /// Blocks for later, with memory behind all of them.
     reserved: Vec<Box<[u8]>>,
+    surplus: Surplus,
     /// Bytes of all blocks in use.
     pub allocated: usize,
     /// Bytes of all batches that were ever stored.
@@ -61,12 +61,39 @@ struct Block {
     newest: u64,
 }
 
+/// Finds the free blocks that the system should get back.
+///
+/// A busy log swings between `keep` and four times that, and fresh pages for each swing would cost more
+/// than all copies. So a block is surplus only if it stays free while the log is written once over.
+#[derive(Default)]
+struct Surplus {
+    /// How many blocks were begun in this period, and the fewest that were free.
+    begun: usize,
+    low_water: usize,
+    /// What the last period has left to give back.
+    left: usize,
+}
+
+impl Surplus {
+    /// A block was begun. Returns whether to give one back: all at once would stall the acceptor.
+    fn take_one(&mut self, free: usize, in_use: usize) -> bool {
+        (self.begun, self.low_water) = (self.begun + 1, self.low_water.min(free));
+        if self.begun > free + in_use {
+            *self = Surplus { begun: 0, low_water: free, left: self.low_water.saturating_sub(FREE) };
+        }
+        let is_due = self.left > 0 && free > FREE;
+        self.left -= usize::from(is_due);
+        is_due
+    }
+}
+
 impl BatchMemory {
     pub fn new(touch: Touch) -> BatchMemory {
         BatchMemory {
             blocks: VecDeque::new(),
             freed: 0,
             reserved: Vec::new(),
+            surplus: Surplus::default(),
             allocated: 0,
             appended: 0,
             used: 0,
@@ -125,7 +152,7 @@ impl BatchMemory {
                     (vec![0; length].into_boxed_slice(), 0)
                 }
             };
-            if self.reserved.len() > self.blocks.len() / 4 + FREE
+            if self.surplus.take_one(self.reserved.len(), self.blocks.len())
                 && let Some(free) = self.reserved.iter().position(|block| block.len() <= *BLOCK.end())
             {
                 self.reserved.swap_remove(free);
@@ -216,26 +243,33 @@ mod tests {
         assert!(memory.touched >= memory.used && memory.touched < memory.used + TOUCH && untouched > 0);
     }
 
+    /// Lets the log grow by so many batches, trims it to 10,000, and returns how many blocks there are.
+    fn swing(memory: &mut BatchMemory, next: &mut u64, batches: u64) -> usize {
+        for instance in *next..*next + batches {
+            memory.append(instance, &[b'x'; 8000], true).expect("it may grow");
+        }
+        *next += batches;
+        memory.trim(*next - 10_000);
+        memory.blocks.len() + memory.reserved.len()
+    }
+
     #[test]
     fn what_was_needed_for_a_while_goes_back_to_the_system() {
-        let mut memory = BatchMemory::new(|_| {});
-        let batch = [b'x'; 8000];
-        let mut next = 0;
-        let mut append = |memory: &mut BatchMemory, count: u64| {
-            for instance in next..next + count {
-                memory.append(instance, &batch, true).expect("it may grow");
-            }
-            next += count;
-            next
-        };
-        let end = append(&mut memory, 80_000);
-        let most = memory.blocks.len();
-        memory.trim(end - 10_000);
-        assert!(memory.reserved.len() > most * 3 / 4, "not all at once");
-        let end = append(&mut memory, 60_000);
-        memory.trim(end - 10_000);
-        append(&mut memory, 60_000);
-        assert!(memory.blocks.len() + memory.reserved.len() < most, "{} free", memory.reserved.len());
+        let (mut memory, mut next) = (BatchMemory::new(|_| {}), 0);
+        let most = swing(&mut memory, &mut next, 40_000);
+        assert!(memory.reserved.len() > most / 2, "not all at once");
+        let sizes: Vec<usize> = (0..100).map(|_| swing(&mut memory, &mut next, 1_000)).collect();
+        assert!(sizes[99] < most / 2 && memory.reserved.len() <= FREE + 10, "{most} {sizes:?}");
+    }
+
+    #[test]
+    fn a_log_that_swings_takes_no_fresh_memory() {
+        let (mut memory, mut next) = (BatchMemory::new(|_| {}), 0);
+        swing(&mut memory, &mut next, 42_000);
+        swing(&mut memory, &mut next, 200); // fills the block that was begun
+        memory.touch = |_| panic!("fresh memory");
+        let sizes = [(); 5].map(|()| swing(&mut memory, &mut next, 30_000));
+        assert_eq!(sizes, [sizes[0]; 5]);
     }
 
     #[test]
