@@ -187,7 +187,10 @@ fn a_backup_of_a_trimmed_log_brings_back_the_state_and_the_sessions() {
 
     old.run(&["backup", "--verify"], file.as_ref(), &[], Stdio::null()).succeeds();
     refuses(new.role("restore", 1, &[&file]).ends(), 78, "--state");
-    refuses(new.role("restore", 1, &[&file, "--state", &path(&new, "d1")]).ends(), 78, "d1/replica");
+    std::os::unix::fs::symlink(".", path(&new, "link")).unwrap();
+    for data in ["d1", "link/d1", "state/../d1"] {
+        refuses(new.role("restore", 1, &[&file, "--state", &path(&new, data)]).ends(), 78, "d1/replica");
+    }
     new.role("restore", 1, &[&file, "--state", &path(&new, "state")]).succeeds();
     let _servers = start(&new);
     refuses(new.client(1, "a\n", &["--resume"]).ends(), 65, "has only 1");

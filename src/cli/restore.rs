@@ -15,7 +15,7 @@ use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::DirBuilderExt;
-use std::path::{self, Path, PathBuf};
+use std::path::{self, Component, Path, PathBuf};
 use std::process::ExitCode;
 
 #[derive(Args, Debug)]
@@ -74,8 +74,8 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
 /// A node would not find a state in its data directory itself, and start without one.
 fn check_state_directories(args: &RestoreArgs, conf: &Conf, own: &Path) -> Result<(), CommandError> {
     let data = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).chain([own.to_owned()]);
-    let data: Vec<PathBuf> = data.filter_map(|directory| path::absolute(directory).ok()).collect();
-    let is_data = |state: &&PathBuf| path::absolute(state).is_ok_and(|state| data.contains(&state));
+    let data: Vec<PathBuf> = data.filter_map(|directory| resolved(&directory)).collect();
+    let is_data = |state: &&PathBuf| resolved(state).is_some_and(|state| data.contains(&state));
     args.state.iter().find(is_data).map_or(Ok(()), |state| {
         Err(CommandError::configuration(format!(
             "{} is an acceptor's data directory. A node keeps its snapshots in {}: name that with --state",
@@ -83,6 +83,19 @@ fn check_state_directories(args: &RestoreArgs, conf: &Conf, own: &Path) -> Resul
             state.join("replica").display()
         )))
     })
+}
+
+/// Like [`fs::canonicalize`], also for a directory that does not exist yet.
+fn resolved(directory: &Path) -> Option<PathBuf> {
+    let mut resolved = PathBuf::new();
+    for component in path::absolute(directory).ok()?.components() {
+        match component {
+            Component::ParentDir => _ = resolved.pop(),
+            _ => resolved.push(component),
+        }
+        resolved = fs::canonicalize(&resolved).unwrap_or(resolved);
+    }
+    Some(resolved)
 }
 
 fn check_fit(args: &RestoreArgs, conf: &Conf, manifest: &Manifest) -> Result<(), CommandError> {
