@@ -59,8 +59,8 @@ pub struct RelayTree {
     listeners: Vec<Listener>,
     /// How many there are with those that are not heard.
     all: usize,
-    /// Those of each that passes something on.
-    answers: Vec<Answers>,
+    /// One for each listener that is a relay, in the same order.
+    relays: Vec<RelayHealth>,
     asked: Nanos,
     /// When the present period began, and how many bytes were sent in it.
     counted: (Nanos, u64),
@@ -71,19 +71,19 @@ pub struct RelayTree {
     avoided_until: Nanos,
 }
 
-/// How a relay answers. One that is slow but never silent for long would set the pace for all behind it.
+/// How promptly a relay answers. One that is slow but never silent for long would set the pace for all behind it.
 #[derive(Clone, Copy, Default)]
-struct Answers {
-    last: Option<Nanos>,
-    /// The first question since then.
+struct RelayHealth {
+    answered: Option<Nanos>,
+    /// The first question since that answer.
     asked: Option<Nanos>,
     /// The time for which it has stalled, less the time in which it has kept up.
     stalled: Nanos,
 }
 
-impl Answers {
-    fn note(&mut self, now: Nanos) {
-        self.last = Some(now);
+impl RelayHealth {
+    fn note_answer(&mut self, now: Nanos) {
+        self.answered = Some(now);
         self.stalled = match self.asked.take().map(|asked| now - asked) {
             Some(waited) if waited > STALL => (self.stalled + waited.min(TRUST / 2)).min(2 * TRUST),
             Some(_) => self.stalled.saturating_sub(ASK),
@@ -91,16 +91,16 @@ impl Answers {
         };
     }
 
-    fn are_timely(&self, now: Nanos) -> bool {
-        self.last.is_some_and(|last| now < last + TRUST) && self.stalled <= TRUST
+    fn is_reliable(&self, now: Nanos) -> bool {
+        self.answered.is_some_and(|answered| now < answered + TRUST) && self.stalled <= TRUST
     }
 }
 
 impl RelayTree {
     /// Allocates everything it will ever use.
     pub fn new() -> RelayTree {
-        let (listeners, answers) = (Vec::with_capacity(ROSTER_MAX), Vec::with_capacity(ROSTER_MAX));
-        RelayTree { listeners, answers, ..RelayTree::default() }
+        let (listeners, relays) = (Vec::with_capacity(ROSTER_MAX), Vec::with_capacity(ROSTER_MAX));
+        RelayTree { listeners, relays, ..RelayTree::default() }
     }
 
     /// The listeners are others now. `all`: how many there are with those that are not heard.
@@ -110,16 +110,16 @@ impl RelayTree {
         self.listeners.clear();
         self.listeners.extend(listeners.take(ROSTER_MAX));
         self.copies = if self.listeners.len() <= CHAIN_MAX { 1 } else { COPIES };
-        self.answers.clear();
-        self.answers.resize(
+        self.relays.clear();
+        self.relays.resize(
             self.listeners.len().saturating_sub(self.copies).div_ceil(self.copies),
-            Answers::default(),
+            RelayHealth::default(),
         );
         self.asked = 0;
     }
 
-    /// Gives up the relays if the leader has only repeated itself for a while: a link between two of them may be
-    /// broken. `bytes`: of the proposals in this turn. Returns how many of them are surely new.
+    /// Gives up the relays if the leader has only repeated itself for a while: a link between two of them
+    /// may be broken. Takes the bytes of this turn's proposals, and returns how many are surely new.
     pub fn watch_repeats(&mut self, now: Nanos, bytes: usize, out: &Outbox) -> usize {
         let packets = out.repeats.saturating_sub(core::mem::replace(&mut self.repeats, out.repeats));
         let repeated = packets as usize * out.layout().packet;
@@ -143,9 +143,9 @@ impl RelayTree {
 
     /// How many of the listeners get copies from this process. The others get them from these.
     pub fn copies(&self, now: Nanos) -> usize {
-        let is_there = |answers: &Answers| answers.are_timely(now);
+        let is_reliable = |relay: &RelayHealth| relay.is_reliable(now);
         let passed_on =
-            now < self.pays_until && !self.answers.is_empty() && self.answers.iter().all(is_there);
+            now < self.pays_until && !self.relays.is_empty() && self.relays.iter().all(is_reliable);
         if passed_on { self.copies } else { self.all }
     }
 
@@ -156,20 +156,20 @@ impl RelayTree {
         }
         self.asked = now;
         let body = Relay { arrangement: self.arrangement.into(), reserved: 0.into() };
-        for at in 0..self.answers.len() {
+        for at in 0..self.relays.len() {
             let children = &self.listeners[self.copies * (at + 1)..];
             let children = &children[..children.len().min(self.copies)];
             let to = To::Peer(self.listeners[at].at());
-            self.answers[at].asked.get_or_insert(now);
+            self.relays[at].asked.get_or_insert(now);
             out.send_flagged(to, flags::ASK, &body, &[children.as_bytes()]);
         }
     }
 
     /// A process says that it passes on what it gets.
     pub fn hears(&mut self, now: Nanos, from: SocketAddr, answer: &Relay) {
-        let asked = self.listeners.iter().take(self.answers.len()).position(|one| one.at() == from);
+        let asked = self.listeners.iter().take(self.relays.len()).position(|one| one.at() == from);
         if let Some(at) = asked.filter(|_| answer.arrangement.get() == self.arrangement) {
-            self.answers[at].note(now);
+            self.relays[at].note_answer(now);
         }
     }
 }

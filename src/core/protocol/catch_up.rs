@@ -12,7 +12,7 @@
 use super::flow::{cost, share};
 use super::random::Random;
 use super::rto::PROBE_PACKETS;
-use super::{Nanos, Notice, Outbox};
+use super::{Nanos, Notice, Outbox, Setup};
 use crate::limits::{CATCH_UP_MAX, MS, US};
 
 pub struct CatchUpTimer {
@@ -69,8 +69,8 @@ impl CatchUpTimer {
     }
 
     /// For a process whose window keeps only so many instances beyond its frontier.
-    pub fn within(self, reach: u64) -> CatchUpTimer {
-        CatchUpTimer { reach, ..self }
+    pub fn for_window(setup: &Setup) -> CatchUpTimer {
+        CatchUpTimer { reach: setup.sizes.reach(), ..CatchUpTimer::new(setup.seed) }
     }
 
     /// Asks for no more at a time than a receive buffer of `space` bytes can hold beside live
@@ -238,7 +238,7 @@ mod tests {
 
     #[test]
     fn an_answer_that_fills_a_small_window_is_complete() {
-        let (mut catch_up, mut out) = (CatchUpTimer::new(1).within(8), outbox());
+        let (mut catch_up, mut out) = (CatchUpTimer { reach: 8, ..CatchUpTimer::new(1) }, outbox());
         let now = waits(&mut catch_up, 0, 0, 1000, &mut out);
         assert_eq!(catch_up.step(now, 0, 1000, &mut out), Some(8));
         assert_eq!(catch_up.step(now + 1, 8, 1000, &mut out), Some(16));

@@ -94,7 +94,7 @@ impl Learner {
         Learner {
             identity: IdentityCheck::new(&setup),
             learned: LearnedLog::new(&setup, format, from),
-            catch_up: CatchUpTimer::new(setup.seed).within(setup.sizes.reach()),
+            catch_up: CatchUpTimer::for_window(&setup),
             reader: ReadReporter::default(),
             controls: Requests::new(setup.me.id, None),
             space: 0,
@@ -284,7 +284,7 @@ impl Learner {
     fn belongs(&mut self, now: Nanos, packet: &Packet<'_>, out: &mut Outbox) -> bool {
         let admission = self.learned.admit(now, packet, out);
         if admission == PacketAdmission::Restart {
-            self.catch_up = CatchUpTimer::new(self.setup.seed).within(self.setup.sizes.reach());
+            self.catch_up = CatchUpTimer::for_window(&self.setup);
             self.reader = ReadReporter::default();
             (self.end, self.asks) = (LogEnd::new(&self.setup), true);
             self.receive_space(self.space, self.drops);

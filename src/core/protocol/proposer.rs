@@ -114,7 +114,7 @@ impl Proposer {
             proposals,
             election: Election::new(setup.me.id, setup.suspect),
             fitness: Fitness::default(),
-            catch_up: CatchUpTimer::new(setup.seed).within(setup.sizes.reach()),
+            catch_up: CatchUpTimer::for_window(&setup),
             repairs: Repairs::default(),
             follower: Follower::new(setup.suspect),
             candidate: CampaignState::new(!setup.seed),
