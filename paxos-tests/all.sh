@@ -3,7 +3,7 @@
 #
 # It builds everything once, then runs the Rust tests, lints, the simulator and the shell suite.
 #   --quick  only what everyday work needs: format, Rust tests without real processes, two plain runs
-#   --long   also longer runs: up to 500,000 values per client, 15 minutes of chaos, the Debian package
+#   --long   also longer runs: up to 500,000 values per client, 20 minutes of chaos, the Debian package
 #   --shell  only the shell suite, with the release build (built first if it is missing)
 # Steps that mostly wait run beside each other: STEPS at once (default: 2 for each processor).
 # At the end it prints a table and `N passed, N failed, N skipped`, and fails if a step failed. results-all/ (or RESULTS)
@@ -28,6 +28,7 @@ root=$(dirname "$suite")
 scripts=$root/scripts
 jobs=${STEPS:-$((2 * $(nproc)))}
 step_limit=300 # seconds for a run of the suite
+patience=14400 # for a long step that gets only the processor time that others leave
 cd "$root"
 fresh_results "${RESULTS:-$suite/results-all}"
 base=$RESULTS
@@ -165,7 +166,8 @@ checked() {
 }
 
 # declared ci|long: the steps that scripts ask for themselves, in lines such as `# ci: checked 1000`. The first word is
-# `scenario`, `checked`, or `plain` for a script that takes no directory of role scripts. Its arguments follow.
+# `scenario`, `checked`, or `plain` for a script that takes no directory of role scripts. `behind` is like `plain`, for a
+# script that mostly computes. Its arguments follow.
 declared() {
     local script words
     while IFS=: read -r script _ words; do
@@ -173,6 +175,7 @@ declared() {
         case ${words[0]} in
         scenario | checked) "${words[0]}" "$script" "${words[@]:1}" ;;
         plain) beside "$script ${words[*]:1}" $((3 * step_limit)) "$suite/$script" "${words[@]:1}" ;;
+        behind) behind "$script ${words[*]:1}" $patience "$suite/$script" "${words[@]:1}" ;;
         *) beside "$script: unknown kind of step '${words[0]}'" 10 false ;;
         esac
     done < <(cd "$suite" && grep "^# $1: " -- *.sh */*.sh)
@@ -309,22 +312,23 @@ fi
 
 if [[ $long ]]; then
     wait_for_steps 0
-    jobs=1 # what takes all processors runs by itself, with the program that users have
-    step_limit=3600
-    alone "slow Rust tests with real processes" 3600 cargo test --workspace --test processes -- --ignored --test-threads 1
-    alone "scenarios with 100 seeds each" 1800 env PAXOS_SEEDS=100 cargo test --workspace --test roles
+    jobs=$(nproc) step_limit=3600
+    behind "scenarios with 100 seeds each" $patience env PAXOS_SEEDS=100 cargo test --workspace --test roles
+    beside "slow Rust tests with real processes" 3600 cargo test --workspace --test processes -- --ignored --test-threads 1
+    # From here on, the runs use the program that users have.
     unset PAXOS_BIN WIRE_BIN FORGE_BIN "${test_build[@]%%=*}"
-    alone "cargo clippy" 900 cargo clippy --workspace --all-targets -- -D warnings
-    alone "cargo build --release --workspace" 900 cargo build --release --workspace
-    beside "paxos sim --seeds 10000" 900 target/release/paxos -qq sim --seeds 10000
-    beside "paxos sim --service --seeds 5000" 1800 target/release/paxos -qq sim --service --seeds 5000
-    beside "paxos sim --nodes --seeds 2000" 1800 target/release/paxos -qq sim --nodes --seeds 2000
-    beside "run_package.sh" 900 "$suite/run_package.sh"
-    beside "run_survivors.sh 1000" 900 "$suite/run_survivors.sh" "$scripts" 1000
+    behind "cargo build --release --workspace" $patience cargo build --release --workspace
+    behind "build the earlier releases" $patience "$suite/compat/run.sh" build
+    wait_for_steps 0
+    behind "cargo clippy" $patience cargo clippy --workspace --all-targets -- -D warnings
+    behind "paxos sim --seeds 10000" $patience target/release/paxos -qq sim --seeds 10000
+    behind "paxos sim --service --seeds 5000" $patience target/release/paxos -qq sim --service --seeds 5000
+    behind "paxos sim --nodes --seeds 2000" $patience target/release/paxos -qq sim --nodes --seeds 2000
     beside "chaos.sh 600" 900 "$suite/chaos.sh" 600
     beside "chaos.sh 300, IPv6 unicast" 600 env CONF="$suite/conf/unicast6.conf" "$suite/chaos.sh" 300
     beside "chaos.sh 300, DATA=0" 600 env DATA=0 "$suite/chaos.sh" 300
-    alone "build the earlier releases" 1800 "$suite/compat/run.sh" build
+    beside "run_package.sh" 3600 "$suite/run_package.sh"
+    beside "run_survivors.sh 1000" 900 "$suite/run_survivors.sh" "$scripts" 1000
     previous=${PAXOS_RELEASES:-$root/target/releases}/$(awk 'END { print $2 }' "$suite/compat/releases.txt")/target/release/paxos
     if [[ -x $previous ]]; then export OLD_PAXOS_BIN=$previous; fi
     declared long
