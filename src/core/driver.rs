@@ -68,17 +68,20 @@ pub struct DriverOptions<'a> {
 
 /// Where a packet came from, and the index of the socket that received it.
 #[derive(Clone, Copy, Debug)]
-pub struct Inlet {
-    pub from: SocketAddr,
+pub struct Inlet<'a> {
+    pub from: &'a SocketAddr,
     pub socket: usize,
 }
 
 /// What became of a packet that another process sent.
+///
+/// It borrows the address and the packet, and is only lent itself. Copying a value that was just written
+/// field by field stalls the processor.
 pub struct Receipt<'a> {
     /// The address of the sender, even if a relay has forwarded the packet.
-    pub from: SocketAddr,
+    pub from: &'a SocketAddr,
     /// The packet that the role has seen, or why the role has not seen it.
-    pub packet: Result<Packet<'a>, Refusal>,
+    pub packet: Result<&'a Packet<'a>, Refusal>,
     /// The refusal, unless it is one that healthy clusters produce too.
     pub fault: Option<Refusal>,
 }
@@ -173,23 +176,27 @@ impl Driver {
         }
     }
 
-    /// Step 2. Decrypts `bytes` in place. Returns `None` for the role's own packets, which multicast
-    /// loops back.
+    /// Step 2. Decrypts `bytes` in place. Returns what `observe` makes of the receipt, or `None` for the
+    /// role's own packets, which multicast loops back.
     #[inline]
-    pub fn receive<'a, R: Process + ?Sized>(
+    pub fn receive<R: Process + ?Sized, T>(
         &mut self,
         now: Nanos,
-        inlet: Inlet,
-        bytes: &'a mut [u8],
+        Inlet { from, socket }: Inlet<'_>,
+        bytes: &mut [u8],
         role: &mut R,
-    ) -> Option<Receipt<'a>> {
+        observe: impl FnOnce(&Receipt<'_>) -> T,
+    ) -> Option<T> {
         if is_from(self.me, bytes) {
             return None;
         }
-        let from = self.roster.origin(inlet.from, bytes);
+        let origin = self.roster.origin(from, bytes);
+        let from = origin.as_ref().unwrap_or(from);
         let is_proposal = is_proposal(bytes);
-        let packet = self.gate.admit(now, Inlet { from, ..inlet }, bytes);
-        Some(self.conclude(now, from, is_proposal, packet, role))
+        Some(match &self.gate.parse(socket, bytes) {
+            Ok(packet) => self.admit(now, Inlet { from, socket }, (packet, is_proposal), role, observe),
+            Err(refusal) => observe(&self.refuse(now, from, is_proposal, *refusal)),
+        })
     }
 
     /// The half of step 2 that the roles of a node share: checks the form and the seal of a packet
@@ -198,11 +205,10 @@ impl Driver {
     /// # Errors
     /// The receipt for a packet that no role may see.
     #[inline]
-    #[allow(clippy::result_large_err)] // as large as a packet, and the packet path must not allocate
     pub fn authenticate<'a>(
         &mut self,
         now: Nanos,
-        from: SocketAddr,
+        from: &'a SocketAddr,
         group: Option<Role>,
         bytes: &'a mut [u8],
     ) -> Result<Authentic<'a>, Receipt<'a>> {
@@ -210,56 +216,65 @@ impl Driver {
         self.gate.authenticate(self.gate.socket_of(group), bytes).map_err(|refusal| Receipt {
             from,
             packet: Err(refusal),
-            fault: self.fault(now, from, may_come_twice, refusal),
+            fault: self.fault(now, *from, may_come_twice, refusal),
         })
     }
 
     /// The other half of step 2.
     #[inline]
-    pub fn accept<'a, R: Process + ?Sized>(
+    pub fn accept<R: Process + ?Sized>(
         &mut self,
         now: Nanos,
-        from: SocketAddr,
-        group: Option<Role>,
-        authentic: &Authentic<'a>,
+        (from, group): (&SocketAddr, Option<Role>),
+        Authentic { packet, bytes }: &Authentic<'_>,
         role: &mut R,
-    ) -> Receipt<'a> {
+        observe: impl FnOnce(&Receipt<'_>),
+    ) {
         let inlet = Inlet { from, socket: self.gate.socket_of(group) };
-        let packet = self.gate.accept(now, inlet, &authentic.packet).map(|()| authentic.packet);
-        self.conclude(now, from, is_shared(authentic.bytes), packet, role)
+        self.admit(now, inlet, (packet, is_shared(bytes)), role, observe);
     }
 
-    /// Hands the role a packet that has passed the gate, or judges its refusal.
-    #[inline(always)] // a call would copy the address and the parsed packet
-    fn conclude<'a, R: Process + ?Sized>(
+    /// Hands the role an authentic packet, unless the gate or the neighbours refuse it.
+    #[inline(always)] // so that the receipt is built in its place
+    fn admit<R: Process + ?Sized, T>(
         &mut self,
         now: Nanos,
-        from: SocketAddr,
-        may_come_twice: bool,
-        mut packet: Result<Packet<'a>, Refusal>,
+        inlet @ Inlet { from, .. }: Inlet<'_>,
+        (packet, may_come_twice): (&Packet<'_>, bool),
         role: &mut R,
-    ) -> Receipt<'a> {
-        if let (Some(neighbours), Ok(read)) = (&mut self.neighbours, &packet)
-            && read.header.cluster.get() == self.out.layout().cluster
-            && !neighbours.admit(now, from, read, self.out.log_id(), &self.roster)
-        {
-            packet = Err(Refusal::Foreign);
+        observe: impl FnOnce(&Receipt<'_>) -> T,
+    ) -> T {
+        if let Err(refusal) = self.gate.accept(now, inlet, packet) {
+            return observe(&self.refuse(now, from, may_come_twice, refusal));
         }
-        if let Some((peer, round_trip)) = self.gate.presence().sample.take()
-            && packet.is_ok()
+        if let Some(neighbours) = &mut self.neighbours
+            && packet.header.cluster.get() == self.out.layout().cluster
+            && !neighbours.admit(now, *from, packet, self.out.log_id(), &self.roster)
         {
+            return observe(&self.refuse(now, from, may_come_twice, Refusal::Foreign));
+        }
+        if let Some((peer, round_trip)) = self.gate.presence().sample.take() {
             self.out.round_trips = self.paths.measured(now, peer, round_trip);
             self.set_buffers(self.buffers, role);
         }
-        let fault = match &packet {
-            Ok(packet) => {
-                self.deliver(now, from, packet, role);
-                None
-            }
-            Err(refusal) => self.fault(now, from, may_come_twice, *refusal),
-        };
+        self.deliver(now, from, packet, role);
         self.ask(now);
-        Receipt { from, packet, fault }
+        observe(&Receipt { from, packet: Ok(packet), fault: None })
+    }
+
+    /// The receipt for a packet that the role does not see. Its sender may get a question.
+    #[cold]
+    fn refuse<'a>(
+        &mut self,
+        now: Nanos,
+        from: &'a SocketAddr,
+        may_come_twice: bool,
+        refusal: Refusal,
+    ) -> Receipt<'a> {
+        self.gate.presence().sample = None;
+        let fault = self.fault(now, *from, may_come_twice, refusal);
+        self.ask(now);
+        Receipt { from, packet: Err(refusal), fault }
     }
 
     /// See [`Receipt::fault`].
@@ -397,7 +412,7 @@ impl Driver {
     fn deliver<R: Process + ?Sized>(
         &mut self,
         now: Nanos,
-        from: SocketAddr,
+        from: &SocketAddr,
         packet: &Packet<'_>,
         role: &mut R,
     ) {
@@ -405,11 +420,11 @@ impl Driver {
         // A sender that has not answered from there may be a recording, and the address somebody else's.
         if self.roster.is_unicast()
             && cluster == self.out.layout().cluster
-            && self.gate.presence().has_answered(packet.sender, cluster, from)
+            && self.gate.presence().has_answered(packet.sender, cluster, *from)
         {
-            self.roster.hears(now, from, packet, &mut self.out);
+            self.roster.hears(now, *from, packet, &mut self.out);
         }
-        role.packet(now, from, packet, &mut self.out);
+        role.packet(now, *from, packet, &mut self.out);
     }
 }
 

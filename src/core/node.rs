@@ -122,34 +122,35 @@ impl<M: Medium> Node<M> {
         Some(seat.role)
     }
 
-    /// Takes a packet from a socket of `owner`: that of this group, or its own. Returns `None` for the
-    /// node's own packets, which multicast loops back. Otherwise returns the sender's address, and
-    /// why no role may see the packet.
+    /// Takes a packet from a socket of `owner`: that of this group, or its own. Tells `note` the sender's
+    /// address, and why no role may see the packet. Ignores the node's own packets, which multicast loops back.
     #[inline]
     pub fn receive(
         &mut self,
         now: Nanos,
         (owner, group): (Role, Option<Role>),
-        from: SocketAddr,
+        from: &SocketAddr,
         bytes: &mut [u8],
         env: &mut impl Environment<M>,
-    ) -> Option<(SocketAddr, Option<Refusal>)> {
+        note: impl FnOnce(&SocketAddr, Option<&Refusal>),
+    ) {
         if self.seats.iter().flatten().any(|seat| is_from(seat.driver.me(), bytes)) {
-            return None;
+            return;
         }
-        let driver = &mut self.seats[index(owner)].as_mut()?.driver;
-        let from = driver.roster().origin(from, bytes);
+        let Some(Seat { driver, .. }) = self.seats[index(owner)].as_deref_mut() else { return };
+        let origin = driver.roster().origin(from, bytes);
+        let from = origin.as_ref().unwrap_or(from);
         let audience = routing::audience(driver.roster(), owner, group, bytes);
         match driver.authenticate(now, from, group, bytes) {
             Ok(authentic) => {
                 for seat in self.seats.iter_mut().flatten().filter(|seat| audience.has(seat.name())) {
                     seat.offer(now, from, audience.group, &authentic, env);
                 }
-                Some((from, None))
+                note(from, None);
             }
             Err(receipt) => {
                 env.received(owner, group, &receipt);
-                Some((from, receipt.packet.err()))
+                note(from, receipt.packet.as_ref().err());
             }
         }
     }

@@ -197,7 +197,7 @@ impl Examination {
             let realtime = realtime();
             let runs = self.receiver.datagrams().filter(|datagram| datagram.packets().count() > 1);
             self.coalesced += runs.count() as u64;
-            for (from, bytes) in self.receiver.packets_mut() {
+            for (&from, bytes) in self.receiver.packets_mut() {
                 match open(&mut self.opener, bytes) {
                     Ok(packet) => {
                         log::debug!(target: "paxos", "< {packet}");

@@ -255,10 +255,11 @@ impl Reactor {
             if read.has_dropped {
                 driver.set_buffers(station.buffers(), role);
             }
-            let wants_more = read.deliver(event_loop, &mut intake, |from, bytes| {
-                let receipt = driver.receive(now, Inlet { from, socket }, bytes, role)?;
-                station.count(now, group, &receipt);
-                Some((receipt.from, receipt.packet.err()))
+            let wants_more = read.deliver(event_loop, &mut intake, |from, bytes, slip| {
+                driver.receive(now, Inlet { from, socket }, bytes, role, |receipt| {
+                    station.count(now, group, receipt);
+                    slip.fill(receipt.from, receipt.packet.as_ref().err());
+                });
             });
             if !wants_more {
                 station.has_read(socket, intake);

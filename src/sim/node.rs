@@ -23,7 +23,7 @@ use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Process, Setup, listens_to};
-use wire::{Ballot, Key, Keys, ProcessId, Refusal, Role};
+use wire::{Ballot, Key, Keys, Packet, ProcessId, Refusal, Role};
 
 /// What a learner prints, and how.
 #[derive(Clone, Copy, Debug, Default)]
@@ -350,8 +350,11 @@ impl Node {
                     passed_on.push((to, id));
                 }
             }
-            match driver.receive(local, Inlet { from, socket }, scratch, &mut LevelFilter(actor.process())) {
-                Some(Receipt { packet: Ok(packet), .. }) => {
+            let role = &mut LevelFilter(actor.process());
+            let verdict = |receipt: &Receipt<'_>| receipt.packet.map(drop).map_err(|_| receipt.fault);
+            match driver.receive(local, Inlet { from: &from, socket }, scratch, role, verdict) {
+                Some(Ok(())) => {
+                    let packet = Packet::parse_opened(scratch).expect("the role has seen it");
                     hold!(!packets.damaged(id), Bytes, "{packet}: it was damaged on the way");
                     match actor {
                         Actor::Proposer(proposer) => evidence.note(proposer.proposals().ballot(), &packet),
@@ -359,7 +362,7 @@ impl Node {
                         _ => {}
                     }
                 }
-                Some(Receipt { fault: Some(refusal), .. }) => refused[refusal.index()] += 1,
+                Some(Err(Some(refusal))) => refused[refusal.index()] += 1,
                 _ => {}
             }
             packets.release(id);

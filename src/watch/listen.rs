@@ -101,7 +101,7 @@ impl GroupReceiver {
             && self.receiver.read(socket).map_err(failed)? > 0
         {
             let at = self.clock.now();
-            for (from, bytes) in self.receiver.packets_mut() {
+            for (&from, bytes) in self.receiver.packets_mut() {
                 let key = Seal::of(bytes).ok().map(|seal| seal.key);
                 let packet = match &mut self.guard {
                     None => Packet::parse(bytes),

@@ -103,6 +103,7 @@ pub struct Entry<'a> {
 impl<'a> Entry<'a> {
     /// The piece of the session's stream, and where values end in it, if that is listed. `None`: each
     /// newline ends a value.
+    #[inline(always)] // a call would need the entry in memory
     fn parts(&self) -> (&'a [u8], Option<&'a [U16]>) {
         if self.ends & LISTED == 0 {
             return (self.split_digest().0, None);
@@ -134,17 +135,20 @@ impl<'a> Entry<'a> {
     }
 
     /// How many values end in this entry, as its client says.
+    #[inline]
     pub fn count(&self) -> u16 {
         if self.ends >= CONTROL { 0 } else { self.ends & !(LISTED | DIGESTED) }
     }
 
     /// The piece of the session's stream.
+    #[inline]
     pub fn bytes(&self) -> &'a [u8] {
         self.parts().0
     }
 
     /// How many of the bytes belong to values that end in this entry, with the newlines behind them.
     /// The rest begins a value, or goes on with one.
+    #[inline]
     pub fn whole(&self) -> usize {
         match self.parts() {
             (bytes, None) => memchr::memrchr(b'\n', bytes).map_or(0, |last| last + 1),
@@ -161,6 +165,7 @@ impl<'a> Entry<'a> {
     }
 
     /// Whether there is a piece of a stream, or a list. The list must be in order and name newlines.
+    #[inline]
     pub(crate) fn is_well_formed(&self) -> bool {
         if self.ends >= CONTROL {
             return false;
@@ -214,6 +219,7 @@ impl<'a> Batch<'a> {
     pub const NOOP: Batch<'static> = Batch(&[]);
 
     /// `None` when the bytes are not a whole number of entries.
+    #[inline]
     pub fn parse(bytes: &'a [u8]) -> Option<Batch<'a>> {
         let mut entries = Entries(bytes);
         if Batch(bytes).level() > level::BASE {
@@ -299,6 +305,7 @@ impl Entries<'_> {
 impl<'a> Iterator for Entries<'a> {
     type Item = Entry<'a>;
 
+    #[inline]
     fn next(&mut self) -> Option<Entry<'a>> {
         // The batch was checked as a whole when it was parsed, so both steps succeed until the end.
         let usual = EntryHeader::ref_from_prefix(self.0)

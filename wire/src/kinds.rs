@@ -107,6 +107,7 @@ macro_rules! kinds {
 
         impl<'a> Body<'a> {
             #[allow(unused_parens, reason = "most kinds have one part")]
+            #[inline(always)] // its only caller would stall while it copies the result
             pub(crate) fn parse(kind: Kind, bytes: &'a [u8]) -> Result<Body<'a>, Refusal> {
                 Ok(match kind {
                     $(Kind::$name => {

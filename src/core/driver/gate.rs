@@ -47,55 +47,40 @@ impl Gate {
         gate
     }
 
-    /// Checks a packet, and decrypts it in place.
-    #[inline(always)] // a call would copy the address and the parsed packet
-    pub fn admit<'a>(
-        &mut self,
-        now: Nanos,
-        inlet: Inlet,
-        bytes: &'a mut [u8],
-    ) -> Result<Packet<'a>, Refusal> {
-        let Inlet { from, socket } = inlet;
-        if bytes.len() > self.packet_max {
-            return Err(Refusal::Long { length: bytes.len() });
-        }
+    /// Checks the form and the seal of a packet, and decrypts it in place. This is the same for every role.
+    #[inline]
+    pub fn parse<'a>(&mut self, socket: usize, bytes: &'a mut [u8]) -> Result<Packet<'a>, Refusal> {
         match &mut self.checks {
-            Checks::Sealed(guard) => guard.open(now, from, (socket, &self.destinations[socket]), bytes),
-            Checks::Plain(..) => {
-                let packet = Packet::parse(bytes)?;
-                self.accept(now, inlet, &packet)?;
-                Ok(packet)
-            }
+            _ if bytes.len() > self.packet_max => Err(Refusal::Long { length: bytes.len() }),
+            Checks::Sealed(guard) => guard.authenticate((socket, &self.destinations[socket]), bytes),
+            Checks::Plain(..) => Packet::parse(bytes),
         }
     }
 
-    /// The half of [`Gate::admit`] that is the same for every role.
+    /// Like [`Gate::parse`], for a packet that may have to wait as bytes.
     #[inline]
     pub fn authenticate<'a>(&mut self, socket: usize, bytes: &'a mut [u8]) -> Result<Authentic<'a>, Refusal> {
-        if bytes.len() > self.packet_max {
-            return Err(Refusal::Long { length: bytes.len() });
-        }
-        let Checks::Sealed(guard) = &mut self.checks else {
+        if matches!(self.checks, Checks::Plain(..)) && bytes.len() <= self.packet_max {
             return Ok(Authentic { packet: Packet::parse(bytes)?, bytes });
-        };
-        guard.authenticate((socket, &self.destinations[socket]), bytes)?;
+        }
+        self.parse(socket, bytes)?;
         Authentic::again(bytes)
     }
 
-    /// The other half.
-    #[inline(always)] // as `admit`
+    /// Checks that a parsed packet is new, and that its sender runs.
+    #[inline(always)] // a call would copy the result
     pub fn accept(
         &mut self,
         now: Nanos,
-        Inlet { from, socket }: Inlet,
+        Inlet { from, socket }: Inlet<'_>,
         packet: &Packet<'_>,
     ) -> Result<(), Refusal> {
         match &mut self.checks {
-            Checks::Sealed(guard) => guard.accept(now, from, socket, packet),
+            Checks::Sealed(guard) => guard.accept(now, *from, socket, packet),
             Checks::Plain(presence, sources) => {
                 // First, so that a recording takes nobody's address.
-                presence.hear(now, from, packet)?;
-                sources.check(now, from, packet.sender, packet.header.cluster.get())
+                presence.hear(now, *from, packet)?;
+                sources.check(now, *from, packet.sender, packet.header.cluster.get())
             }
         }
     }

@@ -208,19 +208,15 @@ impl Roster {
             || self.listed.iter().any(|member| member.addresses.contains(&address))
     }
 
-    /// Where the sender of a packet is that came from this address: perhaps somebody else has passed it on.
+    /// Where the sender of a packet is, if a relay at this address has passed it on.
     #[inline(always)] // most packets take the first return
-    pub fn origin(&self, from: SocketAddr, bytes: &[u8]) -> SocketAddr {
+    pub fn origin(&self, from: &SocketAddr, bytes: &[u8]) -> Option<SocketAddr> {
         if self.next.is_none() || !is_proposal(bytes) {
-            return from;
+            return None;
         }
         let is_sender = |known: &&RosterEntry| is_from(known.sender, bytes);
         let known = self.heard.get(self.last).filter(is_sender).or_else(|| self.heard.iter().find(is_sender));
-        match known {
-            Some(known) if known.address == from => from,
-            Some(known) if self.knows(from) => known.address,
-            _ => from,
-        }
+        known.map(|known| known.address).filter(|address| address != from && self.knows(*from))
     }
 
     /// Where a run of packets goes: to the first address, and to all that follow. `copies`: how many of

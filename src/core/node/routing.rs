@@ -92,7 +92,7 @@ impl<M> Node<M> {
                 }
                 let Ok(authentic) = Authentic::again(bytes) else { continue }; // as any receiver would
                 for seat in self.seats.iter_mut().flatten().filter(|seat| audience.has(seat.name())) {
-                    seat.offer(now, from, audience.group, &authentic, env);
+                    seat.offer(now, &from, audience.group, &authentic, env);
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use super::Environment;
 use super::inbox::Inbox;
-use crate::driver::{Authentic, Driver, ReceiveBuffers};
+use crate::driver::{Authentic, Driver, Receipt, ReceiveBuffers};
 use crate::limits::TURN_PACKETS;
 use crate::protocol::acceptor::Acceptor;
 use crate::protocol::client::Client;
@@ -121,7 +121,7 @@ impl Seat {
     pub fn offer<M>(
         &mut self,
         now: Nanos,
-        from: SocketAddr,
+        from: &SocketAddr,
         group: Option<Role>,
         authentic: &Authentic<'_>,
         env: &mut impl Environment<M>,
@@ -131,11 +131,11 @@ impl Seat {
             (self.name(), !self.is_busy() && self.inbox.is_empty() && self.taken < TURN_PACKETS);
         if let Some(process) = self.role.process_mut().filter(|_| is_ready) {
             self.taken += 1;
-            let receipt = self.driver.accept(now, from, group, authentic, process);
-            return env.received(name, group, &receipt);
+            let observe = |receipt: &Receipt<'_>| env.received(name, group, receipt);
+            return self.driver.accept(now, (from, group), authentic, process, observe);
         }
         let drops = self.inbox.drops;
-        self.inbox.push(from, group, authentic.bytes);
+        self.inbox.push(*from, group, authentic.bytes);
         self.has_new_buffers |= drops != self.inbox.drops;
     }
 
@@ -153,8 +153,8 @@ impl Seat {
         for _ in core::mem::take(&mut self.taken)..self.depth as u64 * TURN_PACKETS {
             let Some((arrival, bytes)) = self.inbox.pop() else { break };
             let authentic = Authentic::again(bytes).expect("it was authentic before");
-            let receipt = self.driver.accept(now, arrival.from, arrival.group, &authentic, process);
-            env.received(name, arrival.group, &receipt);
+            let observe = |receipt: &Receipt<'_>| env.received(name, arrival.group, receipt);
+            self.driver.accept(now, (&arrival.from, arrival.group), &authentic, process, observe);
         }
         self.wants_turn = !self.inbox.is_empty();
         self.driver.act(now, process, |_| ());

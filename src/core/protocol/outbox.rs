@@ -324,6 +324,10 @@ impl Outbox {
         due.into_iter().map(|(_, timer)| timer)
     }
 
+    pub fn has_notices(&self) -> bool {
+        !self.notices.is_empty()
+    }
+
     pub fn take_notices(&mut self) -> heapless::Vec<Notice, 16> {
         core::mem::take(&mut self.notices)
     }

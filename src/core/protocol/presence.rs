@@ -112,6 +112,15 @@ struct Answer {
     first: (Nanos, u64),
 }
 
+/// What a packet says about presence.
+#[derive(Default)]
+struct Greeting {
+    asks: bool,
+    answers: bool,
+    /// It answers a question that was sent once, and so measures the round trip.
+    is_timely: bool,
+}
+
 impl Presence {
     /// Allocates everything it will ever use. `suspect`: the suspicion time. `secret`: a random
     /// number.
@@ -137,6 +146,7 @@ impl Presence {
     }
 
     /// The place of a start.
+    #[inline]
     pub fn find(&self, sender: ProcessId, cluster: u32) -> Option<usize> {
         let is = |at: &usize| {
             self.known[*at].as_ref().is_some_and(|known| (known.sender, known.cluster) == (sender, cluster))
@@ -186,6 +196,7 @@ impl Presence {
     ///
     /// # Errors
     /// Those of [`Presence::check`].
+    #[inline]
     pub fn hear(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>) -> Result<(), Refusal> {
         if self.is_exempt(packet) {
             return Ok(());
@@ -201,6 +212,7 @@ impl Presence {
     /// [`Refusal::Unanswered`] if the sender has not answered from this address, or does not answer any
     /// more. [`Refusal::Replayed`] if the packet was sent before the sender answered; or `Unanswered` without
     /// a question, if that was a moment ago. There may be a [question](Presence::question) to send in any case.
+    #[inline]
     pub fn check(
         &mut self,
         now: Nanos,
@@ -208,21 +220,11 @@ impl Presence {
         from: SocketAddr,
         packet: &Packet<'_>,
     ) -> Result<(), Refusal> {
-        let (sender, sequence) = (packet.sender, packet.header.sequence());
-        let hello = match packet.body {
-            Body::Hello(hello, ..) if hello.asked().is_some() => Some(hello),
-            _ => None,
+        let sequence = packet.header.sequence();
+        let Greeting { asks, answers, is_timely } = match packet.body {
+            Body::Hello(hello, ..) if hello.asked().is_some() => self.read_hello(now, hello, packet),
+            _ => Greeting::default(),
         };
-        let asks = hello.is_some() && packet.has(flags::ASK);
-        let brings = |is_first| {
-            hello.filter(|_| !asks).is_some_and(|hello| {
-                let number =
-                    |age| self.number(now.saturating_sub(age), sender, hello.wants_group(), is_first);
-                [0, NUMBER_TIME].into_iter().any(|age| number(age) == hello.answered.get())
-            })
-        };
-        let is_timely = brings(true);
-        let answers = is_timely || brings(false);
         self.packets += 1;
         let known = self.known[at].as_mut().expect("the caller has found or entered it");
         let is_known = known.answer.is_some_and(|answer| answer.from == from);
@@ -261,6 +263,18 @@ impl Presence {
         Ok(())
     }
 
+    #[cold]
+    fn read_hello(&self, now: Nanos, hello: &Hello, packet: &Packet<'_>) -> Greeting {
+        let asks = packet.has(flags::ASK);
+        let brings = |is_first| {
+            let number =
+                |age| self.number(now.saturating_sub(age), packet.sender, hello.wants_group(), is_first);
+            !asks && [0, NUMBER_TIME].into_iter().any(|age| number(age) == hello.answered.get())
+        };
+        let is_timely = brings(true);
+        Greeting { asks, answers: is_timely || brings(false), is_timely }
+    }
+
     /// The start at this place has answered a question that was sent once.
     fn measure(&mut self, now: Nanos, at: usize, from: SocketAddr) {
         let known = self.known[at].as_mut().expect("the caller has found it");
@@ -275,6 +289,7 @@ impl Presence {
     }
 
     /// Notes that the start at this place is to be asked at this address, if it is time to.
+    #[cold]
     fn ask(&mut self, now: Nanos, at: usize, from: SocketAddr, elsewhere: bool) {
         let known = self.known[at].as_mut().expect("the caller has found it");
         let asked = &mut known.asked[usize::from(elsewhere)];

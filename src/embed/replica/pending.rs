@@ -52,9 +52,17 @@ impl<M, T> PendingCall<M, T> {
     ///
     /// # Errors
     /// As [`super::Replica::try_call`].
+    #[inline]
     pub fn wait(mut self, timeout: Duration) -> Result<T, CallError> {
         self.check_origin()?;
-        let result = self.slot.take().or_else(|| self.block(timeout)).or_else(|| self.cancel().map(Err));
+        let Some(result) = self.slot.take() else { return self.wait_or_withdraw(timeout) };
+        self.call = None;
+        result
+    }
+
+    #[inline(never)] // in a pipeline most replies are there already
+    fn wait_or_withdraw(&mut self, timeout: Duration) -> Result<T, CallError> {
+        let result = self.block(timeout).or_else(|| self.cancel().map(Err));
         self.call = None;
         // If it was too late to cancel, the replica is filling the slot right now.
         result.or_else(|| self.slot.wait(Duration::MAX)).expect("the wait has no timeout")

@@ -16,8 +16,14 @@ impl<T> Slot<T> {
     /// The caller runs `wakers` once it holds no lock.
     #[inline]
     pub fn fill(&self, value: T, wakers: &mut Vec<Waker>) {
-        let (_, waker) = std::mem::replace(&mut *lock(&self.0), (Some(value), None));
-        wakers.extend(waker.filter(|waker| wakers.last().is_none_or(|last| !last.will_wake(waker))));
+        let waker = {
+            let (result, waker) = &mut *lock(&self.0);
+            *result = Some(value);
+            waker.take()
+        };
+        if let Some(waker) = waker.filter(|waker| wakers.last().is_none_or(|last| !last.will_wake(waker))) {
+            wakers.push(waker);
+        }
     }
 
     #[inline]

@@ -155,7 +155,11 @@ impl Endpoints {
     }
 
     /// Takes the resolver's answers, and tells the roster where the members are. Never blocks.
+    #[inline]
     pub fn resolve(&mut self, now: Nanos, roster: &mut Roster) {
+        if self.lookup.next.is_none() && self.members.is_empty() {
+            return;
+        }
         let is_silent = |host: &str| {
             self.conf
                 .members()

@@ -261,9 +261,12 @@ impl Site {
                 node.set_buffers(io.buffers());
             }
             let mut surroundings = Surroundings { now, io, trace: None, supervisor: None, is_ending: false };
-            let receive =
-                |from, bytes: &mut [u8]| node.receive(now, (role, group), from, bytes, &mut surroundings);
-            if !read.deliver(event_loop, &mut intake, receive) {
+            let wants_more = read.deliver(event_loop, &mut intake, |from, bytes, slip| {
+                node.receive(now, (role, group), from, bytes, &mut surroundings, |from, why| {
+                    slip.fill(from, why)
+                });
+            });
+            if !wants_more {
                 return Ok(());
             }
         }

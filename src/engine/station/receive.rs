@@ -4,6 +4,7 @@ use super::Station;
 use crate::event_loop::EventLoop;
 use crate::net::batch::{BatchReceiver, DATAGRAM_MAX, PacketRun, ReadLimit};
 use crate::net::roster::Roster;
+use crate::trace::PacketTrace;
 use paxos_core::driver::Receipt;
 use paxos_core::limits::TURN_ENOUGH;
 use paxos_core::protocol::{Nanos, flow};
@@ -30,29 +31,45 @@ pub struct Intake {
     cost: u64,
 }
 
+/// Enters one packet in the turn's [`Intake`] and in the trace.
+pub struct Slip<'a> {
+    intake: &'a mut Intake,
+    length: usize,
+    /// With the address to which the packet was sent, and its bytes before decryption.
+    trace: Option<(&'a mut PacketTrace, &'a SocketAddr, &'a [u8])>,
+}
+
+impl Slip<'_> {
+    /// Takes the packet's sender, and why it was refused.
+    #[inline]
+    pub fn fill(self, from: &SocketAddr, refusal: Option<&Refusal>) {
+        self.intake.packets += 1;
+        self.intake.cost += flow::cost(self.length);
+        if let Some((trace, to, bytes)) = self.trace {
+            trace.received(*from, *to, bytes, refusal.map(|why| why as &dyn fmt::Display));
+        }
+    }
+}
+
 impl Read {
-    /// Hands each packet to `receive`, which returns its sender and why it was refused, or `None` for an
-    /// echo. Returns whether the turn should read again. One read of runs is enough, while single packets
-    /// take several. The bound lets the role act before more is read: a learner's window holds the
-    /// pipeline and one such turn.
+    /// Hands each packet to `receive`, which fills in the slip unless the packet is an echo. Returns whether
+    /// the turn should read again. One read of runs is enough, while single packets take several. The bound
+    /// lets the role act before more is read: a learner's window holds the pipeline and one such turn.
     #[inline]
     pub fn deliver(
         self,
         event_loop: &mut EventLoop,
         intake: &mut Intake,
-        mut receive: impl FnMut(SocketAddr, &mut [u8]) -> Option<(SocketAddr, Option<Refusal>)>,
+        mut receive: impl FnMut(&SocketAddr, &mut [u8], Slip<'_>),
     ) -> bool {
         let EventLoop { receiver, trace, scratch, .. } = event_loop;
         for (from, bytes) in receiver.packets_mut() {
-            if trace.is_some() {
+            let trace = trace.as_mut().map(|trace| {
                 (*bytes).clone_into(scratch);
-            }
-            let Some((from, refusal)) = receive(from, bytes) else { continue };
-            intake.packets += 1;
-            intake.cost += flow::cost(bytes.len());
-            if let Some(trace) = trace {
-                trace.received(from, self.to, scratch, refusal.as_ref().map(|why| why as &dyn fmt::Display));
-            }
+                (trace, &self.to, &scratch[..])
+            });
+            let slip = Slip { intake, length: bytes.len(), trace };
+            receive(from, bytes, slip);
         }
         self.is_full && intake.packets < TURN_ENOUGH
     }
@@ -122,14 +139,14 @@ impl Station {
         self.stats.received += 1;
         if let Ok(packet) = packet {
             if (group.is_some() || self.is_unicast) && packet.header.cluster.get() == self.layout.cluster {
-                self.hearing.heard(now, *from, self.endpoints.interface.address);
+                self.hearing.heard(now, **from, self.endpoints.interface.address);
             }
             if self.print_packets {
                 log::debug!(target: "paxos", "< {packet}");
             }
         } else if let Some(refusal) = fault {
             self.stats.refused[refusal.index()] += 1;
-            self.refusals.note(*refusal, *from);
+            self.refusals.note(*refusal, **from);
         }
     }
 

@@ -11,7 +11,13 @@ use wire::Packet;
 impl Station {
     /// Logs the role's notices, and its packets if the user wants them. `held` is the role's own
     /// memory. Returns whether the role's state has changed.
+    #[inline]
     pub fn log_turn(&mut self, now: Nanos, out: &mut Outbox, held: &[u8]) -> bool {
+        (out.has_notices() || self.print_packets) && self.log_news(now, out, held)
+    }
+
+    #[cold]
+    fn log_news(&mut self, now: Nanos, out: &mut Outbox, held: &[u8]) -> bool {
         let mut has_changed = false;
         for notice in &out.take_notices() {
             self.notices.write(now, *notice);

@@ -134,7 +134,7 @@ impl Process {
                     env.network.carry((env.io.id, env.io.address(arrival.socket.0)), &transmit);
                 }
             }
-            self.node.receive(now, arrival.socket, arrival.from, &mut arrival.bytes, env);
+            self.node.receive(now, arrival.socket, &arrival.from, &mut arrival.bytes, env, |_, _| ());
         }
         self.node.run(now, env);
     }
@@ -214,7 +214,7 @@ impl Environment<Disk> for Surroundings<'_> {
     fn received(&mut self, role: Role, _: Option<Role>, receipt: &Receipt<'_>) {
         match receipt.packet {
             Ok(packet) if self.io.roles.iter().any(|(me, _)| *me == packet.sender) => {
-                check_durable(&packet, self.shadow)
+                check_durable(packet, self.shadow)
             }
             Ok(_) => {}
             Err(refusal) if receipt.fault.is_some() => {

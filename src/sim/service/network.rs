@@ -52,7 +52,8 @@ struct Socket {
 
 struct Arrival {
     at: Nanos,
-    inlet: Inlet,
+    from: SocketAddr,
+    socket: usize,
     bytes: Vec<u8>,
 }
 
@@ -174,8 +175,8 @@ impl Network {
             if !self.chance.percent(self.loss_percent) {
                 let delay =
                     if self.chance.percent(self.loss_percent) { self.chance.below(20 * MS) } else { 0 };
-                let inlet = Inlet { from, socket: socket.index };
-                inbox.borrow_mut().push(Arrival { at: self.now + delay, inlet, bytes: bytes.into() });
+                let (at, socket) = (self.now + delay, socket.index);
+                inbox.borrow_mut().push(Arrival { at, from, socket, bytes: bytes.into() });
             }
         }
     }
@@ -217,7 +218,8 @@ impl<R: Process> Endpoint<R> {
         driver.out.epoch = network.epoch.saturating_add_signed(if setup.me.id == wrong { error } else { 0 });
         driver.begin_turn(journal.as_deref_mut(), role);
         for mut arrival in self.inbox.borrow_mut().extract_if(.., |arrival| arrival.at <= now) {
-            driver.receive(now, arrival.inlet, &mut arrival.bytes, role);
+            let inlet = Inlet { from: &arrival.from, socket: arrival.socket };
+            driver.receive(now, inlet, &mut arrival.bytes, role, |_| ());
         }
         driver.act(now, role, |_| ());
         for notice in driver.out.take_notices() {

@@ -197,7 +197,7 @@ fn what_somebody_else_passes_on_counts_as_sent_by_the_leader() {
     let mut bytes = [0; 200];
     let mut from = |body: &dyn Fn(&mut [u8]) -> usize, at: &str| {
         let length = body(&mut bytes);
-        learner.origin(address(at), &bytes[..length]).to_string()
+        learner.origin(&address(at), &bytes[..length]).unwrap_or(address(at)).to_string()
     };
     let proposal = |buffer: &mut [u8]| {
         wire::encode(buffer, LAYOUT, leader, Stamp::default(), &wire::Phase2a::new(3, 3, 1), &[])

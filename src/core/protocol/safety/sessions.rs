@@ -318,6 +318,7 @@ pub fn entries(batch: Batch<'_>, last: usize) -> impl Iterator<Item = (Entry<'_>
 }
 
 /// Whether a value is too long, of which `before` bytes came earlier and the rest begins here.
+#[inline]
 fn is_too_long(before: usize, entry: &Entry<'_>) -> bool {
     // It is hardly ever necessary to look for the end of the value.
     let length = entry.bytes().len();

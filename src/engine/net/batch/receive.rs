@@ -134,7 +134,7 @@ impl BatchReceiver {
 
     /// The packets of the last read with their senders, to be decrypted in place. Of a truncated
     /// datagram only the first packet.
-    pub fn packets_mut(&mut self) -> impl Iterator<Item = (SocketAddr, &mut [u8])> {
+    pub fn packets_mut(&mut self) -> impl Iterator<Item = (&SocketAddr, &mut [u8])> {
         let arrivals = &self.arrivals[..self.count];
         arrivals.iter().zip(self.buffers.chunks_exact_mut(DATAGRAM_MAX)).flat_map(|(arrival, buffer)| {
             let whole = if arrival.truncated { arrival.segment } else { arrival.length };
@@ -143,7 +143,7 @@ impl BatchReceiver {
                 [] => (Default::default(), Some(bytes)),
                 _ => (bytes, None),
             };
-            packets.chunks_mut(arrival.segment.max(1)).chain(empty).map(|packet| (arrival.from, packet))
+            packets.chunks_mut(arrival.segment.max(1)).chain(empty).map(|packet| (&arrival.from, packet))
         })
     }
 
