@@ -271,7 +271,7 @@ fn everybody_sleeps_and_wakes() {
 #[test]
 fn proposers_on_an_overloaded_host_catch_up_without_a_duel() {
     sweep(3, |seed| {
-        let turn = 100 * seed;
+        let turn = 100 * (1 + (seed - 1) % 3);
         format!(
             "suspicion after 4000ms; 3 acceptors; 2 proposers; client 1 submits 600 values of 1400 bytes; \
              expect clients done within 5s; crash proposers; begin counting; start proposer 1; start proposer 2; \
