@@ -3,7 +3,7 @@
 use crate::cluster::spray::{Forge, Listener, Random, Sprayer, damaged, leads};
 use crate::cluster::values::{same_and_complete, unique};
 use crate::cluster::{Cluster, Proc, until};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use wire::{
     Ballot, CatchUp, EntryHeader, Fetch, Heartbeat, Phase1a, Phase2a, ProcessId, RangeRecord, Repair, Report,
     Role, Submit, Watermark, flags,
@@ -12,6 +12,8 @@ use zerocopy::{FromZeros, IntoBytes};
 
 /// Lines that a process may say while it is sprayed at.
 const TALK_MAX: usize = 48;
+/// And so many more for each 10 s beyond the first two, because it repeats why it refuses packets.
+const PERIOD_TALK: usize = 12;
 
 /// A running cluster, some of its packets, and a client that goes on submitting.
 struct Load {
@@ -52,15 +54,17 @@ impl Load {
         let mut clients =
             [0, 1].map(|at| self.cluster.client(at as u16 + 1, &inputs[at], &["--rate", "2000"]));
         let (mut sprayer, mut random) = (Sprayer::new(&self.cluster), Random::new(seed));
+        let begun = Instant::now();
         while sprayer.sent < count {
             each(&mut sprayer, &mut random);
             if sprayer.sent.is_multiple_of(1000) {
                 self.all_run(seed);
             }
         }
+        let talk_max = TALK_MAX + (begun.elapsed().as_secs() as usize / 10).saturating_sub(1) * PERIOD_TALK;
         for client in &mut clients {
             let talk = client.succeeds().stderr;
-            assert!(talk.lines().count() <= TALK_MAX, "a client said {talk}");
+            assert!(talk.lines().count() <= talk_max, "a client said {talk}");
         }
         self.cluster.client(3, &inputs[2], &[]).succeeds();
         let before = "0 is before all of it\n1 is, too\n";
@@ -75,7 +79,7 @@ impl Load {
         }
         for process in self.servers.iter().chain(&self.learners) {
             let talk = process.stderr();
-            assert!(talk.lines().count() <= TALK_MAX, "{} lines: {talk}", talk.lines().count());
+            assert!(talk.lines().count() <= talk_max, "{} lines: {talk}", talk.lines().count());
             told += &talk;
         }
         assert!(told.contains("refused"), "what was sprayed came, and somebody mentions it: {told}");
