@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 tools=target/lint
-[[ -x $tools/bin/pip ]] || python3 -m venv "$tools"
+"$tools/bin/pip" --version &>/dev/null || python3 -m venv --clear "$tools" # also if the checkout has moved
 "$tools/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.8 mypy==2.5.0
 
 exempt=(':!'paxos-tests/lib/{bindings,flow_page}.py)

@@ -306,11 +306,15 @@ stop() {
 
 # kill_hard NAME...: kill -9, all at once.
 kill_hard() {
-    local name
+    local name give
     for name; do disown "${pid[$name]}"; done # or bash reports the death on its own
     for name; do signal "$name" KILL; done
     for name; do
-        while running "$name"; do rest 0.01; done
+        give=$((SECONDS + 30))
+        while running "$name"; do
+            ((SECONDS < give)) || die "$name is still there 30 s after SIGKILL: $(ps -o pid=,stat=,args= -p "${pid[$name]}")"
+            sleep 0.01 # not `rest`: while bash waits for a process, it also reaps those that it has disowned
+        done
         status[$name]=137
         forget "$name"
     done
