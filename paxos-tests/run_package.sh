@@ -291,7 +291,7 @@ inside systemctl stop 'paxos-*@*.service'
 start_units "${units[@]}"
 submit paxos 6 500
 expect_all "after the upgrade to another version of the wire"
-values 1 | head -c "$(stat -c %s "$RESULTS/before")" | cmp -s - "$RESULTS/before" || problem "the order before the upgrade is no prefix of the one after it"
+cmp -s -n "$(stat -c %s "$RESULTS/before")" <(values 1) "$RESULTS/before" || problem "the order before the upgrade is no prefix of the one after it"
 [[ $(inside paxos --version) == "paxos 99.0.0" ]] || problem "the next program does not run"
 say "upgraded from version $version of the wire to $((version + 1)): the other version was named by both sides and harmed neither; stopped and started, $(wc -l <"$RESULTS/expected") values in one order"
 

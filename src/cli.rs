@@ -44,7 +44,7 @@ use wire::syntax::duration::Span;
 /// the network loses, duplicates or reorders. Values are decided while a proposer and a majority of
 /// the acceptors hear each other.
 #[derive(Parser, Debug)]
-#[command(version, max_term_width = 100)]
+#[command(name = "paxos", version, max_term_width = 100)]
 pub struct CommandLine {
     #[command(subcommand)]
     command: PaxosCommand,

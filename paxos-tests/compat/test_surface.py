@@ -1,6 +1,9 @@
 """No flag, setting, default, exit status, JSON field, metric or C symbol of a release disappears."""
 
+import os
+import subprocess
 import unittest
+from pathlib import Path
 
 import surface
 
@@ -9,3 +12,8 @@ class Surface(unittest.TestCase):
     def test_nothing_is_gone(self):
         gone = surface.missing("surface.txt", surface.everything)
         self.assertFalse(len(gone), "\n" + "\n".join(gone))
+
+    def test_programs_keep_their_names(self):
+        for name in ("paxos", "wire"):
+            program = Path(os.environ["PAXOS_BIN"]).with_name(name)
+            self.assertRegex(subprocess.check_output([program, "--version"], text=True), rf"^{name} \d")
