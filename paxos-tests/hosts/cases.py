@@ -29,9 +29,10 @@ def neighbour(lab, program=PAXOS):
     paused = members[2:] if program != PAXOS else []
     for member in paused:
         member.child.send_signal(signal.SIGSTOP)
-    members = members[2:] + start_cluster(blue, theirs, program)
+    newcomers = start_cluster(blue, theirs, program)
+    members = members[2:] + newcomers
     foreign = blue[2].submit(theirs, "blue\n", program)
-    await_members(members)
+    await_members(newcomers)
     red[0].processes[-1].logs("in ballot")
     for member in paused:
         member.child.send_signal(signal.SIGCONT)

@@ -2,6 +2,7 @@
 
 import itertools
 import os
+import re
 import subprocess
 import tempfile
 import time
@@ -158,6 +159,10 @@ def start_cluster(hosts, conf, program=PAXOS):
 
 
 def await_members(processes):
-    for process in processes:
-        if "acceptor" in process.err.name:
-            process.logs("member of log")
+    """Acceptors without disks that meet late may found two logs at once. The minority then joins the other."""
+
+    def logs():
+        texts = (process.err.read_text() for process in processes if "acceptor" in process.err.name)
+        return {(re.findall(r"member of log (\w+)", text) or [None])[-1] for text in texts}
+
+    wait_for("all acceptors are members of one log", lambda: len(found := logs()) == 1 and None not in found)
