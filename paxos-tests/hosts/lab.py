@@ -159,7 +159,7 @@ def start_cluster(hosts, conf, program=PAXOS):
 
 
 def await_members(processes):
-    """Acceptors without disks that meet late may found two logs at once. The minority then joins the other."""
+    """Acceptors without disks that meet late may found two logs at once. The minority then changes over."""
 
     def logs():
         texts = (process.err.read_text() for process in processes if "acceptor" in process.err.name)

@@ -4,7 +4,7 @@
 use super::error::CommandError;
 use super::{CommandLine, print};
 use crate::conf::KEYS;
-use clap::{Command, CommandFactory};
+use clap::CommandFactory;
 use clap_mangen::roff::{Roff, bold, italic, roman};
 use std::path::Path;
 use std::process::ExitCode;
@@ -18,7 +18,7 @@ const CONFIGURATION: &str = include_str!("manual/paxos.conf.5");
 /// directory.
 pub fn pages(directory: &Path) -> Result<ExitCode, String> {
     let commands = ".SH \"SEE ALSO\"\n.TP\n\\fBpaxos(1)\\fR\nExit statuses, signals, environment.\n";
-    wire::manual::pages(command(), directory, [COMMON, commands])?;
+    wire::manual::pages(CommandLine::command(), directory, [COMMON, commands])?;
     wire::manual::write(directory, 5, "paxos.conf.5", &configuration())?;
     Ok(ExitCode::SUCCESS)
 }
@@ -37,11 +37,7 @@ fn configuration() -> String {
 /// Prints a completion script.
 pub fn completions(shell: clap_complete::Shell) -> Result<ExitCode, CommandError> {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut command(), "paxos", &mut script);
+    clap_complete::generate(shell, &mut CommandLine::command(), "paxos", &mut script);
     print(&script)?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn command() -> Command {
-    CommandLine::command().name("paxos")
 }
