@@ -256,10 +256,10 @@ mod tests {
     #[test]
     fn what_was_needed_for_a_while_goes_back_to_the_system() {
         let (mut memory, mut next) = (BatchMemory::new(|_| {}), 0);
-        let most = swing(&mut memory, &mut next, 40_000);
-        assert!(memory.reserved.len() > most / 2, "not all at once");
-        let sizes: Vec<usize> = (0..100).map(|_| swing(&mut memory, &mut next, 1_000)).collect();
-        assert!(sizes[99] < most / 2 && memory.reserved.len() <= FREE + 10, "{most} {sizes:?}");
+        let most = swing(&mut memory, &mut next, 80_000);
+        assert!(memory.reserved.len() > most * 3 / 4, "not all at once");
+        let sizes: Vec<usize> = (0..300).map(|_| swing(&mut memory, &mut next, 1_000)).collect();
+        assert!(sizes[299] < most / 2 && memory.reserved.len() <= FREE + 10, "{most} {sizes:?}");
     }
 
     #[test]
