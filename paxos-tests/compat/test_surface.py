@@ -1,11 +1,10 @@
 """No flag, setting, default, exit status, JSON field, metric or C symbol of a release disappears."""
 
-import os
 import subprocess
 import unittest
-from pathlib import Path
 
 import surface
+from harness import CURRENT
 
 
 class Surface(unittest.TestCase):
@@ -15,5 +14,5 @@ class Surface(unittest.TestCase):
 
     def test_programs_keep_their_names(self):
         for name in ("paxos", "wire"):
-            program = Path(os.environ["PAXOS_BIN"]).with_name(name)
+            program = CURRENT / name
             self.assertRegex(subprocess.check_output([program, "--version"], text=True), rf"^{name} \d")

@@ -12,7 +12,7 @@ use zerocopy::{FromZeros, IntoBytes};
 
 /// Lines that a process may say while it is sprayed at.
 const TALK_MAX: usize = 48;
-/// And so many more for each 10 s beyond the first two, because it repeats why it refuses packets.
+/// A process repeats its refusals every 10 s. From 20 s on, each period allows this many more lines.
 const PERIOD_TALK: usize = 12;
 
 /// A running cluster, some of its packets, and a client that goes on submitting.

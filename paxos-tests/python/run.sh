@@ -11,7 +11,7 @@ root=$(dirname "$suite")
 python=${PYTHON:-python3}
 tools=$root/target/python/$("$python" -c 'import platform; print(platform.python_version())')
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
-    [[ -x $tools/bin/pip ]] || "$python" -m venv "$tools" || skip "$python has no venv"
+    "$tools/bin/pip" --version &>/dev/null || "$python" -m venv --clear "$tools" || skip "$python has no venv"
     "$tools/bin/pip" install --quiet --no-compile --disable-pip-version-check 'pytest>=8,<10' 'hypothesis>=6,<7' 'mypy>=1.19,<3'
     "$here/assemble.sh" "$("$tools/bin/python" -c 'import sysconfig; print(sysconfig.get_path("platlib"))')"
 fi
