@@ -6,7 +6,8 @@
 # With OLD_PAXOS_BIN, the program of the previous release, a third of them begin on that release.
 # ci: scenario 2 8
 # ci: scenario 1 7 nodes
-# long: scenario 200
+# long: scenario 100 0
+# long: scenario 100 100
 # long: scenario 60 200 nodes
 # long: scenario 60 260 mixed
 set -euo pipefail
