@@ -84,7 +84,7 @@ end_step() {
         echo "all.sh: not done in time" >>"$log"
         signal "$step" TERM
         give=$((SECONDS + 10)) # for the processes of its own
-        while running "$step" && ((SECONDS < give)); do rest 0.05; done
+        while running "$step" && ((SECONDS < give)); do sleep 0.05; done
         signal "$step" KILL
         disown "${pid[$step]}" 2>/dev/null || true
         forget "$step"
@@ -130,7 +130,7 @@ wait_for_steps() {
             clear_progress
             printf '        %7s  %s' ... "${name_of[${active[0]}]}" >&2
         fi
-        if ((${#active[@]} > $1)); then rest 0.05; fi
+        if ((${#active[@]} > $1)); then sleep 0.05; fi
     done
 }
 
@@ -240,7 +240,7 @@ else
             --test allocations --test check --test fuzz --test kit --test model --test roles --bench codec --bench turns
         # Some of these measure, so no other cluster runs beside them.
         beside "Rust tests with real processes" 600 cargo test --workspace --test processes --test speed
-        while running "step${active[-1]}" && ((SECONDS < done_by[${active[-1]}])); do rest 0.1; done
+        while running "step${active[-1]}" && ((SECONDS < done_by[${active[-1]}])); do sleep 0.1; done
         beside "examples in the API reference" 300 cargo test --workspace --doc
         beside "tests of planted.sh" 120 python3 -B -m unittest discover "$suite/planted"
         beside "mishaps.sh" 300 env INTERVAL=0.1 "$suite/mishaps.sh"

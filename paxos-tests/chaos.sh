@@ -96,7 +96,7 @@ feed() {
         while ((at < until_at)); do long_value "c$1-$2" $((++at)); done
         echo "$at" >>"$RESULTS/client$1.$2.sent"
         printf '%s\n' "${lines[@]}"
-        rest 0.05
+        sleep 0.05
     done
 }
 
@@ -299,7 +299,7 @@ pass() {
     until "$@"; do
         glance
         if ((SECONDS >= deadline)); then fail "not done within $time_limit s (TIME_LIMIT) after the faults: ${*}; $(standing)"; fi
-        rest 0.05
+        sleep 0.05
     done
 }
 

@@ -1,9 +1,18 @@
 #!/usr/bin/env bash
 # lint.sh: ruff for Python, and mypy for Python that is not a test. It installs both into target/lint.
+# It also refuses `read` with a timeout in shell scripts.
 # all.sh itself runs rustfmt, clippy, rustdoc and shellcheck.
 # ci: plain
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
+
+# If the timeout is over before bash 5.2 begins to wait, as on a busy machine, it blocks arbitrary signals from then on.
+# With SIGCHLD among them, children that have ended seem to run for ever.
+if git grep -nE '\bread( -[a-z]+( [^ -]+)?)* -[a-z]*t' -- '*.sh' .ci; then
+    echo "lint.sh: wait with sleep or timeout, not with the timeout of read" >&2
+    exit 1
+fi
+
 tools=target/lint
 "$tools/bin/pip" --version &>/dev/null || python3 -m venv --clear "$tools" # also if the checkout has moved
 "$tools/bin/pip" install --quiet --disable-pip-version-check ruff==0.17.8 mypy==2.5.0

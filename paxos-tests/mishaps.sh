@@ -83,7 +83,7 @@ feed() {
         long_value "c$1-$2" $((++at))
         echo "$at" >>"$RESULTS/client$1.$2.sent"
         echo "${lines[0]}"
-        rest "$interval"
+        sleep "$interval"
     done
 }
 
@@ -148,11 +148,11 @@ observe() {
     shift 2
     while :; do
         tend
-        rest 0.1
+        sleep 0.1
         (($(now) >= until_at)) || continue
         read -r waited silence < <(longest_wait "$begun" "$@")
         if ((silence < 500 || waited >= bound)); then return; fi
-        rest 0.2
+        sleep 0.2
     done
 }
 
@@ -227,9 +227,9 @@ run_cell() {
     for name in "${processes[@]}"; do launch "$name"; done
     until [[ -s $RESULTS/times1.1 && -s $RESULTS/times2.1 ]]; do
         ((SECONDS < 40)) || die "nothing is decided before the fault"
-        rest 0.05
+        sleep 0.05
     done
-    rest 0.5
+    sleep 0.5
     submit 3 < <(seq "${bursts[$fault]:-2000}")
     before=$took
 
@@ -253,7 +253,7 @@ run_cell() {
 # ask_status: what `paxos status` finds on a healthy host while the fault lasts, as codes. Of what follows from the death of
 # a leader nothing is left when it looks.
 ask_status() {
-    rest 1.2
+    sleep 1.2
     (on_host near "$paxos" status "$CONF") >"$RESULTS/status" 2>>"$RESULTS/logs/status.log" || true
     awk '$1 == "PROBLEM" { sub(":", "", $2); printf "%s%s", (n++ ? ", " : ""), $2 }' "$RESULTS/status" >"$RESULTS/found"
 }
@@ -266,7 +266,7 @@ settle() {
     : >"$RESULTS/stop"
     for name in client1 client2; do
         [[ $name != "$struck" ]] || continue
-        while running "$name" && (($(now) < give)); do rest 0.05; done
+        while running "$name" && (($(now) < give)); do sleep 0.05; done
         if running "$name"; then
             wrong "values of $name are not decided"
         else
@@ -276,7 +276,7 @@ settle() {
     done
     until [[ $sizes == "$before" ]] || (($(now) >= give)); do
         before=$sizes
-        rest 0.3
+        sleep 0.3
         sizes=$(stat -c %s -- "${outputs[@]/times/learn}")
     done
     tend

@@ -24,7 +24,7 @@ feed() {
     for part in 1 2 3; do
         until ((part == 1)) || [[ -e $RESULTS/go$part ]]; do
             kill -0 $$ 2>/dev/null || return 0
-            rest 0.02
+            sleep 0.02
         done
         left=$((part < 3 ? n / 3 : n - 2 * (n / 3)))
         while ((left > 0)); do
@@ -32,7 +32,7 @@ feed() {
             mapfile -t -n "$count" lines
             printf '%s\n' "${lines[@]}"
             left=$((left - count))
-            ((pace == 0)) || rest 0.05
+            ((pace == 0)) || sleep 0.05
         done
     done <"$RESULTS/prop$1"
 }

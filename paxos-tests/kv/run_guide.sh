@@ -17,7 +17,7 @@ export no_proxy='*'
 soon() {
     until "$@" >/dev/null 2>&1; do
         ((SECONDS < deadline)) || fail "timed out waiting for: $*"
-        rest 0.05
+        sleep 0.05
     done
 }
 

@@ -80,7 +80,7 @@ begin_no_direct() {
 begin_port() {
     block_port "${struck%[0-9]}s"
     signal "$struck" STOP
-    rest 0.5
+    sleep 0.5
     signal "$struck" CONT
 }
 
@@ -119,9 +119,9 @@ begin_paused() { signal "$struck" STOP; }
 begin_slow() {
     while running "$struck"; do
         signal "$struck" STOP
-        rest 0.09
+        sleep 0.09
         signal "$struck" CONT
-        rest 0.01
+        sleep 0.01
     done &
 }
 
@@ -136,15 +136,15 @@ keep_dying() {
     looping=$struck
     kill_hard "$struck"
     while :; do
-        rest 0.4
+        sleep 0.4
         : >"$mark"
         launch "$struck"
         # Where much runs it takes a while until the program does; it has begun when it says something. Clients do not.
         for ((patience = 20; patience > 0; patience--)); do
             if [[ $log -nt $mark ]]; then break; fi
-            rest 0.01
+            sleep 0.01
         done
-        rest "$1"
+        sleep "$1"
         signal "$struck" KILL
     done &
 }
@@ -154,7 +154,7 @@ begin_clock() {
     environment=(LD_PRELOAD="$faketime" FAKETIME=+10y FAKETIME_DONT_FAKE_MONOTONIC=1)
     kill_hard "$struck"
     launch "$struck"
-    rest 3
+    sleep 3
     environment=()
     kill_hard "$struck"
     launch "$struck"
@@ -165,7 +165,7 @@ begin_clock() {
 # read_slowly FILE: copies stdin there, and once the fault has begun no more than 1 MB/s.
 read_slowly() {
     while dd bs=100k count=1 status=none; do
-        if [[ -e $RESULTS/read-slowly ]]; then rest 0.1; fi
+        if [[ -e $RESULTS/read-slowly ]]; then sleep 0.1; fi
     done >>"$1"
 }
 

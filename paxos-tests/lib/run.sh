@@ -165,7 +165,7 @@ clean_up() {
     for group in "${groups[@]}"; do kill -TERM -- "-$group" 2>/dev/null; done
     local give=$((SECONDS + patience))
     for group in "${groups[@]}"; do
-        while kill -0 -- "-$group" 2>/dev/null && ((SECONDS < give)); do rest 0.05; done
+        while kill -0 -- "-$group" 2>/dev/null && ((SECONDS < give)); do sleep 0.05; done
         kill -KILL -- "-$group" 2>/dev/null
     done
     for ns in "${namespaces[@]}"; do ip netns delete "$ns"; done
@@ -248,12 +248,8 @@ start_clients() {
 
 # A program of others may need those it talks to before it starts.
 settle_foreign() {
-    ((ours)) || rest "${START_DELAY:-1}"
+    ((ours)) || sleep "${START_DELAY:-1}"
 }
-
-# rest SECONDS: waits without a process of its own, which `sleep` would take.
-exec {silent_pipe}<> <(:)
-rest() { read -rt "$1" -u "$silent_pipe" || true; }
 
 running() {
     [[ -n ${pid[$1]-} ]] && kill -0 "${pid[$1]}" 2>/dev/null
@@ -290,7 +286,7 @@ stop() {
     give=$((SECONDS + 5))
     for name; do
         [[ -n ${pid[$name]-} ]] || continue
-        while running "$name" && ((SECONDS < give)); do rest 0.02; done
+        while running "$name" && ((SECONDS < give)); do sleep 0.02; done
         if running "$name"; then
             kill_hard "$name"
             if ((ours)); then problem "$name still ran 5 s after SIGTERM"; fi
@@ -313,7 +309,7 @@ kill_hard() {
         give=$((SECONDS + 30))
         while running "$name"; do
             ((SECONDS < give)) || die "$name is still there 30 s after SIGKILL: $(ps -o pid=,stat=,args= -p "${pid[$name]}")"
-            sleep 0.01 # not `rest`: while bash waits for a process, it also reaps those that it has disowned
+            sleep 0.01
         done
         status[$name]=137
         forget "$name"
@@ -342,7 +338,7 @@ await() {
         if "$@"; then return; fi
         if ((SECONDS >= deadline)); then give_up; fi
         progress
-        rest "$poll"
+        sleep "$poll"
     done
 }
 
@@ -392,7 +388,7 @@ nothing_decided_for() {
         for name in client1 client2; do
             if ((ours)) && [[ -z ${pid[$name]-} ]]; then fail "$name ended though nothing was decided"; fi
         done
-        rest "$poll"
+        sleep "$poll"
     done
 }
 
@@ -407,7 +403,7 @@ await_clients() {
         await clients_ended
     else
         local give=$((SECONDS + 2))
-        until watch && clients_ended || ((SECONDS >= give)); do rest "$poll"; done
+        until watch && clients_ended || ((SECONDS >= give)); do sleep "$poll"; done
     fi
 }
 
@@ -417,7 +413,7 @@ await_quiet() {
     while ((now != before)); do
         ((++rounds <= 20)) || fail "the learners go on printing after all values: $(standing)"
         before=$now now=0
-        rest 0.2
+        sleep 0.2
         for file; do
             look "$file"
             now=$((now + seen_bytes[$file]))
