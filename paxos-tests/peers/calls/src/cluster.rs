@@ -15,6 +15,7 @@ use std::{env, thread};
 use tempfile::TempDir;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
+const TRIES: usize = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum System {
@@ -164,15 +165,44 @@ impl Cluster {
         self.settle(report.calls)
     }
 
-    /// Makes calls for a fifth of the time to warm up, and then measures.
     pub fn call(&mut self, place: Place, shape: Shape) -> Result<Report> {
-        let leader = self.leader()?;
-        let caller = if place == Place::Leader { leader } else { (leader + 1) % self.members.len() };
+        self.under_one_leader(|cluster, leader| {
+            let caller = if place == Place::Leader { leader } else { (leader + 1) % cluster.members.len() };
+            cluster.call_at(caller, shape)
+        })
+    }
+
+    /// Calls at the leader, while each of its syncs takes longer by `delay`.
+    pub fn call_with_slow_disk(&mut self, delay: Duration, shape: Shape) -> Result<Report> {
+        let (report, delayed) = self.under_one_leader(|cluster, leader| {
+            cluster.members[leader].ask::<u64>(Request::DelaySyncs(delay))?;
+            let report = cluster.call_at(leader, shape)?;
+            Ok((report, cluster.members[leader].ask::<u64>(Request::DelaySyncs(Duration::ZERO))?))
+        })?;
+        ensure!(delayed > 0, "no sync was delayed; the journal no longer calls fdatasync of libc");
+        Ok(report)
+    }
+
+    /// Gives `measure` the leader's index. A busy host can depose a leader, and the figure would then
+    /// belong to no row, so that measurement is repeated.
+    fn under_one_leader<T>(&mut self, measure: impl Fn(&mut Cluster, usize) -> Result<T>) -> Result<T> {
+        for _ in 0..TRIES {
+            let leader = self.leader()?;
+            let result = measure(self, leader)?;
+            if self.leader()? == leader {
+                return Ok(result);
+            }
+            eprintln!("{}: dropped a measurement during which the leader changed", self.system.name());
+        }
+        bail!("the leader changed during {TRIES} measurements in a row")
+    }
+
+    /// Makes calls for a fifth of the time to warm up, and then measures.
+    fn call_at(&mut self, caller: usize, shape: Shape) -> Result<Report> {
         let warm_up: Report =
             self.members[caller].ask(Request::Call(Shape { time: shape.time / 5, ..shape }))?;
         let report: Report = self.members[caller].ask(Request::Call(shape))?;
         self.settle(warm_up.calls + report.calls)?;
-        ensure!(self.leader()? == leader, "the leader changed during a measurement");
         Ok(report)
     }
 
@@ -187,12 +217,6 @@ impl Cluster {
             Ok(count as f64 / begun.elapsed().as_secs_f64())
         };
         rate(time / 2).and_then(|_| rate(time))
-    }
-
-    /// Returns the number of syncs that the previous delay has hit.
-    pub fn delay_leaders_syncs(&mut self, delay: Duration) -> Result<u64> {
-        let leader = self.leader()?;
-        self.members[leader].ask(Request::DelaySyncs(delay))
     }
 
     pub fn process_ids(&self) -> Vec<u32> {

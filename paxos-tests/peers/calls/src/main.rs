@@ -7,7 +7,7 @@ mod plot;
 mod samples;
 mod tables;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use clap::builder::RangedU64ValueParser;
 use clap::{Parser, ValueEnum};
 use cluster::{Cluster, Layout, Place, Site, Storage, System};
@@ -168,13 +168,10 @@ fn slow_disk(options: &Options, samples: &mut Samples) -> Result<()> {
             cluster.warm_up(options.warm_up())?;
             for &size in &options.sizes {
                 let shape = Shape { in_flight: SLOW_DISK_IN_FLIGHT, size, time: 2 * options.time() };
-                for is_slow in [false, true] {
-                    cluster.delay_leaders_syncs(if is_slow { SLOW_SYNC } else { Duration::ZERO })?;
-                    let rate = cluster.call(Place::Leader, shape)?.per_second;
-                    samples.add(Figure::DiskRate { system, size, is_slow }, rate);
-                }
-                let delayed = cluster.delay_leaders_syncs(Duration::ZERO)?;
-                ensure!(delayed > 0, "no sync was delayed; the journal no longer calls fdatasync of libc");
+                let normal = cluster.call(Place::Leader, shape)?.per_second;
+                let slow = cluster.call_with_slow_disk(SLOW_SYNC, shape)?.per_second;
+                samples.add(Figure::DiskRate { system, size, is_slow: false }, normal);
+                samples.add(Figure::DiskRate { system, size, is_slow: true }, slow);
             }
             Ok(())
         })?;
