@@ -8,9 +8,12 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 /// `keep` of the configuration: the smallest that it accepts.
 pub const KEEP: usize = 16 << 20;
+/// With less, the leaders on a saturated machine would only depose each other.
+pub const SUSPECT: Duration = Duration::from_secs(4);
 /// Where the learner writes.
 pub const OUTPUT: &str = "disks/learner/values";
 const DISK_SIZE: u64 = 1 << 30;
@@ -89,10 +92,9 @@ impl Deployment {
         // A successor must differ in more than its hosts. Small packets bring checkpoints sooner.
         // Each step makes up for a key, so that earlier backups still fit.
         let mtu = 1280 + 16 * self.generation;
-        // With a short `suspect`, the leaders on a saturated machine would only depose each other.
         let text = format!(
             "{groups}\nkey {key}\nmtu {mtu}\ndata disks/cluster{}-acceptor%i/data\nkeep {KEEP}\ncache 4MiB\n\
-             heartbeat 200ms\nsuspect 4s\nstatus 100ms\n",
+             heartbeat 200ms\nsuspect {SUSPECT:?}\nstatus 100ms\n",
             self.generation
         );
         fs::write(self.conf(), text).unwrap();
