@@ -13,7 +13,7 @@ use std::time::Duration;
 /// `keep` of the configuration: the smallest that it accepts.
 pub const KEEP: usize = 16 << 20;
 /// With less, the leaders on a saturated machine would only depose each other.
-pub const SUSPECT: Duration = Duration::from_secs(4);
+const SUSPECT: Duration = Duration::from_secs(4);
 /// Where the learner writes.
 pub const OUTPUT: &str = "disks/learner/values";
 const DISK_SIZE: u64 = 1 << 30;
@@ -229,6 +229,18 @@ impl Deployment {
             Some(self.status("acceptor")).filter(|all| all.len() == count)
         });
         all.iter().map(|status| status[field].as_u64().unwrap()).collect()
+    }
+
+    /// Waits until one leader has led for the suspicion time.
+    pub fn await_settled_leader(&mut self) {
+        let mut ballots = || -> BTreeSet<String> {
+            self.status("acceptor").iter().map(|status| status["ballot"].to_string()).collect()
+        };
+        wait_for("one ballot to last", || {
+            let before = Some(ballots()).filter(|all| all.len() == 1)?;
+            std::thread::sleep(SUSPECT);
+            (ballots() == before).then_some(())
+        });
     }
 
     /// Moves to a new cluster, and destroys the old one as soon as everybody has switched.

@@ -4,14 +4,12 @@
 //! the time of the backup. The seed determines the operations, but not the timing of the processes.
 
 use crate::deployment::Node::{self, Acceptor, Learner, Replica};
-use crate::deployment::{Deployment, KEEP, OUTPUT, REPLICAS, SERVERS, SUSPECT, everything};
+use crate::deployment::{Deployment, KEEP, OUTPUT, REPLICAS, SERVERS, everything};
 use crate::process::{self, Process, command, wait_for};
 use crate::registers::{Connection, KEYS, Registers};
 use fastrand::Rng;
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
-use std::thread;
-use std::time::Instant;
 
 type Step = (&'static str, fn(&mut Sequence));
 
@@ -176,14 +174,13 @@ impl Sequence {
         let decided = self.cluster.of_acceptors("decided_until").into_iter().max().unwrap();
         // The number of rounds depends on timing, and must not change the later steps.
         let later = self.random.fork();
-        let begun = Instant::now();
         self.flood(KEEP);
         for round in 0.. {
             assert!(round < 8, "five times `keep` was written, and an acceptor has not trimmed");
             if round == 4 {
                 // A new leader keeps the log for learners that it has not heard yet. The remaining
                 // rounds span a checkpoint.
-                thread::sleep(SUSPECT.saturating_sub(begun.elapsed()));
+                self.cluster.await_settled_leader();
             }
             self.flood(KEEP / 2);
             self.compare(); // A reader that lags would rightly hold trimming back.
