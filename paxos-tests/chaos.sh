@@ -349,7 +349,8 @@ summary() {
     times "acceptors with their data came back" "${returns[@]}"
     times "what was forgotten was known again" "${recalls[@]}"
     if ((too_late)); then say "$too_late times the acceptors had trimmed what a learner still needed"; fi
-    # A power cut leaves a torn end at worst. A killed process may leave its last line open, so the pattern spans no text.
+    # A power cut leaves a torn end at worst.
+    # The pattern has no wildcard, because a kill before the newline joins two log lines.
     line=$(cat "$RESULTS"/logs/acceptor*.log | grep -E -m 1 'WARN +\[paxos\] data: ') || line=''
     [[ -z $line ]] || problem "an acceptor found damage in its log: $line"
     # A cluster that does nothing makes no mistake.

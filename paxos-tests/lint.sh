@@ -6,8 +6,8 @@
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 
-# If the timeout is over before bash 5.2 begins to wait, as on a busy machine, it blocks arbitrary signals from then on.
-# With SIGCHLD among them, children that have ended seem to run for ever.
+# Bash 5.2 blocks arbitrary signals if the timeout of `read` expires before the wait begins, as on a
+# busy machine. If it blocks SIGCHLD, it stops reaping children, and they seem to run for ever.
 if git grep -nE '\bread( -[a-z]+( [^ -]+)?)* -[a-z]*t' -- '*.sh' .ci; then
     echo "lint.sh: wait with sleep or timeout, not with the timeout of read" >&2
     exit 1

@@ -216,7 +216,7 @@ impl Deployment {
     /// What `paxos status` shows of the processes of a role.
     pub fn status(&mut self, role: &str) -> Vec<Value> {
         self.assert_runs();
-        // With a key, a process's first report only makes `status` challenge it. So this takes two periods.
+        // With a key, `status` needs two reports from each process: it challenges the first.
         let output = command(&format!("paxos status {} --json --wait 250ms", self.conf())).output().unwrap();
         let status: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
         status["processes"].as_array().unwrap().iter().filter(|each| each["role"] == role).cloned().collect()

@@ -183,8 +183,8 @@ impl Cluster {
         Ok(report)
     }
 
-    /// Gives `measure` the leader's index. A busy host can depose a leader, and the figure would then
-    /// belong to no row, so that measurement is repeated.
+    /// Runs `measure` with the leader's index, and repeats it if the leader changed meanwhile.
+    /// A busy host can cause that, and the result would mix calls at a leader and at a follower.
     fn under_one_leader<T>(&mut self, measure: impl Fn(&mut Cluster, usize) -> Result<T>) -> Result<T> {
         for _ in 0..TRIES {
             let leader = self.leader()?;
