@@ -15,7 +15,8 @@ here=$(dirname "$(readlink -f "$0")")
 . "$here/../lib/run.sh"
 (($#)) || die "usage: run.sh TEST... | run.sh record VERSION | run.sh build"
 root=$(dirname "$suite")
-PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"
+# `build` needs no program under test, and all.sh runs it while that program is still being built.
+if [[ $1 != build ]]; then PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"; fi
 PAXOS_RELEASES=$(realpath -m -- "${PAXOS_RELEASES:-$root/target/releases}")
 export PAXOS_BIN PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1
 
