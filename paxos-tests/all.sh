@@ -116,16 +116,23 @@ end_step() {
     esac
 }
 
+# end_finished_steps ARRAY: calls end_step for each step in ARRAY that has ended or is overdue, and removes it from there.
+end_finished_steps() {
+    local -n steps=$1
+    local each left=()
+    for each in "${steps[@]}"; do
+        if running "step$each" && ((SECONDS < done_by[$each])); then left+=("$each"); else end_step "$each"; fi
+    done
+    steps=("${left[@]}")
+}
+
 # wait_for_steps MOST: reports steps as they end, until at most MOST run.
 wait_for_steps() {
-    local each left
     if (($1 == 0)); then active+=("${background[@]}") background=(); fi
     while ((${#active[@]} > $1)); do
-        left=()
-        for each in "${active[@]}"; do
-            if running "step$each" && ((SECONDS < done_by[$each])); then left+=("$each"); else end_step "$each"; fi
-        done
-        active=("${left[@]}")
+        end_finished_steps active
+        # These cannot wait for the end of the run: by then their pids may belong to other processes.
+        end_finished_steps background
         if [[ -t 2 ]] && ((${#active[@]})); then
             clear_progress
             printf '        %7s  %s' ... "${name_of[${active[0]}]}" >&2
