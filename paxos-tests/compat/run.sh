@@ -15,12 +15,10 @@ here=$(dirname "$(readlink -f "$0")")
 . "$here/../lib/run.sh"
 (($#)) || die "usage: run.sh TEST... | run.sh record VERSION | run.sh build"
 root=$(dirname "$suite")
-# `build` needs no program under test, and all.sh runs it while that program is still being built.
-if [[ $1 != build ]]; then PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"; fi
 PAXOS_RELEASES=$(realpath -m -- "${PAXOS_RELEASES:-$root/target/releases}")
-export PAXOS_BIN PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1
 
-if [[ $* == *long_* || $1 == record || $1 == build ]]; then
+build_releases() {
+    local commit release
     while read -r _ commit; do
         release=$PAXOS_RELEASES/$commit
         [[ ! -x $release/target/release/paxos ]] || continue
@@ -29,9 +27,17 @@ if [[ $* == *long_* || $1 == record || $1 == build ]]; then
         git -C "$root" archive "$commit" | tar -x -C "$release"
         (cd "$release" && cargo build --release --workspace --locked --target-dir target)
     done <"$here/releases.txt"
-fi
+}
 
-[[ $1 != build ]] || exit 0
+# all.sh runs `build` before the program under test exists.
+if [[ $1 == build ]]; then
+    build_releases
+    exit
+fi
+PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"
+export PAXOS_BIN PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1
+if [[ $* == *long_* || $1 == record ]]; then build_releases; fi
+
 required=1 enter_private_net
 # Each acceptor fills 128 MiB with zeros, which is most of the time that the quick tests would take on a disk.
 if [[ $* != *long_* ]] && mount -t tmpfs -o size=8g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
