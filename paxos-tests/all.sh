@@ -116,7 +116,7 @@ end_step() {
     esac
 }
 
-# end_finished_steps ARRAY: calls end_step for each step in ARRAY that has ended or is overdue, and removes it from there.
+# end_finished_steps ARRAY: reports the steps that have ended or are overdue, and removes them.
 end_finished_steps() {
     local -n steps=$1
     local each left=()
@@ -131,7 +131,7 @@ wait_for_steps() {
     if (($1 == 0)); then active+=("${background[@]}") background=(); fi
     while ((${#active[@]} > $1)); do
         end_finished_steps active
-        # These cannot wait for the end of the run: by then their pids may belong to other processes.
+        # Reap background steps now, because the kernel may reuse their pids later in the run.
         end_finished_steps background
         if [[ -t 2 ]] && ((${#active[@]})); then
             clear_progress
