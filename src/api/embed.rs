@@ -50,13 +50,22 @@ pub use replica::{
     Timers, request_id,
 };
 
+use rustix::process::{Resource, getrlimit};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 
-/// Starts a thread. Its name begins with that of this crate.
+/// Starts a thread that may run the program's callbacks. Its name begins with that of this crate.
 fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, Failure> {
-    let thread = thread::Builder::new().name(format!("paxos {name}")).spawn(work);
+    let thread = thread::Builder::new().name(format!("paxos {name}")).stack_size(stack_size()).spawn(work);
     thread.map_err(|error| Failure::new(FailureKind::System, format!("the system refuses a thread: {error}")))
+}
+
+/// As much as a thread of C or Python gets, and at least 8 MiB. Rust's default of 2 MiB would crash code
+/// that works in the program's own threads.
+fn stack_size() -> usize {
+    let limit = getrlimit(Resource::Stack).current.and_then(|limit| usize::try_from(limit).ok());
+    let asked = std::env::var("RUST_MIN_STACK").ok().and_then(|text| text.parse().ok());
+    limit.max(asked).unwrap_or(0).max(8 << 20)
 }
 
 /// Locks data that no panic leaves half changed.

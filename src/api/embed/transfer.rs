@@ -14,7 +14,7 @@
 //! ones make each connection's keys unique. So whoever has no key can neither read a snapshot nor send
 //! one.
 
-use super::{Snapshot, lock};
+use super::{Snapshot, lock, spawn};
 use paxos_core::replica::SILENCE_MAX;
 use paxos_core::replica::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use paxos_engine::clock;
@@ -24,7 +24,7 @@ use rustix::net::{Shutdown, shutdown};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use wire::sealing::StreamCipher;
@@ -86,11 +86,12 @@ impl Server {
     pub fn start(
         listener: TcpListener,
         secrets: SharedSecrets,
+        uploads: &Uploads,
         snapshot: impl Fn() -> Option<(SnapshotHead, Snapshot)> + Send + Sync + 'static,
     ) -> io::Result<Server> {
-        let own = listener.try_clone()?;
+        let (own, threads) = (listener.try_clone()?, Arc::clone(&uploads.0));
         let thread = thread::Builder::new().name("paxos listener".into());
-        let thread = thread.spawn(move || serve(own, secrets, snapshot))?;
+        let thread = thread.spawn(move || serve(own, secrets, &threads, snapshot))?;
         Ok(Server { listener, thread: Some(thread) })
     }
 }
@@ -100,6 +101,25 @@ impl Drop for Server {
         let _ = shutdown(&self.listener, Shutdown::Both); // which ends the thread
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
+        }
+    }
+}
+
+/// The threads that answer askers. They outlive a [`Server`], so that a transfer survives a change of
+/// address. Dropping this ends them and waits, because they run the program's code. Drop the server first.
+#[derive(Default)]
+pub struct Uploads(Arc<UploadThreads>);
+
+type UploadThreads = Mutex<Vec<(Weak<TcpStream>, JoinHandle<()>)>>;
+
+impl Drop for Uploads {
+    fn drop(&mut self) {
+        let threads = std::mem::take(&mut *lock(&self.0));
+        for stream in threads.iter().filter_map(|(stream, _)| stream.upgrade()) {
+            let _ = shutdown(stream, Shutdown::Both); // so the snapshot's next write fails
+        }
+        for (_, thread) in threads {
+            let _ = thread.join(); // a panic has only ended that transfer
         }
     }
 }
@@ -117,6 +137,7 @@ struct Connections {
 fn serve(
     listener: TcpListener,
     secrets: SharedSecrets,
+    threads: &UploadThreads,
     snapshot: impl Fn() -> Option<(SnapshotHead, Snapshot)> + Send + Sync + 'static,
 ) {
     let connections = Arc::new(Mutex::new(Connections::default()));
@@ -138,13 +159,16 @@ fn serve(
         open.unproven.push(Arc::clone(&stream));
         drop(open);
         let (shared, connections) = (Arc::clone(&shared), Arc::clone(&connections));
+        let connection = Arc::downgrade(&stream);
         let answer = move || {
             let secrets = lock(&shared.0).clone();
             if let Err(error) = answer(&stream, &connections, &secrets, &shared.1) {
                 log::info!(target: "paxos", "no snapshot for {:?}: {error}", stream.peer_addr());
             }
         };
-        let _ = thread::Builder::new().name("paxos transfer".into()).spawn(answer); // or it asks again
+        let mut threads = lock(threads);
+        threads.retain(|(_, thread)| !thread.is_finished());
+        threads.extend(spawn("transfer", answer).ok().map(|thread| (connection, thread))); // or it asks again
     }
 }
 
@@ -348,7 +372,8 @@ mod tests {
     fn fetched(theirs: Secrets, ours: &Secrets) -> io::Result<(Position, Vec<u8>)> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let address = listener.local_addr()?;
-        let _server = Server::start(listener, Arc::new(Mutex::new(theirs)), || {
+        let uploads = Uploads::default();
+        let _server = Server::start(listener, Arc::new(Mutex::new(theirs)), &uploads, || {
             let state: Snapshot = Box::new(|to: &mut dyn Write| to.write_all(&vec![b's'; 3 << 20]));
             Some((POSITION.into(), state))
         })?;
@@ -373,12 +398,31 @@ mod tests {
         let secrets = secrets(5, Some((3, 7)));
         let state =
             || Some((POSITION.into(), Box::new(|to: &mut dyn Write| to.write_all(b"state")) as Snapshot));
-        let _server = Server::start(listener, Arc::new(Mutex::new(secrets.clone())), state).unwrap();
+        let uploads = Uploads::default();
+        let _server =
+            Server::start(listener, Arc::new(Mutex::new(secrets.clone())), &uploads, state).unwrap();
         let idle: Vec<TcpStream> = (0..3 * ASKERS).map(|_| TcpStream::connect(address).unwrap()).collect();
         let begun = std::time::Instant::now();
         assert!(fetch(connect(address).unwrap(), &secrets, PATIENCE).is_ok());
         assert!(begun.elapsed() < PATIENCE / 2);
         drop(idle);
+    }
+
+    #[test]
+    fn no_snapshot_is_written_after_the_uploads_have_ended() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let (address, secrets) = (listener.local_addr().unwrap(), secrets(5, None));
+        let (uploads, view) = (Uploads::default(), Arc::new(vec![b's'; 1 << 20]));
+        let shared = Arc::clone(&view);
+        let endless = move || {
+            let view = Arc::clone(&shared);
+            let state: Snapshot = Box::new(move |to| (0..1 << 20).try_for_each(|_| to.write_all(&view)));
+            Some((POSITION.into(), state))
+        };
+        let server = Server::start(listener, Arc::new(Mutex::new(secrets.clone())), &uploads, endless);
+        let _stalled = fetch(connect(address).unwrap(), &secrets, PATIENCE).unwrap();
+        drop((server, uploads));
+        assert_eq!(Arc::strong_count(&view), 1);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use super::StateMachine;
 use super::shared::Shared;
 use super::worker::{Event, Mailbox};
 use crate::embed::learner::Subscription;
-use crate::embed::transfer::{self, Download, Secrets, Server, SharedSecrets};
+use crate::embed::transfer::{self, Download, Secrets, Server, SharedSecrets, Uploads};
 use crate::embed::{Config, Failure, FailureKind, lock, spawn};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -18,6 +18,8 @@ pub struct Peers {
     mailbox: Mailbox,
     pub secrets: SharedSecrets,
     server: Option<Server>,
+    /// Its threads may wait for the replica's thread, so the queue of events must be dropped first.
+    uploads: Uploads,
     /// The incarnation and the address of the learner for which the server listens.
     serves: Option<(u64, SocketAddr)>,
     /// The peer that was asked last.
@@ -35,6 +37,7 @@ impl Peers {
             mailbox,
             secrets: Arc::new(Mutex::new(secrets(config)?)),
             server: None,
+            uploads: Uploads::default(),
             serves: None,
             asked: None,
             connection: None,
@@ -65,7 +68,7 @@ impl Peers {
             answer.recv().ok()
         };
         match TcpListener::bind(address)
-            .and_then(|listener| Server::start(listener, Arc::clone(&self.secrets), snapshot))
+            .and_then(|listener| Server::start(listener, Arc::clone(&self.secrets), &self.uploads, snapshot))
         {
             Ok(server) => self.server = Some(server),
             Err(error) => {
