@@ -2,84 +2,17 @@
 //! for programs.
 
 use anstyle::{AnsiColor, Style};
-use paxos_engine::text::wrap;
+pub use paxos_core::health::finding::{Finding, Findings, Severity, problems};
+use paxos_core::text::wrap;
 use serde_json::{Value, json};
 use std::fmt::{self, Write};
 
-/// Something that is not as it should be.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
-    pub severity: Severity,
-    /// A name that never changes, for scripts and for the documentation.
-    pub kind: &'static str,
-    /// What is wrong, and where.
-    pub message: String,
-    pub advice: String,
-}
-
-/// How bad a finding is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Severity {
-    /// Something does not work, or will soon stop working.
-    Problem,
-    /// Something may be intended, or costs only speed.
-    Warning,
-}
-
-impl Severity {
-    pub const fn name(self) -> &'static str {
-        match self {
-            Severity::Problem => "problem",
-            Severity::Warning => "warning",
-        }
-    }
-
-    pub const fn style(self) -> Style {
-        let colour = match self {
-            Severity::Problem => AnsiColor::Red,
-            Severity::Warning => AnsiColor::Yellow,
-        };
-        colour.on_default().bold()
-    }
-}
-
-/// The findings of one examination, as it collects them.
-#[derive(Debug, Default)]
-pub struct Findings(Vec<Finding>);
-
-impl Findings {
-    pub fn problem(&mut self, kind: &'static str, message: impl Into<String>, advice: impl Into<String>) {
-        self.add(Severity::Problem, kind, message, advice);
-    }
-
-    pub fn warning(&mut self, kind: &'static str, message: impl Into<String>, advice: impl Into<String>) {
-        self.add(Severity::Warning, kind, message, advice);
-    }
-
-    pub fn add(
-        &mut self,
-        severity: Severity,
-        kind: &'static str,
-        message: impl Into<String>,
-        advice: impl Into<String>,
-    ) {
-        self.0.push(Finding { severity, kind, message: message.into(), advice: advice.into() });
-    }
-
-    pub fn has(&self, kind: &str) -> bool {
-        self.0.iter().any(|finding| finding.kind == kind)
-    }
-
-    /// All findings, problems first.
-    pub fn into_sorted(mut self) -> Vec<Finding> {
-        self.0.sort_by_key(|finding| finding.severity);
-        self.0
-    }
-}
-
-/// How many of the findings are problems.
-pub fn problems(findings: &[Finding]) -> usize {
-    findings.iter().filter(|finding| finding.severity == Severity::Problem).count()
+pub const fn style(severity: Severity) -> Style {
+    let colour = match severity {
+        Severity::Problem => AnsiColor::Red,
+        Severity::Warning => AnsiColor::Yellow,
+    };
+    colour.on_default().bold()
 }
 
 /// Each finding with its advice, unless the next finding has the same advice.
@@ -93,7 +26,7 @@ pub fn with_advice(findings: &[Finding]) -> impl Iterator<Item = (&Finding, Opti
 /// Writes a paragraph for each finding, and its advice below. Lines break at `width`.
 pub fn write(to: &mut impl Write, findings: &[Finding], width: Option<usize>) -> fmt::Result {
     for (finding, advice) in with_advice(findings) {
-        let (severity, style) = (finding.severity.name(), finding.severity.style());
+        let (severity, style) = (finding.severity.name(), style(finding.severity));
         let text = wrap(&format!("{severity} {}: {}", finding.kind, finding.message), width, 4);
         writeln!(to, "{style}{severity}{style:#}{}", &text[severity.len()..])?;
         if let Some(advice) = advice {
@@ -108,8 +41,8 @@ pub fn write_count(to: &mut impl Write, findings: &[Finding]) -> fmt::Result {
     let problems = problems(findings);
     let (style, text) = match problems {
         0 => (AnsiColor::Green.on_default().bold(), "no problem found".into()),
-        1 => (Severity::Problem.style(), "1 problem".into()),
-        _ => (Severity::Problem.style(), format!("{problems} problems")),
+        1 => (style(Severity::Problem), "1 problem".into()),
+        _ => (style(Severity::Problem), format!("{problems} problems")),
     };
     let warnings = match findings.len() - problems {
         0 => String::new(),

@@ -12,11 +12,13 @@ compile_error!("paxos supports only 64-bit Linux");
 extern crate alloc;
 
 pub mod driver;
+pub mod health;
 pub mod journal;
 pub mod limits;
 pub mod node;
 pub mod protocol;
 pub mod replica;
+pub mod text;
 
 /// The few types that only `std` has. None of them can reach the system.
 mod pure_std {

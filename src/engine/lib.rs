@@ -17,5 +17,6 @@ pub mod stats;
 pub mod status;
 pub mod stdio;
 pub mod supervisor;
-pub mod text;
 pub mod trace;
+
+pub use paxos_core::text;

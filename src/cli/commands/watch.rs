@@ -3,10 +3,10 @@
 use super::error::CommandError;
 use super::{load, print_findings, terminal_width};
 use crate::interrupt;
-use crate::watch::judge::judge;
 use crate::watch::listen::StatusListener;
 use crate::watch::{exporter, json, table, top};
 use clap::Args;
+use paxos_core::health::judge::judge;
 use paxos_engine::conf;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::net::SocketAddr;

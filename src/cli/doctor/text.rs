@@ -184,8 +184,8 @@ fn cell(to: &mut impl Write, came: u32, of: u32) -> fmt::Result {
     }
     let lost = 100.0 * (1.0 - f64::from(came.min(of)) / f64::from(of));
     let style = match lost {
-        lost if lost >= 1.0 => Severity::Problem.style(),
-        lost if lost > 0.0 => Severity::Warning.style(),
+        lost if lost >= 1.0 => finding::style(Severity::Problem),
+        lost if lost > 0.0 => finding::style(Severity::Warning),
         _ => PLAIN,
     };
     write!(to, " {style}{lost:>9.1}{style:#}")

@@ -5,10 +5,10 @@
 //! asynchronous runtime. So only the parser is a crate ([`httparse`]). Each connection has a thread
 //! of its own, so it waits for no other one.
 
-use super::judge::judge;
 use super::listen::StatusListener;
 use super::metrics;
 use crate::interrupt::is_interrupted;
+use paxos_core::health::judge::judge;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};

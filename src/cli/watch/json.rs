@@ -1,8 +1,8 @@
 //! `paxos status --json`: the table as one object. `docs/operate/watching.md` explains the fields.
 
-use super::cluster::ClusterView;
-use super::process::{ObservedProcess, ObservedReplica};
 use crate::finding::{self, Finding};
+use paxos_core::health::cluster::ClusterView;
+use paxos_core::health::process::{ObservedProcess, ObservedReplica};
 use paxos_core::protocol::Nanos;
 use serde_json::{Value, json};
 use wire::status::{NEVER, state};
@@ -12,8 +12,8 @@ pub fn object(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Value 
     json!({
         "healthy": problems == 0,
         "problems": problems,
-        "cluster": format!("{:08x}", cluster.id),
-        "configuration": cluster.conf.to_string_lossy(),
+        "cluster": format!("{:08x}", cluster.conf.id),
+        "configuration": cluster.conf.path,
         "leader": cluster.leader(now).map(|leader| leader.sender.to_string()),
         "decided_per_s": cluster.rate(now),
         "values_per_s": cluster.values(now),
@@ -104,8 +104,8 @@ fn replica(replica: &ObservedReplica) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{S, Scene};
     use super::*;
+    use paxos_core::health::scene::{S, Scene};
     use wire::Role;
 
     #[test]

@@ -4,19 +4,18 @@
 //! does. A listener sends nothing, with two exceptions. In a cluster with a key it asks each process
 //! whether it runs now, see [`Guard`]. And in a unicast group it says that it is there, see [`Roster`].
 
-use super::cluster::ClusterView;
-use super::hosts::HostNames;
+use super::hosts;
 use crate::interrupt::{self, is_interrupted};
 use paxos_core::driver::guard::Guard;
 use paxos_core::driver::neighbours::Neighbours;
 use paxos_core::driver::roster::Roster;
+use paxos_core::health::cluster::{ClusterView, HeardPacket, ViewConf};
 use paxos_core::protocol::{Nanos, Outbox, To};
 use paxos_engine::clock::{self, Clock, nanos};
 use paxos_engine::conf::Conf;
 use paxos_engine::net::batch::BatchReceiver;
 use paxos_engine::net::endpoints::Endpoints;
 use paxos_engine::net::sockets;
-use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::time::Duration;
 use wire::sealing::{Destination, Seal, Sealer};
@@ -35,15 +34,6 @@ pub struct GroupReceiver {
     neighbours: Option<Neighbours>,
     ttl: u8,
     clock: Clock,
-}
-
-/// A packet that a [`GroupReceiver`] has heard.
-pub struct HeardPacket<'a> {
-    pub at: Nanos,
-    pub from: SocketAddr,
-    /// Id of the key that sealed it.
-    pub key: Option<u8>,
-    pub packet: Result<Packet<'a>, Refusal>,
 }
 
 impl GroupReceiver {
@@ -174,8 +164,8 @@ impl StatusListener {
             ));
         }
         let receiver = GroupReceiver::open(conf, Clock::start())?;
-        let mut cluster = ClusterView::new(conf, conf.layout().cluster, receiver.clock.now());
-        cluster.hosts = HostNames::load();
+        let mut cluster = ClusterView::new(view_conf(conf), receiver.clock.now());
+        cluster.hosts = hosts::load();
         Ok(StatusListener { receiver, cluster })
     }
 
@@ -203,6 +193,18 @@ impl StatusListener {
             self.listen(left.min(PAUSE), None)?;
         }
         Ok(())
+    }
+}
+
+fn view_conf(conf: &Conf) -> ViewConf {
+    ViewConf {
+        path: conf.path.display().to_string(),
+        is_unicast: conf.is_unicast(),
+        id: conf.layout().cluster,
+        acceptors: conf.acceptor_ids.clone(),
+        heartbeat: conf.heartbeat,
+        suspect: conf.suspect,
+        period: conf.status.unwrap_or_default(),
     }
 }
 

@@ -4,10 +4,10 @@
 //! Names follow its conventions: base units, and `_total` at the end of counters. Counters start at
 //! 0 again when a process restarts.
 
-use super::cluster::ClusterView;
-use super::judge::KINDS;
-use super::process::{ObservedProcess, ObservedReplica, ProcessKey};
 use crate::finding::{self, Finding, Severity};
+use paxos_core::health::cluster::ClusterView;
+use paxos_core::health::judge::KINDS;
+use paxos_core::health::process::{ObservedProcess, ObservedReplica, ProcessKey};
 use paxos_core::protocol::Nanos;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -226,7 +226,11 @@ impl MetricsPage {
         for (name, help, value) in [
             ("paxos_healthy", "Whether no problem is found.", flag(finding::problems(findings) == 0)),
             ("paxos_leaders", "Proposers that lead.", flag(cluster.leader(now).is_some())),
-            ("paxos_acceptors_configured", "Acceptors of the configuration.", cluster.acceptors.len() as f64),
+            (
+                "paxos_acceptors_configured",
+                "Acceptors of the configuration.",
+                cluster.conf.acceptors.len() as f64,
+            ),
             ("paxos_acceptors_voting", "Acceptors that are heard and may vote.", voting as f64),
         ] {
             self.gauge(name, help, [(String::new(), value)]);
@@ -279,8 +283,8 @@ impl MetricsPage {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{S, Scene};
     use super::*;
+    use paxos_core::health::scene::{S, Scene};
     use std::collections::BTreeSet;
 
     fn told(scene: &Scene) -> String {

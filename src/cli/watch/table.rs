@@ -1,11 +1,11 @@
 //! `paxos status`: a table of the processes, and the findings below it.
 
-use super::cluster::{ClusterView, ListedProcess};
-use super::process::{ObservedProcess, ObservedReplica};
 use crate::finding::{self, Finding};
 use anstyle::{AnsiColor, Style};
+use paxos_core::health::cluster::{ClusterView, ListedProcess};
+use paxos_core::health::process::{ObservedProcess, ObservedReplica};
 use paxos_core::protocol::Nanos;
-use paxos_engine::text::{align, bytes, counted, grouped, list, micros, rate, span, wrap};
+use paxos_core::text::{align, bytes, counted, grouped, list, micros, rate, span, wrap};
 use std::fmt::{self, Write};
 use std::time::Duration;
 use wire::status::state;
@@ -81,7 +81,8 @@ pub fn write(
 fn headline(cluster: &ClusterView, now: Nanos) -> String {
     let count = |role| cluster.live(role, now).count() as u64;
     let roles = [
-        counted(count(Role::Acceptor), "acceptor", "acceptors") + &format!(" of {}", cluster.acceptors.len()),
+        counted(count(Role::Acceptor), "acceptor", "acceptors")
+            + &format!(" of {}", cluster.conf.acceptors.len()),
         counted(count(Role::Proposer), "proposer", "proposers"),
         counted(count(Role::Learner), "learner", "learners"),
         counted(count(Role::Client), "client", "clients"),
@@ -101,8 +102,8 @@ fn headline(cluster: &ClusterView, now: Nanos) -> String {
     };
     format!(
         "cluster {:08x} of {}: {}; {leader}; {} instances/s, {} values/s{level}",
-        cluster.id,
-        cluster.conf.display(),
+        cluster.conf.id,
+        cluster.conf.path,
         list(&roles),
         rate(cluster.rate(now)),
         rate(cluster.values(now))
@@ -245,8 +246,8 @@ pub fn process_lines(
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{S, Scene};
     use super::*;
+    use paxos_core::health::scene::{S, Scene};
 
     fn told(scene: &Scene) -> String {
         told_within(scene, None)

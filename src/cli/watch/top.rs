@@ -3,15 +3,15 @@
 //! [`draw`] is a pure function of the cluster, so tests can check its cells; [`run`] owns the
 //! terminal.
 
-use super::cluster::{ClusterView, ListedProcess};
-use super::judge::judge;
 use super::listen::StatusListener;
-use super::process::ObservedProcess;
 use super::table::{needs_attention, process_lines};
 use crate::finding::{self, Finding, Severity, with_advice};
 use crate::interrupt::is_interrupted;
+use paxos_core::health::cluster::{ClusterView, ListedProcess};
+use paxos_core::health::judge::judge;
+use paxos_core::health::process::ObservedProcess;
 use paxos_core::protocol::Nanos;
-use paxos_engine::text::{counted, grouped, rate, span};
+use paxos_core::text::{counted, grouped, rate, span};
 use ratatui::Frame;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use ratatui::layout::{Constraint, Layout, Rect};
@@ -215,12 +215,12 @@ fn summary(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Vec<Line<
     let counts = format!(
         " {} of {} acceptors, {}, {}, {}  ",
         live(Role::Acceptor),
-        cluster.acceptors.len(),
+        cluster.conf.acceptors.len(),
         counted(live(Role::Proposer), "proposer", "proposers"),
         counted(live(Role::Learner), "learner", "learners"),
         counted(live(Role::Client), "client", "clients")
     );
-    let name = Span::styled(cluster.conf.display().to_string(), HEAD);
+    let name = Span::styled(cluster.conf.path.clone(), HEAD);
     vec![
         Line::from(vec![Span::raw(" "), verdict, Span::raw("  "), leader, Span::raw("  "), Span::raw(rates)]),
         Line::from(vec![Span::raw(counts), name]),
@@ -315,8 +315,8 @@ fn draw_events(frame: &mut Frame, area: Rect, cluster: &ClusterView, now: Nanos)
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{S, Scene};
     use super::*;
+    use paxos_core::health::scene::{S, Scene};
     use ratatui::Terminal;
     use ratatui::backend::TestBackend;
 

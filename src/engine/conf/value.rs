@@ -2,6 +2,7 @@
 //!
 //! An error reads `what is wrong; what to write`. The caller adds an example of the key.
 
+pub use paxos_core::text::duration_text;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -10,9 +11,6 @@ use paxos_core::limits::{STORE_MAX, TRACE_BLOCK_MIN};
 use wire::syntax::conf::whole;
 pub(super) use wire::syntax::conf::{excerpt, group_address, interface, port};
 use wire::syntax::duration::Span;
-
-/// Units of time in microseconds, the largest first.
-const TIME_UNITS: [(&str, u64); 4] = [("m", 60_000_000), ("s", 1_000_000), ("ms", 1000), ("us", 1)];
 
 /// Units of size in bytes. Sizes are printed in the last two.
 const SIZE_UNITS: [(&str, usize); 5] =
@@ -176,14 +174,6 @@ pub(super) fn yes_or_no(word: &str) -> Result<bool, String> {
         "no" => Ok(false),
         _ => Err(format!("{} is neither yes nor no; write one of them", excerpt(word))),
     }
-}
-
-/// A duration as the file writes it, in the largest unit that leaves no fraction.
-pub fn duration_text(duration: Duration) -> String {
-    let micros = duration.as_micros();
-    let exact = TIME_UNITS.iter().find(|(_, scale)| micros.is_multiple_of(u128::from(*scale)));
-    let (unit, scale) = exact.unwrap_or(&("us", 1));
-    format!("{}{unit}", micros / u128::from(*scale))
 }
 
 /// A size as the file writes it, in the largest of MiB, KiB and bytes that leaves no fraction.

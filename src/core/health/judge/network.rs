@@ -1,14 +1,18 @@
 //! Processes that hear nobody, are not heard, or lose packets; and packets of others.
 
-use super::{ClusterJudge, Role, VERSION, senders, state};
-use crate::watch::cluster::Deafness;
-use crate::watch::process::ObservedProcess;
-use crate::watch::strangers::StrangerReason;
-use paxos_engine::text::{counted, list, span};
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-use std::time::Duration;
-use wire::Refusal;
+use super::{ClusterJudge, senders};
+use crate::health::cluster::Deafness;
+use crate::health::process::ObservedProcess;
+use crate::health::strangers::StrangerReason;
+use crate::text::{counted, list, span};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+use core::time::Duration;
+use wire::status::state;
+use wire::{Refusal, Role, VERSION};
 
 /// Drops are a problem for this long after the last one, s.
 const DROPS_RECENT_S: u32 = 60;
@@ -157,7 +161,7 @@ impl ClusterJudge<'_> {
                     format!(
                         "{sender} at {from} has another configuration (cluster {cluster:08x}, here {:08x}): its groups, \
                          acceptors or mtu differ",
-                        self.cluster.id
+                        self.cluster.conf.id
                     ),
                     format!(
                         "compare its file with {} (`paxos check CONF` prints both), and restart it with the same one. A \

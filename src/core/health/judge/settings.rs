@@ -1,11 +1,13 @@
 //! Processes that are set up differently, or that share an id.
 
 use super::ClusterJudge;
-use crate::watch::process::ObservedProcess;
-use paxos_engine::conf::duration_text;
-use paxos_engine::text::list;
-use std::collections::BTreeMap;
-use std::time::Duration;
+use crate::health::process::ObservedProcess;
+use crate::text::{duration_text, list};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::time::Duration;
 
 impl ClusterJudge<'_> {
     pub(super) fn settings(&mut self) {
@@ -22,7 +24,7 @@ impl ClusterJudge<'_> {
                 keys.entry(key).or_default().push(name);
             }
         }
-        times.entry((self.cluster.heartbeat, self.cluster.suspect)).or_default().push(self.conf());
+        times.entry((self.cluster.conf.heartbeat, self.cluster.conf.suspect)).or_default().push(self.conf());
         if times.len() > 1 {
             let side = |((heartbeat, suspect), who): (&(Duration, Duration), &Vec<String>)| {
                 let (heartbeat, suspect) = (duration_text(*heartbeat), duration_text(*suspect));
@@ -58,7 +60,7 @@ impl ClusterJudge<'_> {
         let overlap = |one: &ObservedProcess, other: &ObservedProcess| {
             !other.is_silent(self.now) && other.since < one.last.at && one.since < other.last.at
         };
-        let mut pairs: BTreeMap<String, [std::net::SocketAddr; 2]> = BTreeMap::new();
+        let mut pairs: BTreeMap<String, [core::net::SocketAddr; 2]> = BTreeMap::new();
         for process in self.cluster.processes().filter(|process| !process.is_silent(self.now)) {
             if let Some(other) = self.cluster.other_starts(process).find(|other| overlap(process, other)) {
                 pairs.entry(process.sender.to_string()).or_insert([process.address, other.address]);

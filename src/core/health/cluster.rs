@@ -8,20 +8,19 @@ mod queries;
 #[cfg(test)]
 mod tests;
 
-use super::hosts::HostNames;
-use super::listen::HeardPacket;
 use super::process::{ObservedProcess, ObservedReplica, ProcessKey, StatusReport};
 use super::strangers::{self, Stranger, StrangerReason};
-use paxos_core::limits::{WATCH_DIGESTS, WATCH_EVENTS, WATCH_HISTORY, WATCH_PROCESSES, WATCH_VOICES};
-use paxos_core::protocol::Nanos;
-use paxos_engine::conf::Conf;
+use crate::limits::{WATCH_DIGESTS, WATCH_EVENTS, WATCH_HISTORY, WATCH_PROCESSES, WATCH_VOICES};
+use crate::protocol::Nanos;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+use core::time::Duration;
 pub use queries::{Deafness, ListedProcess};
-use std::collections::{BTreeMap, VecDeque};
-use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::time::Duration;
 use wire::status::state;
-use wire::{Body, ProcessId, ProcessStatus, Retention, Role};
+use wire::{Body, Packet, ProcessId, ProcessStatus, Refusal, Retention, Role};
 
 const SECOND: Nanos = 1_000_000_000;
 /// A silent process is forgotten after this time. A silent client is forgotten at once: it has done
@@ -35,19 +34,35 @@ const FORGET_STRANGER_AFTER: Nanos = 60 * SECOND;
 /// Digests of the log up to one instance, with the process that reported each.
 type Digests = Vec<(ProcessKey, u64)>;
 
-/// A cluster as a listener hears it.
-#[derive(Debug)]
-pub struct ClusterView {
-    /// The listener's configuration file.
-    pub conf: PathBuf,
+/// What the listener's configuration says about the cluster.
+#[derive(Clone, Debug)]
+pub struct ViewConf {
+    /// The file, as advice names it.
+    pub path: String,
     pub is_unicast: bool,
     pub id: u32,
     pub acceptors: Vec<u16>,
-    pub hosts: HostNames,
     pub heartbeat: Duration,
     pub suspect: Duration,
     /// Time between two status packets of a process.
     pub period: Duration,
+}
+
+/// A packet that a listener has heard.
+pub struct HeardPacket<'a> {
+    pub at: Nanos,
+    pub from: SocketAddr,
+    /// Id of the key that sealed it.
+    pub key: Option<u8>,
+    pub packet: Result<Packet<'a>, Refusal>,
+}
+
+/// A cluster as a listener hears it.
+#[derive(Debug)]
+pub struct ClusterView {
+    pub conf: ViewConf,
+    /// The names of hosts, where they are known.
+    pub hosts: BTreeMap<IpAddr, String>,
     pub since: Nanos,
     observed: BTreeMap<ProcessKey, ObservedProcess>,
     pub strangers: Vec<Stranger>,
@@ -71,16 +86,10 @@ pub struct ClusterEvent {
 }
 
 impl ClusterView {
-    pub fn new(conf: &Conf, id: u32, now: Nanos) -> ClusterView {
+    pub fn new(conf: ViewConf, now: Nanos) -> ClusterView {
         ClusterView {
-            conf: conf.path.clone(),
-            is_unicast: conf.is_unicast(),
-            id,
-            acceptors: conf.acceptor_ids.clone(),
-            hosts: HostNames::default(),
-            heartbeat: conf.heartbeat,
-            suspect: conf.suspect,
-            period: conf.status.unwrap_or_default(),
+            conf,
+            hosts: BTreeMap::new(),
             since: now,
             observed: BTreeMap::new(),
             strangers: Vec::new(),
@@ -104,7 +113,7 @@ impl ClusterView {
             }
         };
         let cluster = packet.header.cluster.get();
-        if cluster != self.id {
+        if cluster != self.conf.id {
             let sender = packet.sender;
             let reason = StrangerReason::Configuration { sender, cluster };
             return strangers::note(&mut self.strangers, now, from, reason);
@@ -138,7 +147,7 @@ impl ClusterView {
             Some(process) => {
                 let was_silent = process.is_silent(now);
                 process.address = from;
-                process.before = Some(std::mem::replace(&mut process.last, report));
+                process.before = Some(core::mem::replace(&mut process.last, report));
                 let rates = process.rates().unwrap_or_default();
                 if process.history.len() == WATCH_HISTORY {
                     process.history.pop_front();

@@ -1,5 +1,5 @@
 use super::*;
-use crate::watch::tests::{S, Scene};
+use crate::health::scene::{S, Scene};
 
 #[test]
 fn rates_are_of_the_senders_clock_and_a_packet_that_comes_twice_or_late_is_none() {

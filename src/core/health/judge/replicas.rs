@@ -1,7 +1,10 @@
 //! What replicas report on themselves.
 
 use super::{ClusterJudge, senders};
-use crate::watch::process::{ObservedProcess, ObservedReplica};
+use crate::health::process::{ObservedProcess, ObservedReplica};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
 use wire::{Agreement, Role};
 
 impl ClusterJudge<'_> {
@@ -54,64 +57,16 @@ impl ClusterJudge<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::watch::process::ObservedReplica;
-    use crate::watch::tests::{ID, LOG, Scene};
-    use crate::watch::{json, metrics, table};
-    use wire::{Agreement, PositionField, ProcessId, ReplicaReport, Role};
+    use crate::health::process::ObservedReplica;
+    use crate::health::scene::Scene;
+    use wire::{Agreement, ReplicaReport};
     use zerocopy::FromZeros;
-
-    fn report(scene: &mut Scene, id: u16, change: impl FnOnce(&mut ReplicaReport)) {
-        let at =
-            |instance: u64| PositionField { log: LOG.into(), instance: instance.into(), index: 0.into() };
-        let mut report =
-            ReplicaReport { applied: at(999), saved: at(700), is_ready: 1, ..ReplicaReport::new_zeroed() };
-        change(&mut report);
-        scene.packet(
-            ProcessId { role: Role::Learner, id, incarnation: 10 + u64::from(id) },
-            ID,
-            LOG,
-            &report,
-        );
-    }
-
-    #[test]
-    fn the_table_the_object_and_the_metrics_show_a_replica() {
-        let mut scene = Scene::healthy();
-        report(&mut scene, 1, |_| ());
-        let (findings, mut text) = (scene.findings(), String::new());
-        table::write(&mut text, None, &scene.cluster, &findings, scene.now).unwrap();
-        let row = text.lines().find(|line| line.starts_with("L1")).unwrap();
-        assert!(
-            ["  ready", "00000010.999.0", "00000010.700.0"].iter().all(|cell| row.contains(cell)),
-            "{text}"
-        );
-        let object = json::object(&scene.cluster, &findings, scene.now);
-        let replicas: Vec<_> = object["processes"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .filter_map(|one| one["replica"].as_object())
-            .collect();
-        assert_eq!(
-            (replicas.len(), &replicas[0]["saved"], &object["healthy"]),
-            (1, &"00000010.700.0".into(), &true.into())
-        );
-        let page = include_str!("../../../../docs/operate/watching.md");
-        assert!(replicas[0].keys().all(|field| page.contains(&format!("`{field}`"))));
-        let page = metrics::text(&scene.cluster, &findings, scene.now);
-        assert!(
-            page.contains("paxos_replica_saved_instance{role=\"learner\",id=\"1\",host=\"10.0.0.1\"} 700\n"),
-            "{page}"
-        );
-    }
 
     #[test]
     fn troubles_name_their_replica() {
         let mut scene = Scene::healthy();
-        report(&mut scene, 1, |report| {
-            (report.agreement, report.lacks_time) = (Agreement::Disputed as u8, 1)
-        });
-        report(&mut scene, 2, |report| report.agreement = Agreement::Diverged as u8);
+        scene.replica(1, |report| (report.agreement, report.lacks_time) = (Agreement::Disputed as u8, 1));
+        scene.replica(2, |report| report.agreement = Agreement::Diverged as u8);
         assert!(
             scene.told("replica-diverged").0.contains("L2") && scene.told("replicas-differ").0.contains("L1")
         );

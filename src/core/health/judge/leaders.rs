@@ -1,8 +1,11 @@
 //! A cluster without a leader, or with two.
 
 use super::ClusterJudge;
-use crate::watch::process::ObservedProcess;
-use paxos_engine::text::list;
+use crate::health::process::ObservedProcess;
+use crate::text::list;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
 use wire::Role;
 use wire::status::state;
 
@@ -69,7 +72,7 @@ impl ClusterJudge<'_> {
             () if !process.is(state::READY) => "catches up".into(),
             () => "follows".into(),
         };
-        let acceptors = self.cluster.acceptors.iter().enumerate();
+        let acceptors = self.cluster.conf.acceptors.iter().enumerate();
         let heard = acceptors.filter(|(at, _)| status.heard.get() & 1 << at != 0).map(|(_, id)| *id);
         let heard: Vec<u16> = heard.collect();
         let acceptors = match heard.len() {

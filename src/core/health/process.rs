@@ -1,10 +1,12 @@
 //! One process of a cluster, as its own status packets describe it.
 
-use paxos_core::limits::KEPT_FOR_LEARNERS;
-use paxos_core::protocol::Nanos;
-use std::collections::VecDeque;
-use std::net::SocketAddr;
-use std::time::Duration;
+use crate::limits::KEPT_FOR_LEARNERS;
+use crate::protocol::Nanos;
+use alloc::collections::VecDeque;
+use alloc::format;
+use alloc::string::{String, ToString};
+use core::net::SocketAddr;
+use core::time::Duration;
 use wire::status::state;
 use wire::{Agreement, PositionField, ProcessId, ProcessStatus, ReplicaReport, Role};
 

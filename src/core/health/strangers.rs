@@ -1,8 +1,9 @@
 //! Senders to the groups that do not belong to the cluster.
 
-use paxos_core::limits::WATCH_STRANGERS;
-use paxos_core::protocol::Nanos;
-use std::net::SocketAddr;
+use crate::limits::WATCH_STRANGERS;
+use crate::protocol::Nanos;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
 use wire::{ProcessId, Refusal};
 
 #[derive(Clone, Debug)]

@@ -1,7 +1,11 @@
 //! Numbers as a person reads them.
 
-use std::fmt::Display;
-use std::time::Duration;
+use alloc::borrow::ToOwned;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::fmt::Display;
+use core::time::Duration;
 
 /// `1,234,567`
 pub fn grouped(number: u64) -> String {
@@ -27,6 +31,15 @@ pub fn span(span: Duration) -> String {
         () if minutes > 0 => format!("{minutes} min"),
         () => format!("{seconds} s"),
     }
+}
+
+/// A duration as a configuration writes it, in the largest unit that leaves no fraction.
+pub fn duration_text(duration: Duration) -> String {
+    const TIME_UNITS: [(&str, u64); 4] = [("m", 60_000_000), ("s", 1_000_000), ("ms", 1000), ("us", 1)];
+    let micros = duration.as_micros();
+    let exact = TIME_UNITS.iter().find(|(_, scale)| micros.is_multiple_of(u128::from(*scale)));
+    let (unit, scale) = exact.unwrap_or(&("us", 1));
+    format!("{}{unit}", micros / u128::from(*scale))
 }
 
 /// `512 B`, `30.1 MiB`
@@ -88,7 +101,7 @@ pub fn wrap(text: &str, width: Option<usize>, indent: usize) -> String {
         let word_length = word.chars().count();
         if length > indent && length + 1 + word_length > width {
             lines.push('\n');
-            lines.extend(std::iter::repeat_n(' ', indent));
+            lines.extend(core::iter::repeat_n(' ', indent));
             length = indent;
         } else if at > 0 {
             lines.push(' ');

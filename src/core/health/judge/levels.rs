@@ -1,7 +1,9 @@
 //! The protocol level of the log, and the saved positions of replicas.
 
 use super::{ClusterJudge, senders};
-use paxos_engine::text::grouped;
+use crate::text::grouped;
+use alloc::format;
+use alloc::vec::Vec;
 use wire::{Role, level};
 
 impl ClusterJudge<'_> {
@@ -47,7 +49,7 @@ impl ClusterJudge<'_> {
 
 #[cfg(test)]
 mod tests {
-    use crate::watch::tests::{ID, LOG, S, Scene};
+    use crate::health::scene::{ID, LOG, S, Scene};
     use wire::{ProcessId, Retention, Role};
     use zerocopy::FromZeros;
 
@@ -62,9 +64,6 @@ mod tests {
 
         scene.change(scene.key(Role::Learner, 2), |status| status.version_minor = 2.into());
         scene.pass(S);
-        let mut table = String::new();
-        crate::watch::table::write(&mut table, None, &scene.cluster, &[], scene.now).unwrap();
-        assert!(table.contains("level 1, held back by L2\n"), "{table}");
         assert_eq!((scene.problems(), scene.warnings()), (vec![], vec!["versions-differ"]));
 
         let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: 11 };

@@ -1,9 +1,12 @@
 //! Acceptors that are missing, forgetful, full or slow.
 
 use super::ClusterJudge;
-use crate::watch::process::ObservedProcess;
-use paxos_engine::text::{bytes, counted, list, micros, span};
-use std::time::Duration;
+use crate::health::process::ObservedProcess;
+use crate::text::{bytes, counted, list, micros, span};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
 use wire::Role;
 use wire::status::state;
 
@@ -24,11 +27,11 @@ impl ClusterJudge<'_> {
             let mut live = self.cluster.live(Role::Acceptor, self.now);
             live.any(|process| process.sender.id == *id && process.is(state::MEMBER))
         };
-        self.cluster.acceptors.iter().partition(|id| votes(id))
+        self.cluster.conf.acceptors.iter().partition(|id| votes(id))
     }
 
     pub(super) fn has_majority(&self) -> bool {
-        self.voters().0.len() > self.cluster.acceptors.len() / 2
+        self.voters().0.len() > self.cluster.conf.acceptors.len() / 2
     }
 
     /// Acceptors that run, but have no memory of a log.
@@ -42,7 +45,7 @@ impl ClusterJudge<'_> {
             return;
         }
         let (voters, missing) = self.voters();
-        let (all, blank) = (self.cluster.acceptors.len(), self.blank());
+        let (all, blank) = (self.cluster.conf.acceptors.len(), self.blank());
         let message = format!(
             "{} of {all} acceptors can vote, {} must; {}",
             voters.len(),
@@ -55,7 +58,7 @@ impl ClusterJudge<'_> {
         } else {
             let ids = missing.iter().filter(|id| !blank.contains(id));
             let commands: Vec<String> = ids.map(|id| self.command(Role::Acceptor, *id)).collect();
-            let firewall = if self.cluster.is_unicast {
+            let firewall = if self.cluster.conf.is_unicast {
                 ". If they run, let their answers into this host: docs/operate/operations.md has a rule for its firewall"
             } else {
                 ""
@@ -103,7 +106,7 @@ impl ClusterJudge<'_> {
             return; // `no-majority` names them.
         }
         let (voters, missing) = self.voters();
-        let spare = voters.len() - self.cluster.acceptors.len() / 2 - 1;
+        let spare = voters.len() - self.cluster.conf.acceptors.len() / 2 - 1;
         let left = match spare {
             0 => "no other acceptor may fail now".into(),
             _ => format!("{} more may fail", counted(spare as u64, "acceptor", "acceptors")),
@@ -131,7 +134,7 @@ impl ClusterJudge<'_> {
             return;
         };
         let reports = [Some(&leader.last), leader.before.as_ref()];
-        for (at, id) in self.cluster.acceptors.iter().enumerate() {
+        for (at, id) in self.cluster.conf.acceptors.iter().enumerate() {
             if reports.iter().flatten().any(|report| report.status.heard.get() & 1 << at != 0) {
                 continue;
             }
@@ -187,7 +190,7 @@ impl ClusterJudge<'_> {
             cluster.live(Role::Acceptor, self.now).map(median).filter(|us| *us > 0).collect();
         medians.sort_unstable();
         // Values are decided at the pace of the fastest majority.
-        let majority = medians.get(cluster.acceptors.len() / 2).copied().unwrap_or(u32::MAX);
+        let majority = medians.get(cluster.conf.acceptors.len() / 2).copied().unwrap_or(u32::MAX);
         let slow_median = SYNC_MEDIAN_SLOW_US.max(majority.saturating_mul(SYNC_MEDIAN_RATIO));
         for process in cluster.live(Role::Acceptor, self.now) {
             let status = &process.last.status;

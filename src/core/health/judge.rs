@@ -15,14 +15,17 @@ mod tests;
 
 use super::cluster::{ClusterView, Deafness};
 use super::process::{ObservedProcess, ProcessKey};
-use crate::finding::Severity::{self, Problem, Warning};
-use crate::finding::{Finding, Findings};
-use paxos_core::node::are_siblings;
-use paxos_core::protocol::Nanos;
-use paxos_engine::text::counted;
-use std::collections::BTreeMap;
+use crate::health::finding::Severity::{self, Problem, Warning};
+use crate::health::finding::{Finding, Findings};
+use crate::node::are_siblings;
+use crate::protocol::Nanos;
+use crate::text::counted;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use wire::Role;
 use wire::status::state;
-use wire::{Role, VERSION};
 
 /// All kinds of findings.
 pub const KINDS: [(&str, Severity); 41] = [
@@ -114,7 +117,7 @@ struct ClusterJudge<'a> {
 
 impl ClusterJudge<'_> {
     fn conf(&self) -> String {
-        self.cluster.conf.display().to_string()
+        self.cluster.conf.path.clone()
     }
 
     /// `` `paxos acceptor 3 paxos.conf` ``
@@ -156,7 +159,7 @@ impl ClusterJudge<'_> {
         } else {
             let advice = format!(
                 "start the processes. If they run, {}",
-                if self.cluster.is_unicast {
+                if self.cluster.conf.is_unicast {
                     format!(
                         "check that they are where {conf} says, and that the firewall of this host lets their answers in: \
                          docs/operate/operations.md has a rule for that"
@@ -226,5 +229,5 @@ impl ClusterJudge<'_> {
 /// `P1, A2 and L2`
 fn senders<'a>(processes: impl IntoIterator<Item = &'a ObservedProcess>) -> String {
     let names: Vec<String> = processes.into_iter().map(|process| process.sender.to_string()).collect();
-    paxos_engine::text::list(&names)
+    crate::text::list(&names)
 }

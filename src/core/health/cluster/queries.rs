@@ -1,10 +1,13 @@
 //! Questions about a cluster.
 
 use super::{ClusterEvent, ClusterView, differ};
-use crate::watch::process::{ObservedProcess, ProcessKey, StatusReport};
-use paxos_core::protocol::Nanos;
-use std::net::IpAddr;
-use std::time::Duration;
+use crate::health::process::{ObservedProcess, ProcessKey, StatusReport};
+use crate::protocol::Nanos;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::net::IpAddr;
+use core::time::Duration;
 use wire::status::state;
 use wire::{ProcessStatus, Role};
 
@@ -31,7 +34,7 @@ pub enum Deafness {
 impl ClusterView {
     /// How long it takes to hear two reports of every process, which rates need.
     pub fn warm_up(&self) -> Duration {
-        self.period * 22 / 10 + Duration::from_millis(200)
+        self.conf.period * 22 / 10 + Duration::from_millis(200)
     }
 
     /// Whether every process had time to report. Before, a missing process may just not have been
@@ -108,7 +111,7 @@ impl ClusterView {
     /// and id.
     pub fn list(&self) -> Vec<ListedProcess<'_>> {
         let is_known = |id: &u16| self.processes().any(|process| process.is_acceptor(*id));
-        let absent = self.acceptors.iter().filter(|id| !is_known(id));
+        let absent = self.conf.acceptors.iter().filter(|id| !is_known(id));
         let absent = absent.map(|id| ListedProcess { role: Role::Acceptor, id: *id, observed: None });
         let present = self.processes().map(|process| ListedProcess {
             role: process.sender.role,
@@ -122,12 +125,12 @@ impl ClusterView {
 
     /// Name of a host, or its address if it has none.
     pub fn host(&self, address: IpAddr) -> String {
-        self.hosts.get(address).map_or_else(|| address.to_string(), str::to_owned)
+        self.hosts.get(&address).cloned().unwrap_or_else(|| address.to_string())
     }
 
     /// Where a process runs: `10.0.0.1:4000`, or `db1 (10.0.0.1:4000)`.
     pub fn place(&self, process: &ObservedProcess) -> String {
-        match self.hosts.get(process.address.ip()) {
+        match self.hosts.get(&process.address.ip()) {
             Some(name) => format!("{name} ({})", process.address),
             None => process.address.to_string(),
         }

@@ -1,15 +1,18 @@
 //! Whether all processes have the same order, and how far behind they are.
 
 use super::ClusterJudge;
-use crate::watch::process::ObservedProcess;
-use paxos_engine::text::{counted, grouped, list, rate, span};
-use std::collections::BTreeMap;
-use std::time::Duration;
+use crate::health::process::ObservedProcess;
+use crate::text::{counted, grouped, list, rate, span};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::time::Duration;
 use wire::Role;
 use wire::status::state;
 
 /// Instances that a learner may be behind and still keep up: twice the leader's pipeline.
-const LAG_MAX: u64 = 2 * paxos_core::limits::PIPELINE;
+const LAG_MAX: u64 = 2 * crate::limits::PIPELINE;
 
 impl ClusterJudge<'_> {
     /// Whether all follow one log, and found the same in it.

@@ -1,7 +1,7 @@
 mod deaf;
 
 use super::*;
-use crate::watch::tests::{ID, S, Scene};
+use crate::health::scene::{ID, S, Scene};
 use wire::status::NEVER;
 use wire::{Ballot, ProcessId, ProcessStatus};
 use zerocopy::FromZeros;
@@ -84,7 +84,7 @@ fn a_proposer_that_does_not_get_to_lead_says_whom_it_hears() {
 fn a_missing_node_is_restarted_as_a_node() {
     let mut scene = Scene::empty();
     for id in [1, 2] {
-        let mut tag = paxos_core::node::NodeTag::new(id.into());
+        let mut tag = crate::node::NodeTag::new(id.into());
         scene.join((Role::Acceptor, id, tag.stamp(0)), |status| status.state = state::MEMBER.into());
         scene.join((Role::Proposer, id, tag.stamp(0)), |_| {});
     }

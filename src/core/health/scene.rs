@@ -1,0 +1,200 @@
+//! A cluster for the tests of the judge and of the tools that show its findings. The test decides what
+//! the processes report and how time passes.
+
+use super::cluster::{ClusterView, HeardPacket, ViewConf};
+use super::judge::{KINDS, judge};
+use super::process::ProcessKey;
+use crate::health::finding::{Finding, Severity};
+use crate::protocol::Nanos;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::net::{Ipv4Addr, SocketAddr};
+use core::time::Duration;
+use wire::status::{NEVER, state};
+use wire::{Ballot, Layout, Packet, PositionField, ProcessId, ProcessStatus, ReplicaReport, Role, Stamp};
+use zerocopy::FromZeros;
+
+pub const S: Nanos = 1_000_000_000;
+pub const ID: u32 = 0xC1;
+pub const LOG: u32 = 0x10;
+
+pub struct Scene {
+    pub now: Nanos,
+    pub cluster: ClusterView,
+    /// What each process says, as long as it is not silent.
+    says: BTreeMap<ProcessKey, ProcessStatus>,
+    /// Each id has a host of its own, `10.0.0.ID`; or else all have one.
+    hosts: bool,
+    /// What seals the packets of a role.
+    pub keys: BTreeMap<Role, u8>,
+}
+
+impl Scene {
+    /// Nobody is there.
+    pub fn empty() -> Scene {
+        let conf = ViewConf {
+            path: "paxos.conf".into(),
+            is_unicast: false,
+            id: ID,
+            acceptors: vec![1, 2, 3],
+            heartbeat: Duration::from_secs(2),
+            suspect: Duration::from_secs(5),
+            period: Duration::from_secs(1),
+        };
+        Scene {
+            now: S,
+            cluster: ClusterView::new(conf, S),
+            says: BTreeMap::new(),
+            hosts: false,
+            keys: BTreeMap::new(),
+        }
+    }
+
+    /// Three acceptors, two proposers of which the first leads, two learners, a client; heard
+    /// twice.
+    pub fn healthy() -> Scene {
+        Scene::full(Scene::empty())
+    }
+
+    /// The same, with a host for each id.
+    pub fn healthy_hosts() -> Scene {
+        Scene::full(Scene { hosts: true, ..Scene::empty() })
+    }
+
+    fn full(mut scene: Scene) -> Scene {
+        let ballot = Ballot::new(1, 1, 11);
+        for (role, ids) in
+            [(Role::Acceptor, 1..=3), (Role::Proposer, 1..=2), (Role::Learner, 1..=2), (Role::Client, 1..=1)]
+        {
+            for id in ids {
+                scene.join((role, id, 10 + u64::from(id)), |status| {
+                    status.ballot = ballot.into();
+                    status.state = match (role, id) {
+                        (Role::Acceptor, _) => state::MEMBER,
+                        (Role::Proposer, 1) => state::LEADING | state::READY,
+                        (Role::Proposer, _) => state::READY,
+                        _ => 0,
+                    }
+                    .into();
+                    status.heard = if role == Role::Proposer { 0b111 } else { 0 }.into();
+                });
+            }
+        }
+        scene.pass(3 * S);
+        scene
+    }
+
+    /// A process starts.
+    pub fn join(&mut self, key: ProcessKey, change: impl FnOnce(&mut ProcessStatus)) {
+        let mut status = ProcessStatus::new_zeroed();
+        status.up_ms = 10.into();
+        status.period_ms = 1000.into();
+        (status.heartbeat_us, status.suspect_us) = (2_000_000.into(), 5_000_000.into());
+        status.version_minor = 1.into();
+        (status.decided_until, status.known_until) = (1000.into(), 1000.into());
+        let digests = matches!(key.0, Role::Learner | Role::Proposer);
+        status.digest = if digests { 0xD1 } else { 0 }.into();
+        status.space = 212_992.into();
+        status.dropped_s = NEVER.into();
+        status.memory = 30_000_000.into();
+        change(&mut status);
+        self.says.insert(key, status);
+        self.send(key);
+    }
+
+    pub fn key(&self, role: Role, id: u16) -> ProcessKey {
+        *self.says.keys().find(|key| (key.0, key.1) == (role, id)).expect("it is there")
+    }
+
+    /// A process says something new, and goes on to.
+    pub fn say(&mut self, key: ProcessKey, change: impl FnOnce(&mut ProcessStatus)) {
+        let status = self.says.get_mut(&key).expect("it is there");
+        status.up_ms = (status.up_ms.get() + 1000).into();
+        change(status);
+        self.send(key);
+    }
+
+    /// It says the same, with this change, from its next packet on.
+    pub fn change(&mut self, key: ProcessKey, change: impl FnOnce(&mut ProcessStatus)) {
+        change(self.says.get_mut(&key).expect("it is there"));
+    }
+
+    /// The replica of this learner reports. Without a change it is ready.
+    pub fn replica(&mut self, id: u16, change: impl FnOnce(&mut ReplicaReport)) {
+        let at =
+            |instance: u64| PositionField { log: LOG.into(), instance: instance.into(), index: 0.into() };
+        let mut report =
+            ReplicaReport { applied: at(999), saved: at(700), is_ready: 1, ..ReplicaReport::new_zeroed() };
+        change(&mut report);
+        let (role, id, incarnation) = self.key(Role::Learner, id);
+        self.packet(ProcessId { role, id, incarnation }, ID, LOG, &report);
+    }
+
+    /// It says nothing any more.
+    pub fn silence(&mut self, key: ProcessKey) {
+        self.says.remove(&key);
+    }
+
+    /// Time passes, and everybody says how it is every second.
+    pub fn pass(&mut self, time: Nanos) {
+        for _ in 0..time / S {
+            self.now += S;
+            for key in self.says.keys().copied().collect::<Vec<_>>() {
+                self.say(key, |_| {});
+            }
+            self.cluster.tick(self.now);
+        }
+    }
+
+    fn send(&mut self, (role, id, incarnation): ProcessKey) {
+        let status = self.says[&(role, id, incarnation)];
+        self.packet(ProcessId { role, id, incarnation }, ID, LOG, &status);
+    }
+
+    /// Any packet without a tail.
+    pub fn packet(&mut self, sender: ProcessId, cluster: u32, log: u32, body: &impl wire::FixedBody) {
+        let mut bytes = [0; 1472];
+        let layout = Layout { packet: 1472, cluster, trailer: 0 };
+        let length = wire::encode(&mut bytes, layout, sender, Stamp { log, ..Stamp::default() }, body, &[]);
+        let key = self.keys.get(&sender.role).copied();
+        self.bytes_from(if self.hosts { sender.id as u8 } else { 1 }, key, &bytes[..length]);
+    }
+
+    pub fn bytes(&mut self, bytes: &[u8]) {
+        self.bytes_from(1, None, bytes);
+    }
+
+    fn bytes_from(&mut self, host: u8, key: Option<u8>, bytes: &[u8]) {
+        let from = SocketAddr::from((Ipv4Addr::new(10, 0, 0, host), 4000));
+        self.cluster.packet(HeardPacket { at: self.now, from, key, packet: Packet::parse(bytes) });
+    }
+
+    pub fn findings(&self) -> Vec<Finding> {
+        let findings = judge(&self.cluster, self.now);
+        let is_known = |finding: &Finding| KINDS.contains(&(finding.kind, finding.severity));
+        assert!(findings.iter().all(is_known), "{findings:?}");
+        findings
+    }
+
+    /// The kinds of the problems.
+    pub fn problems(&self) -> Vec<&'static str> {
+        self.kinds(Severity::Problem)
+    }
+
+    pub fn warnings(&self) -> Vec<&'static str> {
+        self.kinds(Severity::Warning)
+    }
+
+    fn kinds(&self, severity: Severity) -> Vec<&'static str> {
+        let findings = self.findings();
+        findings.iter().filter(|finding| finding.severity == severity).map(|finding| finding.kind).collect()
+    }
+
+    /// Message and advice of the finding of this kind.
+    pub fn told(&self, kind: &str) -> (String, String) {
+        let finding = self.findings().into_iter().find(|finding| finding.kind == kind).expect("it is found");
+        (finding.message, finding.advice)
+    }
+}
