@@ -13,23 +13,27 @@ const FLOOD: &str = "client 2 submits 500 values of 1200 bytes at 1000/s";
 #[test]
 fn a_new_log_has_the_highest_level_that_its_founders_share() {
     sweep(10, |_| {
-        "lose 20%; 3 acceptors; 1 proposer; client 1 submits 1 value; expect level 2 within 30s".into()
+        "lose 20%; 3 acceptors; 1 proposer; client 1 submits 1 value; expect level 3 within 30s".into()
     });
-    run(&format!(
-        "3 acceptors without 3; programs have level 1; start acceptor 3; programs have level 2; 1 proposer; 1 learner; \
-         {USED}; restart acceptor 3; pass 20s; expect level 1 within 0s"
-    ));
+    for older in [1, 2] {
+        run(&format!(
+            "3 acceptors without 3; programs have level {older}; start acceptor 3; programs have level 3; 1 proposer; \
+             1 learner; {USED}; restart acceptor 3; pass 20s; expect level {older} within 0s"
+        ));
+    }
 }
 
 #[test]
 fn the_level_rises_only_when_no_older_process_is_heard() {
-    for old in ["acceptor 3", "proposer 2", "learner 2"] {
+    for (old, (from, to)) in
+        ["acceptor 3", "proposer 2", "learner 2"].into_iter().flat_map(|old| [(old, (1, 2)), (old, (2, 3))])
+    {
         run(&format!(
-            "programs have level 1; 3 durable acceptors; 2 proposers; 2 learners; {USED}; programs have level 2; \
+            "programs have level {from}; 3 durable acceptors; 2 proposers; 2 learners; {USED}; programs have level {to}; \
              restart acceptor 1; restart acceptor 2; restart acceptor 3; restart proposer 1; restart proposer 2; \
-             restart learner 1; restart learner 2; programs have level 1; restart {old}; programs have level 2; pass 5s; \
-             learner 1 raises the level; pass 12s; expect level 1 within 0s; restart {old}; \
-             client 2 submits 300 values at 100/s; expect level 2 within 3s; expect all delivered within 5s"
+             restart learner 1; restart learner 2; programs have level {from}; restart {old}; programs have level {to}; \
+             pass 5s; learner 1 raises the level; pass 12s; expect level {from} within 0s; restart {old}; \
+             client 2 submits 300 values at 100/s; expect level {to} within 3s; expect all delivered within 5s"
         ));
     }
 }
@@ -56,7 +60,7 @@ fn older_processes_that_come_after_the_raise_do_not_stop_the_cluster() {
     {
         run(&format!(
             "3 acceptors; start proposer 2; 1 learner; {USED}; begin counting; programs have level 1; {old}; \
-             programs have level 2; start proposer 3; client 2 submits 100 values at 4/s; \
+             programs have level 3; start proposer 3; client 2 submits 100 values at 4/s; \
              expect clients done within 26s; expect at most {campaigns} campaigns"
         ));
     }

@@ -15,8 +15,8 @@ fn mistakes_that_are_easy_to_make_break_a_scenario() {
             continue; // the introduction
         };
         println!("{paragraph}\n"); // shown if it fails
-        // Many scenarios aim at the first instance, in which a new log of level 2 decides its level.
-        for level in [1, 2] {
+        // Many scenarios aim at the first instance, in which a new log decides its level.
+        for level in [1, 3] {
             run_seed(seed.parse().expect("a number"), &format!("programs have level {level}; {script}"));
         }
         count += 1;

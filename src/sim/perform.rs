@@ -125,9 +125,13 @@ impl World {
             Sentence::Format(format) => self.conditions.view.format = *format,
             Sentence::From(from) => self.conditions.view.from = *from,
             Sentence::Recover(some) => self.recover(&self.with_siblings(some)),
-            Sentence::Level(level) => self.conditions.level = *level,
+            Sentence::Level(level) => {
+                self.conditions.level = *level;
+                self.conditions.oldest_level =
+                    self.conditions.oldest_level.min(level.unwrap_or(level::HIGHEST));
+            }
             Sentence::RaiseLevel(who) => self.instruct(*who, |process| {
-                learner_of(&mut process.node).request(Control::Raise { level: level::HIGHEST })
+                learner_of(&mut process.node).request(Control::Raise { level: process.level })
             }),
             Sentence::ReleaseLog(who) => self.instruct(*who, |process| {
                 let learner = learner_of(&mut process.node);

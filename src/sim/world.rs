@@ -105,6 +105,8 @@ pub(super) struct Conditions {
     pub view: LearnerView,
     /// The highest protocol level of their release. `None`: each start draws one.
     pub level: Option<u8>,
+    /// The lowest level that the scenario has named. A start that draws its level takes this or the highest.
+    pub oldest_level: u8,
 }
 
 /// The first one's.
@@ -205,6 +207,7 @@ impl World {
                 unicast: false,
                 nodes: Vec::new(),
                 level: Some(wire::level::HIGHEST),
+                oldest_level: wire::level::HIGHEST,
                 view: LearnerView::default(),
             },
             storage: Storage::default(),

@@ -235,7 +235,7 @@ impl<'a> Batch<'a> {
     #[inline]
     pub fn level(self) -> u8 {
         match EntryHeader::ref_from_prefix(self.0) {
-            Ok((first, _)) if first.ends.get() >= CONTROL => level::CONTROLS,
+            Ok((first, fields)) if first.ends.get() >= CONTROL => control::level_of(first.ends.get(), fields),
             _ => level::BASE,
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! A control entry belongs to no session and is the first entry of its batch. Its `ends` field
 //! announces more values than a packet can hold, so a program of level 1 refuses the batch. The low
-//! byte of that field is the entry's type.
+//! byte of that field is the entry's type. A program of level 2 refuses the types from 5 on.
 
 use crate::{CHECKPOINT, ENTRY_OVERHEAD, Entry, EntryHeader, level};
 use core::fmt;
@@ -11,6 +11,32 @@ use zerocopy::IntoBytes;
 /// The lowest [`EntryHeader::ends`] of a control entry. With the type 0 it marks a piece of a
 /// checkpoint of level 2.
 pub const CONTROL: u16 = 0xff00;
+/// Marks a piece of a checkpoint of level 3.
+const PIECE_OF_LEVEL_3: u16 = CONTROL | 5;
+
+/// The [`EntryHeader::ends`] of a piece of a checkpoint. Only programs of the log's level can parse it.
+/// Otherwise an older one could begin at a checkpoint, and skip the entry that raised the level.
+pub fn piece_marker(level: u8) -> u16 {
+    match level {
+        ..=level::BASE => 0,
+        level::CONTROLS => CONTROL,
+        _ => PIECE_OF_LEVEL_3,
+    }
+}
+
+/// Whether an entry with this [`EntryHeader::ends`] is a [`Control`], and no piece of a checkpoint.
+pub fn is_control(ends: u16) -> bool {
+    ends > CONTROL && ends != PIECE_OF_LEVEL_3
+}
+
+/// The level that a program needs to parse an entry whose `ends` is at least [`CONTROL`].
+pub(crate) fn level_of(ends: u16, fields: &[u8]) -> u8 {
+    match (ends - CONTROL, fields) {
+        (1, [level, ..]) => level::CONTROLS.max(*level),
+        _ if ends < PIECE_OF_LEVEL_3 => level::CONTROLS,
+        _ => level::MEMBERS,
+    }
+}
 
 /// Bytes of the longest batch that holds a [`Control`].
 const BATCH_MAX: usize = ENTRY_OVERHEAD + 64;
@@ -95,10 +121,10 @@ impl Control {
     }
 }
 
-/// Whether an entry is a well-formed control entry, or a piece of a checkpoint of level 2.
+/// Whether an entry is a well-formed control entry, or a piece of a checkpoint above level 1.
 pub(crate) fn is_well_formed(entry: &Entry<'_>) -> bool {
     (entry.client, entry.incarnation) == (0, CHECKPOINT)
-        && (entry.ends == CONTROL || Control::of(entry).is_some())
+        && (matches!(entry.ends, CONTROL | PIECE_OF_LEVEL_3) || Control::of(entry).is_some())
 }
 
 fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
@@ -134,6 +160,16 @@ mod tests {
             assert!(!entry.is_well_formed(), "no client can submit it");
             assert!(entry.ends > LISTED && usize::from(entry.ends - LISTED) > PACKET_MAX, "too long a list");
             assert_eq!((entry.count(), entry.values().count(), entry.bytes().len()), (0, 0, 0));
+        }
+    }
+
+    #[test]
+    fn the_raise_to_level_3_and_its_checkpoints_need_that_level() {
+        let level_of = |bytes: &[u8]| Batch::parse(bytes).unwrap().level();
+        assert_eq!(level_of(&Control::Raise { level: level::MEMBERS }.to_batch()), level::MEMBERS);
+        for level in level::CONTROLS..=level::HIGHEST {
+            assert_eq!(level_of(&batch(piece_marker(level) - CONTROL, &[b"state"])), level);
+            assert!(!is_control(piece_marker(level)));
         }
     }
 

@@ -10,19 +10,26 @@ use crate::{Body, Packet};
 pub const BASE: u8 = 1;
 /// The level of release 0.3. It adds control entries, and with them the saved positions of replicas.
 pub const CONTROLS: u8 = 2;
+/// The level of release 0.4. It adds changes of members, and named services with versions.
+pub const MEMBERS: u8 = 3;
 /// The highest level that this program supports.
-pub const HIGHEST: u8 = CONTROLS;
+pub const HIGHEST: u8 = MEMBERS;
 
 /// The highest level that this program shares with the release `major.minor`.
 pub fn of_release(major: u16, minor: u16) -> u8 {
-    if (major, minor) < (0, 3) { BASE } else { CONTROLS }
+    match (major, minor) {
+        (0, ..=2) => BASE,
+        (0, 3) => CONTROLS,
+        _ => MEMBERS,
+    }
 }
 
 /// The level that a program needs to parse this packet.
 pub fn of_packet(packet: &Packet<'_>) -> u8 {
     match packet.body {
         Body::Phase2a(_, batch) | Body::Repair(_, batch) => batch.level(),
-        Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => CONTROLS,
+        Body::Request(_, batch) => batch.level().max(CONTROLS),
+        Body::Retention(_) | Body::Pressure(_) => CONTROLS,
         Body::ClockReading(_) | Body::ReplicaReport(..) | Body::Invite(..) => CONTROLS,
         _ => BASE,
     }

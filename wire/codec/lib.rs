@@ -53,7 +53,7 @@ pub use ballot::{Ballot, BallotField};
 pub use batch::{
     Batch, CHECKPOINT, DIGESTED, ENTRY_OVERHEAD, Entries, Entry, EntryHeader, LISTED, MIGRATION, Values,
 };
-pub use control::{CONTROL, Control};
+pub use control::{CONTROL, Control, is_control, piece_marker};
 pub use header::{
     HEADER_LEN, Header, MAGIC, ProcessId, Role, TRAILER_LEN, VERSION, checksum, sequence_field, tag,
 };

@@ -9,7 +9,7 @@ use super::medium::{Features, Medium};
 use super::reading::OldBatches;
 use super::segment::{LEVEL_2, SegmentHeader};
 use super::summary::{Summary, summary_max};
-use super::{FORMAT_EXTENDED, Frame, LogPosition, Owner, SECTOR};
+use super::{Frame, LogPosition, Owner, SECTOR};
 use crate::limits::SEGMENT_RESERVE;
 use crate::pure_std::io;
 use zerocopy::IntoBytes;
@@ -97,7 +97,7 @@ impl<M: Medium> Journal<M> {
         let features = self.features.with(more);
         if features != self.features {
             self.medium.require(features)?;
-            (self.features, self.format) = (features, FORMAT_EXTENDED);
+            (self.features, self.format) = (features, self.format.max(features.format()));
         }
         Ok(())
     }

@@ -2,14 +2,17 @@
 
 use alloc::vec::Vec;
 
+use super::{FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3};
 use crate::pure_std::io;
 use wire::Batch;
 
-/// Kinds of batches that release 0.2.0 would take for damage.
+/// Kinds of batches that an older release would take for damage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Features {
     /// Batches of protocol level 2.
     pub level_2: bool,
+    /// Batches of protocol level 3, which release 0.3.0 does not know either.
+    pub level_3: bool,
     /// Batches that release 0.1.0 decided: see [`wire::converted`].
     pub converted: bool,
 }
@@ -20,12 +23,26 @@ impl Features {
         let has_digests = || batch.entries().any(|entry| entry.input_digest().is_some());
         Features {
             level_2: batch.level() > wire::level::BASE || has_digests(),
+            level_3: batch.level() >= wire::level::MEMBERS,
             converted: wire::converted::is_converted(batch.as_bytes()),
         }
     }
 
     pub(super) fn with(self, other: Features) -> Features {
-        Features { level_2: self.level_2 || other.level_2, converted: self.converted || other.converted }
+        Features {
+            level_2: self.level_2 || other.level_2,
+            level_3: self.level_3 || other.level_3,
+            converted: self.converted || other.converted,
+        }
+    }
+
+    /// The format of a log that has these features.
+    pub fn format(self) -> u32 {
+        match self {
+            Features { level_3: true, .. } => FORMAT_LEVEL_3,
+            Features { level_2: true, .. } | Features { converted: true, .. } => FORMAT_EXTENDED,
+            _ => FORMAT,
+        }
     }
 }
 

@@ -24,6 +24,8 @@ pub struct ScanReport {
     pub format: u32,
     /// Whether the log has ever stored a batch of protocol level 2.
     pub level_2: bool,
+    /// Whether the log has ever stored a batch of protocol level 3.
+    pub level_3: bool,
     /// The number that seeds the checks, drawn anew for each use of the directory. 0: none yet.
     pub epoch: u64,
     /// Segments that belong to the log. A segment that was made and not used yet does not count.
@@ -184,11 +186,11 @@ impl fmt::Display for OpenError {
                 "this is the memory of {found}, and this is {expected}; name another directory, or go back to \
                  the groups, acceptors and mtu that it was written with"
             ),
-            OpenError::Version { found } if *found > super::FORMAT_EXTENDED => write!(
+            OpenError::Version { found } if *found > super::FORMAT_LEVEL_3 => write!(
                 f,
                 "a newer release wrote this log: it has format {found}, and this program knows formats up to {}; \
                  nothing was changed, so install the newer release again",
-                super::FORMAT_EXTENDED
+                super::FORMAT_LEVEL_3
             ),
             OpenError::Version { found } => write!(
                 f,

@@ -241,6 +241,7 @@ impl<S: SegmentSource> Scan<'_, S> {
         self.report.segments += 1;
         self.report.level_2 |= segment.header.is_some_and(|header| header.flags.get() & LEVEL_2 != 0);
         self.report.format = segment.header.map_or(self.report.format, |header| header.version.get());
+        self.report.level_3 |= self.report.format >= super::FORMAT_LEVEL_3;
         if let Some(header) = &segment.header
             && header.length.get() > segment.bytes.len() as u64
         {
@@ -275,7 +276,9 @@ impl<S: SegmentSource> Scan<'_, S> {
             self.report.records += 1;
             self.note(place, &record);
             if let LogRecord::Accepted { batch, .. } = record {
-                self.report.level_2 |= Features::of(batch).level_2;
+                let features = Features::of(batch);
+                self.report.level_2 |= features.level_2;
+                self.report.level_3 |= features.level_3;
             }
             contents.note(&record);
             taken = (self.each)(place, record);

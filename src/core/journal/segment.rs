@@ -12,6 +12,8 @@ pub const SEGMENT_MAGIC: [u8; 4] = *b"PXSG";
 pub const FORMAT: u32 = 8;
 /// The same layout, in a log with [`Features`](super::medium::Features).
 pub const FORMAT_EXTENDED: u32 = 9;
+/// The same layout, in a log that has stored a batch of protocol level 3. It is the newest format.
+pub const FORMAT_LEVEL_3: u32 = 10;
 /// A flag of a header: an earlier segment had a batch of protocol level 2. Format 2 used the bit below.
 pub(super) const LEVEL_2: u16 = 2;
 /// No segment has more bytes.
@@ -31,7 +33,7 @@ pub fn format_marker(format: u32) -> [u8; SECTOR] {
 
 /// Returns whether this program can read a segment of this format.
 pub fn is_readable(format: u32) -> bool {
-    [format2::FORMAT, FORMAT, FORMAT_EXTENDED].contains(&format)
+    [format2::FORMAT, FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3].contains(&format)
 }
 
 /// The first sector of a segment. It is durable before the first frame of the segment is written.

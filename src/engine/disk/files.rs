@@ -352,7 +352,7 @@ impl Segments {
 
     /// Refuses a log in a format that this program does not know. Writes nothing.
     pub fn check_format(&self) -> Result<(), OpenError> {
-        let formats = self.formats()?.into_iter().chain(self.format(FORMAT_SEGMENT)?);
+        let formats = self.formats()?.into_iter().chain(markers::format(&self.directory)?);
         match formats.filter(|format| !is_readable(*format)).max() {
             Some(found) => Err(OpenError::Version { found }),
             None => Ok(()),
@@ -513,7 +513,7 @@ mod tests {
         let marker = || Segments::of(directory.path()).format(FORMAT_SEGMENT).unwrap();
         promise(&mut journal, 1);
         assert_eq!(marker(), None, "release 0.2.0 can read that");
-        journal.medium.require(Features { level_2: true, converted: false }).unwrap();
+        journal.medium.require(Features { level_2: true, ..Features::default() }).unwrap();
         (2..20).for_each(|round| promise(&mut journal, round));
         journal.medium.read_at(1, 0, &mut [0; 8]).unwrap();
         journal.medium.delete(3);
@@ -521,6 +521,11 @@ mod tests {
         drop(journal);
         assert_eq!(Segments::of(directory.path()).segments().unwrap()[0], 3);
         assert_eq!(marker(), Some(9));
+        for level_3 in [true, false] {
+            markers::require(directory.path(), Features { level_2: true, level_3, converted: false })
+                .unwrap();
+            assert_eq!(marker(), Some(10), "the format never falls");
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@
 //! new segment needs space and time. But that release reads the header of every segment after the
 //! end of the log. So one header under a number that no log reaches keeps it out.
 
-use super::files::{create_private, sync_directory};
+use super::files::{Segments, create_private, sync_directory};
 use super::segment_allocator::path;
 use paxos_core::journal::{FORMAT_EXTENDED, Features, format_marker};
 use std::fs::{self, File};
@@ -72,13 +72,19 @@ pub(super) fn require(directory: &Path, features: Features) -> io::Result<()> {
         mark_converted(directory)?;
     }
     let (draft, marker) = (directory.join("format.new"), path(directory, FORMAT_SEGMENT));
-    if !marker.exists() {
+    let needed = features.format();
+    if format(directory)? < Some(needed) {
         let _ = fs::remove_file(&draft); // only a crash leaves one
-        match write_format(&draft) {
+        match write_format(&draft, needed) {
             // A short link takes no block. Older releases cannot open it, and so refuse the log too.
             Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
                 fs::remove_file(&draft).map_err(|_| error)?;
-                std::os::unix::fs::symlink("needs-a-newer-release", &draft)?;
+                // Release 0.3.0 accepts a dangling link, so the link for a later format leads through itself.
+                let target = match needed {
+                    FORMAT_EXTENDED => "needs-a-newer-release".into(),
+                    _ => path(Path::new(""), FORMAT_SEGMENT).join(needed.to_string()),
+                };
+                std::os::unix::fs::symlink(target, &draft)?;
             }
             result => result?,
         }
@@ -87,8 +93,16 @@ pub(super) fn require(directory: &Path, features: Features) -> io::Result<()> {
     sync_directory(directory)
 }
 
-fn write_format(path: &Path) -> io::Result<()> {
+/// The format that [`require`] has noted, if any.
+pub(super) fn format(directory: &Path) -> io::Result<Option<u32>> {
+    match fs::read_link(path(directory, FORMAT_SEGMENT)) {
+        Ok(target) => Ok(target.file_name().and_then(|name| name.to_str()?.parse().ok())),
+        Err(_) => Segments::of(directory).format(FORMAT_SEGMENT),
+    }
+}
+
+fn write_format(path: &Path, format: u32) -> io::Result<()> {
     let mut file = create_private(path)?;
-    file.write_all(&format_marker(FORMAT_EXTENDED))?;
+    file.write_all(&format_marker(format))?;
     file.sync_all()
 }

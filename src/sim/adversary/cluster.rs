@@ -3,6 +3,7 @@
 use super::{Adversary, Area};
 use crate::chance::Chance;
 use crate::layout::{Hosts, Layout};
+use wire::level;
 
 /// What a run has to begin with.
 #[derive(Clone)]
@@ -40,7 +41,7 @@ pub(super) struct ClusterShape {
     pub is_long: bool,
     /// The cluster has a key.
     pub is_sealed: bool,
-    /// Processes of an older release take part, and the log has level 1.
+    /// Processes of an older release take part, and the log has their level.
     pub is_mixed: bool,
     /// Plain learners report saved positions, so clients depend on them.
     pub learners_save: bool,
@@ -182,7 +183,8 @@ impl Adversary {
             self.say(format!("packets of {packet} bytes"));
         }
         if self.cluster.is_mixed {
-            self.say("programs have level 1");
+            let level = self.chance.pick(&[level::BASE, level::CONTROLS]);
+            self.say(format!("programs have level {level}"));
         }
         if self.cluster.learners_save {
             self.say("learners save on demand");

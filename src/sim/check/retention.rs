@@ -9,7 +9,8 @@ use wire::{Batch, Body, Control, Packet, ProcessId, level};
 /// What the chosen control entries of one log demand.
 #[derive(Default)]
 pub struct ChosenControls {
-    is_raised: bool,
+    /// The level of the last raise, or 0.
+    raised_to: u8,
     /// The first instance that recorded a saved position. Acceptors were free to trim before it.
     held_since: Option<u64>,
     /// The newest position that any replica has reported.
@@ -22,7 +23,7 @@ impl ChosenControls {
     /// Takes the batch that the next instance chose.
     pub fn choose(&mut self, instance: u64, batch: &[u8]) {
         match Batch::parse(batch).and_then(Batch::control) {
-            Some(Control::Raise { .. }) => self.is_raised = true,
+            Some(Control::Raise { level }) => self.raised_to = self.raised_to.max(level),
             Some(Control::Saved { .. }) if self.held_since.is_none_or(|since| since < self.released) => {
                 self.held_since = Some(instance);
             }
@@ -35,7 +36,8 @@ impl ChosenControls {
     /// # Errors
     /// When the log's level does not allow it.
     pub fn sent(&mut self, packet: &Packet<'_>) -> Checked {
-        if level::of_packet(packet) == level::BASE {
+        let needed = level::of_packet(packet);
+        if needed == level::BASE {
             return Ok(());
         }
         if let Body::Phase2a(_, batch) | Body::Repair(_, batch) | Body::Request(_, batch) = packet.body {
@@ -46,7 +48,7 @@ impl ChosenControls {
                 _ => {}
             }
         }
-        hold!(self.is_raised, Bytes, "{packet}: the log has level 1");
+        hold!(self.raised_to >= needed, Bytes, "{packet}: the log is below level {needed}");
         Ok(())
     }
 

@@ -164,7 +164,10 @@ impl World {
             tag: NodeTag::new(self.incarnation() - (1 << RANDOM_BITS)),
             clock: inherited
                 .unwrap_or_else(|| DriftingClock::new(self.now, self.conditions.drift, &mut self.chance)),
-            level: self.conditions.level.unwrap_or_else(|| self.chance.pick(&[level::BASE, level::HIGHEST])),
+            level: self
+                .conditions
+                .level
+                .unwrap_or_else(|| self.chance.pick(&[self.conditions.oldest_level, level::HIGHEST])),
             is_node,
             is_in_transit: false,
             buffers: ReceiveBuffers { space: space as usize, drops: 0 },
@@ -251,9 +254,12 @@ impl World {
         };
         let mut driver = Driver::new(&setup, self.roster(setup.me), options);
         driver.set_loopback(!self.conditions.unicast);
-        // Only the current release reports what a replica has saved, and its hello must say so.
-        driver.out.level =
-            if role == Role::Learner && self.is_replica(id) { level::HIGHEST } else { process.level };
+        // Release 0.2 does not report what a replica has saved, and a replica's hello must say that it does.
+        driver.out.level = if role == Role::Learner && self.is_replica(id) {
+            process.level.max(level::CONTROLS)
+        } else {
+            process.level
+        };
         // The sockets of a proposer serve the acceptor and the learner of its node.
         let groups = if role != Role::Client && process.node.has(Role::Proposer) { &[] } else { groups };
         for (index, group) in groups.iter().enumerate() {

@@ -25,26 +25,27 @@ impl Proposer {
     /// Asks each acceptor that holds the level back for a greeting. Its periodic one may always be lost,
     /// as when the heartbeats of all acceptors overflow a small buffer together.
     pub(super) fn ask_for_levels(&self, now: Nanos, out: &mut Outbox) {
-        if self.proposals.sessions().level >= out.level {
+        let level = out.level;
+        if self.proposals.sessions().level >= level {
             return;
         }
-        let unknown = (0..self.acceptors.set.len()).filter(|at| !self.levels.is_current(*at));
+        let unknown = (0..self.acceptors.set.len()).filter(|at| !self.levels.supports(*at, level));
         for said in unknown.filter_map(|at| self.acceptors.get(at)) {
             if now.saturating_sub(said.at) < self.setup.suspect {
-                out.send_flagged(To::Peer(said.address), flags::ASK, &Hello::greeting(out.level), &[]);
+                out.send_flagged(To::Peer(said.address), flags::ASK, &Hello::greeting(level), &[]);
             }
         }
     }
 
     /// Whether this process is too old to read the log. Nobody should wait for it.
     pub(super) fn is_outdated(&self, sender: ProcessId) -> bool {
-        self.levels.is_older(sender) && self.proposals.sessions().level == level::HIGHEST
+        self.levels.is_below(sender, self.proposals.sessions().level)
     }
 
     /// A learner asks for a control entry.
     pub(super) fn requested(&mut self, now: Nanos, learner: u16, control: Control, out: &mut Outbox) {
         let is_sound = match control {
-            Control::Raise { .. } => self.may_raise(now),
+            Control::Raise { level } => self.may_raise(now, level),
             Control::Saved { replica, until } => replica == learner && until <= self.decided_until(),
             Control::Release { .. } => true,
             _ => false,
@@ -70,10 +71,11 @@ impl Proposer {
         let sessions = self.proposals.sessions();
         let requests = &mut self.leader.controls.requests;
         requests.retain(|(_, control)| sessions.is_changed_by(*control));
-        let raise = Control::Raise { level: out.level };
+        let level = self.levels.of_new_log(out.level);
+        let raise = Control::Raise { level };
         let control = if !requests.is_empty() {
             Some(requests.remove(0).1)
-        } else if sessions.is_changed_by(raise) && self.is_new_log_in_use() && self.may_raise(now) {
+        } else if sessions.is_changed_by(raise) && self.is_in_use() && self.may_raise(now, level) {
             Some(raise)
         } else if self.leader.controls.expiry_due {
             let expiry = self.expiry(now);
@@ -91,19 +93,18 @@ impl Proposer {
     /// Whether the entry that raises a new log is in flight. Clients should hear of the final level.
     pub(super) fn raises_new_log(&self) -> bool {
         self.frontier() < self.leader.controls.proposed_until
-            && self.proposals.sessions().level < level::HIGHEST
-            && self.levels.is_new_log()
+            && self.proposals.sessions().level < self.levels.of_new_log(level::HIGHEST)
     }
 
     /// A new log stays empty until a client comes, so that its acceptors have nothing to lose.
-    fn is_new_log_in_use(&self) -> bool {
-        self.levels.is_new_log() && (self.leader.client_heard > 0 || self.frontier() > 0)
+    fn is_in_use(&self) -> bool {
+        self.leader.client_heard > 0 || self.frontier() > 0
     }
 
-    fn may_raise(&self, now: Nanos) -> bool {
+    fn may_raise(&self, now: Nanos, level: u8) -> bool {
         let since = now.saturating_sub(self.setup.suspect);
         self.hears_majority(now, self.setup.suspect)
-            && self.levels.allow_raise(self.acceptors.heard_lately(now), since)
+            && self.levels.allow_raise(level, self.acceptors.heard_lately(now), since)
     }
 
     /// The entry that drops the longest abandoned value. A silent client may only be cut off, so

@@ -6,58 +6,74 @@ use wire::{ProcessId, level};
 /// How many older processes a proposer remembers. One is enough to hold the level back.
 const OLDER_MAX: usize = 32;
 
+/// The last greeting of a process below the highest level.
+struct OlderPeer {
+    process: ProcessId,
+    level: u8,
+    greeted: Nanos,
+}
+
 #[derive(Default)]
 pub(super) struct PeerLevels {
-    /// Processes below the highest level, and when each greeted last.
-    older: heapless::Vec<(ProcessId, Nanos), OLDER_MAX>,
-    /// Bit i: the last greeting of the i-th acceptor had the highest level.
-    current: u16,
+    older: heapless::Vec<OlderPeer, OLDER_MAX>,
+    /// The level in the last greeting of each acceptor, by index, or 0 before its first one.
+    acceptors: [u8; u16::BITS as usize],
     /// This proposer has led the log before any client used it.
     pub saw_unused_log: bool,
     /// `paxos migrate` was heard. A migration keeps the level of the old log, whose learners follow it.
     pub saw_migration: bool,
-    /// Once releases were mixed, only an operator may end the chance to roll back.
-    was_mixed: bool,
+    /// The lowest level that ever greeted. Only an operator may end the chance to roll back to it.
+    lowest: Option<u8>,
 }
 
 impl PeerLevels {
     /// Takes a greeting. `acceptor` is the sender's index, if it is one.
     pub fn greeted(&mut self, now: Nanos, sender: ProcessId, acceptor: Option<usize>, level: u8) {
-        let bit = acceptor.map_or(0, |at| 1 << at);
         self.forget(sender);
+        if let Some(at) = acceptor {
+            self.acceptors[at] = level;
+        }
         if level >= level::HIGHEST {
-            self.current |= bit;
             return;
         }
-        self.current &= !bit;
-        self.was_mixed = true;
+        self.lowest = Some(self.lowest.map_or(level, |lowest| lowest.min(level)));
         if self.older.is_full() {
-            self.older.remove(0);
+            // A crowd of newer processes must not push out the one that holds the level back most.
+            let newest = self.older.iter().map(|older| older.level).max();
+            let oldest_of_them = self.older.iter().position(|older| Some(older.level) == newest);
+            self.older.remove(oldest_of_them.unwrap_or(0));
         }
-        let _ = self.older.push((sender, now)); // there is room
+        let _ = self.older.push(OlderPeer { process: sender, level, greeted: now }); // there is room
     }
 
     /// Forgets the process with the role and id of this one.
     pub fn forget(&mut self, sender: ProcessId) {
-        self.older.retain(|(older, _)| (older.role, older.id) != (sender.role, sender.id));
+        self.older.retain(|older| (older.process.role, older.process.id) != (sender.role, sender.id));
     }
 
-    pub fn is_older(&self, sender: ProcessId) -> bool {
-        self.older.iter().any(|(older, _)| *older == sender)
+    /// Whether the last greeting of this process had a level below `level`.
+    pub fn is_below(&self, sender: ProcessId, level: u8) -> bool {
+        self.older.iter().any(|older| older.process == sender && older.level < level)
     }
 
-    /// Whether the last greeting of the acceptor with this index had the highest level.
-    pub fn is_current(&self, acceptor: usize) -> bool {
-        self.current & 1 << acceptor != 0
+    /// Whether the last greeting of the acceptor with this index had at least this level.
+    pub fn supports(&self, acceptor: usize, level: u8) -> bool {
+        self.acceptors[acceptor] >= level
     }
 
-    /// Whether these acceptors support the highest level, and no older process greeted after `since`.
-    pub fn allow_raise(&self, acceptors: u16, since: Nanos) -> bool {
-        acceptors & !self.current == 0 && self.older.iter().all(|(_, greeted)| *greeted < since)
+    /// Whether these acceptors support the level, and no process below it greeted after `since`.
+    pub fn allow_raise(&self, level: u8, acceptors: u16, since: Nanos) -> bool {
+        (0..self.acceptors.len()).all(|at| acceptors & 1 << at == 0 || self.supports(at, level))
+            && self.older.iter().all(|older| older.level >= level || older.greeted < since)
     }
 
-    /// Whether the log is new and has known only this release, so that it needs no `paxos upgrade`.
-    pub fn is_new_log(&self) -> bool {
-        self.saw_unused_log && !self.was_mixed && !self.saw_migration
+    /// The level that a new log takes without `paxos upgrade`: the highest that all its processes share.
+    /// `own` is the level of this process.
+    pub fn of_new_log(&self, own: u8) -> u8 {
+        if self.saw_unused_log && !self.saw_migration {
+            own.min(self.lowest.unwrap_or(own))
+        } else {
+            level::BASE
+        }
     }
 }

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use super::log_state::LogState;
 pub use super::trimming::CheckpointIndex;
 use crate::limits::{CHECKPOINT_SPACING, CHECKPOINT_SPACING_MIN};
-use wire::{Ballot, Batch, CHECKPOINT, CONTROL, Checkpoint, ENTRY_OVERHEAD, EntryHeader, level};
+use wire::{Ballot, Batch, CHECKPOINT, Checkpoint, ENTRY_OVERHEAD, EntryHeader, level};
 use zerocopy::byteorder::big_endian::{U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -47,7 +47,7 @@ impl<'a> Piece<'a> {
     /// The piece that a batch holds, if it holds one. The bytes must be those of a [`Batch`].
     pub fn of(batch: &'a [u8]) -> Option<Piece<'a>> {
         let (entry, bytes) = EntryHeader::ref_from_prefix(batch).ok()?;
-        if entry.incarnation.get() != CHECKPOINT || entry.ends.get() > CONTROL {
+        if entry.incarnation.get() != CHECKPOINT || wire::is_control(entry.ends.get()) {
             return None;
         }
         let (header, bytes) = PieceHeader::ref_from_prefix(bytes).ok()?;
@@ -202,9 +202,7 @@ impl CheckpointWriter {
             needed_from: needed_from.into(),
         };
         let mut entry = EntryHeader::new(0, CHECKPOINT, self.next as u64, length);
-        if self.level >= level::CONTROLS {
-            entry.ends = CONTROL.into(); // or an older process could skip the entry that raised the level
-        }
+        entry.ends = wire::piece_marker(self.level).into();
         let mut headers = [0; PIECE_OVERHEAD];
         headers[..ENTRY_OVERHEAD].copy_from_slice(entry.as_bytes());
         headers[ENTRY_OVERHEAD..].copy_from_slice(header.as_bytes());

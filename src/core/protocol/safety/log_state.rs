@@ -158,8 +158,8 @@ impl LogState {
             };
             state.sessions.resume(client, session);
         }
-        if let Some((&level::CONTROLS, added)) = rest.split_first() {
-            state.sessions.level = level::CONTROLS;
+        if let Some((&level @ level::CONTROLS..=level::HIGHEST, added)) = rest.split_first() {
+            state.sessions.level = level;
             (state.sessions.saved, rest) = SavedPositions::from_prefix(added)?;
             for client in records.iter().map(|record| record.client.get()) {
                 let (digest, after) = U64::ref_from_prefix(rest).ok()?;

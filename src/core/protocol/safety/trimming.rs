@@ -139,7 +139,7 @@ impl CheckpointIndex {
         if entry.incarnation.get() != CHECKPOINT {
             return None;
         }
-        if entry.ends.get() > CONTROL {
+        if wire::is_control(entry.ends.get()) {
             self.need_report(instance + 1);
         }
         let piece = Piece::of(batch)?;
@@ -150,7 +150,7 @@ impl CheckpointIndex {
         }
         self.latest = Some(place);
         (self.needed_from, self.pressure_due) = (piece.needed_from, true);
-        if entry.ends.get() == CONTROL {
+        if entry.ends.get() >= CONTROL {
             self.need_report(place.at);
         } else if place.at > self.saved.as_of {
             self.saved = SavedReport { as_of: place.at, ..NO_REPLICAS }; // level 1 records none
