@@ -4,7 +4,7 @@
 //! announces more values than a packet can hold, so a program of level 1 refuses the batch. The low
 //! byte of that field is the entry's type. A program of level 2 refuses the types from 5 on.
 
-use crate::{CHECKPOINT, ENTRY_OVERHEAD, Entry, EntryHeader, level};
+use crate::{CHECKPOINT, ENTRY_OVERHEAD, Entry, EntryHeader, ServiceName, level};
 use core::fmt;
 use zerocopy::IntoBytes;
 
@@ -94,7 +94,7 @@ controls! {
         /// The replica needs no instance below this one after a restart.
         until: u64,
     }
-    /// Forgets all saved positions, because the service is retired.
+    /// Forgets the saved positions of the unnamed service, because it is retired.
     Release = 3 "release of saves<{before}" {
         /// The entry is void if a position was recorded in this instance or later. So a delayed
         /// request cannot release a service that has started again.
@@ -109,13 +109,58 @@ controls! {
         /// The entry is void unless this is still the session's next entry.
         next: u64,
     }
+    /// Like [`Control::Saved`], for a replica of a named service.
+    ServiceSaved = 12 "replica {replica} of {service} saved<{until}" {
+        /// The name of the service.
+        service: ServiceName,
+        /// The id of the replica.
+        replica: u16,
+        /// The replica needs no instance below this one after a restart.
+        until: u64,
+    }
+    /// Like [`Control::Release`], for a named service.
+    ServiceRelease = 13 "release of {service}'s saves<{before}" {
+        /// The name of the service.
+        service: ServiceName,
+        /// The entry is void if the service recorded a position in this instance or later.
+        before: u64,
+    }
 }
 
 impl Control {
+    /// The entry that records the saved position of a replica of this service.
+    pub fn saved(service: ServiceName, replica: u16, until: u64) -> Control {
+        match service {
+            ServiceName::NONE => Control::Saved { replica, until },
+            _ => Control::ServiceSaved { service, replica, until },
+        }
+    }
+
+    /// The entry that forgets the saved positions of this service.
+    pub fn release(service: ServiceName, before: u64) -> Control {
+        match service {
+            ServiceName::NONE => Control::Release { before },
+            _ => Control::ServiceRelease { service, before },
+        }
+    }
+
+    /// The service whose saved positions this entry changes.
+    pub fn service(self) -> ServiceName {
+        match self {
+            Control::ServiceSaved { service, .. } | Control::ServiceRelease { service, .. } => service,
+            _ => ServiceName::NONE,
+        }
+    }
+
     /// What an entry says, if it is a control entry that this program understands.
     pub fn of(entry: &Entry<'_>) -> Option<Control> {
         match Control::decode(entry.ends.checked_sub(CONTROL)?, entry.piece)? {
             Control::Raise { level } if !(level::CONTROLS..=level::HIGHEST).contains(&level) => None,
+            Control::ServiceSaved { service, .. } | Control::ServiceRelease { service, .. }
+                if !service.is_named() =>
+            {
+                None
+            }
             control => Some(control),
         }
     }

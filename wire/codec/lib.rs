@@ -43,6 +43,7 @@ pub mod pcapng;
 mod ranges;
 mod refusal;
 pub mod sealing;
+mod service_name;
 pub mod syntax;
 
 /// The page of all packets, made from their declarations.
@@ -66,6 +67,7 @@ pub use packet::put_tag;
 pub use packet::{BATCH_AT, Layout, PACKET_MAX, PACKET_MIN, Packet, Stamp, encode, encode_in_place, split};
 pub use ranges::{RANGES_MAX, Range, RangeRecord};
 pub use refusal::Refusal;
+pub use service_name::{ParseServiceNameError, ServiceName};
 
 /// How many acceptors a packet can tell the lives of.
 pub const LIVES_MAX: usize = 15;

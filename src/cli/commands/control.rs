@@ -14,12 +14,15 @@ use paxos_engine::text::{grouped, list};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use wire::{Control, MIGRATION, Role, level};
+use wire::{Control, MIGRATION, Role, ServiceName, level};
 
 #[derive(Args, Debug)]
 pub struct ReleaseArgs {
     /// Configuration file of the cluster
     conf: PathBuf,
+    /// The service that is retired [default: the one without a name]
+    #[arg(long, value_name = "NAME")]
+    service: Option<ServiceName>,
     /// Release the log; without this flag the command only lists the saved positions
     #[arg(long)]
     yes: bool,
@@ -44,11 +47,23 @@ pub fn upgrade(path: &Path) -> Result<ExitCode, CommandError> {
 pub fn release(args: &ReleaseArgs) -> Result<ExitCode, CommandError> {
     let mut log = LogHead::open(&load(&args.conf)?)?;
     let role = log.learner();
+    let (service, positions) = (args.service.unwrap_or_default(), &role.sessions().saved);
     let describe = |(replica, until)| format!("replica {replica} from instance {}", grouped(until));
-    let saved: Vec<String> = role.sessions().saved.iter().map(describe).collect();
-    if saved.is_empty() {
+    let saved: Vec<String> = positions.of(service).map(describe).collect();
+    let others: Vec<String> =
+        positions.services().filter(|other| *other != service).map(ServiceName::describe).collect();
+    if saved.is_empty() && others.is_empty() {
         complain("No replica holds the log.");
         return Ok(ExitCode::SUCCESS);
+    }
+    if saved.is_empty() {
+        return Err(format!(
+            "{} does not hold the log, but the acceptors keep it for {}. Nothing has changed; name the retired \
+             service with --service, or omit that flag for the unnamed one",
+            service.describe(),
+            list(&others)
+        )
+        .into());
     }
     if !args.yes {
         return Err(format!(
@@ -59,13 +74,16 @@ pub fn release(args: &ReleaseArgs) -> Result<ExitCode, CommandError> {
         .into());
     }
     let before = role.delivered_until();
-    log.decide(Control::Release { before })?;
+    log.decide(Control::release(service, before))?;
     // A running replica reports its position again at once.
-    log.follow(Duration::from_secs(1), |role| role.sessions().saved.iter().len() > 0)?;
-    if let Some((replica, _)) = log.learner().sessions().saved.iter().next() {
+    log.follow(Duration::from_secs(1), |role| role.sessions().saved.of(service).next().is_some())?;
+    if let Some((replica, _)) = log.learner().sessions().saved.of(service).next() {
         return Err(format!("replica {replica} still runs and holds the log; stop all replicas first").into());
     }
-    complain("The acceptors no longer keep the log for replicas.");
+    match others.is_empty() {
+        true => complain("The acceptors no longer keep the log for replicas."),
+        false => complain(&format!("The acceptors keep the log only for {} now.", list(&others))),
+    }
     Ok(ExitCode::SUCCESS)
 }
 

@@ -96,7 +96,7 @@ impl Learner {
             learned: LearnedLog::new(&setup, format, from),
             catch_up: CatchUpTimer::for_window(&setup),
             reader: ReadReporter::default(),
-            controls: Requests::new(setup.me.id, None),
+            controls: Requests::new(setup.me.id),
             space: 0,
             drops: 0,
             end: LogEnd::new(&setup),
@@ -238,6 +238,11 @@ impl Learner {
         if self.controls.saved.replace(position).is_none() {
             self.reader.asked();
         }
+    }
+
+    /// Names the service of that replica. Call it before [`Learner::set_saved`].
+    pub fn set_service(&mut self, service: wire::ServiceName) {
+        self.controls.service = service;
     }
 
     /// Whether the saved position holds trimming back, and saving what is delivered would end that.
@@ -464,7 +469,7 @@ impl Process for Learner {
     fn go_over(&mut self, setup: Setup) {
         let learned = self.learned.in_successor(&setup);
         let (is_paused, omitted_log) = (self.is_paused, self.omitted_log);
-        let controls = Requests::new(setup.me.id, self.controls.saved);
+        let controls = self.controls.in_successor(setup.me.id);
         *self = Learner {
             controls,
             learned,

@@ -5,7 +5,7 @@ use super::safety::succession::LogPhase;
 use super::safety::value_list::Position;
 use super::{Nanos, Outbox, To};
 use crate::limits::MS;
-use wire::{Control, Request, Role};
+use wire::{Control, Request, Role, ServiceName};
 
 /// How often a learner repeats a request.
 const REPEAT: Nanos = 50 * MS;
@@ -14,6 +14,8 @@ pub(super) struct Requests {
     id: u16,
     /// The durable position of the replica that this learner feeds.
     pub saved: Option<Position>,
+    /// The service of that replica.
+    pub service: ServiceName,
     /// What a tool wants decided.
     pub command: Option<Control>,
     /// The log of which an acceptor spoke last, and how far acceptors want to trim it.
@@ -23,8 +25,13 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    pub fn new(id: u16, saved: Option<Position>) -> Requests {
-        Requests { id, saved, command: None, wanted: (0, 0), next_at: 0 }
+    pub fn new(id: u16) -> Requests {
+        Requests { id, saved: None, service: ServiceName::NONE, command: None, wanted: (0, 0), next_at: 0 }
+    }
+
+    /// What is left after a migration.
+    pub fn in_successor(&self, id: u16) -> Requests {
+        Requests { saved: self.saved, service: self.service, ..Requests::new(id) }
     }
 
     /// The cluster wants replicas to save up to this instance.
@@ -46,7 +53,7 @@ impl Requests {
 
     /// The entry that would record the saved position, unless the log has it or cannot take it.
     pub fn unrecorded(&self, log: &LearnedLog) -> Option<Control> {
-        let report = Control::Saved { replica: self.id, until: self.saved_until(log.log_id())? };
+        let report = Control::saved(self.service, self.id, self.saved_until(log.log_id())?);
         log.sessions().is_changed_by(report).then_some(report)
     }
 

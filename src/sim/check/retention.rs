@@ -3,14 +3,20 @@
 use super::Checked;
 use crate::failure::hold;
 use paxos_core::protocol::acceptor::Acceptor;
-use std::collections::VecDeque;
-use wire::{Batch, Body, Control, Packet, ProcessId, level};
+use std::collections::{BTreeMap, VecDeque};
+use wire::{Batch, Body, Control, Packet, ProcessId, ServiceName, level};
 
 /// What the chosen control entries of one log demand.
 #[derive(Default)]
 pub struct ChosenControls {
     /// The level of the last raise, or 0.
     raised_to: u8,
+    holds: BTreeMap<ServiceName, Hold>,
+}
+
+/// How one service holds the log.
+#[derive(Default)]
+struct Hold {
     /// The first instance that recorded a saved position. Acceptors were free to trim before it.
     held_since: Option<u64>,
     /// The newest position that any replica has reported.
@@ -24,8 +30,11 @@ impl ChosenControls {
     pub fn choose(&mut self, instance: u64, batch: &[u8]) {
         match Batch::parse(batch).and_then(Batch::control) {
             Some(Control::Raise { level }) => self.raised_to = self.raised_to.max(level),
-            Some(Control::Saved { .. }) if self.held_since.is_none_or(|since| since < self.released) => {
-                self.held_since = Some(instance);
+            Some(control @ (Control::Saved { .. } | Control::ServiceSaved { .. })) => {
+                let hold = self.holds.entry(control.service()).or_default();
+                if hold.held_since.is_none_or(|since| since < hold.released) {
+                    hold.held_since = Some(instance);
+                }
             }
             _ => {}
         }
@@ -43,8 +52,14 @@ impl ChosenControls {
         if let Body::Phase2a(_, batch) | Body::Repair(_, batch) | Body::Request(_, batch) = packet.body {
             match batch.control() {
                 Some(Control::Raise { .. }) => return Ok(()),
-                Some(Control::Saved { until, .. }) => self.saved_until = self.saved_until.max(until),
-                Some(Control::Release { before }) => self.released = self.released.max(before),
+                Some(control @ (Control::Saved { until, .. } | Control::ServiceSaved { until, .. })) => {
+                    let hold = self.holds.entry(control.service()).or_default();
+                    hold.saved_until = hold.saved_until.max(until);
+                }
+                Some(control @ (Control::Release { before } | Control::ServiceRelease { before, .. })) => {
+                    let hold = self.holds.entry(control.service()).or_default();
+                    hold.released = hold.released.max(before);
+                }
                 _ => {}
             }
         }
@@ -53,10 +68,12 @@ impl ChosenControls {
     }
 
     /// # Errors
-    /// When an acceptor has trimmed past every saved state.
+    /// When an acceptor has trimmed past every saved state of a service.
     pub fn check_trimming(&self, who: ProcessId, kept_from: u64) -> Checked {
-        let held = self.held_since.filter(|since| *since >= self.released);
-        let most = held.map_or(u64::MAX, |since| since.max(self.saved_until));
+        let needed = |hold: &Hold| {
+            Some(hold.held_since.filter(|since| *since >= hold.released)?.max(hold.saved_until))
+        };
+        let most = self.holds.values().filter_map(needed).min().unwrap_or(u64::MAX);
         hold!(
             kept_from <= most,
             Retention,

@@ -46,8 +46,10 @@ impl Proposer {
     pub(super) fn requested(&mut self, now: Nanos, learner: u16, control: Control, out: &mut Outbox) {
         let is_sound = match control {
             Control::Raise { level } => self.may_raise(now, level),
-            Control::Saved { replica, until } => replica == learner && until <= self.decided_until(),
-            Control::Release { .. } => true,
+            Control::Saved { replica, until } | Control::ServiceSaved { replica, until, .. } => {
+                replica == learner && until <= self.decided_until()
+            }
+            Control::Release { .. } | Control::ServiceRelease { .. } => true,
             _ => false,
         };
         if !is_sound || !self.proposals.sessions().is_changed_by(control) {

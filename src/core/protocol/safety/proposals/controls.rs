@@ -27,11 +27,17 @@ impl Proposals {
     /// because a replica reports only what is durable already.
     pub fn retention(&self, request: Option<Control>) -> Option<Retention> {
         let sessions = self.sessions();
-        let newest = match request {
-            Some(Control::Saved { until, .. }) => until.max(sessions.saved.newest()),
-            Some(Control::Release { before }) if sessions.saved.are_older(before) => u64::MAX,
-            _ => sessions.saved.newest(),
+        let service = request.map(Control::service).unwrap_or_default();
+        let until = match request {
+            Some(Control::Saved { until, .. } | Control::ServiceSaved { until, .. }) => until,
+            Some(Control::Release { before } | Control::ServiceRelease { before, .. })
+                if sessions.saved.are_older(service, before) =>
+            {
+                u64::MAX
+            }
+            _ => 0,
         };
+        let newest = sessions.saved.newest_with(service, until);
         (sessions.level >= level::CONTROLS).then(|| Retention {
             as_of: self.applied.into(),
             newest: newest.into(),

@@ -1,6 +1,5 @@
 //! What control entries do to the state of the log.
 
-use super::super::saved::SavedPositions;
 use super::super::succession::LogPhase;
 use super::{EntryVerdict, Sessions, slot};
 use wire::{Control, level};
@@ -13,8 +12,13 @@ impl Sessions {
             _ if matches!(self.phase, LogPhase::Ended { .. }) => false,
             Control::Raise { level } => level > self.level,
             _ if self.level < level::CONTROLS => false,
-            Control::Saved { replica, until } => self.saved.lacks(replica, until),
-            Control::Release { before } => self.saved.are_older(before),
+            Control::ServiceSaved { .. } if self.level < level::MEMBERS => false,
+            Control::Saved { replica, until } | Control::ServiceSaved { replica, until, .. } => {
+                self.saved.lacks(control.service(), replica, until)
+            }
+            Control::Release { before } | Control::ServiceRelease { before, .. } => {
+                self.saved.are_older(control.service(), before)
+            }
             Control::Expire { client, session, next } => {
                 let latest = self.get(client);
                 (latest.incarnation, latest.next) == (session, next) && latest.partial > 0
@@ -32,8 +36,10 @@ impl Sessions {
         match control {
             _ if !self.is_changed_by(control) => {}
             Control::Raise { level } => self.level = level,
-            Control::Saved { replica, until } => self.saved.record(replica, until, self.instance),
-            Control::Release { .. } => self.saved = SavedPositions::default(),
+            Control::Saved { replica, until } | Control::ServiceSaved { replica, until, .. } => {
+                self.saved.record(control.service(), replica, until, self.instance);
+            }
+            Control::Release { .. } | Control::ServiceRelease { .. } => self.saved.release(control.service()),
             Control::Expire { client, .. } => {
                 let session = &mut self.table[slot(client)];
                 self.partial -= session.partial as usize;
