@@ -4,6 +4,8 @@
 //! comment. Processes seal packets with the first key, and accept packets of all. So a key can be
 //! replaced while the cluster runs.
 
+use crate::HeldKey;
+use crate::syntax::shell::quoted;
 use hkdf::Hkdf;
 use hkdf::hmac::digest::Output;
 use sha2::Sha256;
@@ -91,11 +93,11 @@ impl Keys {
     /// # Errors
     /// A sentence that says what is wrong with the file and what to do. It never contains a key.
     pub fn load(path: &Path) -> Result<Keys, String> {
-        let name = path.display();
+        let (name, word) = (path.display(), quoted(path.display()));
         let failed = |error: io::Error| match error.kind() {
             io::ErrorKind::NotFound => format!(
                 "{name}: {error}; copy it from another host of the cluster. Only a new cluster needs a new key: \
-                 paxos keygen {name}"
+                 paxos keygen {word}"
             ),
             _ => format!("{name}: {error}"),
         };
@@ -109,7 +111,7 @@ impl Keys {
         let me = std::fs::metadata("/proc/self").map_or(metadata.uid(), |process| process.uid());
         if metadata.uid() != 0 && metadata.uid() != me {
             return Err(format!(
-                "{name}: belongs to another user ({}), who can exchange the keys; take it over: chown {me} {name}",
+                "{name}: belongs to another user ({}), who can exchange the keys; take it over: chown {me} {word}",
                 metadata.uid()
             ));
         }
@@ -119,7 +121,7 @@ impl Keys {
             let mode = metadata.mode() & 0o777;
             return Err(format!(
                 "{name}: others than its owner may use this file of keys (mode {mode:04o}); take that away: \
-                 chmod go= {name}"
+                 chmod go= {word}"
             ));
         }
         let mut text = Zeroizing::new(Vec::with_capacity(FILE_MAX + 1));
@@ -140,6 +142,8 @@ impl Keys {
     /// The number of the first wrong line, from 1 on, and what is wrong with it.
     pub fn parse(text: &str) -> Result<Keys, (Option<usize>, String)> {
         let mut keys = Keys(heapless::Vec::new());
+        // Some editors begin a file with a byte order mark.
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         for (number, line) in (1..).zip(text.lines()) {
             let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
             let Some(id) = words.next() else { continue };
@@ -177,6 +181,15 @@ impl Keys {
     /// The key with this id.
     pub fn get(&self, id: u8) -> Option<&Key> {
         self.0.iter().find(|key| key.id == id)
+    }
+
+    /// The ids and fingerprints in the order of the file.
+    pub fn held(&self) -> heapless::Vec<HeldKey, KEYS_MAX> {
+        let held = |key: &Key| {
+            let [a, b, c, d, ..] = key.expand(b"paxos fingerprint v1");
+            HeldKey { id: key.id, fingerprint: [a, b, c, d].into() }
+        };
+        self.0.iter().map(held).collect()
     }
 
     /// The ids in the order of the file, as in `3, 2`.
@@ -268,5 +281,13 @@ mod tests {
         assert_eq!(with(0o640).is_ok(), as_root, "what root keeps may be lent to a group");
         std::fs::remove_file(&path).unwrap();
         assert!(Keys::load(&path).unwrap_err().ends_with(&format!("keygen {}", path.display())));
+    }
+
+    #[test]
+    fn fingerprints_tell_keys_with_one_id_apart_and_a_byte_order_mark_changes_nothing() {
+        let line = |first: u8| Key::new(2, core::array::from_fn(|at| first + at as u8)).line().to_string();
+        let held = |text: &str| Keys::parse(text).unwrap().held();
+        assert_ne!(held(&line(1)), held(&line(2)));
+        assert_eq!(held(&line(1)), held(&format!("\u{feff}{}", line(1))));
     }
 }

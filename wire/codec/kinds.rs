@@ -4,6 +4,7 @@
 mod ack;
 mod catch_up;
 mod checkpoint;
+mod health;
 mod heartbeat;
 mod hello;
 mod invite;
@@ -28,6 +29,7 @@ mod watermark;
 pub use ack::{Ack, AckRecord, BEYOND_BITS, SessionStatus};
 pub use catch_up::{CatchUp, Fetch};
 pub use checkpoint::Checkpoint;
+pub use health::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 pub use heartbeat::Heartbeat;
 pub use hello::Hello;
 pub use invite::Invite;
@@ -217,6 +219,10 @@ kinds! {
     ReplicaReport = 31 (problem: &'a [u8]),
     /// Nodes shall join the cluster that will continue theirs.
     Invite = 32 (conf: &'a [u8]),
+    /// A process tells whether its replica runs, is stuck or has failed.
+    ReplicaHealth = 33 (reason: &'a [u8]),
+    /// A process tells which keys it holds.
+    KeyList = 34 (accepted: &'a [HeldKey]),
 }
 
 /// What a kind's declaration says beside its fields.

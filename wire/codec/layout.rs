@@ -10,8 +10,8 @@ mod page;
 
 use crate::batch::EntryHeader;
 use crate::{
-    AckRecord, BallotField, FoundingMember, HEARD_MAX, Heard, LISTENERS_MAX, LIVES_MAX, Listener, RANGES_MAX,
-    RUNS_MAX, RangeRecord, Run,
+    AckRecord, BallotField, FoundingMember, HEARD_MAX, Heard, HeldKey, KEYS_MAX, LISTENERS_MAX, LIVES_MAX,
+    Listener, RANGES_MAX, RUNS_MAX, RangeRecord, Run,
 };
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 
@@ -133,6 +133,14 @@ pub(crate) const PROBLEM: Tail = Tail {
     what: TailContent::Bytes { least: 0 },
     doc: "The end of the text that says why its last save failed, if it did.",
 };
+pub(crate) const REASON: Tail = Tail {
+    name: "reason",
+    all: "reason",
+    doc: "Why it has failed, or else why it cannot listen, in UTF-8.",
+    ..PROBLEM
+};
+pub(crate) const ACCEPTED: Tail =
+    records(("accepted", "accepted"), &HeldKey::LAYOUT, KEYS_MAX - 1, "The other keys that it accepts.");
 pub(crate) const HEARD: Tail =
     records(("heard", "heard"), &Heard::LAYOUT, HEARD_MAX, "One for each other observer that was heard.");
 pub(crate) const ENTRIES: Tail = Tail {

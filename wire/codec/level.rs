@@ -31,6 +31,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::Request(_, batch) => batch.level().max(CONTROLS),
         Body::Retention(_) | Body::Pressure(_) => CONTROLS,
         Body::ClockReading(_) | Body::ReplicaReport(..) | Body::Invite(..) => CONTROLS,
+        Body::ReplicaHealth(..) | Body::KeyList(..) => MEMBERS,
         _ => BASE,
     }
 }

@@ -41,8 +41,9 @@ body! {
         pub version_minor: U16,
         /// See `version_major`.
         pub version_patch: U16,
-        /// Proposer: bit i: something was heard lately from the acceptor that stands i-th in the
-        /// configuration.
+        /// Proposer, acceptor: bit i: the i-th acceptor of the configuration was heard within `suspect`.
+        /// An acceptor always sets its own bit, and bit 15 if it has heard the leader of its ballot.
+        /// Acceptors before release 0.4 send 0.
         pub heard: U16 as Bits,
         /// What holds of the sender. Bit 0: it leads; 1: it prepares to; 2: it knows all that is
         /// decided, and could lead; 3: it takes itself for unfit to lead; 4: it keeps a log on a
@@ -175,6 +176,8 @@ pub mod state {
     ];
 }
 
+/// The bit of [`ProcessStatus::heard`] by which an acceptor says that it hears its leader.
+pub const HEARS_LEADER: u16 = 1 << 15;
 /// A digest is told for the greatest multiple of these that is no greater than `decided_until`, as
 /// powers of 2.
 pub const DIGEST_STRIDES: [u32; 4] = [0, 8, 14, 20];

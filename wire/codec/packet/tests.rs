@@ -155,6 +155,18 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
         encoded(observer, 0, &Probe::new(ProbeTarget::Direct, Purpose::Size, 52, 1), &[&[0; 64]]),
         encoded(observer, 0, &tally(), &[other_heard().as_bytes()]),
         encoded(observer, 0, &tally(), &[]),
+        encoded(
+            sender(Role::Client, 2),
+            0,
+            &ReplicaHealth { age_ms: 70.into(), condition: 3, refuses_transfers: 0 },
+            &[b"no number"],
+        ),
+        encoded(
+            acceptor,
+            0,
+            &KeyList { sealing: HeldKey { id: 2, fingerprint: 0xF2.into() } },
+            &[&[1, 0, 0, 0, 0xF1]],
+        ),
     ]
 }
 

@@ -70,6 +70,8 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "L1 replica",
         "A2 hello",
         "L1 invite",
+        "C2 health",
+        "A2 keys",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();

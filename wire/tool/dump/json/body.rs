@@ -89,6 +89,17 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             });
             object.text("problem", &String::from_utf8_lossy(problem));
         }
+        Body::ReplicaHealth(body, reason) => {
+            fields(object, declared, bytes, &["condition"]);
+            object.quoted("condition", body.condition());
+            object.text("reason", &String::from_utf8_lossy(reason));
+        }
+        Body::KeyList(body, accepted) => {
+            object.objects("keys", [&body.sealing].into_iter().chain(accepted), |object, one| {
+                object.number("id", one.id);
+                object.quoted("fingerprint", format_args!("{:08x}", one.fingerprint.get()));
+            });
+        }
         Body::Tally(body, others) => {
             object.text("host", body.host());
             fields(object, declared, bytes, &["host", "clients", "proposers", "acceptors", "learners"]);
