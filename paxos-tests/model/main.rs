@@ -8,6 +8,7 @@ mod process;
 mod properties;
 mod proposer;
 mod reduction;
+mod seal;
 mod shape;
 mod world;
 

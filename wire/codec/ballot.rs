@@ -20,6 +20,24 @@ impl Ballot {
     /// is 8,900 years.
     pub const ROUND_MAX: u64 = (1 << 48) - 1;
 
+    /// The rounds of one [epoch](Ballot::epoch). A power of ten, so that a printed ballot shows its epoch.
+    pub const EPOCH_ROUNDS: u64 = 10_000_000_000;
+    /// The last epoch.
+    pub const EPOCH_MAX: u16 = (Ballot::ROUND_MAX / Ballot::EPOCH_ROUNDS - 1) as u16;
+
+    /// Above all ballots of earlier epochs, and below all that a proposer can use in this one.
+    ///
+    /// # Panics
+    /// When `epoch` is far above [`Ballot::EPOCH_MAX`].
+    pub const fn floor(epoch: u16) -> Ballot {
+        Ballot::new(epoch as u64 * Ballot::EPOCH_ROUNDS, 0, 0)
+    }
+
+    /// How often the voters had changed when the ballot was made. Only the voters of that epoch count in it.
+    pub const fn epoch(self) -> u16 {
+        (self.round() / Ballot::EPOCH_ROUNDS) as u16
+    }
+
     /// # Panics
     /// When `round` does not fit in 48 bits.
     pub const fn new(round: u64, proposer: u16, incarnation: u64) -> Ballot {

@@ -10,7 +10,7 @@
 
 use crate::control::{self, CONTROL, Control};
 use crate::layout::record;
-use crate::{converted, level};
+use crate::{MemberList, converted, level};
 use core::fmt;
 use zerocopy::FromBytes;
 use zerocopy::byteorder::big_endian::{U16, U64};
@@ -223,7 +223,7 @@ impl<'a> Batch<'a> {
     pub fn parse(bytes: &'a [u8]) -> Option<Batch<'a>> {
         let mut entries = Entries(bytes);
         if Batch(bytes).level() > level::BASE {
-            entries.next().filter(control::is_well_formed)?;
+            entries.next().filter(|entry| control::is_well_formed(entry) || MemberList::is_entry(entry))?;
         }
         while !entries.0.is_empty() {
             entries.next().filter(Entry::is_well_formed)?;
@@ -243,6 +243,11 @@ impl<'a> Batch<'a> {
     /// The control entry with which it begins, if it has one.
     pub fn control(self) -> Option<Control> {
         Control::of(&self.entries().next()?)
+    }
+
+    /// The member list with which it begins, if it has one.
+    pub fn members(self) -> Option<MemberList> {
+        MemberList::of(&self.entries().next()?)
     }
 
     /// In the order in which learners deliver them.
@@ -271,6 +276,10 @@ impl fmt::Display for Batch<'_> {
             let comma = if at == 0 { "" } else { ", " };
             if let Some(control) = Control::of(&entry) {
                 write!(f, "{comma}{control}")?;
+                continue;
+            }
+            if let Some(list) = MemberList::of(&entry) {
+                write!(f, "{comma}{list}")?;
                 continue;
             }
             match entry.incarnation {

@@ -117,7 +117,7 @@ impl Judge {
             return Some(Breach { rule, text });
         }
         self.logs.iter().find_map(|log| {
-            let majority = log.members.majority();
+            let majority = log.later.last().map_or(&log.members, |(_, members)| members).majority();
             let doubt = log.doubts.list.first();
             let doubt = doubt.map(|doubt| Breach { rule: doubt.rule, text: doubt.text(majority, true) });
             let vote = log.doubts.unproposed.first();
@@ -203,7 +203,7 @@ impl Judge {
             Body::Witness(body, _) => {
                 let (joiner, log) = (body.joiner.get(), body.remembered.get());
                 if let Some(log) = self.log(cluster, log, 0) {
-                    log.members.witnessed(joiner, sender.id);
+                    log.members_of(body.epoch.get()).witnessed(joiner, sender.id);
                 }
             }
             Body::NewLog(_, members) => {
@@ -257,6 +257,7 @@ impl Judge {
             }
             Body::Ack(_, records) => self.acks(place, packet, records),
             Body::Hello(..) | Body::Submit(..) | Body::Phase1a(_) | Body::Fetch(..) => {}
+            Body::Members(..) | Body::Settings(..) => {}
             Body::Join(_) | Body::ExpiredLife(_) | Body::ProcessStatus(_) => {}
             // Observers have no part in the cluster.
             Body::Probe(..) | Body::Tally(..) => {}

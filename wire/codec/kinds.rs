@@ -8,6 +8,7 @@ mod health;
 mod heartbeat;
 mod hello;
 mod invite;
+mod members;
 mod nack;
 mod phase1;
 mod phase2;
@@ -33,6 +34,7 @@ pub use health::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 pub use heartbeat::Heartbeat;
 pub use hello::Hello;
 pub use invite::Invite;
+pub use members::{LIST_MAX, ListedNode, MemberList, Members, Seat, Settings};
 pub use nack::Nack;
 pub use phase1::{Life, Phase1a, Phase1b, RUNS_MAX, Run};
 pub use phase2::{Phase2a, Phase2b};
@@ -223,6 +225,10 @@ kinds! {
     ReplicaHealth = 33 (reason: &'a [u8]),
     /// A process tells which keys it holds.
     KeyList = 34 (accepted: &'a [HeldKey]),
+    /// An acceptor or a proposer tells who the members are.
+    Members = 35 (list: &'a [u8]),
+    /// A new node asks for the configuration, or a node answers.
+    Settings = 36 (conf: &'a [u8]),
 }
 
 /// What a kind's declaration says beside its fields.
@@ -320,7 +326,7 @@ pub mod flags {
         WAITING = 32 "waiting",
         /// 2b, nack: an acceptor asked for the promised ballot in order to join. Nobody leads it.
         FENCE = 64 "fence",
-        /// Join: the sender keeps on a disk what it accepts.
+        /// Join, members: the sender keeps on a disk what it accepts.
         DURABLE = 128 "durable",
     }
 }

@@ -127,6 +127,12 @@ pub(crate) const CONF: Tail = Tail {
     what: TailContent::Bytes { least: 1 },
     doc: "The text of a configuration, in UTF-8.",
 };
+pub(crate) const LIST: Tail = Tail {
+    name: "list",
+    all: "list",
+    what: TailContent::Bytes { least: 0 },
+    doc: "The member list, see `MemberList`; nothing if the sender knows none.",
+};
 pub(crate) const PROBLEM: Tail = Tail {
     name: "problem",
     all: "problem",

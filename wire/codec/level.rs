@@ -32,6 +32,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::Retention(_) | Body::Pressure(_) => CONTROLS,
         Body::ClockReading(_) | Body::ReplicaReport(..) | Body::Invite(..) => CONTROLS,
         Body::ReplicaHealth(..) | Body::KeyList(..) => MEMBERS,
+        Body::Members(..) | Body::Settings(..) => MEMBERS,
         _ => BASE,
     }
 }

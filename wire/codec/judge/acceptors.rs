@@ -109,7 +109,7 @@ impl Judge {
     }
 
     /// An acceptor says from which life it speaks, and which lives of others it knows.
-    fn lives(&mut self, at: usize, place: Place, packet: &Packet, life: u64, told: &[U64]) {
+    fn lives(&mut self, at: usize, place: Place, packet: &Packet, (epoch, life): (u16, u64), told: &[U64]) {
         self.judged(Rule::Lives);
         let (sender, sequence) = (packet.sender, packet.header.sequence());
         let start = &mut self.starts[at];
@@ -120,6 +120,9 @@ impl Judge {
         if !told.is_empty() && !told.iter().any(|known| known.get() == life) {
             let text = format!("{sender} speaks from life {life:x}, and knows that it is over");
             self.alarms.push((Rule::Lives, text, vec![place]));
+        }
+        if core::mem::replace(&mut start.epoch, epoch) != epoch {
+            start.told = None;
         }
         let falls = start.told.as_ref().filter(|last| {
             let one_by_one = || last.value.iter().zip(told);
@@ -149,12 +152,12 @@ impl Judge {
     }
 
     /// An acceptor promises or votes: it must be one of the set, and have been let in.
-    fn speaks(&mut self, place: Place, packet: &Packet, life: u64, told: &[U64]) {
+    fn speaks(&mut self, place: Place, packet: &Packet, (epoch, life): (u16, u64), told: &[U64]) {
         let id = packet.sender.id;
         self.judged(Rule::Set);
         let mut alarms = core::mem::take(&mut self.alarms);
         if let Some(log) = self.log_of(packet, 0) {
-            let members = &mut log.members;
+            let members = log.members_of(epoch);
             if !told.is_empty() {
                 members.heard(id, told.len(), place);
             }
@@ -179,8 +182,9 @@ impl Judge {
     ) {
         let life = body.life.get();
         self.promises(at, place, packet, body.ballot.get(), Some(life));
-        self.lives(at, place, packet, life, told);
-        self.speaks(place, packet, life, told);
+        let epoch = body.ballot.get().epoch();
+        self.lives(at, place, packet, (epoch, life), told);
+        self.speaks(place, packet, (epoch, life), told);
         self.judged(Rule::Memory);
         let sender = packet.sender;
         let (blind, complete) = (body.blind_until.get(), body.complete_until.get());
@@ -192,7 +196,7 @@ impl Judge {
                 if start == sender.incarnation { number < sequence } else { earlier.contains(&start) }
             };
             log.tells((sender.id, life), &before, &page, place, alarms);
-            log.members.sees(sender.id, life, (blind, complete), place);
+            log.members_of(body.ballot.get().epoch()).sees(sender.id, life, (blind, complete), place);
         });
         self.claims(place, packet, complete);
     }
@@ -208,8 +212,9 @@ impl Judge {
     ) {
         let (life, ballot) = (body.life.get(), body.ballot.get());
         self.promises(at, place, packet, ballot, Some(life));
-        self.lives(at, place, packet, life, told);
-        self.speaks(place, packet, life, told);
+        let epoch = body.ballot.get().epoch();
+        self.lives(at, place, packet, (epoch, life), told);
+        self.speaks(place, packet, (epoch, life), told);
         let mut own = told.iter().enumerate().filter(|(_, known)| known.get() == life);
         let index = own.next().map(|(at, _)| at).filter(|_| own.next().is_none());
         let stance = Stance {
@@ -250,14 +255,14 @@ impl Judge {
         if start.fence.is_none_or(|fence| fence.value < ballot) {
             start.fence = Some(Said { sequence, value: ballot, place });
         }
-        self.lives(at, place, packet, body.life.get(), told);
+        self.lives(at, place, packet, (ballot.epoch(), body.life.get()), told);
         let acceptor = packet.sender.id;
         let (joiner, top) = (body.joiner.get(), body.top.get());
         let former = body.former.get() != 0 && body.former.get() != joiner;
         if joiner != 0
             && let Some(log) = self.log_of(packet, 0)
         {
-            log.members.helped(joiner, Help { acceptor, former, top, place });
+            log.members_of(ballot.epoch()).helped(joiner, Help { acceptor, former, top, place });
         }
         self.claims(place, packet, body.complete_until.get());
     }

@@ -26,7 +26,9 @@ struct Voted {
 pub struct Log {
     pub cluster: u32,
     pub id: u32,
+    /// Those of the first epoch, and of the later ones that were heard of.
     pub members: Members,
+    pub later: Vec<(u16, Members)>,
     pub instances: Instances,
     stances: Vec<Stance>,
     voted: Vec<Voted>,
@@ -45,6 +47,9 @@ pub struct Log {
     /// Instances that left the window before they were decided.
     pub lost: u64,
 }
+
+/// Epochs after the first that are told apart.
+const EPOCHS: usize = 16;
 
 /// Claims that wait to be judged.
 const PENDING: usize = 1024;
@@ -65,6 +70,7 @@ impl Log {
             cluster,
             id,
             members: Members::default(),
+            later: Vec::new(),
             instances: Instances::new(base),
             stances: Vec::new(),
             voted: Vec::new(),
@@ -77,6 +83,19 @@ impl Log {
             far_proposed: false,
             lost: 0,
         }
+    }
+
+    /// The acceptors of an epoch. Only the latest few are remembered.
+    pub fn members_of(&mut self, epoch: u16) -> &mut Members {
+        if epoch == 0 {
+            return &mut self.members;
+        }
+        let at = self.later.iter().position(|(known, _)| *known == epoch).unwrap_or_else(|| {
+            self.later.drain(..self.later.len().saturating_sub(EPOCHS - 1));
+            self.later.push((epoch, Members::default()));
+            self.later.len() - 1
+        });
+        &mut self.later[at].1
     }
 
     /// Whether all of its votes were cast while the capture ran.
@@ -195,7 +214,7 @@ impl Log {
         ordered: bool,
         alarms: &mut Vec<Alarm>,
     ) {
-        let majority = self.members.majority();
+        let majority = self.members_of(ballot.epoch()).majority();
         let (doubts, stances) = (&mut self.doubts, &self.stances);
         let mut left = |instance, slot: &Instance| doubts.leaves(instance, slot, stances);
         let Some((slot, at)) = self.instances.propose(instance, ballot, vote.place, &mut left) else {

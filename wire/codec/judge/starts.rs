@@ -107,6 +107,8 @@ pub struct Start {
     pub life: Rising<u64>,
     /// The lives that it knew of last.
     pub told: Option<Said<heapless::Vec<u64, LIVES_MAX>>>,
+    /// The epoch whose acceptors those lives belong to.
+    pub epoch: u16,
     /// Of a proposer or learner, by log: what it knows decided. Of an acceptor: what it holds complete.
     pub mark: (u32, Rising<u64>),
     /// Its release reports a replica's saved position, which can be less than it has delivered.
@@ -143,6 +145,7 @@ impl Start {
             by_life: heapless::Vec::new(),
             life: Rising::default(),
             told: None,
+            epoch: 0,
             mark: (0, Rising::default()),
             may_report_saves: false,
             heard: ((0, Ballot::ZERO), Rising::default()),

@@ -63,7 +63,7 @@ body! {
         /// The latest other life of the joining acceptor that began without memory and that the
         /// sender helped; 0 if there was none.
         pub former: U64 as Hex,
-        /// The ballot promised; zero with the flag ASK.
+        /// The ballot promised. With the flag ASK, the lowest one of the sender's epoch, which is zero at first.
         pub ballot: BallotField,
         /// Of the sender.
         pub life: U64 as Hex,
@@ -96,8 +96,10 @@ body! {
         pub life: U64 as Hex,
         /// The log that the sender remembers.
         pub remembered: U32 as Hex,
+        /// The epoch of the sender, whose voters the lives belong to.
+        pub epoch: U16,
         /// Zero.
-        pub reserved: [u8; 4] as Zero,
+        pub reserved: [u8; 2] as Zero,
     }
 }
 
@@ -220,14 +222,20 @@ impl Witness {
     /// `joiner` is the new life of the receiver. `life` and `remembered` are the life and the log
     /// of the sender.
     pub fn new(joiner: u64, life: u64, remembered: u32) -> Witness {
-        Witness { joiner: joiner.into(), life: life.into(), remembered: remembered.into(), reserved: [0; 4] }
+        Witness {
+            joiner: joiner.into(),
+            life: life.into(),
+            remembered: remembered.into(),
+            epoch: 0.into(),
+            reserved: [0; 2],
+        }
     }
 
     pub(crate) fn parse(bytes: &[u8]) -> Result<(&Witness, &[U64]), Refusal> {
         let (body, tail) = fixed::<Witness>(bytes, "witness")?;
         let lives = records::<U64>(tail, "witness")?;
         demand(lives.len() <= LIVES_MAX, "more lives than acceptors")?;
-        demand(body.reserved == [0; 4], "reserved bits of a witness")?;
+        demand(body.reserved == [0; 2], "reserved bits of a witness")?;
         Ok((body, lives))
     }
 

@@ -27,7 +27,7 @@ impl Request {
     pub(crate) fn parse(bytes: &[u8]) -> Result<(&Request, Batch<'_>), Refusal> {
         let (body, tail) = fixed::<Request>(bytes, "request")?;
         let batch = Batch::parse(tail).ok_or(Refusal::Body("request"))?;
-        demand(batch.control().is_some(), "a request without a control entry")?;
+        demand(batch.control().is_some() || batch.members().is_some(), "a request without a control entry")?;
         Ok((body, batch))
     }
 

@@ -140,6 +140,8 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
         ),
         encoded(acceptor, 0, &Hello::greeting(2), &[]),
         encoded(learner, 0, &Invite { successor: 7.into() }, &[b"continues yes"]),
+        encoded(acceptor, 0, &Members { holds_until: 9.into(), ..Members::new_zeroed() }, &[&one_member()]),
+        encoded(observer, flags::ASK, &Settings { nonce: 7.into() }, &[b"    "]),
         encoded(
             observer,
             0,
@@ -243,6 +245,12 @@ fn successor() -> Successor {
         decided_until: 7.into(),
         former_values: 1.into(),
     }
+}
+
+fn one_member() -> Vec<u8> {
+    let (seat, host) = (Seat::Voter, "db1".into());
+    let node = ListedNode { id: 1, since: 0, seat, life: 5, next_life: 0, host, ports: [7000, 7001] };
+    MemberList { log: 9, version: 1, nodes: vec![node], ..MemberList::default() }.to_bytes().unwrap().to_vec()
 }
 
 fn tally() -> Tally {

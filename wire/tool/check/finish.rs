@@ -102,7 +102,7 @@ impl CaptureChecker {
         // If no packet of the log's founder is missing, the capture contains the log from its
         // beginning.
         let founder = log.members.founded.map(|(_, start)| self.judge.starts[start].missing());
-        if !log.is_whole() || founder != Some(0) {
+        if !log.is_whole() || founder != Some(0) || !log.later.is_empty() {
             self.not_whole(log, founder.unwrap_or(0), &doubts, &mut reasons);
         } else {
             for doubt in &doubts.list {
@@ -160,7 +160,9 @@ impl CaptureChecker {
         for doubt in &doubts.list {
             self.judge.unjudge(doubt.rule, doubt.claims);
         }
-        let why = if log.members.founded.is_none() {
+        let why = if !log.later.is_empty() {
+            "the members changed".into()
+        } else if log.members.founded.is_none() {
             "the log began before the capture did".into()
         } else if !log.is_whole() {
             "the beginning of the log is missing from the capture".into()

@@ -74,9 +74,16 @@ pub fn tell(object: &mut Object, packet: &Packet) {
                 object.quoted("at", one.at());
             });
         }
-        Body::Successor(_, conf) | Body::Invite(_, conf) => {
+        Body::Successor(_, conf) | Body::Invite(_, conf) | Body::Settings(_, conf) => {
             fields(object, declared, bytes, &[]);
             object.text("conf", str::from_utf8(conf).unwrap_or_default());
+        }
+        Body::Members(_, list) => {
+            fields(object, declared, bytes, &[]);
+            object.text(
+                "list",
+                &wire::MemberList::parse(list).map(|list| list.to_string()).unwrap_or_default(),
+            );
         }
         Body::ReplicaReport(body, problem) => {
             object.quoted("applied", body.applied);

@@ -1,0 +1,92 @@
+//! Members and settings: who belongs to the cluster, and what a new node needs to know of it.
+
+mod list;
+
+pub use list::{LIST_MAX, ListedNode, MemberList, Seat};
+
+use super::{demand, fixed};
+use crate::layout::body;
+use crate::{Packet, Refusal};
+use core::fmt;
+use zerocopy::byteorder::big_endian::{U16, U32, U64};
+
+body! {
+    KindInfo {
+        name: "members",
+        senders: &[Role::Acceptor, Role::Proposer],
+        group: None,
+        flags: flags::ASK | flags::DURABLE,
+        names_log: false,
+        topic: Topic::Membership,
+    }
+    /// Acceptor or proposer → everybody, level 3: the newest member list that the sender knows to be
+    /// decided. A cluster that has never changed its members has none, and never sends this. With the flag
+    /// ASK, acceptors answer at once.
+    pub struct Members: 32 bytes, then LIST {
+        /// The life of the acceptor; 0 if it is blank, and for a proposer.
+        pub life: U64 as Hex,
+        /// Every instance below is decided. An acceptor has all of them on its disk, and the disk says so.
+        pub holds_until: U64,
+        /// The acceptor keeps the log from this instance on.
+        pub kept_from: U64,
+        /// The version of a requested list that the leader refuses; 0 for none.
+        pub declined: U32,
+        /// The id of the node that the refusal is about.
+        pub culprit: U16,
+        /// Why it refuses: 1 the level is too low, 2 the log has moved, 3 no majority would be left, 4 the
+        /// node has the last copy of a state, 5 it is no node, 6 it does not answer.
+        pub cause: u8,
+        /// Zero.
+        pub reserved: u8 as Zero,
+    }
+}
+
+body! {
+    KindInfo {
+        name: "settings",
+        senders: &[Role::Observer, Role::Acceptor, Role::Proposer],
+        group: None,
+        flags: flags::ASK,
+        names_log: false,
+        topic: Topic::Membership,
+    }
+    /// Level 3. With the flag ASK, `paxos node --join` → a node: it asks for the configuration that all hosts
+    /// share. Blanks follow, so that the answer is no longer than the question. Without the flag, that
+    /// configuration follows.
+    pub struct Settings: 4 bytes, then CONF {
+        /// A random number of the question, which the answer repeats.
+        pub nonce: U32 as Hex,
+    }
+}
+
+impl Members {
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&Members, &[u8]), Refusal> {
+        let (body, list) = fixed::<Members>(bytes, "members")?;
+        demand(body.reserved == 0, "reserved bits of a member list")?;
+        demand(list.is_empty() || MemberList::is_valid(list), "a malformed member list")?;
+        Ok((body, list))
+    }
+
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, list: &[u8]) -> fmt::Result {
+        if let Some(list) = MemberList::parse(list) {
+            write!(f, " {list}")?;
+        }
+        write!(f, " holds<{}", self.holds_until)?;
+        if self.declined.get() > 0 {
+            write!(f, " refuses v{} for reason {} of node {}", self.declined, self.cause, self.culprit)?;
+        }
+        Ok(())
+    }
+}
+
+impl Settings {
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&Settings, &[u8]), Refusal> {
+        let (body, conf) = fixed::<Settings>(bytes, "settings")?;
+        demand(!conf.is_empty() && core::str::from_utf8(conf).is_ok(), "settings without a text")?;
+        Ok((body, conf))
+    }
+
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, conf: &[u8]) -> fmt::Result {
+        write!(f, " {:08x}, {} B", self.nonce.get(), conf.len())
+    }
+}
