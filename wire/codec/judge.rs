@@ -264,7 +264,7 @@ impl Judge {
             // Neither have addresses.
             Body::Roster(..) | Body::Relay(..) | Body::Successor(..) | Body::Invite(..) => {}
             Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => {}
-            Body::ClockReading(_) | Body::ReplicaReport(..) => {}
+            Body::ClockReading(_) | Body::ReplicaReport(..) | Body::ServiceReport(_) => {}
             Body::ReplicaHealth(..) | Body::KeyList(..) => {}
         }
     }

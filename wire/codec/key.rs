@@ -8,7 +8,7 @@ use crate::HeldKey;
 use crate::syntax::shell::quoted;
 use hkdf::Hkdf;
 use hkdf::hmac::digest::Output;
-use sha2::Sha256;
+use sha2::{Digest, Sha256};
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
@@ -219,6 +219,11 @@ fn secret(digits: &str) -> Option<Secret> {
         *byte = u8::from_str_radix(&digits[at..at + 2], 16).ok()?;
     }
     secret.0.iter().any(|byte| *byte != secret.0[0]).then_some(secret)
+}
+
+/// The first half of the SHA-256 of these bytes. Nobody can choose two request keys with the same hash.
+pub fn key_hash(bytes: &[u8]) -> u128 {
+    u128::from_be_bytes(*Sha256::digest(bytes).first_chunk().expect("it has 32 bytes"))
 }
 
 #[cfg(test)]

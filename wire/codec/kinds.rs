@@ -42,7 +42,7 @@ pub use probe::{Probe, ProbeTarget, Purpose};
 pub use rejoin::{ExpiredLife, FoundingMember, Join, JoinAnswer, NewLog, Witness};
 pub use relay::Relay;
 pub use repair::Repair;
-pub use replica::{Agreement, ClockReading, PositionField, ReplicaReport, StateDigest};
+pub use replica::{Agreement, ClockReading, PositionField, ReplicaReport, ServiceReport, StateDigest};
 pub use report::{Report, Room};
 pub use request::Request;
 pub use retention::{Pressure, Retention};
@@ -229,6 +229,8 @@ kinds! {
     Members = 35 (list: &'a [u8]),
     /// A new node asks for the configuration, or a node answers.
     Settings = 36 (conf: &'a [u8]),
+    /// A replica tells about its service.
+    ServiceReport = 37,
 }
 
 /// What a kind's declaration says beside its fields.

@@ -33,6 +33,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::ClockReading(_) | Body::ReplicaReport(..) | Body::Invite(..) => CONTROLS,
         Body::ReplicaHealth(..) | Body::KeyList(..) => MEMBERS,
         Body::Members(..) | Body::Settings(..) => MEMBERS,
+        Body::ServiceReport(_) => MEMBERS,
         _ => BASE,
     }
 }

@@ -60,7 +60,7 @@ pub use header::{
 };
 #[doc(hidden)]
 pub use header::{MAGIC_ENCRYPTED, MAGIC_SEALED};
-pub use key::{KEY_LEN, KEYS_MAX, Key, Keys};
+pub use key::{KEY_LEN, KEYS_MAX, Key, Keys, key_hash};
 pub use kinds::*;
 #[doc(hidden)]
 pub use packet::put_tag;

@@ -2,8 +2,10 @@
 
 use super::{alone, demand, fixed};
 use crate::layout::{body, record};
-use crate::{Packet, Refusal, Role};
+use crate::{Packet, Refusal, Role, ServiceName};
 use core::fmt;
+use core::ops::RangeInclusive;
+use zerocopy::FromZeros;
 use zerocopy::byteorder::big_endian::{U32, U64};
 
 body! {
@@ -67,8 +69,8 @@ body! {
         names_log: false,
         topic: Topic::Liveness,
     }
-    /// Replica → watchers with each status, level 2: what the status of its learner cannot say. A
-    /// replica with digests also sends it to the learners, where other replicas compare them.
+    /// Replica → watchers with each status, level 2: what the status of its learner cannot say. At
+    /// level 2 a replica with digests also sends it to the learners, where other replicas compare them.
     pub struct ReplicaReport: 115 bytes, then PROBLEM {
         /// The last command that it has applied.
         pub applied: PositionField,
@@ -149,5 +151,59 @@ impl ReplicaReport {
             (!problem.is_empty(), "unsaved"),
         ];
         notes.iter().filter(|(holds, _)| *holds).try_for_each(|(_, note)| write!(f, " ({note})"))
+    }
+}
+
+body! {
+    KindInfo {
+        name: "service",
+        senders: &[Role::Learner],
+        group: None,
+        flags: 0,
+        names_log: false,
+        topic: Topic::Liveness,
+    }
+    /// Replica → watchers with each status, and → learners about once a second, level 3: which service it
+    /// belongs to. Only the replicas of one service compare their digests and versions.
+    pub struct ServiceReport: 167 bytes {
+        /// As in the packet `replica`.
+        pub replica: ReplicaReport,
+        /// The name of the service, padded with zeros.
+        pub service: ServiceName as Bytes,
+        /// The version of the service after the last command that the replica has applied.
+        pub active: U32,
+        /// The lowest version that its state machine can apply.
+        pub lowest: U32,
+        /// The highest one.
+        pub highest: U32,
+        /// How far cluster time is ahead of the acceptors' clocks, because those stepped back, ns.
+        pub clock_offset_ns: U64,
+    }
+}
+
+impl ServiceReport {
+    pub(crate) fn parse(bytes: &[u8]) -> Result<&ServiceReport, Refusal> {
+        let body = alone::<ServiceReport>(bytes, "service")?;
+        ReplicaReport::parse(zerocopy::IntoBytes::as_bytes(&body.replica))?;
+        Ok(body)
+    }
+
+    /// The versions that its state machine can apply.
+    pub fn versions(&self) -> RangeInclusive<u32> {
+        self.lowest.get()..=self.highest.get()
+    }
+
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, packet: &Packet) -> fmt::Result {
+        let ServiceReport { replica, service, active, lowest, highest, clock_offset_ns } = self;
+        write!(f, " {service:?} version {active} of {lowest}..={highest} offset {clock_offset_ns}")?;
+        replica.print(f, packet, &[])
+    }
+}
+
+/// Below level 3 there is only the unnamed service, in its first version.
+impl From<ReplicaReport> for ServiceReport {
+    fn from(replica: ReplicaReport) -> ServiceReport {
+        let first = U32::new(1);
+        ServiceReport { replica, active: first, lowest: first, highest: first, ..ServiceReport::new_zeroed() }
     }
 }

@@ -169,6 +169,16 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             &KeyList { sealing: HeldKey { id: 2, fingerprint: 0xF2.into() } },
             &[&[1, 0, 0, 0, 0xF1]],
         ),
+        encoded(
+            learner,
+            0,
+            &ServiceReport {
+                service: "orders".parse().unwrap(),
+                highest: 2.into(),
+                ..ReplicaReport::new_zeroed().into()
+            },
+            &[],
+        ),
     ]
 }
 

@@ -195,6 +195,9 @@ local titles = {
     return string.format("O%s: %s of %s direct %s of %s", says[name .. "id"], groups, says[name .. "rounds"],
       says[name .. "direct"], says[name .. "direct_rounds"])
   end,
+  ["paxos.accepted"] = function(says)
+    return "key " .. says["paxos.accepted.id"]
+  end,
   ["paxos.known"] = function(says)
     return "life " .. (says["paxos.known.life"] or "0")
   end,

@@ -72,6 +72,7 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "L1 invite",
         "C2 health",
         "A2 keys",
+        "L1 service",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();

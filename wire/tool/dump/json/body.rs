@@ -96,6 +96,15 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             });
             object.text("problem", &String::from_utf8_lossy(problem));
         }
+        Body::ServiceReport(body) => {
+            object.text("service", &body.service.to_string());
+            fields(object, declared, bytes, &["replica", "service"]);
+            object.quoted("applied", body.replica.applied);
+            object.objects("digests", body.replica.digests(), |object, one| {
+                object.quoted("after", one.after);
+                object.id("digest", one.digest.get());
+            });
+        }
         Body::ReplicaHealth(body, reason) => {
             fields(object, declared, bytes, &["condition"]);
             object.quoted("condition", body.condition());
