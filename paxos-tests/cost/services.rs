@@ -166,7 +166,7 @@ fn turn_cost(count: u64) -> f64 {
     let (mut learner, mut service) =
         (Learner::new(setup, ValueFormat::List, None), Service::new(Counter::default()).unwrap());
     let mut core = replica::Replica::new(Default::default(), service.needs(), u64::MAX);
-    let (calls, clock) = (std::sync::Mutex::new(Calls::<()>::default()), paxos_engine::clock::Clock::start());
+    let (calls, clock) = (std::sync::Mutex::new(Calls::default()), paxos_engine::clock::Clock::start());
     cpu_each(count, |_| {
         let (now, learner) = (clock.now(), black_box(&mut learner));
         core.set_needs(service.needs());

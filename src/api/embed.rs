@@ -33,6 +33,7 @@ mod node;
 mod replica;
 #[doc(hidden)]
 pub mod state;
+mod sync;
 mod transfer;
 
 pub use client::{Client, Ticket};
@@ -46,8 +47,8 @@ pub use paxos_core::protocol::safety::value_list::{NoPosition, Position};
 #[cfg(feature = "testing")]
 pub(crate) use replica::Hosted;
 pub use replica::{
-    Agreement, ParseRequestIdError, PendingCall, Replica, ReplicaStatus, RequestId, Snapshot, StateMachine,
-    Timers, request_id,
+    Agreement, ParseRequestIdError, PendingCall, PendingCalls, Replica, ReplicaStatus, Replies, RequestId,
+    Snapshot, StateMachine, Timers, request_id,
 };
 
 use rustix::process::{Resource, getrlimit};

@@ -14,8 +14,8 @@ pub mod testing;
 
 pub use embed::{
     Agreement, CallError, Client, Config, ConfigBuilder, Error, Failure, FailureKind, Learner, NoPosition,
-    Node, ParseRequestIdError, PendingCall, Position, Replica, ReplicaStatus, RequestId, Snapshot,
-    StateMachine, Ticket, Timers, Value, request_id,
+    Node, ParseRequestIdError, PendingCall, PendingCalls, Position, Replica, ReplicaStatus, Replies,
+    RequestId, Snapshot, StateMachine, Ticket, Timers, Value, request_id,
 };
 
 // For the Python binding.

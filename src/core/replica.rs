@@ -28,7 +28,7 @@ pub use replies::{ParseRequestIdError, RequestId};
 pub use saving::{Capture, NoSave};
 pub use search::SILENCE_MAX;
 pub use service::Service;
-pub use status::Status;
+pub use status::{Briefing, Status};
 pub use timers::Timers;
 
 use crate::limits::MS;

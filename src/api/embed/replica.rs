@@ -5,6 +5,8 @@
 
 mod advice;
 mod applier;
+mod callers;
+mod group;
 mod handle;
 mod machine;
 mod peers;
@@ -12,15 +14,15 @@ mod pending;
 mod request;
 mod saver;
 mod shared;
-mod slot;
 mod status;
 mod worker;
 
+pub use group::Replies;
 #[cfg(feature = "testing")]
 pub(crate) use machine::Hosted;
 pub use machine::{Snapshot, StateMachine};
 pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};
-pub use pending::PendingCall;
+pub use pending::{PendingCall, PendingCalls};
 pub use request::request_id;
 pub use status::ReplicaStatus;
 pub use wire::Agreement;
@@ -30,12 +32,12 @@ use super::hub::HubOwner;
 use super::transfer::SharedSecrets;
 use super::{CallError, Client, Config, Error, Failure, lock};
 use handle::Handle;
-use pending::{ReplySlot, Waiter};
+use std::any::Any;
 use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 use worker::{Event, TICK};
@@ -112,8 +114,35 @@ impl<M: StateMachine> Replica<M> {
     ///
     /// The command is queued at once, so calls keep their order however they are polled. Dropping the
     /// future withdraws a command that is still queued. A submitted one is applied regardless.
+    #[inline]
     pub fn call_async(&self, command: &[u8]) -> PendingCall<M, Vec<u8>> {
         self.handle().map_or_else(PendingCall::refused, |handle| handle.call(None, command))
+    }
+
+    /// Submits several commands in this order, and waits for all their replies. That is the cheapest way
+    /// to make many calls. It is no transaction: commands of other replicas may come in between, and after
+    /// `timeout` only the first ones may have been submitted.
+    ///
+    /// If one command is too long, or the queue lacks room for all, none is submitted.
+    pub fn call_many(&self, commands: impl IntoIterator<Item: AsRef<[u8]>>, timeout: Duration) -> Replies {
+        Replica::start_many(self.blocking(), commands).wait(timeout)
+    }
+
+    /// Like [`Replica::call_many`], as a future like that of [`Replica::call_async`].
+    pub fn call_many_async(&self, commands: impl IntoIterator<Item: AsRef<[u8]>>) -> PendingCalls {
+        Replica::start_many(self.handle(), commands)
+    }
+
+    /// The iterator is the program's code, so it runs before any lock is taken.
+    fn start_many(
+        handle: Result<&Handle<M>, Error>,
+        commands: impl IntoIterator<Item: AsRef<[u8]>>,
+    ) -> PendingCalls {
+        let commands: Vec<_> = commands.into_iter().collect();
+        match handle {
+            Ok(handle) => handle.call_many(&commands.iter().map(AsRef::as_ref).collect::<Vec<_>>()),
+            Err(error) => PendingCalls::refused(error, commands.len()),
+        }
     }
 
     /// Like [`Replica::try_call`], but the command takes effect once, however often it is submitted
@@ -139,7 +168,7 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// As [`Replica::call`].
     pub fn read<T>(&self, patience: Duration, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
-        self.blocking()?.start(None, Waiter::Reply).wait(patience).map_err(CallError::into_cause)?;
+        self.blocking()?.start(None, None).wait(patience).map_err(CallError::into_cause)?;
         self.read_local(look)
     }
 
@@ -150,17 +179,17 @@ impl<M: StateMachine> Replica<M> {
         T: Send + 'static,
         F: FnOnce(&M) -> T + Send + 'static,
     {
-        let waiter = |slot: ReplySlot<_>| {
-            Waiter::Look(Box::new(move |machine, wakers| {
-                slot.fill(
-                    machine.map(|machine| panic::catch_unwind(AssertUnwindSafe(|| look(machine)))),
-                    wakers,
-                );
-            }))
-        };
-        let read = self.handle().map_or_else(PendingCall::refused, |handle| handle.start(None, waiter));
-        async {
-            Ok(read.await.map_err(CallError::into_cause)?.unwrap_or_else(|panic| panic::resume_unwind(panic)))
+        let seen = Arc::new(Mutex::new(None));
+        let result = Arc::clone(&seen);
+        let look = Box::new(move |machine: &dyn Any| {
+            let machine = machine.downcast_ref().expect("it is the state machine of this replica");
+            *lock(&seen) = Some(panic::catch_unwind(AssertUnwindSafe(|| look(machine))));
+        });
+        let read = self.handle().map_or_else(PendingCall::refused, |handle| handle.start(None, Some(look)));
+        async move {
+            read.await.map_err(CallError::into_cause)?;
+            let result = lock(&result).take().expect("the closure runs before the answer");
+            Ok(result.unwrap_or_else(|panic| panic::resume_unwind(panic)))
         }
     }
 

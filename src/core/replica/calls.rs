@@ -7,20 +7,26 @@
 //! A command travels as it is, unless it needs an [`Envelope`] for the time or a request id. A *tick* is
 //! an envelope without a command or a caller, which makes timers fire.
 //!
-//! `W` stands for a waiting caller. [`Admission`] bounds the submitted calls, and [`CALL_QUEUE`] the others.
+//! Calls get consecutive ids, and are tracked and answered in ranges. So a call allocates nothing here.
+//! [`Admission`] bounds the submitted calls, and [`CALL_QUEUE`] the others.
+
+mod queue;
+mod reply_batch;
+
+pub use reply_batch::{ReplyBatch, ReplySlice};
 
 use super::admission::Admission;
 use super::envelope::{self, Envelope};
 use super::replies::RequestId;
-use super::service::Verdict;
 use super::status::{Briefing, Gate, Status};
 use crate::limits::{CALL_QUEUE, MS, VALUE_MAX};
 use crate::protocol::Nanos;
 use crate::protocol::client::Client;
 use crate::protocol::safety::sessions::Session;
-use crate::protocol::safety::value_list::ValueOrigin;
-use alloc::collections::{BTreeSet, VecDeque};
-use alloc::vec::Vec;
+use alloc::collections::VecDeque;
+use core::ops::Range;
+use queue::CommandQueue;
+use reply_batch::{ReplyBuffer, ReplyRun};
 
 /// The least time between two ticks of one replica.
 const TICK_PAUSE: Nanos = 10 * MS;
@@ -28,16 +34,18 @@ const TICK_PAUSE: Nanos = 10 * MS;
 /// Roughly what a waiting caller takes in memory beside its command, in bytes.
 const CALLER_BYTES: usize = 256;
 
+/// How much memory an empty buffer of commands or replies keeps for the next ones.
+const KEPT_BYTES: usize = 1 << 20;
+
 /// What a caller wants applied.
-#[derive(Clone, Debug)]
-pub struct Command {
+#[derive(Clone, Copy, Debug)]
+pub struct Command<'a> {
     pub id: Option<RequestId>,
-    pub bytes: Vec<u8>,
+    pub bytes: &'a [u8],
 }
 
-/// Identifies a call or a read, to cancel it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct CallId(u64);
+/// Identifies a call or a read. Each gets the number after that of the one before.
+pub type CallId = u64;
 
 /// Why a caller gets no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,26 +75,29 @@ pub enum Refusal {
     IdReused,
 }
 
-/// The reply to a call. That of a read is empty.
-pub type Answer = Result<Vec<u8>, NoReply>;
+/// What consecutive calls get. The reply to a read is empty, and a read is answered alone.
+pub struct Answer<'a> {
+    pub calls: Range<CallId>,
+    pub replies: Result<ReplySlice<'a>, NoReply>,
+}
 
-pub struct Calls<W> {
-    last_id: CallId,
+#[derive(Default)]
+pub struct Calls {
+    next_id: CallId,
     /// The client's session, once the replica has caught up with its first entry.
     session: Option<Session>,
-    queued: VecDeque<Waiting<W, Command>>,
-    /// The bytes of those commands.
-    queued_bytes: usize,
+    queued: CommandQueue,
     admission: Admission,
-    /// With the number of each command, from 1.
-    submitted: VecDeque<Waiting<W, u64>>,
-    /// The numbers of submitted commands whose callers have left. They still await `apply`.
-    abandoned: BTreeSet<u64>,
+    /// The commands that await `apply`, also those whose callers have left.
+    submitted: VecDeque<Span>,
+    /// How many commands those are.
+    unapplied: usize,
     /// Those without a mark come last.
-    reads: VecDeque<Waiting<W, Option<u64>>>,
+    reads: VecDeque<Read>,
     /// How often the client had migrated when the marks were set.
     moves: u32,
-    answers: VecDeque<Waiting<W, Answer>>,
+    answers: VecDeque<HeldAnswer>,
+    replies: ReplyBuffer,
     briefing: Briefing,
     /// The first queued command waits for the protocol level or the time, and not for room.
     is_gated: bool,
@@ -96,59 +107,50 @@ pub struct Calls<W> {
     last_tick: (u64, Nanos),
 }
 
-struct Waiting<W, T> {
+/// Consecutive calls whose commands are also consecutive in the session.
+struct Span {
+    calls: Range<CallId>,
+    /// The number of the first command in the session, from 1.
+    number: u64,
+}
+
+struct Read {
     id: CallId,
-    waiter: W,
-    data: T,
+    mark: Option<u64>,
 }
 
-impl<W, T> Waiting<W, T> {
-    fn with<U>(self, data: U) -> Waiting<W, U> {
-        Waiting { id: self.id, waiter: self.waiter, data }
+/// An [`Answer`] that the host has not taken yet.
+struct HeldAnswer {
+    calls: Range<CallId>,
+    /// The index of the first reply in [`Calls::replies`].
+    first: Result<usize, NoReply>,
+}
+
+impl Calls {
+    /// Whether the queue has room for this many more calls or reads, with this many bytes of commands.
+    /// Otherwise the host refuses them as an overload.
+    #[inline]
+    pub fn has_room_for(&self, callers: usize, bytes: usize) -> bool {
+        (self.queued.len() + self.reads.len() + callers) * CALLER_BYTES + self.queued.bytes() + bytes
+            <= CALL_QUEUE
     }
-}
 
-impl<W> Default for Calls<W> {
-    fn default() -> Calls<W> {
-        Calls {
-            last_id: CallId::default(),
-            session: None,
-            queued: VecDeque::new(),
-            queued_bytes: 0,
-            admission: Admission::default(),
-            submitted: VecDeque::new(),
-            abandoned: BTreeSet::new(),
-            reads: VecDeque::new(),
-            moves: 0,
-            answers: VecDeque::new(),
-            briefing: Briefing::default(),
-            is_gated: false,
-            due_tick: None,
-            last_tick: (0, 0),
-        }
-    }
-}
-
-impl<W> Calls<W> {
-    /// Whether the queue has room for this call or read. Otherwise the host refuses it as an overload.
-    pub fn has_room_for(&self, command: Option<&Command>) -> bool {
-        let callers = self.queued.len() + self.reads.len() + 1;
-        let bytes = self.queued_bytes + command.map_or(0, |command| command.bytes.len());
-        callers * CALLER_BYTES + bytes <= CALL_QUEUE
+    /// The id that the next call or read gets.
+    #[inline]
+    pub fn next_id(&self) -> CallId {
+        self.next_id
     }
 
     /// Queues a call, or a read if there is no command. [`Calls::submit`] should follow.
-    pub fn push(&mut self, command: Option<Command>, waiter: W) -> CallId {
-        self.last_id.0 += 1;
-        let waiting = Waiting { id: self.last_id, waiter, data: None };
+    #[inline]
+    pub fn push(&mut self, command: Option<Command<'_>>) -> CallId {
+        let id = self.next_id;
+        self.next_id += 1;
         match command {
-            Some(command) => {
-                self.queued_bytes += command.bytes.len();
-                self.queued.push_back(waiting.with(command));
-            }
-            None => self.reads.push_back(waiting),
+            Some(command) => self.queued.push(id, command),
+            None => self.reads.push_back(Read { id, mark: None }),
         }
-        self.last_id
+        id
     }
 
     /// Takes the replica's news. `latest` is as for [`Calls::advance`], which comes after this. Returns
@@ -169,13 +171,16 @@ impl<W> Calls<W> {
 
     /// Hands the client as much as it has room for. Returns whether the client should take a turn.
     /// `now` reads the clock of [`Calls::brief`]; a plain command does not need it.
-    pub fn submit(&mut self, client: &mut Client, now: impl Fn() -> Nanos) -> bool {
+    pub fn submit(&mut self, client: &mut Client, now: &dyn Fn() -> Nanos) -> bool {
         let mut has_offered = false;
         if let Some(session) = self.session {
             let before = client.progress().offered;
-            self.submit_commands(&session, client, &now);
+            if self.has_queued() {
+                self.submit_commands(&session, client, now);
+            }
             if let Some(seen) = self.due_tick.take_if(|_| client.has_room_for(envelope::OVERHEAD)) {
-                let tick = Envelope { time: self.time(&now), tick: Some(seen), ..Envelope::default() };
+                let tick =
+                    Envelope { time: self.briefing.time(now), tick: Some(seen), ..Envelope::default() };
                 let value = tick.seal(session.incarnation, session.former + client.progress().offered);
                 self.last_tick = (offer(client, &value), now());
             }
@@ -186,24 +191,29 @@ impl<W> Calls<W> {
             has_offered = client.former().is_none();
         }
         self.forget_stale_marks(client);
-        for read in self.reads.iter_mut().rev().take_while(|read| read.data.is_none()) {
-            read.data = client.mark();
-            has_offered |= read.data.is_some();
+        for read in self.reads.iter_mut().rev().take_while(|read| read.mark.is_none()) {
+            read.mark = client.mark();
+            has_offered |= read.mark.is_some();
         }
         has_offered
     }
 
-    /// Takes the reply to a command with the replica's client id, if a caller waits for it.
-    pub fn applied(&mut self, command: &ValueOrigin, verdict: Verdict, reply: &mut Vec<u8>) {
-        self.briefing.status.applied = Some(command.position);
-        let Some(own) = self.session.filter(|own| own.incarnation == command.session) else { return };
-        let number = command.sequence - own.former + 1;
-        self.skip_through(number - 1);
-        if let Some(call) = pop_if(&mut self.submitted, |waiting| *waiting == number) {
-            self.answers
-                .push_back(call.with(verdict.map(|()| core::mem::take(reply)).map_err(NoReply::Refused)));
-        } else {
-            self.abandoned.remove(&number);
+    /// Empties the batch, and keeps the replies that belong to calls.
+    pub fn applied(&mut self, batch: &mut ReplyBatch) {
+        let Some(last) = batch.last.take() else { return };
+        self.briefing.status.applied = Some(last);
+        let mut index = self.next_reply_index();
+        self.replies.append(&mut batch.replies);
+        for ReplyRun { session, sequences, verdict } in batch.runs.drain(..) {
+            let count = sequences.end - sequences.start;
+            if let Some(own) = self.session.filter(|own| own.incarnation == session) {
+                let first = sequences.start - own.former + 1;
+                self.skip_through(first - 1);
+                self.answer_through(first + count - 1, |number| {
+                    verdict.map(|()| index + (number - first) as usize).map_err(NoReply::Refused)
+                });
+            }
+            index += count as usize;
         }
     }
 
@@ -220,58 +230,62 @@ impl<W> Calls<W> {
         self.session = Some(*latest);
         self.skip_through(latest.values - latest.former);
         self.forget_stale_marks(client);
-        while let Some(read) = pop_if(&mut self.reads, |mark| mark.is_some_and(|mark| mark < latest.next)) {
-            self.answers.push_back(read.with(Ok(Vec::new())));
+        while let Some(&Read { id, mark: Some(mark) }) = self.reads.front()
+            && mark < latest.next
+        {
+            self.reads.pop_front();
+            let first = Ok(self.next_reply_index());
+            self.replies.push(&[]);
+            self.answers.push_back(HeldAnswer { calls: id..id + 1, first });
         }
     }
 
-    /// The next caller to wake. Ask only while [`super::Replica::may_answer`].
-    pub fn next_answer(&mut self) -> Option<(W, Answer)> {
-        self.answers.pop_front().map(|answer| (answer.waiter, answer.data))
+    /// The next callers to wake. Ask only while [`super::Replica::may_answer`].
+    #[inline]
+    pub fn next_answer(&mut self) -> Option<Answer<'_>> {
+        let HeldAnswer { calls, first } = self.answers.pop_front()?;
+        let count = (calls.end - calls.start) as usize;
+        Some(Answer { calls, replies: first.map(|first| self.replies.slice(first, count)) })
     }
 
-    /// Like [`Calls::next_answer`], if `is_wanted` holds for that caller.
-    pub fn next_answer_if(&mut self, is_wanted: impl FnOnce(&W) -> bool) -> Option<(W, Answer)> {
-        if is_wanted(&self.answers.front()?.waiter) { self.next_answer() } else { None }
-    }
-
-    /// Withdraws a caller, and tells what became of its command. `None`: it was answered already.
-    pub fn cancel(&mut self, id: CallId) -> Option<(W, NoReply)> {
-        if let Some(call) = remove(&mut self.submitted, id) {
-            self.abandoned.insert(call.data);
-            return Some((call.waiter, NoReply::OutcomeUnknown(call.data)));
+    /// What to tell a caller that has no answer yet, and is about to be withdrawn.
+    pub fn outcome(&self, id: CallId) -> NoReply {
+        let span = self.submitted.get(self.submitted.partition_point(|span| span.calls.end <= id));
+        if let Some(span) = span.filter(|span| span.calls.contains(&id)) {
+            return NoReply::OutcomeUnknown(span.number + id - span.calls.start);
         }
-        if let Some(call) = remove(&mut self.queued, id) {
-            self.queued_bytes -= call.data.bytes.len();
-            return Some((call.waiter, NoReply::NotSubmitted));
-        }
-        if let Some(read) = remove(&mut self.reads, id) {
-            return Some((read.waiter, NoReply::NotSubmitted));
-        }
-        let at = self.answers.iter().position(|answer| answer.id == id)?;
-        self.answers.remove(at).map(withdraw)
+        let answer = self.answers.iter().find(|answer| answer.calls.contains(&id));
+        answer.map_or(NoReply::NotSubmitted, |answer| answer.first.err().unwrap_or(NoReply::Applied))
     }
 
-    /// Withdraws all callers.
-    pub fn cancel_all(&mut self) -> Vec<(W, NoReply)> {
-        self.queued_bytes = 0;
-        let answers = self.answers.drain(..).map(withdraw);
-        let submitted =
-            self.submitted.drain(..).map(|call| (call.waiter, NoReply::OutcomeUnknown(call.data)));
-        let queued = self.queued.drain(..).map(|call| (call.waiter, NoReply::NotSubmitted));
-        let reads = self.reads.drain(..).map(|read| (read.waiter, NoReply::NotSubmitted));
-        answers.chain(submitted).chain(queued).chain(reads).collect()
+    /// Removes those of these calls and reads that are still queued, and returns how many that were. Each
+    /// of the others is still part of an [`Answer`] later.
+    pub fn withdraw(&mut self, calls: Range<CallId>) -> usize {
+        let index = |id| self.reads.partition_point(|read| read.id < id);
+        let reads = index(calls.start)..index(calls.end);
+        self.reads.drain(reads).len() + self.queued.remove(&calls)
     }
 
+    /// Forgets all calls and reads. None of them gets an answer.
+    pub fn clear(&mut self) {
+        self.withdraw(0..self.next_id);
+        self.submitted.clear();
+        self.answers.clear();
+        self.unapplied = 0;
+    }
+
+    #[inline]
     pub fn has_queued(&self) -> bool {
         !self.queued.is_empty()
     }
 
+    #[inline]
     pub fn has_answers(&self) -> bool {
         !self.answers.is_empty()
     }
 
-    /// Whether no caller waits for the cluster.
+    /// Whether no call or read waits for the cluster.
+    #[inline]
     pub fn is_idle(&self) -> bool {
         self.queued.is_empty() && self.submitted.is_empty() && self.reads.is_empty()
     }
@@ -279,17 +293,18 @@ impl<W> Calls<W> {
     /// Whether [`Calls::advance`] or [`Calls::submit`] may have work. A plain call needs neither.
     pub fn needs_client(&self, latest: &Session) -> bool {
         let is_skipped =
-            self.submitted.front().is_some_and(|call| call.data <= latest.values - latest.former);
+            self.submitted.front().is_some_and(|span| span.number <= latest.values - latest.former);
         is_skipped || !self.queued.is_empty() || !self.reads.is_empty() || self.due_tick.is_some()
     }
 
     /// Whether a caller waits for the host to catch up, to brief, or to hand out a refusal.
+    #[inline]
     pub fn needs_host(&self) -> bool {
         self.has_queued() && (self.session.is_none() || self.is_gated) || self.has_answers()
     }
 
-    fn submit_commands(&mut self, session: &Session, client: &mut Client, now: &impl Fn() -> Nanos) {
-        while let Some(Waiting { data: Command { id, bytes }, .. }) = self.queued.front() {
+    fn submit_commands(&mut self, session: &Session, client: &mut Client, now: &dyn Fn() -> Nanos) {
+        self.queued.take_while(|call, Command { id, bytes }| {
             let sequence = session.former + client.progress().offered;
             let must_wrap = id.is_some() || Envelope::open(session.incarnation, sequence, bytes).is_some();
             let fits = bytes.len() + envelope::OVERHEAD <= VALUE_MAX;
@@ -299,51 +314,81 @@ impl<W> Calls<W> {
                 _ => Gate::Open,
             };
             self.is_gated = gate == Gate::Wait;
-            let outcome = match gate {
-                Gate::Refuse(refusal) => Err(NoReply::Refused(refusal)),
-                Gate::Open
-                    if client.has_room_for(bytes.len() + envelope::OVERHEAD)
-                        && self.admission.admits(self.submitted.len() + self.abandoned.len()) =>
-                {
-                    Ok(match self.time(now).filter(|_| fits) {
-                        None if !must_wrap => offer(client, bytes),
-                        time => {
-                            let envelope = Envelope { time, id: *id, tick: None, command: bytes };
-                            offer(client, &envelope.seal(session.incarnation, sequence))
-                        }
-                    })
+            if let Gate::Refuse(refusal) = gate {
+                let first = Err(NoReply::Refused(refusal));
+                self.answers.push_back(HeldAnswer { calls: call..call + 1, first });
+                return true;
+            }
+            if self.is_gated
+                || !client.has_room_for(bytes.len() + envelope::OVERHEAD)
+                || !self.admission.admits(self.unapplied)
+            {
+                return false;
+            }
+            let number = match self.briefing.time(now).filter(|_| fits) {
+                None if !must_wrap => offer(client, bytes),
+                time => {
+                    let envelope = Envelope { time, id, tick: None, command: bytes };
+                    offer(client, &envelope.seal(session.incarnation, sequence))
                 }
-                _ => return,
             };
-            let call = self.queued.pop_front().expect("it is the first");
-            self.queued_bytes -= call.data.bytes.len();
-            match outcome {
-                Ok(number) => self.submitted.push_back(call.with(number)),
-                Err(refusal) => self.answers.push_back(call.with(Err(refusal))),
+            self.unapplied += 1;
+            match self.submitted.back_mut() {
+                Some(span) if span.calls.end == call && span.number + span.len() == number => {
+                    span.calls.end += 1
+                }
+                _ => self.submitted.push_back(Span { calls: call..call + 1, number }),
+            }
+            true
+        });
+    }
+
+    /// Commands up to this number are in the state. Those that still wait were not applied here.
+    fn skip_through(&mut self, last: u64) {
+        self.answer_through(last, |_| Err(NoReply::Applied));
+    }
+
+    /// Answers the calls whose commands have numbers up to `last`. `first` maps a number to its reply.
+    fn answer_through(&mut self, last: u64, first: impl Fn(u64) -> Result<usize, NoReply>) {
+        while let Some(span) = self.submitted.front_mut().filter(|span| span.number <= last) {
+            let count = span.len().min(last + 1 - span.number);
+            let calls = span.calls.start..span.calls.start + count;
+            self.answers.push_back(HeldAnswer { calls, first: first(span.number) });
+            span.calls.start += count;
+            span.number += count;
+            self.unapplied -= count as usize;
+            if span.calls.is_empty() {
+                self.submitted.pop_front();
             }
         }
     }
 
-    /// The cluster time, if the replica has timers and knows it.
-    fn time(&self, now: impl Fn() -> Nanos) -> Option<Nanos> {
-        self.briefing.offset.map(|offset| offset.saturating_add(now()))
-    }
-
-    /// Commands up to this number are in the state. Those that still wait were not applied here.
-    fn skip_through(&mut self, number: u64) {
-        while let Some(call) = pop_if(&mut self.submitted, |waiting| *waiting <= number) {
-            self.answers.push_back(call.with(Err(NoReply::Applied)));
+    /// The index that the next reply gets. Replies that the host has taken are dropped first.
+    fn next_reply_index(&mut self) -> usize {
+        if self.answers.is_empty() {
+            self.replies.clear();
         }
-        while self.abandoned.first().is_some_and(|first| *first <= number) {
-            self.abandoned.pop_first();
-        }
+        self.replies.len()
     }
 
     /// A client renumbers its entries when it migrates.
     fn forget_stale_marks(&mut self, client: &Client) {
         if core::mem::replace(&mut self.moves, client.moves()) != self.moves {
-            self.reads.iter_mut().for_each(|read| read.data = None);
+            self.reads.iter_mut().for_each(|read| read.mark = None);
         }
+    }
+}
+
+impl Span {
+    fn len(&self) -> u64 {
+        self.calls.end - self.calls.start
+    }
+}
+
+impl Briefing {
+    /// The cluster time, if the replica has timers and knows it.
+    fn time(&self, now: &dyn Fn() -> Nanos) -> Option<Nanos> {
+        self.offset.map(|offset| offset.saturating_add(now()))
     }
 }
 
@@ -351,19 +396,4 @@ impl<W> Calls<W> {
 fn offer(client: &mut Client, value: &[u8]) -> u64 {
     assert!(client.offer_value(value) > value.len(), "there was room for it");
     client.progress().offered
-}
-
-fn withdraw<W>(answer: Waiting<W, Answer>) -> (W, NoReply) {
-    (answer.waiter, answer.data.err().unwrap_or(NoReply::Applied))
-}
-
-fn pop_if<W, T>(
-    queue: &mut VecDeque<Waiting<W, T>>,
-    is_ready: impl FnOnce(&T) -> bool,
-) -> Option<Waiting<W, T>> {
-    if is_ready(&queue.front()?.data) { queue.pop_front() } else { None }
-}
-
-fn remove<W, T>(queue: &mut VecDeque<Waiting<W, T>>, id: CallId) -> Option<Waiting<W, T>> {
-    queue.remove(queue.binary_search_by_key(&id, |waiting| waiting.id).ok()?)
 }

@@ -84,6 +84,7 @@ impl SaveSchedule {
         }
     }
 
+    #[inline]
     pub fn grow(&mut self, instances: u64, bytes: u64) {
         self.growth += instances * INSTANCE_BYTES + bytes;
     }

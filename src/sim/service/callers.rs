@@ -4,7 +4,10 @@ use crate::Chance;
 use crate::service::model::{Model, State};
 use paxos_core::protocol::Nanos;
 use paxos_core::replica::RequestId;
-use paxos_core::replica::calls::{Answer, Command, NoReply, Refusal};
+use paxos_core::replica::calls::{NoReply, Refusal};
+
+/// What one caller hears.
+pub type Answer = Result<Vec<u8>, NoReply>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ask {
@@ -23,13 +26,13 @@ pub struct Caller {
 }
 
 impl Caller {
-    /// `time` is the true time of day at `now`.
+    /// `time` is the true time of day at `now`. A call comes with its request id and its command.
     pub fn new(
         ask: Ask,
         (now, time): (Nanos, Nanos),
         chance: &mut Chance,
         model: &mut Model,
-    ) -> (Caller, Option<Command>) {
+    ) -> (Caller, Option<(Option<RequestId>, Vec<u8>)>) {
         let mut caller = Caller { ask, id: 0, began: now, visible: model.visible };
         match ask {
             Ask::Read => return (caller, None),
@@ -43,7 +46,7 @@ impl Caller {
         }
         let id = (ask == Ask::Request).then_some(RequestId { client: caller.id % 3, sequence: caller.id });
         let bytes = model.bytes(caller.id);
-        (caller, Some(Command { id, bytes }))
+        (caller, Some((id, bytes)))
     }
 
     pub fn is_read(&self) -> bool {

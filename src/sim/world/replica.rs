@@ -6,7 +6,7 @@ use super::programs::{cluster_of, values};
 use crate::check::Checked;
 use crate::process::{Process, Program, learner_of};
 use crate::script::Input;
-use crate::service::callers::{Ask, Caller};
+use crate::service::callers::{Answer, Ask, Caller};
 use crate::service::directory::SimulatedDirectory;
 use crate::service::model::State;
 use crate::service::subject::{Image, Live};
@@ -15,10 +15,11 @@ use core::net::SocketAddr;
 use paxos_core::limits::{MS, US};
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Stop};
-use paxos_core::replica::calls::{Answer, CallId, Calls};
+use paxos_core::replica::calls::{CallId, Calls, Command, ReplyBatch};
 use paxos_core::replica::envelope::Envelope;
 use paxos_core::replica::store::SnapshotStore;
 use paxos_core::replica::{Action, Capture, Replica};
+use std::collections::BTreeMap;
 use wire::{ProcessId, Role, level};
 
 /// The longest pause that [`Replica::poll`] allows.
@@ -32,7 +33,9 @@ pub struct ReplicaHost {
     pub(super) id: u16,
     pub(super) state: State,
     pub(super) live: Live,
-    pub(super) calls: Calls<Caller>,
+    pub(super) calls: Calls,
+    /// Those that still wait.
+    callers: BTreeMap<CallId, Caller>,
     /// When the latest read began that was answered.
     pub(super) read_at: Option<Nanos>,
     /// Somebody waits for it to close, and starts it again.
@@ -71,7 +74,18 @@ impl ReplicaHost {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.calls.is_idle() && !self.calls.has_answers()
+        self.callers.is_empty()
+    }
+
+    fn take_answers(&mut self) -> Vec<(CallId, Answer)> {
+        let mut answers = Vec::new();
+        while self.core.may_answer()
+            && let Some(answer) = self.calls.next_answer()
+        {
+            let reply = |index| answer.replies.map(|all| all.slice(index..index + 1).bytes().to_vec());
+            answers.extend(answer.calls.zip((0..).map(reply)));
+        }
+        answers
     }
 }
 
@@ -104,6 +118,7 @@ impl World {
             state,
             live,
             calls: Calls::default(),
+            callers: BTreeMap::new(),
             read_at: None,
             restarts: false,
             who: if state.count > 0 { RESTARTED } else { "another replica" },
@@ -194,7 +209,8 @@ impl World {
                 model.visible = model.visible.max(world.checker.lines() as usize);
             }
             let (caller, command) = Caller::new(ask, (now, time), &mut world.chance, model);
-            let id = replica.calls.push(command, caller);
+            let id = replica.calls.push(command.as_ref().map(|(id, bytes)| Command { id: *id, bytes }));
+            replica.callers.insert(id, caller);
             if world.chance.once_in(8) {
                 world.schedule(&mut replica, Job::TimeOut(id));
             }
@@ -220,6 +236,7 @@ impl World {
     fn apply(&mut self, process: &mut Process, replica: &mut ReplicaHost) -> Checked {
         let (cluster, learner) = (cluster_of(process), learner_of(&mut process.node));
         let (is_following, before) = (replica.core.is_following(), replica.state.count);
+        let mut replies = ReplyBatch::default();
         for (origin, value) in values(learner).filter(|_| is_following) {
             if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
                 assert!(learner.sessions().level >= level::CONTROLS, "an envelope in a log of level 1");
@@ -227,17 +244,20 @@ impl World {
                 self.count(if envelope.tick.is_some() { "tick" } else { "envelope" });
             }
             self.extend_state(&mut replica.state, cluster, &origin, value)?;
-            let mut effect =
-                self.service.model.execute(&mut replica.live, &replica.state, &origin, replica.who);
+            let effect = self.service.model.execute(&mut replica.live, &replica.state, &origin, replica.who);
             self.service.disk(replica.id).commit(|| replica.live.image(replica.state));
             replica.core.applied(origin.position, value.len());
             if origin.client == replica.id {
-                replica.calls.applied(&origin, effect.verdict, &mut effect.reply);
+                replies.push(&origin, effect.verdict, &effect.reply);
+                if self.chance.once_in(4) {
+                    replica.calls.applied(&mut replies); // as before a command that may take long
+                }
             }
             if replica.core.wants_digest() {
                 replica.core.digested(replica.live.0.machine.subject.digest());
             }
         }
+        replica.calls.applied(&mut replies);
         if let commands @ 1.. = (replica.state.count - before) as u64 {
             // Slow commands narrow the window of calls.
             replica.calls.measure(commands, commands * self.chance.pick(&[US, US, US, MS, 150 * MS]));
@@ -286,9 +306,8 @@ impl World {
             }
             self.submit_calls(process, replica);
         }
-        while replica.core.may_answer()
-            && let Some((caller, answer)) = replica.calls.next_answer()
-        {
+        for (id, answer) in replica.take_answers() {
+            let Some(caller) = replica.callers.remove(&id) else { continue }; // it has timed out
             let promised = self.service.disk(replica.id).promised;
             let is_saved = replica.fetched.take().is_none_or(|fetched| promised >= fetched);
             assert!(
@@ -307,7 +326,7 @@ impl World {
         let client = client.expect("a replica has a client");
         let entries = client.undecided_entries();
         // While the session opens, `submit` asks for a turn each time, although it adds nothing.
-        if replica.calls.submit(client, || local)
+        if replica.calls.submit(client, &|| local)
             && (client.former().is_some() || client.undecided_entries() > entries)
         {
             process.node.request_turn(Role::Client);
@@ -337,8 +356,8 @@ impl World {
             Action::Fail(stop) => replica.failure = Some(stop),
             Action::Exit => {
                 replica.has_exited = true;
-                for (caller, outcome) in replica.calls.cancel_all() {
-                    self.judge_answer(replica, &caller, Err(outcome));
+                while let Some(id) = replica.callers.keys().next() {
+                    self.time_out(replica, *id);
                 }
             }
         }
@@ -393,11 +412,15 @@ impl World {
                 replica.core.restored();
                 self.note("fetched", (replica.id, replica.state));
             }
-            Job::TimeOut(id) => {
-                if let Some((caller, outcome)) = replica.calls.cancel(id) {
-                    self.judge_answer(replica, &caller, Err(outcome));
-                }
-            }
+            Job::TimeOut(id) => self.time_out(replica, id),
+        }
+    }
+
+    fn time_out(&mut self, replica: &mut ReplicaHost, id: CallId) {
+        if let Some(caller) = replica.callers.remove(&id) {
+            let outcome = replica.calls.outcome(id);
+            replica.calls.withdraw(id..id + 1);
+            self.judge_answer(replica, &caller, Err(outcome));
         }
     }
 

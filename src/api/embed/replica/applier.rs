@@ -4,29 +4,29 @@
 //! node's reactor does it too, which saves each call a wake-up. The reactor leaves everything unusual
 //! to the thread.
 
+use super::callers::CallerState;
 use super::machine::MachineState;
-use super::pending::Waiter;
 use super::shared::Shared;
 use super::{StateMachine, advice};
-use crate::embed::{CallError, Error, Failure, FailureKind, lock};
+use crate::embed::{Failure, FailureKind};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::value_list::{ValueCursor, ValueOrigin};
-use paxos_core::replica::calls::{Answer, Calls};
-use paxos_core::replica::service::{Unsupported, Verdict};
-use paxos_core::replica::{Replica, Status};
+use paxos_core::replica::calls::{Calls, ReplyBatch};
+use paxos_core::replica::service::Unsupported;
+use paxos_core::replica::{Briefing, Replica, Status};
 use paxos_engine::reactor::Reactor;
+use std::mem;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
-use std::{iter, mem};
 
 pub const PANICKED: &str = "the state machine failed in `snapshot`, `position` or `digest`";
 
 /// After applying this many bytes the reactor lets the replica's thread see whether a save is due.
 const UNWATCHED_MAX: usize = 4 << 20;
 
-pub struct Applier<M> {
+pub struct Applier {
     pub core: Replica,
     id: u16,
     pub is_nonblocking: bool,
@@ -39,22 +39,14 @@ pub struct Applier<M> {
     /// The status whose troubles were logged.
     logged: Status,
     reply: Vec<u8>,
-    /// Those to this replica's own commands, until the calls are locked for all of them at once.
-    replies: Vec<(ValueOrigin, Verdict, Vec<u8>)>,
-    answers: Vec<(Waiter<M>, Answer)>,
-    /// How many commands the last batch had and how long it took, until the calls are locked.
+    /// Those to this replica's own commands, until the callers are locked for all of them at once.
+    replies: ReplyBatch,
+    /// How many commands the last batch had and how long it took, until the callers are locked.
     measurement: Option<(u64, Nanos)>,
 }
 
-/// Who applies, and so what becomes of wakers.
-pub enum Runner<'a> {
-    /// It wakes callers at once, and may run their closures.
-    Thread,
-    Reactor(&'a mut Vec<Waker>),
-}
-
-impl<M: StateMachine> Applier<M> {
-    pub fn new(core: Replica, id: u16, is_nonblocking: bool) -> Applier<M> {
+impl Applier {
+    pub fn new(core: Replica, id: u16, is_nonblocking: bool) -> Applier {
         Applier {
             core,
             id,
@@ -64,14 +56,13 @@ impl<M: StateMachine> Applier<M> {
             unwatched: 0,
             logged: Status::default(),
             reply: Vec::new(),
-            replies: Vec::new(),
-            answers: Vec::new(),
+            replies: ReplyBatch::default(),
             measurement: None,
         }
     }
 
     /// Takes the learner's news if that needs no waiting. Returns false if the replica's thread must look.
-    pub fn serve_in_reactor(
+    pub fn serve_in_reactor<M: StateMachine>(
         &mut self,
         shared: &Shared<M>,
         reactor: &mut Reactor,
@@ -83,74 +74,97 @@ impl<M: StateMachine> Applier<M> {
         let (Some(learner), Some(mut state)) = (reactor.learner_mut(), shared.machine.try_lock()) else {
             return false;
         };
-        let runner = &mut Runner::Reactor(wakers);
-        self.apply(shared, learner, &mut state, runner);
+        self.apply(shared, learner, &mut state, wakers);
         learner.clear_values();
         if !self.core.is_current(learner) {
+            self.answer(&mut shared.callers.lock(), wakers);
             return false;
         }
         self.core.observe(learner);
-        let is_tick_sooner = self.brief(shared, learner).is_some_and(|due| due < self.wakes_at);
+        let (now, briefing) = self.brief(shared, learner);
         let has_chore =
             learner.is_save_wanted() && !self.core.is_saving() || !learner.link().readings.is_empty();
-        let session = *learner.session(self.id);
-        let mut calls = lock(&shared.calls);
+        let (session, mut callers) = (*learner.session(self.id), shared.callers.lock());
+        self.report(&mut callers.calls);
+        let is_tick_sooner =
+            callers.calls.brief(now, briefing, &session).is_some_and(|due| due < self.wakes_at);
         if let Some(client) = reactor.client() {
-            calls.advance(&session, client);
+            callers.calls.advance(&session, client);
         }
-        self.take_answers(&mut calls, runner);
-        let has_answers = calls.has_answers();
-        drop(calls);
-        self.hand_out(state.machine(), runner);
-        !(has_answers
+        self.answer(&mut callers, wakers);
+        !(callers.has_answers()
             || is_tick_sooner
             || has_chore
             || self.unwatched >= UNWATCHED_MAX
             || !self.core.may_answer())
     }
 
-    /// Applies what the learner has delivered. The core must be following.
-    pub fn apply(
+    /// Applies what the learner has delivered, and wakes the callers. The core must be following.
+    pub fn apply_in_thread<M: StateMachine>(&mut self, shared: &Shared<M>, learner: &Learner) {
+        let (mut state, mut wakers) = (shared.machine.lock(), Vec::new());
+        self.apply(shared, learner, &mut state, &mut wakers);
+        self.answer(&mut shared.callers.lock(), &mut wakers);
+        wakers.into_iter().for_each(Waker::wake);
+    }
+
+    /// Publishes the status, and what callers need to submit. Returns when a timer needs a tick.
+    pub fn publish<M>(&mut self, shared: &Shared<M>, learner: &mut Learner) -> Option<Nanos> {
+        let (now, briefing) = self.brief(shared, learner);
+        shared.callers.lock().calls.brief(now, briefing, learner.session(self.id))
+    }
+
+    fn brief<M>(&mut self, shared: &Shared<M>, learner: &mut Learner) -> (Nanos, Briefing) {
+        let now = shared.clock.now();
+        let briefing = self.core.brief(now, learner);
+        advice::log_changes(self.id, mem::replace(&mut self.logged, briefing.status), briefing.status);
+        (now, briefing)
+    }
+
+    /// Gives callers all that is ready, and runs the closures of reads. Only the replica's thread may.
+    pub fn answer_with_looks<M: StateMachine>(&mut self, shared: &Shared<M>) {
+        let (state, mut wakers) = (shared.machine.lock(), Vec::new());
+        self.answer_in_thread(shared);
+        shared.callers.run_looks(state.machine(), &mut wakers);
+        wakers.into_iter().for_each(Waker::wake);
+    }
+
+    fn apply<M: StateMachine>(
         &mut self,
         shared: &Shared<M>,
         learner: &Learner,
         state: &mut MachineState<M>,
-        runner: &mut Runner<'_>,
+        wakers: &mut Vec<Waker>,
     ) {
         let mut result = Ok(());
-        M::run_batch(&mut || result = self.apply_values(shared, learner, state, runner));
+        M::run_batch(&mut || result = self.apply_values(shared, learner, state));
         state.is_whole &= result.is_ok();
-        // Replies to earlier commands hold even then, but no closure may see half a state.
-        let mut wakers = Vec::new();
-        match runner {
-            Runner::Thread if result.is_err() => {
-                self.answer(shared, state.machine(), &mut Runner::Reactor(&mut wakers))
+        if let Some(failure) = result.err().or_else(|| shared.is_closing.load(Relaxed).then(Failure::closed))
+        {
+            self.answer(&mut shared.callers.lock(), wakers); // the replies to earlier commands hold
+            // The core stops at once, because the state may lack values that the learner has delivered.
+            if state.is_whole {
+                self.core.close()
+            } else {
+                self.core.abandon()
             }
-            runner => self.answer(shared, state.machine(), runner),
-        }
-        wakers.into_iter().for_each(Waker::wake);
-        if let Err(failure) = result {
-            self.core.abandon();
             self.failure = Some(failure);
-        } else if shared.is_closing.load(Relaxed) {
-            self.core.close(); // at once, because the state may lack values that the learner has delivered
-            self.failure = Some(Failure::closed());
         }
     }
 
-    fn apply_values(
+    fn apply_values<M: StateMachine>(
         &mut self,
         shared: &Shared<M>,
         learner: &Learner,
         state: &mut MachineState<M>,
-        runner: &mut Runner<'_>,
     ) -> Result<(), Failure> {
         let ((values, held), mut cursor) = (learner.values(), ValueCursor::default());
+        if !values.has_next(&cursor) {
+            return Ok(());
+        }
         let (begun, mut commands) = (shared.clock.now(), 0);
-        while let Some((origin, bytes)) = values.next(&mut cursor, held) {
-            if shared.is_closing.load(Relaxed) {
-                break;
-            }
+        while let Some((origin, bytes)) = values.next(&mut cursor, held)
+            && !shared.is_closing.load(Relaxed)
+        {
             commands += 1;
             self.reply.clear();
             let verdict = panic::catch_unwind(AssertUnwindSafe(|| {
@@ -161,9 +175,9 @@ impl<M: StateMachine> Applier<M> {
             self.core.applied(origin.position, bytes.len());
             self.unwatched += bytes.len() + size_of::<ValueOrigin>();
             if origin.client == self.id {
-                self.replies.push((origin, verdict, mem::take(&mut self.reply)));
+                self.replies.push(&origin, verdict, &self.reply);
                 if !self.is_nonblocking {
-                    self.answer(shared, state.machine(), runner); // the next command may take long
+                    self.answer_in_thread(shared); // the next command may take long
                 }
             }
             if self.core.wants_digest() {
@@ -176,45 +190,25 @@ impl<M: StateMachine> Applier<M> {
         Ok(())
     }
 
-    /// Publishes the status, and what callers need to submit. Returns when a timer needs a tick.
-    pub fn brief(&mut self, shared: &Shared<M>, learner: &mut Learner) -> Option<Nanos> {
-        let now = shared.clock.now();
-        let briefing = self.core.brief(now, learner);
-        advice::log_changes(self.id, mem::replace(&mut self.logged, briefing.status), briefing.status);
-        lock(&shared.calls).brief(now, briefing, learner.session(self.id))
+    #[inline(never)]
+    fn answer_in_thread<M>(&mut self, shared: &Shared<M>) {
+        let mut wakers = Vec::new();
+        self.answer(&mut shared.callers.lock(), &mut wakers);
+        wakers.into_iter().for_each(Waker::wake);
     }
 
-    /// Gives callers the replies and the reads that are ready.
-    pub fn answer(&mut self, shared: &Shared<M>, machine: &M, runner: &mut Runner<'_>) {
-        self.take_answers(&mut lock(&shared.calls), runner);
-        self.hand_out(machine, runner);
+    fn answer(&mut self, callers: &mut CallerState, wakers: &mut Vec<Waker>) {
+        self.report(&mut callers.calls);
+        if self.core.may_answer() {
+            callers.answer(wakers);
+        }
     }
 
-    fn take_answers(&mut self, calls: &mut Calls<Waiter<M>>, runner: &Runner<'_>) {
+    /// Tells the calls what was applied since the last time.
+    fn report(&mut self, calls: &mut Calls) {
         if let Some((commands, took)) = self.measurement.take() {
             calls.measure(commands, took);
         }
-        for (origin, verdict, mut reply) in self.replies.drain(..) {
-            calls.applied(&origin, verdict, &mut reply);
-        }
-        if self.core.may_answer() {
-            let may_run =
-                |waiter: &Waiter<M>| matches!((waiter, runner), (Waiter::Reply(_), _) | (_, Runner::Thread));
-            self.answers.extend(iter::from_fn(|| calls.next_answer_if(may_run)));
-        }
-    }
-
-    fn hand_out(&mut self, machine: &M, runner: &mut Runner<'_>) {
-        let mut own = Vec::new();
-        let wakers = if let Runner::Reactor(wakers) = runner { wakers } else { &mut own };
-        // Replies go first. A caller that was too late to cancel waits for its reply, perhaps with a lock
-        // that the closure of a read needs.
-        let mut give = |(waiter, answer): (Waiter<M>, Answer)| {
-            let answer = answer.map(|reply| (reply, machine));
-            waiter.answer(answer.map_err(|outcome| CallError::new(outcome, Error::TimedOut)), wakers);
-        };
-        self.answers.extract_if(.., |(waiter, _)| matches!(waiter, Waiter::Reply(_))).for_each(&mut give);
-        self.answers.drain(..).for_each(give);
-        own.into_iter().for_each(Waker::wake);
+        calls.applied(&mut self.replies);
     }
 }

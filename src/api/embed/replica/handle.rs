@@ -1,11 +1,10 @@
 //! A running replica as its callers see it. Dropping it saves the state and ends the replica.
 
 use super::StateMachine;
-use super::pending::{PendingCall, ReplySlot, Waiter};
-use super::shared::{Shared, Submission};
-use super::slot::Slot;
+use super::callers::{Admitted, Look, Submission};
+use super::pending::{PendingCall, PendingCalls};
+use super::shared::Shared;
 use super::worker::Worker;
-use crate::embed::fork::Origin;
 use crate::embed::hub::{self, HubOwner};
 use crate::embed::{Client, Config, Error, Failure, lock, spawn};
 use paxos_core::limits::VALUE_MAX;
@@ -18,7 +17,6 @@ use std::thread::{self, JoinHandle, ThreadId};
 pub struct Handle<M> {
     pub shared: Arc<Shared<M>>,
     pub client: Arc<Client>,
-    origin: Origin,
     thread: Mutex<Option<JoinHandle<()>>>,
     thread_id: ThreadId,
 }
@@ -36,7 +34,7 @@ impl<M: StateMachine> Handle<M> {
         let (shared, client) = (Arc::clone(&worker.shared), Arc::clone(&worker.client));
         let thread = spawn(&format!("replica {id}"), move || M::run_thread(|| worker.run(learner)))?;
         let thread_id = thread.thread().id();
-        Ok(Handle { shared, client, origin: Origin::here(), thread: Mutex::new(Some(thread)), thread_id })
+        Ok(Handle { shared, client, thread: Mutex::new(Some(thread)), thread_id })
     }
 }
 
@@ -46,27 +44,44 @@ impl<M> Handle<M> {
         if bytes.len() > VALUE_MAX {
             return PendingCall::refused(Error::TooLong);
         }
-        self.start(Some(Command { id, bytes: bytes.to_vec() }), Waiter::Reply)
+        self.start(Some(Command { id, bytes }), None)
+    }
+
+    pub fn call_many(&self, commands: &[&[u8]]) -> PendingCalls {
+        if commands.is_empty() || commands.iter().any(|bytes| bytes.len() > VALUE_MAX) {
+            return PendingCalls::refused(Error::TooLong, commands.len());
+        }
+        match self.shared.callers.start_many(commands) {
+            Ok(admitted) => {
+                self.submit(&admitted);
+                PendingCalls::new(admitted.group, commands.len())
+            }
+            Err(error) => PendingCalls::refused(error, commands.len()),
+        }
     }
 
     /// Starts a call, or a read if there is no command.
     #[inline]
-    pub fn start<T>(
-        &self,
-        command: Option<Command>,
-        waiter: impl FnOnce(ReplySlot<T>) -> Waiter<M>,
-    ) -> PendingCall<M, T> {
-        let slot = Arc::new(Slot::new());
-        let (id, submission) = match self.shared.enqueue(command, waiter(Arc::clone(&slot))) {
-            Ok(queued) => queued,
-            Err(error) => return PendingCall::refused(error),
-        };
-        match (submission, self.client.hub()) {
-            (Submission::Nothing, _) => {}
-            (Submission::Turn, hub) if !hub::is_any_held_here() => hub.turn(hub.lock()),
-            (_, hub) => hub.wake(),
+    pub fn start(&self, command: Option<Command<'_>>, look: Option<Look>) -> PendingCall<M, Vec<u8>> {
+        match self.shared.callers.start(command, look) {
+            Ok(admitted) => {
+                self.submit(&admitted);
+                PendingCall::new(admitted.group, admitted.first)
+            }
+            Err(error) => PendingCall::refused(error),
         }
-        PendingCall { call: Some((Arc::downgrade(&self.shared), id)), slot, origin: self.origin }
+    }
+
+    #[inline]
+    fn submit(&self, admitted: &Admitted) {
+        if admitted.ends_rest {
+            self.shared.mailbox.wake();
+        }
+        match admitted.submission {
+            Submission::Nothing => {}
+            Submission::Turn if !hub::is_any_held_here() => self.client.hub().turn(self.client.hub().lock()),
+            _ => self.client.hub().wake(),
+        }
     }
 
     pub fn close(&self) -> Result<(), Error> {

@@ -8,8 +8,8 @@ use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
 use std::io::{self, Read, Write};
 use std::ops::{Deref, DerefMut};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, TryLockError};
-use std::thread::{self, ThreadId};
 
 /// What a service does with the values of the cluster.
 ///
@@ -133,7 +133,8 @@ impl<M: StateMachine> Machine for Hosted<M> {
 /// A mutex that knows its holder, so that a nested use of the replica fails instead of deadlocking.
 pub struct MachineLock<M> {
     state: Mutex<MachineState<M>>,
-    holder: Mutex<Option<ThreadId>>,
+    /// See [`this_thread`]; 0 for nobody. A thread only asks whether it wrote this itself, so any order will do.
+    holder: AtomicUsize,
 }
 
 pub struct MachineState<M> {
@@ -144,7 +145,7 @@ pub struct MachineState<M> {
 
 pub struct MachineGuard<'a, M> {
     state: MutexGuard<'a, MachineState<M>>,
-    holder: &'a Mutex<Option<ThreadId>>,
+    holder: &'a AtomicUsize,
 }
 
 impl<M> MachineState<M> {
@@ -162,7 +163,10 @@ impl<M: StateMachine> MachineState<M> {
 
 impl<M> MachineLock<M> {
     pub fn new(service: Service<Hosted<M>>) -> MachineLock<M> {
-        MachineLock { state: Mutex::new(MachineState { service, is_whole: true }), holder: Mutex::new(None) }
+        MachineLock {
+            state: Mutex::new(MachineState { service, is_whole: true }),
+            holder: AtomicUsize::new(0),
+        }
     }
 
     /// Ignores poisoning: a reader's panic changes nothing, and writers maintain `is_whole`.
@@ -181,18 +185,25 @@ impl<M> MachineLock<M> {
     }
 
     fn guard<'a>(&'a self, state: MutexGuard<'a, MachineState<M>>) -> MachineGuard<'a, M> {
-        *lock(&self.holder) = Some(thread::current().id());
+        self.holder.store(this_thread(), Relaxed);
         MachineGuard { state, holder: &self.holder }
     }
 
     pub fn is_held_here(&self) -> bool {
-        lock(&self.holder).is_some_and(|holder| holder == thread::current().id())
+        self.holder.load(Relaxed) == this_thread()
     }
+}
+
+/// A number that no other running thread has.
+#[inline]
+fn this_thread() -> usize {
+    thread_local!(static MARK: u8 = const { 0 });
+    MARK.with(|mark| std::ptr::from_ref(mark).addr())
 }
 
 impl<M> Drop for MachineGuard<'_, M> {
     fn drop(&mut self) {
-        *lock(self.holder) = None;
+        self.holder.store(0, Relaxed);
     }
 }
 

@@ -1,101 +1,162 @@
-//! A call or a read in flight: the caller's side, and the replica's.
+//! Calls and reads in flight, as their callers see them.
 
-use super::shared::Shared;
-use super::slot::Slot;
-use crate::embed::fork::{self, Origin};
-use crate::embed::{CallError, Error, hub, lock};
+use super::group::{Group, Replies};
+use crate::embed::sync::thread::{self, Thread};
+use crate::embed::{CallError, Error, fork, hub};
 use paxos_core::replica::calls::CallId;
 use std::fmt;
+use std::marker::PhantomData;
+use std::ops::Range;
 use std::pin::Pin;
-use std::sync::{Arc, Weak};
-use std::task::{Context, Poll, Waker};
-use std::time::Duration;
-
-pub type ReplySlot<T> = Arc<Slot<Result<T, CallError>>>;
-/// Looks at the state, and fills a slot.
-pub type Look<M> = Box<dyn FnOnce(Result<&M, CallError>, &mut Vec<Waker>) + Send>;
-
-/// Where the answer to a caller goes.
-pub enum Waiter<M> {
-    Reply(ReplySlot<Vec<u8>>),
-    /// It runs the program's code, so only the replica's thread may answer it.
-    Look(Look<M>),
-}
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker, ready};
+use std::time::{Duration, Instant};
 
 /// A call in flight, and a future for its reply. Dropping it withdraws the caller.
 pub struct PendingCall<M, T> {
-    /// The replica and the call, while there is something to withdraw. Weak, so that a forgotten future
-    /// keeps no state alive.
-    pub(super) call: Option<(Weak<Shared<M>>, CallId)>,
-    pub(super) slot: ReplySlot<T>,
-    pub(super) origin: Origin,
+    claim: Claim,
+    convert: fn(&[u8]) -> T,
+    machine: PhantomData<fn() -> M>,
 }
 
-impl<M> Waiter<M> {
-    pub fn answer(self, answer: Result<(Vec<u8>, &M), CallError>, wakers: &mut Vec<Waker>) {
-        match self {
-            Waiter::Reply(slot) => slot.fill(answer.map(|(reply, _)| reply), wakers),
-            Waiter::Look(look) => look(answer.map(|(_, machine)| machine), wakers),
-        }
+/// The calls of [`Replica::call_many_async`](super::Replica::call_many_async), and a future for all their
+/// replies. Dropping it withdraws the commands that are still queued.
+#[must_use = "dropping it withdraws the commands that are still queued"]
+pub struct PendingCalls {
+    claim: Claim,
+}
+
+/// A caller's share of a group.
+struct Claim {
+    /// `None`: the caller has its answer, or has detached.
+    group: Option<Arc<Group>>,
+    calls: Range<CallId>,
+}
+
+impl<M> PendingCall<M, Vec<u8>> {
+    #[inline]
+    pub(super) fn new(group: Arc<Group>, id: CallId) -> PendingCall<M, Vec<u8>> {
+        let claim = Claim { group: Some(group), calls: id..id + 1 };
+        PendingCall { claim, convert: <[u8]>::to_vec, machine: PhantomData }
+    }
+
+    /// A call that has failed before it was queued.
+    #[cold]
+    pub(super) fn refused(error: Error) -> PendingCall<M, Vec<u8>> {
+        PendingCall::new(Arc::new(Group::failed(1, &CallError::NotSubmitted(error))), 0)
     }
 }
 
 impl<M, T> PendingCall<M, T> {
-    /// A call that has failed before it was queued.
-    pub(super) fn refused(error: Error) -> PendingCall<M, T> {
-        let slot = Arc::new(Slot::new());
-        slot.fill(Err(CallError::NotSubmitted(error)), &mut Vec::new());
-        PendingCall { call: None, slot, origin: Origin::here() }
-    }
-
     /// Blocks until the reply comes, or withdraws the caller after `timeout`.
     ///
     /// # Errors
     /// As [`super::Replica::try_call`].
+    ///
+    /// # Panics
+    /// If the future has completed already.
     #[inline]
     pub fn wait(mut self, timeout: Duration) -> Result<T, CallError> {
-        self.check_origin()?;
-        let Some(result) = self.slot.take() else { return self.wait_or_withdraw(timeout) };
-        self.call = None;
-        result
-    }
-
-    #[inline(never)] // in a pipeline most replies are there already
-    fn wait_or_withdraw(&mut self, timeout: Duration) -> Result<T, CallError> {
-        let result = self.block(timeout).or_else(|| self.cancel().map(Err));
-        self.call = None;
-        // If it was too late to cancel, the replica is filling the slot right now.
-        result.or_else(|| self.slot.wait(Duration::MAX)).expect("the wait has no timeout")
+        let (id, convert) = (self.claim.calls.start, self.convert);
+        self.claim.wait(timeout, |group, waker| group.poll(id, waker, convert))
     }
 
     /// Lets the call go on without a caller. Dropping it instead withdraws a command that is still queued.
     pub fn detach(mut self) {
-        self.call = None;
+        self.claim.group = None;
+    }
+}
+
+impl PendingCalls {
+    pub(super) fn new(group: Arc<Group>, count: usize) -> PendingCalls {
+        let calls = group.first..group.first + count as CallId;
+        PendingCalls { claim: Claim { group: Some(group), calls } }
     }
 
-    fn block(&self, timeout: Duration) -> Option<Result<T, CallError>> {
-        let sleep = |timeout| self.slot.wait(timeout);
-        let hub = self.call.as_ref().and_then(|(shared, _)| shared.upgrade()?.reactor.upgrade());
-        match hub.filter(|_| !hub::is_any_held_here()) {
-            Some(hub) => hub.wait_for(timeout, |waker| self.slot.poll(waker), sleep),
-            None => sleep(timeout),
-        }
+    /// Calls that have failed before they were queued.
+    pub(super) fn refused(error: Error, count: usize) -> PendingCalls {
+        PendingCalls::new(Arc::new(Group::failed(count, &CallError::NotSubmitted(error))), count)
     }
 
-    fn cancel(&mut self) -> Option<CallError> {
-        let (shared, id) = self.call.take().filter(|_| self.origin.is_here())?;
-        let shared = shared.upgrade()?;
-        let (_waiter, outcome) = lock(&shared.calls).cancel(id)?;
-        Some(CallError::new(outcome, Error::TimedOut))
+    /// Blocks until all replies have come. After `timeout` it withdraws the calls that have none.
+    ///
+    /// # Panics
+    /// If the future has completed already.
+    pub fn wait(mut self, timeout: Duration) -> Replies {
+        self.claim.wait(timeout, Group::poll_all)
     }
 
-    /// Only the parent learns the outcome, and the child has no ticket to ask with.
+    /// Lets the calls go on without a caller.
+    pub fn detach(mut self) {
+        self.claim.group = None;
+    }
+}
+
+impl Claim {
     #[inline]
-    fn check_origin(&self) -> Result<(), CallError> {
-        if self.origin.is_here() {
-            return Ok(());
+    fn wait<T>(&mut self, timeout: Duration, poll: impl Fn(&Group, Option<&Waker>) -> Poll<T>) -> T {
+        match self.poll(|group| poll(group, None)) {
+            Poll::Ready(answer) => answer,
+            Poll::Pending => self.wait_or_withdraw(timeout, &poll),
         }
-        Err(CallError::OutcomeUnknown { ticket: u64::MAX.into(), cause: fork::inherited().into_error() })
+    }
+
+    #[inline(never)] // in a pipeline most replies are there already
+    fn wait_or_withdraw<T>(
+        &mut self,
+        timeout: Duration,
+        poll: &impl Fn(&Group, Option<&Waker>) -> Poll<T>,
+    ) -> T {
+        let group = self.group.take().expect("the future has completed already");
+        let watch = |waker: &Waker| poll(&group, Some(waker));
+        let hub = group.callers.upgrade().and_then(|callers| callers.hub.upgrade());
+        let answer = match hub.filter(|_| !hub::is_any_held_here()) {
+            Some(hub) => hub.wait_for(timeout, watch, |left| sleep(left, watch)),
+            None => sleep(timeout, watch),
+        };
+        answer.unwrap_or_else(|| {
+            self.withdraw(&group);
+            let Poll::Ready(answer) = poll(&group, None) else {
+                unreachable!("a withdrawn call has an answer")
+            };
+            answer
+        })
+    }
+
+    #[inline]
+    fn poll<T>(&mut self, poll: impl FnOnce(&Group) -> Poll<T>) -> Poll<T> {
+        if self.group.as_ref().is_some_and(|group| !group.origin.is_here()) {
+            self.leave_to_parent();
+        }
+        let answer = ready!(self.group.as_deref().map_or(Poll::Pending, poll));
+        self.group = None;
+        Poll::Ready(answer)
+    }
+
+    /// In a forked child. Only the parent learns the outcome, and the child has no ticket to ask with.
+    #[cold]
+    fn leave_to_parent(&mut self) {
+        let error =
+            CallError::OutcomeUnknown { ticket: u64::MAX.into(), cause: fork::inherited().into_error() };
+        let mut group = Group::failed((self.calls.end - self.calls.start) as usize, &error);
+        group.first = self.calls.start;
+        std::mem::forget(self.group.replace(Arc::new(group)));
+    }
+
+    /// A replica that is gone has failed all its calls.
+    fn withdraw(&self, group: &Group) {
+        if let Some(callers) = group.callers.upgrade().filter(|_| group.origin.is_here()) {
+            callers.withdraw(group, self.calls.clone());
+        }
+    }
+}
+
+impl Drop for Claim {
+    #[inline]
+    fn drop(&mut self) {
+        if let Some(group) = &self.group {
+            self.withdraw(group);
+        }
     }
 }
 
@@ -104,10 +165,16 @@ impl<M, T> Future for PendingCall<M, T> {
 
     #[inline]
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        self.check_origin()?;
-        let result = std::task::ready!(self.slot.poll(context.waker()));
-        self.call = None;
-        Poll::Ready(result)
+        let (id, convert) = (self.claim.calls.start, self.convert);
+        self.claim.poll(|group| group.poll(id, Some(context.waker()), convert))
+    }
+}
+
+impl Future for PendingCalls {
+    type Output = Replies;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Replies> {
+        self.claim.poll(|group| group.poll_all(Some(context.waker())))
     }
 }
 
@@ -117,9 +184,28 @@ impl<M, T> fmt::Debug for PendingCall<M, T> {
     }
 }
 
-impl<M, T> Drop for PendingCall<M, T> {
-    #[inline]
-    fn drop(&mut self) {
-        self.cancel();
+impl fmt::Debug for PendingCalls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PendingCalls").finish_non_exhaustive()
+    }
+}
+
+/// Parks this thread until `poll` is ready, or for `timeout`.
+fn sleep<T>(timeout: Duration, poll: impl Fn(&Waker) -> Poll<T>) -> Option<T> {
+    let (waker, begun) = (Waker::from(Arc::new(Unparker(thread::current()))), Instant::now());
+    loop {
+        match (poll(&waker), timeout.saturating_sub(begun.elapsed())) {
+            (Poll::Ready(value), _) => return Some(value),
+            (Poll::Pending, Duration::ZERO) => return None,
+            (Poll::Pending, left) => thread::park_timeout(left),
+        }
+    }
+}
+
+struct Unparker(Thread);
+
+impl Wake for Unparker {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
     }
 }

@@ -31,7 +31,7 @@ pub struct ReplicaStatus {
 impl ReplicaStatus {
     /// `None`: the replica belongs to another process.
     pub(super) fn of<M>(shared: Option<&Shared<M>>) -> ReplicaStatus {
-        let status = shared.map(|shared| lock(&shared.calls).status()).unwrap_or_default();
+        let status = shared.map(|shared| shared.callers.lock().calls.status()).unwrap_or_default();
         let failure = shared.and_then(|shared| shared.failure.get()).map(|failure| failure.kind());
         ReplicaStatus {
             is_ready: status.is_ready && failure.is_none(),

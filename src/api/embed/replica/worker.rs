@@ -1,10 +1,11 @@
 //! The replica's thread. It runs the learner, applies commands, and performs the core's actions.
 
-use super::applier::{Applier, PANICKED, Runner};
+use super::applier::{Applier, PANICKED};
+use super::callers::Callers;
 use super::machine::{Hosted, MachineLock, MachineState};
 use super::peers::Peers;
 use super::saver::Saver;
-use super::shared::{Shared, Traffic};
+use super::shared::Shared;
 use super::{Snapshot, StateMachine, advice};
 use crate::embed::hub::HubOwner;
 use crate::embed::learner::Subscription;
@@ -102,21 +103,18 @@ impl<M: StateMachine> Worker<M> {
         Client::refuse_reserved(id)?;
         let client = node.map_or_else(|| Client::alone(config, id), |hub| Client::join(hub, config))?;
         let peers = Peers::new(config, mailbox.clone())?;
+        let hub = node.filter(|_| is_nonblocking).map_or_else(Weak::new, |node| Arc::downgrade(node.hub()));
         let worker = Worker {
             shared: Arc::new(Shared {
                 applier: Mutex::new(Applier::new(core, id, is_nonblocking)),
                 machine: MachineLock::new(service),
-                calls: Mutex::default(),
-                traffic: Traffic::default(),
+                callers: Callers::new(hub),
                 clock: Clock::start(),
                 failure: OnceLock::new(),
                 is_closing: false.into(),
                 save_error: Mutex::default(),
                 mailbox,
                 secrets: Arc::clone(&peers.secrets),
-                reactor: node
-                    .filter(|_| is_nonblocking)
-                    .map_or_else(Weak::new, |node| Arc::downgrade(node.hub())),
             }),
             client: Arc::new(client),
             node: node.cloned(),
@@ -146,13 +144,13 @@ impl<M: StateMachine> Worker<M> {
         let mut may_rest = false;
         loop {
             if may_rest {
-                shared.rest(|| learner.rest(timeout.min(REST)));
+                shared.callers.rest(|| learner.rest(timeout.min(REST)));
             }
             let turned = learner.turn(Some(timeout));
             let mut event = turned.is_err().then(|| self.events.recv_timeout(timeout).ok()).flatten();
             let applier = &mut *lock(&shared.applier);
             if turned.is_ok() && !learner.is_empty() && applier.core.is_following() {
-                applier.apply(&shared, learner.role(), &mut shared.machine.lock(), &mut Runner::Thread);
+                applier.apply_in_thread(&shared, learner.role());
             }
             let core = &mut applier.core;
             if let Some(failure) = applier.failure.take() {
@@ -188,7 +186,7 @@ impl<M: StateMachine> Worker<M> {
                         self.fail(core, advice::explain(stop, &self.saver, &self.peers.refusals))
                     }
                     Action::Exit => {
-                        applier.brief(&shared, learner.role());
+                        applier.publish(&shared, learner.role());
                         return Ok(());
                     }
                 }
@@ -219,12 +217,12 @@ impl<M: StateMachine> Worker<M> {
     }
 
     /// Submits queued calls, and completes reads and saves. Returns how long the thread may sleep.
-    fn serve_callers(&mut self, applier: &mut Applier<M>, learner: &mut Subscription) -> Duration {
+    fn serve_callers(&mut self, applier: &mut Applier, learner: &mut Subscription) -> Duration {
         let is_current = applier.core.is_current(learner.role());
-        let tick = applier.brief(&self.shared, learner.role());
+        let tick = applier.publish(&self.shared, learner.role());
         let served = self.advance_calls(learner.role().session(self.id), is_current);
-        if applier.core.may_answer() && lock(&self.shared.calls).has_answers() {
-            applier.answer(&self.shared, self.shared.machine.lock().machine(), &mut Runner::Thread);
+        if applier.core.may_answer() && self.shared.callers.lock().has_answers() {
+            applier.answer_with_looks(&self.shared);
         }
         if is_current && !applier.core.is_saving() {
             for waiter in self.save_waiters.drain(..) {
@@ -242,16 +240,16 @@ impl<M: StateMachine> Worker<M> {
     /// Fails if the client has ended.
     fn advance_calls(&mut self, session: &Session, is_current: bool) -> Result<(), Failure> {
         // A caller holds the client's lock while it sends, so this thread avoids it between ticks.
-        if self.client_checked.elapsed() < TICK && !lock(&self.shared.calls).needs_client(session) {
+        if self.client_checked.elapsed() < TICK && !self.shared.callers.lock().calls.needs_client(session) {
             return Ok(());
         }
         self.client_checked = Instant::now();
         self.client.with_role(|client| {
-            let mut calls = lock(&self.shared.calls);
+            let calls = &mut self.shared.callers.lock().calls;
             if is_current {
                 calls.advance(session, client);
             }
-            calls.submit(client, || self.shared.clock.now())
+            calls.submit(client, &|| self.shared.clock.now())
         })
     }
 

@@ -1,0 +1,171 @@
+//! Where consecutive calls find their answers.
+//!
+//! A group costs three allocations, however many calls it has. A waker may call the library, and so may
+//! its destructor. So nothing here runs or drops one under the lock.
+
+use super::callers::Callers;
+use crate::embed::CallError;
+use crate::embed::fork::Origin;
+use crate::embed::sync::{Mutex, lock};
+use paxos_core::replica::calls::{CallId, ReplySlice};
+use std::ops::Range;
+use std::sync::Weak;
+use std::task::{Poll, Waker};
+use std::{fmt, mem};
+
+pub struct Group {
+    /// The id of the call with index 0.
+    pub first: CallId,
+    /// Weak, so that a forgotten future keeps no queue alive.
+    pub callers: Weak<Callers>,
+    pub origin: Origin,
+    replies: Mutex<Replies>,
+}
+
+/// What became of each command of [`Replica::call_many`](super::Replica::call_many), in their order.
+#[derive(Default)]
+pub struct Replies {
+    slots: Vec<Slot>,
+    bytes: Vec<u8>,
+}
+
+enum Slot {
+    Waiting(Option<Waker>),
+    /// Where the reply is among the bytes.
+    Replied(Range<usize>),
+    Failed(Box<CallError>),
+}
+
+impl Replies {
+    /// How many commands there were.
+    pub fn len(&self) -> usize {
+        self.slots.len()
+    }
+
+    /// Whether there was no command.
+    pub fn is_empty(&self) -> bool {
+        self.slots.is_empty()
+    }
+
+    /// What [`Replica::try_call`](super::Replica::try_call) would have returned for the command with this index.
+    pub fn get(&self, index: usize) -> Option<Result<&[u8], CallError>> {
+        self.slots.get(index).map(|slot| self.read(slot))
+    }
+
+    /// The same for all commands.
+    #[inline]
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = Result<&[u8], CallError>> {
+        self.slots.iter().map(|slot| self.read(slot))
+    }
+
+    #[inline]
+    fn read(&self, slot: &Slot) -> Result<&[u8], CallError> {
+        match slot {
+            Slot::Replied(place) => Ok(&self.bytes[place.clone()]),
+            Slot::Failed(error) => Err(CallError::clone(error)),
+            Slot::Waiting(_) => unreachable!("only answered calls are read"),
+        }
+    }
+}
+
+impl fmt::Debug for Replies {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+impl Group {
+    pub fn new(callers: Weak<Callers>, calls: Range<CallId>) -> Group {
+        let slots = calls.clone().map(|_| Slot::Waiting(None)).collect();
+        let replies = Mutex::new(Replies { slots, bytes: Vec::new() });
+        Group { first: calls.start, callers, origin: Origin::here(), replies }
+    }
+
+    /// A group of calls that have failed before they were queued.
+    #[cold]
+    pub fn failed(count: usize, error: &CallError) -> Group {
+        let group = Group::new(Weak::new(), 0..count as CallId);
+        group.fail(0..count as CallId, |_| error.clone(), &mut Vec::new());
+        group
+    }
+
+    /// Stores the replies to these calls. Returns how many bytes the group holds now.
+    pub fn reply(&self, calls: Range<CallId>, replies: ReplySlice<'_>, wakers: &mut Vec<Waker>) -> usize {
+        let Replies { slots, bytes } = &mut *lock(&self.replies);
+        let (offset, mut start) = (bytes.len(), bytes.len());
+        let Some(slots) = slots.get_mut(self.indices(calls)) else { return 0 }; // the caller has left
+        bytes.extend_from_slice(replies.bytes());
+        for (slot, end) in slots.iter_mut().zip(replies.ends()) {
+            slot.answer(Slot::Replied(mem::replace(&mut start, offset + end)..offset + end), wakers);
+        }
+        bytes.len()
+    }
+
+    /// Fails those of these calls that have no answer yet.
+    pub fn fail(&self, calls: Range<CallId>, error: impl Fn(CallId) -> CallError, wakers: &mut Vec<Waker>) {
+        let slots = &mut lock(&self.replies).slots;
+        for (slot, id) in slots.iter_mut().skip(self.indices(calls.clone()).start).zip(calls) {
+            if slot.is_waiting() {
+                slot.answer(Slot::Failed(Box::new(error(id))), wakers);
+            }
+        }
+    }
+
+    /// Returns the answer to one call. Until there is one, the group keeps the waker.
+    #[inline]
+    pub fn poll<T>(
+        &self,
+        id: CallId,
+        waker: Option<&Waker>,
+        convert: fn(&[u8]) -> T,
+    ) -> Poll<Result<T, CallError>> {
+        let (mut replies, index) = (lock(&self.replies), (id - self.first) as usize);
+        if !replies.slots[index].is_waiting() {
+            return Poll::Ready(replies.read(&replies.slots[index]).map(convert));
+        }
+        let _former = waker.and_then(|waker| replies.slots[index].register(waker));
+        drop(replies);
+        Poll::Pending
+    }
+
+    /// Takes all answers, once they are complete.
+    pub fn poll_all(&self, waker: Option<&Waker>) -> Poll<Replies> {
+        let mut replies = lock(&self.replies);
+        // Answers mostly come in order, so the caller wakes once.
+        let Some(last) = replies.slots.iter_mut().rfind(|slot| slot.is_waiting()) else {
+            return Poll::Ready(mem::take(&mut *replies));
+        };
+        let _former = waker.and_then(|waker| last.register(waker));
+        drop(replies);
+        Poll::Pending
+    }
+
+    fn indices(&self, calls: Range<CallId>) -> Range<usize> {
+        (calls.start - self.first) as usize..(calls.end - self.first) as usize
+    }
+}
+
+impl Slot {
+    #[inline]
+    fn is_waiting(&self) -> bool {
+        matches!(self, Slot::Waiting(_))
+    }
+
+    fn answer(&mut self, answer: Slot, wakers: &mut Vec<Waker>) {
+        if let Slot::Waiting(Some(waker)) = mem::replace(self, answer)
+            && wakers.last().is_none_or(|last| !last.will_wake(&waker))
+        {
+            wakers.push(waker);
+        }
+    }
+
+    /// Returns the waker that this one replaces.
+    fn register(&mut self, waker: &Waker) -> Option<Waker> {
+        match self {
+            Slot::Waiting(kept) if kept.as_ref().is_none_or(|kept| !kept.will_wake(waker)) => {
+                kept.replace(waker.clone())
+            }
+            _ => None,
+        }
+    }
+}

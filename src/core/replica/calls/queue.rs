@@ -1,0 +1,115 @@
+//! The commands that wait to be submitted, in one buffer.
+
+use super::{CallId, Command, KEPT_BYTES};
+use crate::replica::replies::RequestId;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::ops::Range;
+
+#[derive(Default)]
+pub(super) struct CommandQueue {
+    /// In the order of their ids.
+    commands: VecDeque<QueuedCommand>,
+    /// It also holds commands that have left, until [`CommandQueue::reclaim`].
+    buffer: Vec<u8>,
+    /// The length of all commands that wait.
+    bytes: usize,
+}
+
+struct QueuedCommand {
+    call: CallId,
+    id: Option<RequestId>,
+    place: Range<usize>,
+}
+
+impl CommandQueue {
+    #[inline]
+    pub fn len(&self) -> usize {
+        self.commands.len()
+    }
+
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.commands.is_empty()
+    }
+
+    #[inline]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    #[inline]
+    pub fn push(&mut self, call: CallId, Command { id, bytes }: Command<'_>) {
+        let start = self.buffer.len();
+        self.buffer.extend_from_slice(bytes);
+        self.bytes += bytes.len();
+        self.commands.push_back(QueuedCommand { call, id, place: start..start + bytes.len() });
+    }
+
+    /// Removes commands from the front for as long as `take` returns true.
+    #[inline]
+    pub fn take_while(&mut self, mut take: impl FnMut(CallId, Command<'_>) -> bool) {
+        let mut taken = 0;
+        for QueuedCommand { call, id, place } in &self.commands {
+            let bytes = &self.buffer[place.clone()];
+            if !take(*call, Command { id: *id, bytes }) {
+                break;
+            }
+            taken += 1;
+            self.bytes -= bytes.len();
+        }
+        self.commands.drain(..taken);
+        self.reclaim();
+    }
+
+    /// Removes the commands of these calls, and returns how many there were.
+    pub fn remove(&mut self, calls: &Range<CallId>) -> usize {
+        let index = |call| self.commands.partition_point(|command| command.call < call);
+        let range = index(calls.start)..index(calls.end);
+        self.bytes -= self.commands.drain(range.clone()).map(|command| command.place.len()).sum::<usize>();
+        self.reclaim();
+        range.len()
+    }
+
+    /// Compacts the buffer once half of it is unused, so a byte moves once on average.
+    fn reclaim(&mut self) {
+        if !self.is_empty() && self.buffer.len() < 2 * self.bytes + KEPT_BYTES {
+            return;
+        }
+        let mut end = 0;
+        for QueuedCommand { place, .. } in &mut self.commands {
+            self.buffer.copy_within(place.clone(), end);
+            *place = end..end + place.len();
+            end = place.end;
+        }
+        self.buffer.truncate(end);
+        self.buffer.shrink_to(2 * end + KEPT_BYTES);
+        self.commands.shrink_to(2 * self.commands.len() + KEPT_BYTES / size_of::<QueuedCommand>());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec;
+
+    #[test]
+    fn commands_that_stay_survive_while_the_buffer_forgets_all_others() {
+        let mut queue = CommandQueue::default();
+        let bytes = |call: CallId| vec![call as u8; if call.is_multiple_of(100) { 10 } else { 100_000 }];
+        for call in 0..300 {
+            queue.push(call, Command { id: None, bytes: &bytes(call) });
+            if !call.is_multiple_of(100) {
+                assert_eq!(queue.remove(&(call..call + 1)), 1);
+            }
+            assert!(queue.buffer.len() < 2 * KEPT_BYTES);
+        }
+        assert_eq!((queue.len(), queue.bytes()), (3, 30));
+        let mut taken = Vec::new();
+        queue.take_while(|call, command| {
+            taken.push(call);
+            command.bytes == bytes(call)
+        });
+        assert_eq!((taken, queue.bytes(), queue.buffer.len()), (vec![0, 100, 200], 0, 0));
+    }
+}
