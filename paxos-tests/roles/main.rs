@@ -9,6 +9,7 @@ mod calm;
 mod checkpoints;
 mod clients;
 mod flow;
+mod health;
 mod leaders;
 mod learners;
 mod levels;

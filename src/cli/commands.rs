@@ -12,7 +12,7 @@ mod error;
 mod init;
 mod keygen;
 mod learner;
-mod log_reader;
+pub(crate) mod log_reader;
 mod logger;
 mod manual;
 mod migrate;

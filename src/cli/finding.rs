@@ -3,8 +3,9 @@
 
 use anstyle::{AnsiColor, Style};
 pub use paxos_core::health::finding::{Finding, Findings, Severity, problems};
-use paxos_core::text::wrap;
+use paxos_core::text::{grouped, wrap};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 pub const fn style(severity: Severity) -> Style {
@@ -13,6 +14,24 @@ pub const fn style(severity: Severity) -> Style {
         Severity::Warning => AnsiColor::Yellow,
     };
     colour.on_default().bold()
+}
+
+/// The first few findings of each kind. The last of them says how many more there are.
+pub fn abridge(findings: &[Finding]) -> Vec<Finding> {
+    const SHOWN: usize = 5;
+    let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+    findings.iter().for_each(|finding| counts.entry(finding.kind).or_default().1 += 1);
+    let shorten = |finding: &Finding| {
+        let (seen, all) = counts.get_mut(finding.kind)?;
+        *seen += 1;
+        let more = if *seen == SHOWN && *all > SHOWN {
+            format!(" (and {} more of this kind)", grouped((*all - SHOWN) as u64))
+        } else {
+            String::new()
+        };
+        (*seen <= SHOWN).then(|| Finding { message: format!("{}{more}", finding.message), ..finding.clone() })
+    };
+    findings.iter().filter_map(shorten).collect()
 }
 
 /// Each finding with its advice, unless the next finding has the same advice.
@@ -55,7 +74,7 @@ pub fn write_count(to: &mut impl Write, findings: &[Finding]) -> fmt::Result {
 /// The findings as an array of objects.
 pub fn json(findings: &[Finding]) -> Value {
     let object = |finding: &Finding| {
-        let Finding { severity, kind, message, advice } = finding;
+        let Finding { severity, kind, message, advice, .. } = finding;
         json!({
             "severity": severity.name(), "kind": kind, "message": message, "advice": advice,
             // The names that `status` and `doctor` had in release 0.1.

@@ -5,8 +5,10 @@
 
 pub mod cluster;
 pub mod finding;
+pub mod hearing;
 pub mod judge;
 pub mod process;
+pub mod pulse;
 pub mod readiness;
 #[doc(hidden)]
 pub mod scene;

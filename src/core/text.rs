@@ -74,6 +74,16 @@ pub fn list<T: Display>(words: &[T]) -> String {
     }
 }
 
+/// A [`list`] that stays readable: `1, 2, … 12 and 988 more`.
+pub fn abridged<T: Display>(words: &[T]) -> String {
+    const SHOWN: usize = 12;
+    if words.len() <= SHOWN + 1 {
+        return list(words);
+    }
+    let shown: Vec<String> = words[..SHOWN].iter().map(T::to_string).collect();
+    format!("{} and {} more", shown.join(", "), grouped((words.len() - SHOWN) as u64))
+}
+
 /// Rows of a table as lines. Each column is as wide as its widest cell, and `is_left` says which ones align left.
 pub fn align(rows: &[Vec<String>], gap: usize, is_left: impl Fn(usize) -> bool) -> Vec<String> {
     let mut widths: Vec<usize> = Vec::new();
@@ -133,6 +143,7 @@ mod tests {
         let words = ["1", "2", "3"].map(str::to_owned);
         assert_eq!([list(&words[..1]), list(&words[..2]), list(&words)], ["1", "1 and 2", "1, 2 and 3"]);
         assert_eq!(list::<u8>(&[]), "");
+        assert!(abridged(&Vec::from_iter(1..=2000)).ends_with("11, 12 and 1,988 more"));
     }
 
     #[test]

@@ -3,7 +3,6 @@
 pub mod batch;
 pub mod endpoints;
 mod error;
-pub(crate) mod hearing;
 pub mod interface;
 pub(crate) mod key_file;
 pub mod lookup;
@@ -14,3 +13,5 @@ pub(crate) mod refusals;
 pub mod sockets;
 
 pub use error::NetError;
+
+pub(crate) use paxos_core::health::hearing;

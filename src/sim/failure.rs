@@ -32,6 +32,8 @@ pub enum Rule {
     Repeatable = 10,
     /// Acceptors keep what `keep` promises, and the log after the newest saved state.
     Retention = 12,
+    /// "Healthy" and "ready" are true, and the advice of a finding heals the cluster.
+    Health = 15,
 }
 
 impl Rule {
@@ -47,6 +49,7 @@ impl Rule {
             Rule::Acknowledged => "acknowledged is delivered",
             Rule::Bounds => "everything is bounded",
             Rule::Bytes => "bytes parse or are refused",
+            Rule::Health => "health is observed",
             Rule::Retention => "the log is kept as promised",
             Rule::Repeatable => "the same seed, the same run",
         }

@@ -145,6 +145,7 @@ impl World {
                 None => {}
             }),
             Sentence::SaveOnDemand => self.conditions.view.saves = true,
+            Sentence::Examine(examination) => self.examine(examination)?,
             Sentence::Heal => {
                 self.network.mend();
                 self.network.weather.loss = 0;

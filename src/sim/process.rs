@@ -13,7 +13,9 @@ use super::stream::Feed;
 use super::world::ReplicaHost;
 use core::net::SocketAddr;
 use core::ops::Deref;
+use core::time::Duration;
 use paxos_core::driver::{Driver, ReceiveBuffers};
+use paxos_core::health::hearing::Hearing;
 use paxos_core::limits::PACKET_COST;
 use paxos_core::node::{DiskJob, HostedRole, Node, NodeTag};
 use paxos_core::protocol::acceptor::Acceptor;
@@ -113,6 +115,9 @@ pub struct RoleState {
     /// Which log it belongs to for good.
     pub bond: Bond,
     pub inbox_drops: u32,
+    /// For its status.
+    pub started: Nanos,
+    pub hearing: Hearing,
     /// It has stopped because the order goes on in another cluster.
     pub leaves: bool,
 }
@@ -270,8 +275,12 @@ impl ProcessIo {
 }
 
 impl RoleState {
-    pub fn new(setup: &Setup, place: usize, groups: &'static [Role]) -> RoleState {
+    pub fn new(setup: &Setup, place: usize, groups: &'static [Role], now: Nanos) -> RoleState {
+        let mut hearing = Hearing::new(Duration::from_nanos(setup.heartbeat), false);
+        hearing.begin(now);
         RoleState {
+            started: now,
+            hearing,
             me: setup.me,
             address: setup.address,
             place,

@@ -59,6 +59,9 @@
 //! clock of acceptor 2 is 3600s fast                          clock of acceptor 2 is 5s slow       clocks jump 60s
 //! back up                       restore                      recover from acceptor 2  (the last two stop everybody)
 //! expect replicas answer within 9s                           expect replicas rest within 9s
+//! judge the verdicts            follow the advice            (of `status` and `ready`; both end all but the lasting faults)
+//! expect status finds no-leader                              expect status finds no problem
+//! expect node 2 ready           expect node 2 not ready      replica 2 fails
 //! heal                          calm
 //! wait 2s                       after 20ms crash proposer 1  wait for 1b at most 30us   (until one is sent)
 //! expect all delivered within 20s        expect nothing delivered        expect 50 delivered within 3s
@@ -276,6 +279,21 @@ pub enum Expectation {
     },
 }
 
+/// What a script does with `paxos status` and `paxos ready`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Examination {
+    Verdicts,
+    Advice,
+    /// A finding of this kind. `None`: no problem.
+    Finds(Option<String>),
+    /// On the host of this acceptor.
+    Ready {
+        id: u16,
+        is_ready: bool,
+    },
+    ReplicaFails(u16),
+}
+
 /// A sentence, understood.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sentence {
@@ -379,6 +397,7 @@ pub enum Sentence {
     RecoverFrom(u16),
     BackUp,
     Restore,
+    Examine(Examination),
     Heal,
     Calm,
 }

@@ -3,6 +3,7 @@
 mod carry;
 mod environment;
 mod habits;
+mod health;
 mod judge;
 mod lives;
 mod migration;
@@ -33,6 +34,7 @@ use super::stream::Stream;
 use super::trace::Trace;
 use carry::Old;
 use habits::Recurring;
+use health::HealthState;
 use migration::Migration;
 use paxos_core::limits::MS;
 use paxos_core::protocol::{LogSizes, Nanos, Stop};
@@ -149,6 +151,7 @@ pub struct World {
     /// By id: how far the wall clock of a host is ahead.
     pub(super) wrong_clocks: BTreeMap<u16, i64>,
     pub(super) service: Service,
+    health: HealthState,
     backup: Option<Backup>,
     /// Who crashes in the course of its next turn that does something.
     pub(super) doomed: Vec<Crash>,
@@ -222,6 +225,7 @@ impl World {
             epoch: EPOCH,
             wrong_clocks: BTreeMap::new(),
             service: Service::default(),
+            health: HealthState::default(),
             backup: None,
             doomed: Vec::new(),
             migration: None,

@@ -1,9 +1,9 @@
-//! `paxos ready`: the readiness probe of an acceptor.
+//! `paxos ready`: the readiness probe of an acceptor or a node.
 
 use super::{CommandError, load};
-use crate::watch::listen::StatusListener;
+use crate::watch::watcher::Watcher;
 use clap::Args;
-use paxos_core::health::readiness::readiness;
+use paxos_core::health::readiness::{Demand, readiness};
 use paxos_engine::conf;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -11,33 +11,40 @@ use std::time::{Duration, Instant};
 
 #[derive(Args, Debug)]
 pub struct ReadyArgs {
-    /// Id of the acceptor
+    /// Id of the acceptor or node
     id: u16,
     /// Configuration file of the cluster
     conf: PathBuf,
-    /// How long to wait at most, as in `60s`; by default a bit longer than two periods of `status` in
-    /// the configuration
+    /// How long to wait at most, as in `60s`; by default about four periods of `status` in the
+    /// configuration
     #[arg(long, value_name = "DURATION", value_parser = conf::wait)]
     wait: Option<Duration>,
+    /// Also demand that a quorum remains if any one other node stops, as a rolling restart needs
+    #[arg(long)]
+    spare: bool,
 }
 
-pub fn run(&ReadyArgs { id, ref conf, wait }: &ReadyArgs) -> Result<ExitCode, CommandError> {
+/// How often to judge the reports. They also age while none comes.
+const PAUSE: Duration = Duration::from_millis(50);
+
+pub fn run(&ReadyArgs { id, ref conf, wait, spare }: &ReadyArgs) -> Result<ExitCode, CommandError> {
     let conf = load(conf)?;
     if !conf.is_acceptor(id) {
         let sentence = format!("{}: acceptor {id} is not one of the acceptors", conf.path.display());
         return Err(CommandError::configuration(sentence));
     }
     let cannot_listen = |error: String| CommandError::not_examined(error.into());
-    let mut listener = StatusListener::open(&conf).map_err(cannot_listen)?;
-    let deadline = Instant::now() + wait.unwrap_or(listener.cluster.warm_up());
+    let mut watcher = Watcher::open(conf).map_err(cannot_listen)?;
+    let deadline = Instant::now() + wait.unwrap_or(2 * watcher.cluster().warm_up());
+    let demand = if spare { Demand::Spare } else { Demand::Quorum };
     loop {
-        let Err(reason) = readiness(&listener.cluster, id, listener.now()) else {
+        let Err(reason) = readiness(watcher.cluster(), id, demand, watcher.listener.now()) else {
             log::info!(target: "paxos", "acceptor {id} is ready");
             return Ok(ExitCode::SUCCESS);
         };
         let Some(left) = deadline.checked_duration_since(Instant::now()) else {
             return Err(format!("acceptor {id} is not ready: {reason}").into());
         };
-        listener.listen(left, None).map_err(cannot_listen)?;
+        watcher.listen(left.min(PAUSE), None).map_err(cannot_listen)?;
     }
 }

@@ -2,17 +2,27 @@
 
 use super::error::CommandError;
 use super::{load, print_findings, terminal_width};
+use crate::finding::problems;
 use crate::interrupt;
 use crate::watch::listen::StatusListener;
-use crate::watch::{exporter, json, table, top};
+use crate::watch::table::Rows;
+use crate::watch::watcher::Watcher;
+use crate::watch::{exporter, json, successor, table, top};
 use clap::Args;
+use paxos_core::health::cluster::ClusterView;
+use paxos_core::health::finding::Finding;
 use paxos_core::health::judge::judge;
-use paxos_engine::conf;
-use signal_hook::consts::{SIGINT, SIGTERM};
+use paxos_core::protocol::Nanos;
+use paxos_engine::conf::{self, Conf};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
+
+/// `paxos status` follows an order through this many moves.
+const MOVES_MAX: usize = 8;
 
 #[derive(Args, Debug)]
 pub struct StatusArgs {
@@ -25,6 +35,9 @@ pub struct StatusArgs {
     /// Print one JSON object instead of a table
     #[arg(long)]
     json: bool,
+    /// List every client and learner, even if there are many
+    #[arg(long)]
+    all: bool,
 }
 
 #[derive(Args, Debug)]
@@ -36,38 +49,79 @@ pub struct ExporterArgs {
     listen: SocketAddr,
 }
 
+/// What `paxos status` has found in one cluster.
+struct Verdict {
+    cluster: ClusterView,
+    findings: Vec<Finding>,
+    now: Nanos,
+}
+
 pub fn status(args: &StatusArgs) -> Result<ExitCode, CommandError> {
-    let conf = load(&args.conf)?;
-    let mut listener = StatusListener::open(&conf)?;
-    listener.listen_for(args.wait.unwrap_or(listener.cluster.warm_up()))?;
-    let (cluster, now) = (&listener.cluster, listener.now());
-    let findings = judge(cluster, now);
+    let verdicts = examine(&load(&args.conf)?, args.wait, MOVES_MAX)?;
     let mut report = String::new();
     if args.json {
-        report = format!("{}\n", json::object(cluster, &findings, now));
+        let object = verdicts.iter().rfold(
+            serde_json::Value::Null,
+            |successor, Verdict { cluster, findings, now }| {
+                let mut object = json::object(cluster, findings, *now);
+                object["successor"] = successor;
+                object
+            },
+        );
+        report = format!("{object}\n");
     } else {
-        table::write(&mut report, terminal_width(), cluster, &findings, now)
-            .expect("writing to a String cannot fail");
+        let rows = if args.all { Rows::All } else { Rows::Overview };
+        for Verdict { cluster, findings, now } in &verdicts {
+            report += if report.is_empty() { "" } else { "\n" };
+            table::write(&mut report, (terminal_width(), rows), cluster, findings, *now)
+                .expect("writing to a String cannot fail");
+        }
     }
-    print_findings(&report, &findings)
+    print_findings(&report, &verdicts[0].findings)
+}
+
+/// Listens to a cluster, and then to those that its order has moved to.
+fn examine(conf: &Conf, wait: Option<Duration>, moves_left: usize) -> Result<Vec<Verdict>, String> {
+    let mut listener = StatusListener::open(conf)?;
+    listener.listen_for(wait.unwrap_or(listener.cluster.warm_up()))?;
+    let (now, mut cluster) = (listener.now(), listener.into_cluster());
+    let mut verdicts = Vec::new();
+    if cluster.has_moved(now) && moves_left > 0 {
+        match successor::find(conf).and_then(|next| examine(&next, wait, moves_left - 1)) {
+            Ok(later) => verdicts = later,
+            Err(error) => log::warn!(target: "paxos", "{error}"),
+        }
+    }
+    cluster.successor_problems = verdicts.first().map(|next| problems(&next.findings));
+    cluster.has_followed = moves_left < MOVES_MAX;
+    verdicts.insert(0, Verdict { findings: judge(&cluster, now), cluster, now });
+    Ok(verdicts)
 }
 
 pub fn top(path: &Path) -> Result<ExitCode, CommandError> {
-    let mut listener = StatusListener::open(&load(path)?)?;
-    interrupt::catch(&[SIGINT, SIGTERM])?;
-    top::run(&mut listener)?;
+    let mut watcher = watch(path)?;
+    top::run(&mut watcher)?;
     Ok(ExitCode::SUCCESS)
 }
 
 pub fn exporter(args: &ExporterArgs) -> Result<ExitCode, CommandError> {
-    let conf = load(&args.conf)?;
-    let mut listener = StatusListener::open(&conf)?;
+    let mut watcher = watch(&args.conf)?;
     let server = exporter::bind(args.listen)?;
-    interrupt::catch(&[SIGINT, SIGTERM])?;
     let address = server.local_addr().map_err(|error| format!("{}: {error}", args.listen))?;
     // Let a scraper wait until every process had time to report, or it would see them as missing.
-    listener.listen_for(listener.cluster.warm_up())?;
-    log::info!(target: "paxos", "serving the metrics of {} at http://{address}/metrics", conf.path.display());
-    exporter::run(&mut listener, &server)?;
+    watcher.listener.listen_for(watcher.cluster().warm_up())?;
+    log::info!(target: "paxos", "serving the metrics of {} at http://{address}/metrics", args.conf.display());
+    exporter::run(&mut watcher, &server)?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn watch(path: &Path) -> Result<Watcher, CommandError> {
+    let conf = load(path)?;
+    interrupt::catch(&[SIGINT, SIGTERM])?;
+    // A watcher rereads its keys by itself. It only has to survive the signal that all processes get then.
+    if conf.key_file().is_some() {
+        signal_hook::flag::register(SIGHUP, Arc::default())
+            .map_err(|error| format!("cannot catch SIGHUP: {error}"))?;
+    }
+    Ok(Watcher::open(conf)?)
 }

@@ -5,10 +5,11 @@
 //! asynchronous runtime. So only the parser is a crate ([`httparse`]). Each connection has a thread
 //! of its own, so it waits for no other one.
 
-use super::listen::StatusListener;
 use super::metrics;
+use super::watcher::Watcher;
 use crate::interrupt::is_interrupted;
 use paxos_core::health::judge::judge;
+use std::cell::LazyCell;
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -35,14 +36,18 @@ pub fn bind(address: SocketAddr) -> Result<TcpListener, String> {
 }
 
 /// Serves until a signal ends it.
-pub fn run(listener: &mut StatusListener, server: &TcpListener) -> Result<(), String> {
+pub fn run(watcher: &mut Watcher, server: &TcpListener) -> Result<(), String> {
     let mut connections = VecDeque::new();
+    // After a move a scraper waits until every process had time to report, or it would see them as missing.
+    let is_warm = |watcher: &Watcher| watcher.cluster().is_warm(watcher.listener.now());
     while !is_interrupted() {
-        listener.listen(PAUSE, Some(server.as_fd()))?;
-        let now = listener.now();
-        accept(server, &mut connections, || {
-            metrics::text(&listener.cluster, &judge(&listener.cluster, now), now)
-        });
+        watcher.listen(PAUSE, is_warm(watcher).then(|| server.as_fd()))?;
+        if is_warm(watcher) {
+            let (cluster, now) = (watcher.cluster(), watcher.listener.now());
+            // Scrapers that wait together share one page.
+            let page = LazyCell::new(|| metrics::text(cluster, &judge(cluster, now), now));
+            accept(server, &mut connections, || String::clone(&page));
+        }
     }
     Ok(())
 }

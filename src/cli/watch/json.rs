@@ -2,7 +2,7 @@
 
 use crate::finding::{self, Finding};
 use paxos_core::health::cluster::ClusterView;
-use paxos_core::health::process::{ObservedProcess, ObservedReplica};
+use paxos_core::health::process::{ObservedProcess, ObservedPulse, ObservedReplica};
 use paxos_core::protocol::Nanos;
 use serde_json::{Value, json};
 use wire::status::{NEVER, state};
@@ -20,6 +20,7 @@ pub fn object(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Value 
         "compared_until": cluster.compared().map(|(until, _)| until),
         "level": cluster.level(now),
         "saved_until": cluster.retention(now).filter(|told| told.replicas > 0).map(|told| told.newest.get()),
+        "replicas": cluster.pulses().map(pulse).collect::<Vec<_>>(),
         "findings": finding::json(findings),
         "processes": cluster.processes().map(|observed| process(observed, now)).collect::<Vec<_>>(),
     })
@@ -62,6 +63,7 @@ fn process(observed: &ObservedProcess, now: Nanos) -> Value {
         "packets_sent": status.sent.get(),
     });
     let more = json!({
+        "keys": observed.key_ids(),
         "packets_unsent": status.unsent.get(),
         "packets_refused": status.refusals.get(),
         "sent_again": status.repeats.get(),
@@ -88,6 +90,16 @@ fn process(observed: &ObservedProcess, now: Nanos) -> Value {
         object.extend(more);
     }
     object
+}
+
+fn pulse(pulse: &ObservedPulse) -> Value {
+    json!({
+        "id": pulse.sender.id,
+        "condition": pulse.health.condition().to_string(),
+        "age_s": pulse.age().as_secs_f64(),
+        "serves_transfers": pulse.health.refuses_transfers == 0,
+        "reason": Some(&pulse.reason).filter(|reason| !reason.is_empty()),
+    })
 }
 
 fn replica(replica: &ObservedReplica) -> Value {

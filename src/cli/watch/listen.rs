@@ -57,6 +57,10 @@ impl GroupReceiver {
         })
     }
 
+    pub fn now(&self) -> Nanos {
+        self.clock.now()
+    }
+
     /// Waits for packets, or until `also` is readable, but no longer than `wait`; then hands all
     /// packets to `take`.
     pub fn receive(
@@ -95,11 +99,7 @@ impl GroupReceiver {
                 let key = Seal::of(bytes).ok().map(|seal| seal.key);
                 let packet = match &mut self.guard {
                     None => Packet::parse(bytes),
-                    Some(guard) => {
-                        let packet = guard.open(at, from, (0, &[group, own]), bytes);
-                        guard.presence().ask_all(at, &mut self.outbox);
-                        packet
-                    }
+                    Some(guard) => guard.open(at, from, (0, &[group, own]), bytes),
                 };
                 if let (Some(neighbours), Ok(packet)) = (&mut self.neighbours, &packet)
                     && packet.header.cluster.get() == self.outbox.layout().cluster
@@ -121,6 +121,9 @@ impl GroupReceiver {
                     }
                 }
                 take(HeardPacket { at, from, key, packet });
+            }
+            if let Some(guard) = &mut self.guard {
+                guard.presence().ask_all(at, &mut self.outbox);
             }
             self.send();
         }
@@ -151,20 +154,43 @@ impl GroupReceiver {
 
 /// Listens to the status of all processes.
 pub struct StatusListener {
-    receiver: GroupReceiver,
+    pub(super) receiver: GroupReceiver,
     pub cluster: ClusterView,
 }
 
 impl StatusListener {
     pub fn open(conf: &Conf) -> Result<StatusListener, String> {
+        StatusListener::with_clock(conf, Clock::start())
+    }
+
+    /// Listens to another cluster from now on. Time goes on.
+    pub fn reopen(&mut self, conf: &Conf) -> Result<(), String> {
+        *self = StatusListener::with_clock(conf, self.receiver.clock)?;
+        Ok(())
+    }
+
+    /// Stops listening.
+    pub fn into_cluster(self) -> ClusterView {
+        self.cluster
+    }
+
+    /// Seals with the first of these keys from now on, and accepts all of them.
+    pub fn set_keys(&mut self, keys: Keys, encrypts: bool) {
+        let GroupReceiver { guard: Some(guard), outbox, me, .. } = &mut self.receiver else { return };
+        outbox.seal_with(Sealer::new(keys.first(), outbox.layout().cluster, *me, encrypts));
+        self.cluster.conf.keys = keys.held().to_vec();
+        guard.replace(keys);
+    }
+
+    fn with_clock(conf: &Conf, clock: Clock) -> Result<StatusListener, String> {
         if conf.status.is_none() {
             return Err(format!(
                 "{}: with `status off` no process reports its status; write `status 1s` and restart the processes",
                 conf.path.display()
             ));
         }
-        let receiver = GroupReceiver::open(conf, Clock::start())?;
-        let mut cluster = ClusterView::new(view_conf(conf), receiver.clock.now());
+        let receiver = GroupReceiver::open(conf, clock)?;
+        let mut cluster = ClusterView::new(view_conf(conf)?, receiver.clock.now());
         cluster.hosts = hosts::load();
         Ok(StatusListener { receiver, cluster })
     }
@@ -196,8 +222,9 @@ impl StatusListener {
     }
 }
 
-fn view_conf(conf: &Conf) -> ViewConf {
-    ViewConf {
+fn view_conf(conf: &Conf) -> Result<ViewConf, String> {
+    let keys = conf.key_file().as_deref().map(Keys::load).transpose()?;
+    Ok(ViewConf {
         path: conf.path.display().to_string(),
         is_unicast: conf.is_unicast(),
         id: conf.layout().cluster,
@@ -205,7 +232,8 @@ fn view_conf(conf: &Conf) -> ViewConf {
         heartbeat: conf.heartbeat,
         suspect: conf.suspect,
         period: conf.status.unwrap_or_default(),
-    }
+        keys: keys.map(|keys| keys.held().to_vec()).unwrap_or_default(),
+    })
 }
 
 /// The packets of a tool, which are sealed if the cluster has a key, and the keys.

@@ -7,12 +7,12 @@
 use crate::finding::{self, Finding, Severity};
 use paxos_core::health::cluster::ClusterView;
 use paxos_core::health::judge::KINDS;
-use paxos_core::health::process::{ObservedProcess, ObservedReplica, ProcessKey};
+use paxos_core::health::process::{ObservedProcess, ObservedPulse, ObservedReplica, ProcessKey};
 use paxos_core::protocol::Nanos;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use wire::status::state;
-use wire::{ProcessStatus, Role};
+use wire::{ProcessStatus, ReplicaCondition, Role};
 
 const COUNTER: &str = "counter";
 const GAUGE: &str = "gauge";
@@ -82,8 +82,7 @@ const METRICS: &[Metric] = metrics! {
 /// A gauge of a replica: its name, its help and its value.
 type ReplicaGauge = (&'static str, &'static str, fn(&ObservedReplica) -> f64);
 
-const REPLICA_GAUGES: [ReplicaGauge; 5] = [
-    ("paxos_replica_ready", "Whether the replica has caught up and answers.", |r| r.report.is_ready.into()),
+const REPLICA_GAUGES: [ReplicaGauge; 4] = [
     ("paxos_replica_applied_instance", "Instance of the last command applied.", |r| {
         r.report.applied.instance.get() as f64
     }),
@@ -92,6 +91,22 @@ const REPLICA_GAUGES: [ReplicaGauge; 5] = [
     }),
     ("paxos_replica_snapshot_failing", "Whether the last save failed.", |r| flag(r.snapshot_error.is_some())),
     ("paxos_replica_differs", "Whether the replica is disputed or has diverged.", |r| flag(r.differs())),
+];
+
+/// The same for what is known of a replica's thread.
+type PulseGauge = (&'static str, &'static str, fn(&ObservedPulse) -> f64);
+
+const PULSE_GAUGES: [PulseGauge; 4] = [
+    ("paxos_replica_failed", "Whether the replica has ended with an error.", |p| {
+        flag(p.health.condition() == ReplicaCondition::Failed)
+    }),
+    ("paxos_replica_stuck", "Whether its state machine has not returned for seconds.", |p| {
+        flag(p.health.condition() == ReplicaCondition::Stuck)
+    }),
+    ("paxos_replica_transfers_failing", "Whether it cannot hand its state to others.", |p| {
+        p.health.refuses_transfers.into()
+    }),
+    ("paxos_replica_turn_age_seconds", "Time since its thread last took a turn.", |p| p.age().as_secs_f64()),
 ];
 
 /// The page that a scraper reads.
@@ -142,6 +157,28 @@ pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
             live.iter().filter_map(|one| Some((labels(one), value(one.replica.as_ref()?)))),
         );
     }
+    let pulse_labels = |pulse: &ObservedPulse| {
+        format!("role=\"learner\",id=\"{}\",host=\"{}\"", pulse.sender.id, pulse.address.ip())
+    };
+    for (name, help, value) in PULSE_GAUGES {
+        page.gauge(name, help, cluster.pulses().map(|pulse| (pulse_labels(pulse), value(pulse))));
+    }
+    // A replica that takes no turns leaves an old report, or none.
+    let reported =
+        live.iter().filter_map(|one| Some((labels(one), one.replica.as_ref()?.report.is_ready.into())));
+    let halted = cluster.pulses().filter(|pulse| cluster.halted(pulse.sender.id).is_some());
+    let ready: BTreeMap<String, f64> =
+        reported.chain(halted.map(|pulse| (pulse_labels(pulse), 0.0))).collect();
+    page.gauge("paxos_replica_ready", "Whether the replica has caught up and answers.", ready);
+    let keys = live.iter().flat_map(|process| {
+        let ids = process.key_ids().unwrap_or_default().into_iter().enumerate();
+        ids.map(|(at, id)| (format!("{},key=\"{id}\"", labels(process)), flag(at == 0)))
+    });
+    page.gauge(
+        "paxos_process_key",
+        "A key that the process holds: 1 if it seals with it, otherwise 0.",
+        keys,
+    );
     page.syncs(live.into_iter().filter(|process| process.is(state::DURABLE)));
     page.0
 }
@@ -238,7 +275,8 @@ impl MetricsPage {
         let live = |role: Role| (format!("role=\"{}\"", role.name()), cluster.live(role, now).count() as f64);
         self.gauge("paxos_processes", "Processes that are heard, by role.", Role::ALL.map(live));
         let count = |kind: &str| findings.iter().filter(|finding| finding.kind == kind).count() as f64;
-        let kinds = |severity| KINDS.into_iter().filter(move |(_, of)| *of == severity).map(|(kind, _)| kind);
+        let kinds =
+            |severity| KINDS.iter().copied().filter(move |(_, of)| *of == severity).map(|(kind, _)| kind);
         // Release 0.1 had the label `code` and the metric `paxos_note`.
         let problems =
             kinds(Severity::Problem).map(|kind| (format!("code=\"{kind}\",kind=\"{kind}\""), count(kind)));

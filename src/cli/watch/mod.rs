@@ -13,8 +13,10 @@ pub mod hosts;
 pub mod json;
 pub mod listen;
 pub mod metrics;
+pub mod successor;
 pub mod table;
 pub mod top;
+pub mod watcher;
 
 #[cfg(test)]
 mod tests;

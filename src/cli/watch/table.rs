@@ -5,7 +5,7 @@ use anstyle::{AnsiColor, Style};
 use paxos_core::health::cluster::{ClusterView, ListedProcess};
 use paxos_core::health::process::{ObservedProcess, ObservedReplica};
 use paxos_core::protocol::Nanos;
-use paxos_core::text::{align, bytes, counted, grouped, list, micros, rate, span, wrap};
+use paxos_core::text::{abridged, align, bytes, counted, grouped, list, micros, rate, span, wrap};
 use std::fmt::{self, Write};
 use std::time::Duration;
 use wire::status::state;
@@ -49,32 +49,76 @@ const COLUMNS: [TableColumn; 19] = [
     number("MEMORY", 7),
 ];
 
+/// Which processes get a row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Rows {
+    /// Of a role with more than [`ROWS_MAX`] processes only replicas, and those that need attention.
+    #[default]
+    Overview,
+    All,
+}
+
+const ROWS_MAX: usize = 20;
+
 const BAD: Style = AnsiColor::Red.on_default();
 
 /// Writes a line about the cluster, a row for each process, and the findings. Lines break at
 /// `width`.
 pub fn write(
     to: &mut impl Write,
-    width: Option<usize>,
+    (width, rows): (Option<usize>, Rows),
     cluster: &ClusterView,
     findings: &[Finding],
     now: Nanos,
 ) -> fmt::Result {
     writeln!(to, "{}\n", wrap(&headline(cluster, now), width, 4))?;
     if cluster.processes().next().is_some() {
-        let processes = cluster.list();
+        let (processes, omitted) = listed(cluster, rows, now);
         let lines = process_lines(cluster, &processes, width, now);
         writeln!(to, "{}", lines[0])?;
         for (line, process) in lines[1..].iter().zip(&processes) {
             let style = if needs_attention(cluster, process, now) { BAD } else { Style::new() };
             writeln!(to, "{style}{line}{style:#}")?;
         }
+        if let Some(omitted) = omitted {
+            writeln!(to, "and {omitted}, which --all lists")?;
+        }
         writeln!(to)?;
     }
     if findings.is_empty() {
         return writeln!(to, "{}", wrap(&all_well(cluster), width, 4));
     }
-    finding::write(to, findings, width)
+    match rows {
+        Rows::Overview => finding::write(to, &finding::abridge(findings), width),
+        Rows::All => finding::write(to, findings, width),
+    }
+}
+
+/// The processes that get a row, and what is left out: `990 more clients and 12 more learners`.
+pub fn listed(cluster: &ClusterView, rows: Rows, now: Nanos) -> (Vec<ListedProcess<'_>>, Option<String>) {
+    let (mut processes, mut omitted) = (cluster.list(), Vec::new());
+    for role in [Role::Client, Role::Learner] {
+        let all = processes.iter().filter(|process| process.role == role).count();
+        if rows == Rows::All || all <= ROWS_MAX {
+            continue;
+        }
+        let (mut shown, mut faulty) = (0, 0);
+        processes.retain(|process| {
+            if process.role != role {
+                return true;
+            }
+            let is_faulty = needs_attention(cluster, process, now);
+            faulty += usize::from(is_faulty);
+            let is_shown =
+                is_faulty && faulty <= ROWS_MAX || process.observed.is_some_and(|one| one.replica.is_some());
+            shown += usize::from(is_shown);
+            is_shown
+        });
+        if shown < all {
+            omitted.push(counted((all - shown) as u64, &format!("more {role}"), &format!("more {role}s")));
+        }
+    }
+    (processes, (!omitted.is_empty()).then(|| list(&omitted)))
 }
 
 /// `cluster 1234abcd of paxos.conf: 3 acceptors, …`
@@ -95,14 +139,15 @@ fn headline(cluster: &ClusterView, now: Nanos) -> String {
         cluster.below_level(wire::level::HIGHEST, now).map(|one| one.sender.to_string()).collect();
     let level = match cluster.level(now) {
         Some(level) if level < wire::level::HIGHEST && !older.is_empty() => {
-            format!("; level {level}, held back by {}", list(&older))
+            format!("; level {level}, held back by {}", abridged(&older))
         }
         Some(level) => format!("; level {level}"),
         None => String::new(),
     };
     format!(
-        "cluster {:08x} of {}: {}; {leader}; {} instances/s, {} values/s{level}",
+        "cluster {:08x} {} {}: {}; {leader}; {} instances/s, {} values/s{level}",
         cluster.conf.id,
+        if cluster.has_followed { "after that of" } else { "of" },
         cluster.conf.path,
         list(&roles),
         rate(cluster.rate(now)),
@@ -124,6 +169,13 @@ fn all_well(cluster: &ClusterView) -> String {
 
 /// What a process is doing, in a word or two.
 fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> String {
+    if let Some(condition) =
+        cluster.halted(process.sender.id).filter(|_| process.sender.role == Role::Learner)
+    {
+        let has_diverged =
+            process.replica.as_ref().is_some_and(|replica| replica.agreement() == Agreement::Diverged);
+        return if has_diverged { "diverged".into() } else { condition.to_string() };
+    }
     if process.has_ended() {
         return "ended".into();
     }
@@ -143,12 +195,17 @@ fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> Str
         Role::Acceptor if process.is(state::DURABLE) => "votes, disk",
         Role::Acceptor => "votes",
         Role::Learner if process.is_stuck() => "stuck",
+        Role::Learner if refuses_transfers(cluster, process.sender.id) => "no transfers",
         Role::Learner => process.replica.as_ref().map_or("delivers", replica_activity),
         Role::Client if process.is_stuck() => "waits",
         Role::Client => "submits",
         Role::Observer => "observes",
     };
     word.into()
+}
+
+fn refuses_transfers(cluster: &ClusterView, replica: u16) -> bool {
+    cluster.pulse(replica).is_some_and(|pulse| pulse.health.refuses_transfers == 1)
 }
 
 fn replica_activity(replica: &ObservedReplica) -> &'static str {
@@ -165,6 +222,8 @@ fn replica_activity(replica: &ObservedReplica) -> &'static str {
 pub fn needs_attention(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> bool {
     let Some(process) = listed.observed else { return true };
     process.is_silent(now)
+        || listed.role == Role::Learner
+            && (cluster.halted(listed.id).is_some() || refuses_transfers(cluster, listed.id))
         || cluster.deafness(process, now).is_some()
         || process
             .replica
@@ -183,7 +242,13 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
     let name = format!("{}{}", listed.role.letter(), listed.id);
     let Some(process) = listed.observed else {
         let mut cells = std::array::from_fn(|_| none());
-        (cells[0], cells[6]) = (name, "missing".into());
+        (cells[0], cells[6]) = (
+            name,
+            cluster
+                .halted(listed.id)
+                .filter(|_| listed.role == Role::Learner)
+                .map_or("missing".into(), |condition| condition.to_string()),
+        );
         return cells;
     };
     let status = &process.last.status;
@@ -196,7 +261,10 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
         cluster.host(process.address.ip()),
         process.address.port().to_string(),
         process.version(),
-        process.last.key.map_or_else(none, |key| key.to_string()),
+        match (process.key_ids(), process.last.key) {
+            (Some(ids), _) => ids.iter().map(u8::to_string).collect::<Vec<_>>().join(","),
+            (None, key) => key.map_or_else(none, |key| key.to_string()),
+        },
         span(Duration::from_millis(status.up_ms.get())),
         activity(cluster, process, now),
         if ballot.is_zero() { none() } else { ballot.to_string() },
@@ -255,7 +323,7 @@ mod tests {
 
     fn told_within(scene: &Scene, width: Option<usize>) -> String {
         let mut text = String::new();
-        write(&mut text, width, &scene.cluster, &scene.findings(), scene.now)
+        write(&mut text, (width, Rows::Overview), &scene.cluster, &scene.findings(), scene.now)
             .expect("writing to a String cannot fail");
         anstream::adapter::strip_str(&text).to_string()
     }

@@ -2,14 +2,14 @@
 
 use super::{json, metrics, table};
 use paxos_core::health::scene::{S, Scene};
-use wire::Role;
+use wire::{ReplicaCondition, Role};
 
 #[test]
 fn the_table_the_object_and_the_metrics_show_a_replica() {
     let mut scene = Scene::healthy();
     scene.replica(1, |_| ());
     let (findings, mut text) = (scene.findings(), String::new());
-    table::write(&mut text, None, &scene.cluster, &findings, scene.now).unwrap();
+    table::write(&mut text, (None, table::Rows::Overview), &scene.cluster, &findings, scene.now).unwrap();
     let row = text.lines().find(|line| line.starts_with("L1")).unwrap();
     assert!(["  ready", "00000010.999.0", "00000010.700.0"].iter().all(|cell| row.contains(cell)), "{text}");
     let object = json::object(&scene.cluster, &findings, scene.now);
@@ -37,6 +37,51 @@ fn the_headline_names_who_holds_the_level_back() {
     scene.change(scene.key(Role::Learner, 2), |status| status.version_minor = 2.into());
     scene.pass(S);
     let mut text = String::new();
-    table::write(&mut text, None, &scene.cluster, &[], scene.now).unwrap();
+    table::write(&mut text, (None, table::Rows::Overview), &scene.cluster, &[], scene.now).unwrap();
     assert!(text.contains("level 1, held back by L2\n"), "{text}");
+}
+
+#[test]
+fn a_stuck_replica_shows_everywhere_although_its_learner_is_not_heard() {
+    let mut scene = Scene::healthy();
+    scene.join((Role::Proposer, 3, 13), |_| {});
+    scene.pulse(3, ReplicaCondition::Stuck, "");
+    let (findings, mut text) = (scene.findings(), String::new());
+    table::write(&mut text, (None, table::Rows::Overview), &scene.cluster, &findings, scene.now).unwrap();
+    assert!(text.lines().any(|line| line.contains("L3 ") && line.contains("  stuck")), "{text}");
+    assert!(
+        text.contains("replica 3 on 10.0.0.1 is stuck: its state machine has not returned for 7 s"),
+        "{text}"
+    );
+    let object = json::object(&scene.cluster, &findings, scene.now);
+    assert_eq!((&object["replicas"][0]["condition"], &object["healthy"]), (&"stuck".into(), &false.into()));
+    let page = metrics::text(&scene.cluster, &findings, scene.now);
+    for (name, value) in [("stuck", 1), ("failed", 0), ("ready", 0)] {
+        let line = format!("paxos_replica_{name}{{role=\"learner\",id=\"3\",host=\"10.0.0.1\"}} {value}\n");
+        assert!(page.contains(&line), "{line}{page}");
+    }
+}
+
+#[test]
+fn two_thousand_processes_fit_a_screen_or_two() {
+    let mut scene = Scene::healthy();
+    for (role, id) in (100..1100).flat_map(|id| [(Role::Client, id), (Role::Learner, id)]) {
+        scene.join((role, id, 7), |_| {});
+    }
+    scene.pass(2 * S);
+    let told = |scene: &Scene, rows| {
+        let mut text = String::new();
+        table::write(&mut text, (Some(100), rows), &scene.cluster, &scene.findings(), scene.now).unwrap();
+        text
+    };
+    let text = told(&scene, table::Rows::Overview);
+    assert!(
+        text.lines().count() < 15 && text.contains("and 1,001 more clients and 1,002 more learners"),
+        "{text}"
+    );
+    assert!(told(&scene, table::Rows::All).lines().count() > 2000);
+    (100..600).for_each(|id| scene.silence((Role::Learner, id, 7)));
+    scene.pass(4 * S);
+    let text = told(&scene, table::Rows::Overview);
+    assert!(text.lines().count() < 48 && text.contains("(and 495 more of this kind)"), "{text}");
 }

@@ -3,8 +3,8 @@
 //! [`draw`] is a pure function of the cluster, so tests can check its cells; [`run`] owns the
 //! terminal.
 
-use super::listen::StatusListener;
-use super::table::{needs_attention, process_lines};
+use super::table::{Rows, listed, needs_attention, process_lines};
+use super::watcher::Watcher;
 use crate::finding::{self, Finding, Severity, with_advice};
 use crate::interrupt::is_interrupted;
 use paxos_core::health::cluster::{ClusterView, ListedProcess};
@@ -21,7 +21,7 @@ use ratatui::widgets::{Block, Borders, Paragraph, Sparkline, Wrap};
 use std::collections::{BTreeSet, VecDeque};
 use std::io::IsTerminal;
 use std::os::fd::AsFd;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use wire::Role;
 use wire::status::state;
 
@@ -54,12 +54,13 @@ pub struct Dashboard {
     /// Rows of the table above the visible ones.
     scrolled: usize,
     without_clients: bool,
+    rows: Rows,
     /// The kinds of the last problems. A new one, or the end of one, is an event.
     problems: BTreeSet<&'static str>,
 }
 
 /// Runs until the user presses `q`, or a signal ends it.
-pub fn run(listener: &mut StatusListener) -> Result<(), String> {
+pub fn run(watcher: &mut Watcher) -> Result<(), String> {
     if !std::io::stdout().is_terminal() {
         return Err("paxos top needs a terminal on stdout; use `paxos status` in scripts".into());
     }
@@ -71,16 +72,28 @@ pub fn run(listener: &mut StatusListener) -> Result<(), String> {
         // terminal anyway.
         let keys = Some(std::io::stdin()).filter(IsTerminal::is_terminal);
         let mut view = Dashboard::default();
+        let mut drawn = Instant::now();
+        watcher.logs = false;
+        // SIGHUP may only mean new keys, so the terminal itself must tell that it has gone.
         while !is_interrupted() {
-            listener.listen(FRAME, keys.as_ref().map(AsFd::as_fd))?;
+            watcher.listen(FRAME.saturating_sub(drawn.elapsed()), keys.as_ref().map(AsFd::as_fd))?;
+            if !std::io::stdout().is_terminal() {
+                break;
+            }
+            let mut is_due = drawn.elapsed() >= FRAME;
             while event::poll(Duration::ZERO).map_err(failed)? {
+                is_due = true;
                 if let Event::Key(key) = event::read().map_err(failed)?
                     && view.press(key)
                 {
                     return Ok(());
                 }
             }
-            let now = listener.now();
+            if !is_due {
+                continue; // a frame for each packet would take longer than the packets take to come
+            }
+            drawn = Instant::now();
+            let (now, listener) = (watcher.listener.now(), &mut watcher.listener);
             let warm = listener.cluster.is_warm(now);
             let findings = if warm { judge(&listener.cluster, now) } else { Vec::new() };
             view.update(&mut listener.cluster, &findings, now);
@@ -106,6 +119,10 @@ impl Dashboard {
             KeyCode::Char('q') | KeyCode::Esc => return true,
             KeyCode::Char('c') if key.modifiers.contains(KeyModifiers::CONTROL) => return true,
             KeyCode::Char('c') => (self.without_clients, self.scrolled) = (!self.without_clients, 0),
+            KeyCode::Char('a') => {
+                (self.rows, self.scrolled) =
+                    (if self.rows == Rows::All { Rows::Overview } else { Rows::All }, 0)
+            }
             KeyCode::Down | KeyCode::Char('j') => self.scrolled += 1,
             KeyCode::Up | KeyCode::Char('k') => self.scrolled = self.scrolled.saturating_sub(1),
             KeyCode::PageDown => self.scrolled += 10,
@@ -143,7 +160,7 @@ pub fn draw(
     findings: &[Finding],
     now: Nanos,
 ) {
-    let mut rows = cluster.list();
+    let (mut rows, omitted) = listed(cluster, view.rows, now);
     rows.retain(|listed| !view.without_clients || listed.role != Role::Client);
     if !cluster.is_warm(now) {
         rows.retain(|listed| listed.observed.is_some()); // The others may just not have been heard yet.
@@ -180,7 +197,8 @@ pub fn draw(
     frame.render_widget(Paragraph::new(summary).wrap(Wrap { trim: false }), head);
     charts(frame, rate, view);
     view.scrolled = view.scrolled.min((rows.len() + 1).saturating_sub(table.height.into()));
-    draw_processes(frame, table, cluster, &rows[view.scrolled..], now);
+    let visible = view.scrolled..rows.len().min(view.scrolled + usize::from(table.height));
+    draw_processes(frame, table, cluster, &rows[visible], now);
     if found > 0 {
         let title = match spacious {
             true => " findings ",
@@ -190,7 +208,8 @@ pub fn draw(
         frame.render_widget(lines.block(ruled(title)), below);
     }
     draw_events(frame, events, cluster, now);
-    let keys = " q quit   ↑ ↓ scroll   c show or hide clients";
+    let all = omitted.map_or(String::new(), |omitted| format!("   a show {omitted}"));
+    let keys = format!(" q quit   ↑ ↓ scroll   c show or hide clients{all}");
     frame.render_widget(Line::styled(keys, FAINT), foot);
 }
 
@@ -283,7 +302,7 @@ fn sparks(seen: &ObservedProcess) -> String {
 /// The findings as lines, with advice if there is room for it.
 fn finding_lines(findings: &[Finding], spacious: bool) -> Vec<Line<'static>> {
     let mut lines = Vec::new();
-    for (finding, advice) in with_advice(findings) {
+    for (finding, advice) in with_advice(&finding::abridge(findings)) {
         let style = if finding.severity == Severity::Problem { BAD } else { ODD };
         let kind = Span::styled(format!(" {}: ", finding.kind), style);
         lines.push(Line::from(vec![kind, Span::raw(finding.message.clone())]));
@@ -430,6 +449,8 @@ mod tests {
         for id in 10..60 {
             scene.join((Role::Learner, id, 7), |_| {});
         }
+        assert!(screen(&mut scene, &mut view, (80, 24))[23].ends_with("a show 52 more learners"));
+        assert!(!view.press(key(KeyCode::Char('a'))));
         let first = |lines: &[String]| {
             let head = lines.iter().position(|line| line.starts_with(" PROC")).expect("a table");
             lines[head + 1].split_whitespace().next().expect("a name").to_owned()

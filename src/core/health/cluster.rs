@@ -5,10 +5,11 @@
 //! digests of the log are compared at equal instances only.
 
 mod queries;
+mod recovery;
 #[cfg(test)]
 mod tests;
 
-use super::process::{ObservedProcess, ObservedReplica, ProcessKey, StatusReport};
+use super::process::{ObservedProcess, ObservedPulse, ObservedReplica, ProcessKey, StatusReport, printable};
 use super::strangers::{self, Stranger, StrangerReason};
 use crate::limits::{WATCH_DIGESTS, WATCH_EVENTS, WATCH_HISTORY, WATCH_PROCESSES, WATCH_VOICES};
 use crate::protocol::Nanos;
@@ -20,7 +21,7 @@ use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 pub use queries::{Deafness, ListedProcess};
 use wire::status::state;
-use wire::{Body, Packet, ProcessId, ProcessStatus, Refusal, Retention, Role};
+use wire::{Body, HeldKey, Packet, ProcessId, ProcessStatus, Refusal, ReplicaCondition, Retention, Role};
 
 const SECOND: Nanos = 1_000_000_000;
 /// A silent process is forgotten after this time. A silent client is forgotten at once: it has done
@@ -30,6 +31,10 @@ const FORGET_AFTER: Nanos = 600 * SECOND;
 const FORGET_ENDED_AFTER: Nanos = 60 * SECOND;
 /// The same for packets of others.
 const FORGET_STRANGER_AFTER: Nanos = 60 * SECOND;
+/// [`ClusterView::tick`] looks at every process, so it does that no more often than this.
+const TICK: Nanos = SECOND / 50;
+/// Room beyond [`WATCH_PROCESSES`] that only proposers and acceptors get.
+const SERVERS_ROOM: usize = 128;
 
 /// Digests of the log up to one instance, with the process that reported each.
 type Digests = Vec<(ProcessKey, u64)>;
@@ -46,6 +51,8 @@ pub struct ViewConf {
     pub suspect: Duration,
     /// Time between two status packets of a process.
     pub period: Duration,
+    /// The keys of its key file, if it names one.
+    pub keys: Vec<HeldKey>,
 }
 
 /// A packet that a listener has heard.
@@ -65,6 +72,13 @@ pub struct ClusterView {
     pub hosts: BTreeMap<IpAddr, String>,
     pub since: Nanos,
     observed: BTreeMap<ProcessKey, ObservedProcess>,
+    /// By the id of the replica.
+    pulses: BTreeMap<u16, ObservedPulse>,
+    ticked: Nanos,
+    /// The listener has followed the order here from the cluster of its file.
+    pub has_followed: bool,
+    /// The order has moved on, and the next cluster has this many problems. `None`: nobody has looked.
+    pub successor_problems: Option<usize>,
     pub strangers: Vec<Stranger>,
     /// By log and instance.
     digests: BTreeMap<(u32, u64), Digests>,
@@ -92,6 +106,10 @@ impl ClusterView {
             hosts: BTreeMap::new(),
             since: now,
             observed: BTreeMap::new(),
+            pulses: BTreeMap::new(),
+            ticked: 0,
+            has_followed: false,
+            successor_problems: None,
             strangers: Vec::new(),
             digests: BTreeMap::new(),
             leader: None,
@@ -130,6 +148,19 @@ impl ClusterView {
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
         {
             process.replica = Some(ObservedReplica::new(*report, problem));
+            process.unready_reports =
+                if report.is_ready == 1 { 0 } else { process.unready_reports.saturating_add(1) };
+        }
+        if let Body::KeyList(list, accepted) = packet.body
+            && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
+        {
+            process.key_list = Some((now, [&[list.sealing], accepted].concat()));
+        }
+        if let Body::ReplicaHealth(health, reason) = packet.body
+            && self.observed.contains_key(&(role, id, incarnation))
+        {
+            let (sender, reason) = (packet.sender, printable(reason));
+            self.pulses.insert(id, ObservedPulse { at: now, sender, address: from, health: *health, reason });
         }
         if let Body::ProcessStatus(status) = packet.body {
             let lag = self.lag(packet.sender.role, log, status);
@@ -140,7 +171,8 @@ impl ClusterView {
     fn report(&mut self, from: SocketAddr, sender: ProcessId, report: StatusReport) {
         let key = (sender.role, sender.id, sender.incarnation);
         let StatusReport { at: now, status, log, .. } = report;
-        let is_full = self.observed.len() >= WATCH_PROCESSES;
+        let is_server = matches!(sender.role, Role::Proposer | Role::Acceptor);
+        let is_full = self.observed.len() >= WATCH_PROCESSES + if is_server { SERVERS_ROOM } else { 0 };
         match self.observed.get_mut(&key) {
             // A duplicate, or a packet that a newer one has overtaken.
             Some(process) if status.up_ms <= process.last.status.up_ms => return,
@@ -163,7 +195,7 @@ impl ClusterView {
                 return;
             }
             None => {
-                let is_restart = self.observed.keys().any(|key| (key.0, key.1) == (sender.role, sender.id));
+                let is_restart = self.starts(sender.role, sender.id).next().is_some();
                 let is_new = status.up_ms.get() < 2 * u64::from(status.period_ms.get());
                 let text = match (is_restart, is_new) {
                     (true, _) => format!("another start of {sender} at {from}"),
@@ -180,6 +212,8 @@ impl ClusterView {
                     before: None,
                     history,
                     replica: None,
+                    unready_reports: 0,
+                    key_list: None,
                 };
                 self.observed.insert(key, process);
             }
@@ -188,18 +222,20 @@ impl ClusterView {
             self.event(now, format!("{sender} has ended"));
         }
         self.add_digests(key, log, &status);
-        self.update_leader(now);
+        if sender.role == Role::Proposer {
+            self.update_leader(now);
+        }
     }
 
-    /// Decided instances that the sender lacks, as far as it or earlier reports of others know.
+    /// Decided instances that the sender lacks, as far as it or earlier reports of servers know.
     fn lag(&self, role: Role, log: u32, status: &ProcessStatus) -> u64 {
         let decided = status.decided_until.get();
         let own = status.known_until.get() - decided;
         if role == Role::Client {
             return own;
         }
-        let others = self.observed.values();
-        let others = others.filter(|other| other.sender.role != Role::Client && other.last.log == log);
+        let others = self.of_role(Role::Proposer).chain(self.of_role(Role::Acceptor));
+        let others = others.filter(|other| other.last.log == log);
         let highest = others.map(|other| other.last.status.decided_until.get()).max().unwrap_or(0);
         own.max(highest.saturating_sub(decided))
     }
@@ -239,6 +275,10 @@ impl ClusterView {
 
     /// Lets time pass: forgets whoever has been silent for long.
     pub fn tick(&mut self, now: Nanos) {
+        if now < self.ticked + TICK {
+            return;
+        }
+        self.ticked = now;
         let (mut lost, mut gone) = (Vec::new(), Vec::new());
         for (key, process) in &self.observed {
             let silence = now.saturating_sub(process.last.at);
@@ -255,13 +295,23 @@ impl ClusterView {
                 gone.push(*key);
             }
         }
-        for key in lost {
-            if let Some(process) = self.observed.remove(&key) {
+        for key in &lost {
+            if let Some(process) = self.observed.remove(key) {
                 let end = if key.0 == Role::Client { "has ended" } else { "is forgotten" };
                 self.event(now, format!("{} {end}", process.sender));
             }
-            self.digests.values_mut().for_each(|digests| digests.retain(|(process, _)| *process != key));
         }
+        if lost.iter().any(|key| key.0 != Role::Client) {
+            let is_kept = |(process, _): &(ProcessKey, u64)| lost.binary_search(process).is_err();
+            self.digests.values_mut().for_each(|digests| digests.retain(is_kept));
+        }
+        // A program may exit when its replica fails, so that report outlives it.
+        let patience = 3 * self.period() + SECOND / 2;
+        self.pulses.retain(|_, pulse| {
+            let has_failed = pulse.health.condition() == ReplicaCondition::Failed;
+            now.saturating_sub(pulse.at)
+                <= if has_failed { patience.max(FORGET_ENDED_AFTER) } else { patience }
+        });
         for key in gone {
             self.observed.remove(&key);
         }

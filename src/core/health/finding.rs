@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use wire::Role;
 
 /// Something that is not as it should be.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +13,22 @@ pub struct Finding {
     /// What is wrong, and where.
     pub message: String,
     pub advice: String,
+    /// The steps that the advice names, in the form in which the simulator follows them.
+    pub remedies: Vec<Remedy>,
+}
+
+/// What an operator can do about a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Remedy {
+    /// Run `paxos recover` for this acceptor, and give the others empty directories.
+    Recover(u16),
+    RepairNetwork,
+    FreeSpace(Role, u16),
+    /// Start this process, or resume it if it is paused.
+    Start(Role, u16),
+    StartReplicas,
+    /// Remove the cause of its trouble, and restart its program.
+    RestartReplica(u16),
 }
 
 /// How bad a finding is.
@@ -52,7 +69,18 @@ impl Findings {
         message: impl Into<String>,
         advice: impl Into<String>,
     ) {
-        self.0.push(Finding { severity, kind, message: message.into(), advice: advice.into() });
+        self.0.push(Finding {
+            severity,
+            kind,
+            message: message.into(),
+            advice: advice.into(),
+            remedies: Vec::new(),
+        });
+    }
+
+    /// Adds steps to the last finding. Its advice must name them.
+    pub fn suggest(&mut self, remedies: impl IntoIterator<Item = Remedy>) {
+        self.0.last_mut().expect("a remedy follows its finding").remedies.extend(remedies);
     }
 
     pub fn has(&self, kind: &str) -> bool {

@@ -4,10 +4,13 @@
 //! A problem needs attention now: values are not decided, are late, or may soon not be decided.
 
 mod acceptors;
+mod keys;
 mod leaders;
 mod levels;
+mod moves;
 mod network;
 mod order;
+mod pulses;
 mod replicas;
 mod settings;
 #[cfg(test)]
@@ -16,19 +19,20 @@ mod tests;
 use super::cluster::{ClusterView, Deafness};
 use super::process::{ObservedProcess, ProcessKey};
 use crate::health::finding::Severity::{self, Problem, Warning};
-use crate::health::finding::{Finding, Findings};
+use crate::health::finding::{Finding, Findings, Remedy};
+use crate::limits::WATCH_PROCESSES;
 use crate::node::are_siblings;
 use crate::protocol::Nanos;
-use crate::text::counted;
+use crate::text::grouped;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use wire::Role;
-use wire::status::state;
+use wire::syntax::shell::quoted;
 
 /// All kinds of findings.
-pub const KINDS: [(&str, Severity); 41] = [
+pub const KINDS: &[(&str, Severity)] = &[
     ("nobody", Problem),
     ("no-status", Problem),
     ("no-majority", Problem),
@@ -56,6 +60,16 @@ pub const KINDS: [(&str, Severity); 41] = [
     ("replica-diverged", Problem),
     ("replicas-differ", Problem),
     ("snapshot-fails", Problem),
+    ("replica-failed", Problem),
+    ("replica-stuck", Problem),
+    ("replica-unready", Problem),
+    ("transfers-fail", Problem),
+    ("no-replica", Problem),
+    ("needs-recovery", Problem),
+    ("keys-conflict", Problem),
+    ("successor-unhealthy", Problem),
+    ("replica-missing", Warning),
+    ("unwatched", Warning),
     ("acceptor-blind", Warning),
     ("direct-path", Warning),
     ("disk-slow", Warning),
@@ -84,6 +98,7 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.nobody();
     } else {
         judge.majority();
+        judge.recovery();
         judge.leaders();
         judge.deaf();
         judge.acceptors();
@@ -102,8 +117,12 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.level();
         judge.saves();
         judge.replicas();
+        judge.pulses();
+        judge.service();
     }
+    judge.keys();
     judge.strangers();
+    judge.unwatched();
     judge.findings.into_sorted()
 }
 
@@ -116,8 +135,9 @@ struct ClusterJudge<'a> {
 }
 
 impl ClusterJudge<'_> {
+    /// The configuration file, as a word of a command.
     fn conf(&self) -> String {
-        self.cluster.conf.path.clone()
+        quoted(&self.cluster.conf.path)
     }
 
     /// `` `paxos acceptor 3 paxos.conf` ``
@@ -170,42 +190,28 @@ impl ClusterJudge<'_> {
                     )
                 }
             );
-            self.findings.problem("nobody", "no process of this cluster is heard", advice);
+            let keys = if self.cluster.conf.keys.is_empty() {
+                ""
+            } else {
+                ". The key file here must also equal theirs"
+            };
+            self.findings.problem("nobody", "no process of this cluster is heard", advice + keys);
+            let acceptors = self.cluster.conf.acceptors.iter().map(|id| Remedy::Start(Role::Acceptor, *id));
+            self.findings.suggest(acceptors.chain([Remedy::RepairNetwork]));
         }
     }
 
-    /// The order goes on in another cluster.
-    fn moved(&mut self) {
-        let conf = self.conf();
-        if self.cluster.leader(self.now).is_some_and(|leader| leader.is(state::RESERVED)) {
-            let advice = format!(
-                "run `paxos migrate OLD {conf}` again, and keep the old cluster running until it succeeds"
-            );
-            self.findings.problem(
-                "reserved",
-                "this cluster waits for a migration and serves no clients",
-                advice,
+    fn unwatched(&mut self) {
+        if self.cluster.left_out > 0 {
+            self.findings.warning(
+                "unwatched",
+                format!(
+                    "this tool has ignored reports, because it keeps only {} processes",
+                    grouped(WATCH_PROCESSES as u64)
+                ),
+                "it still watches all proposers and acceptors, but may overlook a client or learner",
             );
         }
-        if !self.cluster.live(Role::Proposer, self.now).any(|one| one.is(state::MOVED)) {
-            return;
-        }
-        let here = [Role::Client, Role::Learner].map(|role| self.cluster.live(role, self.now).count() as u64);
-        let [clients, learners] = here;
-        let message = "the order goes on in another cluster";
-        let next = if clients + learners == 0 {
-            "Then stop its proposers and acceptors, but keep their data: the new cluster does not hold the earlier values".into()
-        } else {
-            format!(
-                "{} and {} are still here",
-                counted(clients, "client", "clients"),
-                counted(learners, "learner", "learners")
-            )
-        };
-        let advice = format!(
-            "keep this cluster running until `paxos migrate {conf} NEW` has succeeded; run it again if you are unsure. {next}"
-        );
-        self.findings.warning("moved", message, advice);
     }
 
     /// Roles with nobody to spare.
@@ -218,7 +224,7 @@ impl ClusterJudge<'_> {
                 format!("start another one on another host: {}", self.command(Role::Proposer, other));
             self.findings.warning("no-standby", message, advice);
         }
-        if self.cluster.live(Role::Learner, self.now).next().is_none() {
+        if self.cluster.live(Role::Learner, self.now).next().is_none() && !self.has_service() {
             let message = "no learner is heard, so nobody prints the decided values";
             let advice = format!("start one where you need the values: {}", self.command(Role::Learner, 1));
             self.findings.warning("no-learner", message, advice);
@@ -229,5 +235,5 @@ impl ClusterJudge<'_> {
 /// `P1, A2 and L2`
 fn senders<'a>(processes: impl IntoIterator<Item = &'a ObservedProcess>) -> String {
     let names: Vec<String> = processes.into_iter().map(|process| process.sender.to_string()).collect();
-    crate::text::list(&names)
+    crate::text::abridged(&names)
 }

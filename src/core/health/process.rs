@@ -5,10 +5,14 @@ use crate::protocol::Nanos;
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
+use wire::status::HEARS_LEADER;
 use wire::status::state;
-use wire::{Agreement, PositionField, ProcessId, ProcessStatus, ReplicaReport, Role};
+use wire::{
+    Agreement, HeldKey, PositionField, ProcessId, ProcessStatus, ReplicaHealth, ReplicaReport, Role, level,
+};
 
 /// Identity of a process: role, id, incarnation.
 pub type ProcessKey = (Role, u16, u64);
@@ -39,6 +43,33 @@ pub struct ObservedProcess {
     pub history: VecDeque<f64>,
     /// `None`: it is no replica's learner, or the log has level 1.
     pub replica: Option<ObservedReplica>,
+    /// How many reports of its replica in a row have said that it is not ready.
+    pub unready_reports: u32,
+    /// The last list of its keys, and when that came.
+    pub key_list: Option<(Nanos, Vec<HeldKey>)>,
+}
+
+/// What another role of its process has said about a replica.
+#[derive(Clone, Debug)]
+pub struct ObservedPulse {
+    pub at: Nanos,
+    pub sender: ProcessId,
+    pub address: SocketAddr,
+    pub health: ReplicaHealth,
+    /// Why it has failed, or else why it cannot listen for peers.
+    pub reason: String,
+}
+
+impl ObservedPulse {
+    /// The time since the replica's last turn.
+    pub fn age(&self) -> Duration {
+        Duration::from_millis(self.health.age_ms.get().into())
+    }
+}
+
+/// Text from a packet, without anything that could control a terminal.
+pub fn printable(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).replace(char::is_control, " ")
 }
 
 #[derive(Clone, Debug)]
@@ -49,7 +80,7 @@ pub struct ObservedReplica {
 
 impl ObservedReplica {
     pub fn new(report: ReplicaReport, problem: &[u8]) -> ObservedReplica {
-        let text = String::from_utf8_lossy(problem).replace(char::is_control, " ");
+        let text = printable(problem);
         ObservedReplica { report, snapshot_error: Some(text).filter(|text| !text.is_empty()) }
     }
 
@@ -79,6 +110,11 @@ pub struct Rates {
 }
 
 impl StatusReport {
+    /// See [`ObservedProcess::misses_leader`].
+    pub fn misses_leader(&self) -> bool {
+        self.status.heard.get() != 0 && self.status.heard.get() & HEARS_LEADER == 0
+    }
+
     /// The lowest instance above all that the sender, or an earlier report of another process, knew
     /// to be decided.
     fn known_until(&self) -> u64 {
@@ -100,6 +136,36 @@ impl ObservedProcess {
         self.last.status.is(bit)
     }
 
+    /// Whether it is an acceptor that counts in every quorum.
+    pub fn is_full_member(&self) -> bool {
+        self.is(state::MEMBER) && !self.is(state::BLIND) && !self.is(state::FULL)
+    }
+
+    /// Whether it is an acceptor that hears no leader. Releases before 0.4 cannot tell.
+    pub fn misses_leader(&self) -> bool {
+        self.last.misses_leader()
+    }
+
+    /// The keys that it holds, the sealing one first, if it has listed them in the last two periods.
+    pub fn listed_keys(&self) -> Option<&[HeldKey]> {
+        let (at, keys) = self.key_list.as_ref()?;
+        (*at >= self.before.as_ref().map_or(0, |before| before.at)).then_some(keys)
+    }
+
+    /// The ids of its keys, the sealing one first. `None`: it has none, or its release does not list them.
+    pub fn key_ids(&self) -> Option<Vec<u8>> {
+        match self.listed_keys() {
+            Some(keys) => Some(keys.iter().map(|key| key.id).collect()),
+            None => self.last.key.filter(|_| self.level() >= level::MEMBERS).map(|id| [id].into()),
+        }
+    }
+
+    /// How many packets it refused between its last two reports.
+    pub fn new_refusals(&self) -> u64 {
+        let before = self.before.as_ref().unwrap_or(&self.last);
+        self.last.status.refusals.get().saturating_sub(before.status.refusals.get())
+    }
+
     /// Whether both of the last two reports say that it leads.
     pub fn leads_steadily(&self) -> bool {
         self.is(state::LEADING) && self.before.as_ref().is_some_and(|before| before.status.is(state::LEADING))
@@ -109,7 +175,7 @@ impl ObservedProcess {
     pub fn refuses_all(&self) -> bool {
         let Some(before) = &self.before else { return false };
         let (new, old) = (&self.last.status, &before.status);
-        let refused = new.refusals.get().saturating_sub(old.refusals.get());
+        let refused = self.new_refusals();
         refused > 0 && refused == new.received.get().saturating_sub(old.received.get())
     }
 
@@ -183,6 +249,6 @@ impl ObservedProcess {
 
     /// The highest protocol level that it shares with this program.
     pub fn level(&self) -> u8 {
-        wire::level::of_release(self.last.status.version_major.get(), self.last.status.version_minor.get())
+        level::of_release(self.last.status.version_major.get(), self.last.status.version_minor.get())
     }
 }

@@ -1,29 +1,177 @@
 //! The verdict of `paxos ready`.
+//!
+//! It rests on what processes have heard from each other lately. A process accepts packets only from
+//! senders that answer its challenges, so hearing one proves a link in both directions.
 
 use super::cluster::ClusterView;
+use super::process::ObservedProcess;
+use crate::limits::MS;
+use crate::node::are_siblings;
 use crate::protocol::Nanos;
+use alloc::format;
 use alloc::string::String;
-use wire::Role;
-use wire::status::state;
+use alloc::vec::Vec;
+use wire::status::{HEARS_LEADER, state};
+use wire::{Agreement, ReplicaCondition, Role};
 
-/// An acceptor is ready if it counts in every quorum, so that another one may be stopped. It may lag
-/// behind the decisions: that delays no vote.
+/// What the asker needs to know.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Demand {
+    /// The node works in a quorum. A probe asks this, because it must not fail for another node's outage.
+    Quorum,
+    /// A quorum also remains if any one other node stops.
+    Spare,
+}
+
+/// Whether the acceptor with this id is ready, and so is the replica of its node.
 ///
 /// # Errors
-/// Why it is not ready.
-pub fn readiness(cluster: &ClusterView, id: u16, now: Nanos) -> Result<(), String> {
-    let starts = cluster.live(Role::Acceptor, now).filter(|start| start.is_acceptor(id));
-    let acceptor = starts.max_by_key(|start| start.last.at);
-    let acceptor =
-        acceptor.ok_or("it sends no status; check that it runs, with this configuration and key")?;
+/// Why it is not.
+pub fn readiness(cluster: &ClusterView, id: u16, demand: Demand, now: Nanos) -> Result<(), String> {
+    if let Some(survivor) = cluster.sole_survivor(now) {
+        return Err(format!(
+            "a majority of the acceptors has lost its data; {}",
+            cluster.recovery_advice(survivor)
+        ));
+    }
+    if cluster.has_moved(now) {
+        return Err("the order has moved on; use the file of the new cluster".into());
+    } else if !cluster.conf.acceptors.contains(&id) {
+        return Err("the order has moved to a cluster that does not list it".into());
+    }
+    let probe = Probe { cluster, now };
+    let acceptor = probe
+        .acceptor(id)
+        .ok_or("it sends no status; check that it runs, with this configuration and key")?;
     if !acceptor.is(state::MEMBER) {
-        Err("it is not a member yet, and waits for the other acceptors; its log says how many it needs"
-            .into())
+        return Err(
+            "it is not a member yet, and waits for the other acceptors; its log says how many it needs"
+                .into(),
+        );
     } else if acceptor.is(state::FULL) {
-        Err("it has no space for new values".into())
+        return Err("it has no space for new values".into());
     } else if acceptor.is(state::BLIND) {
-        Err("it has lost data and is still fetching it, which takes a running proposer".into())
-    } else {
+        return Err("it has lost data and is still fetching it, which takes a running proposer".into());
+    } else if now < acceptor.since + cluster.period() * 5 / 4 {
+        return Err(
+            "the other roles of its node may not have reported yet; wait for two periods of `status`".into(),
+        );
+    }
+    probe.check_quorum(acceptor)?;
+    probe.check_replica(acceptor)?;
+    if demand == Demand::Spare { probe.check_spare(acceptor) } else { Ok(()) }
+}
+
+struct Probe<'a> {
+    cluster: &'a ClusterView,
+    now: Nanos,
+}
+
+impl Probe<'_> {
+    /// `paxos status` allows for lost reports. Here a doubt only delays the answer.
+    fn is_fresh(&self, process: &ObservedProcess) -> bool {
+        self.now.saturating_sub(process.last.at) <= self.cluster.period() * 3 / 2 + 250 * MS
+    }
+
+    fn fresh(&self, role: Role) -> impl Iterator<Item = &ObservedProcess> {
+        self.cluster.live(role, self.now).filter(|process| self.is_fresh(process))
+    }
+
+    fn acceptor(&self, id: u16) -> Option<&ObservedProcess> {
+        self.cluster.running(Role::Acceptor, id, self.now).filter(|acceptor| self.is_fresh(acceptor))
+    }
+
+    fn majority(&self) -> usize {
+        self.cluster.conf.acceptors.len() / 2 + 1
+    }
+
+    /// The full members that this proposer or acceptor hears. They may lag: that delays no vote.
+    fn voters(&self, hub: &ObservedProcess) -> Vec<&ObservedProcess> {
+        let heard = hub.last.status.heard.get();
+        // An acceptor before release 0.4 does not say whom it hears, so this tool's hearing must do.
+        let heard = if heard == 0 && hub.sender.role == Role::Acceptor { u16::MAX } else { heard };
+        let ids = self.cluster.conf.acceptors.iter().enumerate().filter(|(at, _)| heard & 1 << at != 0);
+        ids.filter_map(|(_, id)| self.acceptor(*id)).filter(|voter| voter.is_full_member()).collect()
+    }
+
+    /// Separate acceptors may start before any proposer, and then only have to hear each other.
+    fn has_proposers(&self) -> bool {
+        self.cluster.live(Role::Proposer, self.now).next().is_some()
+            || self.fresh(Role::Acceptor).any(|acceptor| acceptor.last.status.heard.get() & HEARS_LEADER != 0)
+    }
+
+    fn check_quorum(&self, acceptor: &ObservedProcess) -> Result<(), String> {
+        let mut voters = self.voters(acceptor);
+        if self.has_proposers() {
+            let leader = self
+                .cluster
+                .leader(self.now)
+                .filter(|leader| self.is_fresh(leader) && !acceptor.misses_leader());
+            let leader = leader
+                .ok_or("it hears no leader; check that the other nodes run, and the firewall of its host")?;
+            voters = self.voters(leader);
+            voters.retain(|voter| !voter.misses_leader());
+            if voters.iter().all(|voter| voter.key() != acceptor.key()) {
+                return Err(format!(
+                    "the leader, {}, does not hear it; check the network between them",
+                    leader.sender
+                ));
+            }
+        }
+        if voters.len() < self.majority() {
+            return Err(format!(
+                "only {} of {} acceptors answer and can vote; start the others, or check the network",
+                voters.len(),
+                self.cluster.conf.acceptors.len()
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_replica(&self, acceptor: &ObservedProcess) -> Result<(), String> {
+        let (id, is_sibling) = (acceptor.sender.id, |other| are_siblings(acceptor.sender, other));
+        let learner =
+            self.cluster.running(Role::Learner, id, self.now).filter(|learner| is_sibling(learner.sender));
+        let pulse = self.cluster.pulse(id).filter(|pulse| is_sibling(pulse.sender));
+        let replica = learner.and_then(|learner| learner.replica.as_ref());
+        match pulse.map(|pulse| (pulse.health.condition(), &pulse.reason)) {
+            Some((ReplicaCondition::Failed, reason)) => Err(format!("its replica has failed: {reason}")),
+            Some((ReplicaCondition::Stuck, _)) => Err("its replica is stuck in the state machine".into()),
+            Some((ReplicaCondition::Starting, _)) => {
+                Err("its replica is still loading its stored state".into())
+            }
+            None if replica.is_none() => Ok(()),
+            _ if replica
+                .is_some_and(|one| one.report.is_ready == 1 && one.agreement() != Agreement::Diverged) =>
+            {
+                Ok(())
+            }
+            _ => {
+                Err("its replica does not answer calls yet; it may be catching up, and its log says more"
+                    .into())
+            }
+        }
+    }
+
+    fn check_spare(&self, acceptor: &ObservedProcess) -> Result<(), String> {
+        let acceptors = &self.cluster.conf.acceptors;
+        if acceptors.len() == self.majority() {
+            return Err("this cluster needs all of its acceptors for a majority".into());
+        }
+        let hubs = if self.has_proposers() { Role::Proposer } else { Role::Acceptor };
+        for &other in acceptors.iter().filter(|other| **other != acceptor.sender.id) {
+            let stopped = self.cluster.running(Role::Acceptor, other, self.now).map(|stopped| stopped.sender);
+            let remains = |process: &&ObservedProcess| {
+                stopped
+                    .is_none_or(|stopped| stopped != process.sender && !are_siblings(stopped, process.sender))
+            };
+            let has_quorum = |hub| self.voters(hub).into_iter().filter(remains).count() >= self.majority();
+            if !self.fresh(hubs).filter(remains).any(has_quorum) {
+                return Err(format!(
+                    "no quorum would remain without acceptor {other}; `paxos status` says who is missing"
+                ));
+            }
+        }
         Ok(())
     }
 }
@@ -31,17 +179,34 @@ pub fn readiness(cluster: &ClusterView, id: u16, now: Nanos) -> Result<(), Strin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::scene::Scene;
+    use crate::health::scene::{S, Scene};
+
+    fn verdict(scene: &Scene, demand: Demand) -> String {
+        readiness(&scene.cluster, 1, demand, scene.now).err().unwrap_or_default()
+    }
 
     #[test]
     fn a_member_is_ready_unless_it_is_blind_or_full() {
         let mut scene = Scene::healthy();
         let mut of = |bits: u32| {
             scene.say(scene.key(Role::Acceptor, 1), |status| status.state = bits.into());
-            readiness(&scene.cluster, 1, scene.now)
+            verdict(&scene, Demand::Quorum)
         };
-        assert_eq!(of(state::MEMBER), Ok(()));
-        assert!(of(state::MEMBER | state::BLIND).unwrap_err().contains("lost data"));
-        assert!(of(state::MEMBER | state::FULL).unwrap_err().contains("no space"));
+        assert_eq!(of(state::MEMBER), "");
+        assert!(of(state::MEMBER | state::BLIND).contains("lost data"));
+        assert!(of(state::MEMBER | state::FULL).contains("no space"));
+    }
+
+    #[test]
+    fn the_outage_of_another_acceptor_costs_only_the_spare_and_old_reports_do_not_count() {
+        let mut scene = Scene::healthy();
+        assert_eq!(verdict(&scene, Demand::Spare), "");
+        scene.silence(scene.key(Role::Acceptor, 3));
+        scene.pass(2 * S);
+        assert_eq!(verdict(&scene, Demand::Quorum), "");
+        assert!(verdict(&scene, Demand::Spare).contains("without acceptor 2"));
+        scene.silence(scene.key(Role::Acceptor, 2));
+        scene.pass(2 * S);
+        assert!(verdict(&scene, Demand::Quorum).contains("only 1 of 3"));
     }
 }

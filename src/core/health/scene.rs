@@ -14,7 +14,8 @@ use core::net::{Ipv4Addr, SocketAddr};
 use core::time::Duration;
 use wire::status::{NEVER, state};
 use wire::{Ballot, Layout, Packet, PositionField, ProcessId, ProcessStatus, ReplicaReport, Role, Stamp};
-use zerocopy::FromZeros;
+use wire::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
+use zerocopy::{FromZeros, IntoBytes};
 
 pub const S: Nanos = 1_000_000_000;
 pub const ID: u32 = 0xC1;
@@ -42,6 +43,7 @@ impl Scene {
             heartbeat: Duration::from_secs(2),
             suspect: Duration::from_secs(5),
             period: Duration::from_secs(1),
+            keys: Vec::new(),
         };
         Scene {
             now: S,
@@ -130,6 +132,33 @@ impl Scene {
         change(&mut report);
         let (role, id, incarnation) = self.key(Role::Learner, id);
         self.packet(ProcessId { role, id, incarnation }, ID, LOG, &report);
+    }
+
+    /// The proposer with this id reports on the replica of its node. A running one with a reason refuses transfers.
+    pub fn pulse(&mut self, id: u16, condition: ReplicaCondition, reason: &str) {
+        let refuses_transfers = (condition == ReplicaCondition::Running && !reason.is_empty()).into();
+        let health = ReplicaHealth { age_ms: 7_000.into(), condition: condition as u8, refuses_transfers };
+        self.detail(self.key(Role::Proposer, id), &health, reason.as_bytes());
+    }
+
+    /// An acceptor lists the ids and fingerprints of its keys.
+    pub fn key_list(&mut self, id: u16, keys: &[(u8, u32)]) {
+        let keys: Vec<_> =
+            keys.iter().map(|(id, print)| HeldKey { id: *id, fingerprint: (*print).into() }).collect();
+        self.detail(self.key(Role::Acceptor, id), &KeyList { sealing: keys[0] }, keys[1..].as_bytes());
+    }
+
+    fn detail(&mut self, (role, id, incarnation): ProcessKey, body: &impl wire::FixedBody, tail: &[u8]) {
+        let (mut bytes, layout) = ([0; 1472], Layout { packet: 1472, cluster: ID, trailer: 0 });
+        let length = wire::encode(
+            &mut bytes,
+            layout,
+            ProcessId { role, id, incarnation },
+            Stamp::default(),
+            body,
+            &[tail],
+        );
+        self.bytes(&bytes[..length]);
     }
 
     /// It says nothing any more.

@@ -4,9 +4,11 @@
 //! only when it does so:
 //!
 //! - [`vote_timing`]: when it votes, and who hears that.
+//! - [`contacts`]: whom it hears.
 //! - [`history`]: how fast it sends old instances to those who ask for them.
 //! - [`promise_budget`]: how long it promises on a full disk.
 
+mod contacts;
 mod history;
 mod promise_budget;
 mod vote_timing;
@@ -23,6 +25,7 @@ use super::safety::store::Store;
 use super::{Nanos, Process, Setup};
 use crate::journal::OldBatches;
 use crate::limits::{MS, READ_INSTANCES};
+use contacts::Contacts;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
 use history::History;
@@ -63,6 +66,7 @@ pub struct Acceptor {
     state: AcceptorState,
     vote_timing: VoteTiming,
     history: History,
+    contacts: Contacts,
     catch_up: CatchUpTimer,
     /// For what is lost on its disk.
     healing: CatchUpTimer,
@@ -111,6 +115,7 @@ impl Acceptor {
             vote_timing: VoteTiming::new(state.promised()),
             state,
             history: History::default(),
+            contacts: Contacts::default(),
             catch_up: CatchUpTimer::new(setup.seed),
             settled: false,
             refusal_due: None,
@@ -306,6 +311,9 @@ impl Process for Acceptor {
         if !self.identity.admit(now, from, packet, out) || !self.settled {
             return;
         }
+        if packet.sender.role == Role::Acceptor {
+            self.contacts.hears_acceptor(now, packet.sender.id, &self.setup);
+        }
         self.state.set_time(now);
         let (passes, change) = self.state.admit(now, from, packet, out);
         self.changed(now, change, out);
@@ -330,6 +338,7 @@ impl Process for Acceptor {
             Body::Phase2a(body, _) => {
                 self.proposed(from, packet, out);
                 self.hears_leader(body.ballot(packet.sender), from, packet);
+                self.contacts.hears_leader(now, body.ballot(packet.sender), self.state.promised());
             }
             Body::Watermark(body) => {
                 let ballot = body.ballot.get();
@@ -338,6 +347,7 @@ impl Process for Acceptor {
                 }
                 self.state.learn(packet, out);
                 self.hears_leader(ballot, from, packet);
+                self.contacts.hears_leader(now, ballot, self.state.promised());
                 if ballot == self.promised() && packet.has(flags::ASK) {
                     self.vote_timing.asked_behind(body.proposed_until.get());
                 }
@@ -464,6 +474,7 @@ impl Process for Acceptor {
     fn status(&self, now: Nanos, status: &mut ProcessStatus) {
         self.state.status(now, status);
         status.ballot = self.promised().into();
+        status.heard = self.contacts.heard_lately(now, &self.setup).into();
         status.decided_until = self.complete_until().into();
         status.known_until = self.state.known_until().max(self.complete_until()).into();
         status.mark(state::MEMBER, self.is_member());
@@ -497,6 +508,7 @@ impl Hash for Acceptor {
             identity: _,
             asked_how_far: _,
             history: _,
+            contacts: _,
             catch_up: _,
             healing: _,
             told_lost: _,

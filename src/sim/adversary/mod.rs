@@ -11,6 +11,7 @@
 
 mod cluster;
 mod drills;
+mod examination;
 mod faults;
 mod openings;
 mod service;
@@ -38,6 +39,8 @@ enum Episode {
     Survivors,
     /// Everybody recovers, and must catch up.
     Recovery,
+    /// `paxos status` and `paxos ready` are judged, and an operator follows their advice.
+    Examination,
     /// One mishap in a healthy cluster, which may cost only so much.
     Drill,
     /// All acceptors forget everything, and begin a new log.
@@ -198,6 +201,9 @@ impl Adversary {
                 _ if cluster.awaits_saves() => episodes.push(Episode::Recovery),
                 _ => episodes.push(Episode::Siege),
             }
+            if !cluster.beyond && !cluster.is_mixed && chance.percent(15) {
+                episodes.push(Episode::Examination);
+            }
             episodes.push(Episode::Storm(chance.pick(&[1, 2, 3, 4, 8, 16, 30])));
         }
         let coverage = SweepCoverage::of(cluster.layout);
@@ -229,6 +235,7 @@ impl Adversary {
                 Episode::Siege => self.besiege(world),
                 Episode::Survivors => self.leave_survivors(world),
                 Episode::Recovery => self.recover(world),
+                Episode::Examination => self.examine(world),
                 Episode::Drill => self.drill(world),
                 Episode::NewLog => self.begin_anew(world),
                 Episode::Upgrade => self.upgrade(world),

@@ -1,8 +1,8 @@
 //! From words to meaning.
 
 use super::{
-    Counter, Crash, DiskFate, DiskTrouble, Expectation, Fault, Habit, Input, Moment, One, Requests, Sentence,
-    ServiceKind, Turn,
+    Counter, Crash, DiskFate, DiskTrouble, Examination, Expectation, Fault, Habit, Input, Moment, One,
+    Requests, Sentence, ServiceKind, Turn,
 };
 use crate::network::{Cut, Who};
 use crate::stream::Shape;
@@ -26,6 +26,17 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         }
         ["within", "what", "is", "claimed"] => Sentence::WithinClaims,
         ["beyond", "what", "is", "claimed"] => Sentence::BeyondClaims,
+        ["judge", "the", "verdicts"] => Sentence::Examine(Examination::Verdicts),
+        ["follow", "the", "advice"] => Sentence::Examine(Examination::Advice),
+        ["expect", "status", "finds", "no", "problem"] => Sentence::Examine(Examination::Finds(None)),
+        ["expect", "status", "finds", kind] => Sentence::Examine(Examination::Finds(Some((*kind).into()))),
+        ["expect", "node", node, "ready"] => {
+            Sentence::Examine(Examination::Ready { id: id(node)?, is_ready: true })
+        }
+        ["expect", "node", node, "not", "ready"] => {
+            Sentence::Examine(Examination::Ready { id: id(node)?, is_ready: false })
+        }
+        ["replica", replica, "fails"] => Sentence::Examine(Examination::ReplicaFails(id(replica)?)),
         ["expect", rest @ ..] => Sentence::Expect(expectation(rest)?),
         ["start", "another", rest @ ..] => Sentence::Start { one: one(rest)?, another: true },
         ["start", rest @ ..] => Sentence::Start { one: one(rest)?, another: false },

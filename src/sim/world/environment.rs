@@ -2,6 +2,7 @@
 //! crash may cut short.
 
 use super::World;
+use super::health::host_of;
 use crate::disk::Disk;
 use crate::process::{PendingJob, ProcessIo};
 use crate::script::Moment;
@@ -45,9 +46,15 @@ impl Surroundings<'_> {
 }
 
 impl Environment<Disk> for Surroundings<'_> {
-    fn received(&mut self, role: Role, _: Option<Role>, receipt: &Receipt<'_>) {
+    fn received(&mut self, role: Role, group: Option<Role>, receipt: &Receipt<'_>) {
         if let Some(refusal) = receipt.fault {
             self.world.counts.refused[refusal.index()] += 1;
+        }
+        if let Ok(packet) = receipt.packet
+            && (group.is_some() || self.world.conditions.unicast)
+        {
+            let state = self.io.state(role);
+            state.hearing.heard(self.world.now, (host_of(packet.sender), 0).into(), host_of(state.me));
         }
         if let (Ok(packet), Role::Acceptor | Role::Proposer) = (receipt.packet, role) {
             let state = self.io.state(role);

@@ -265,7 +265,7 @@ impl World {
         for (index, group) in groups.iter().enumerate() {
             self.listeners[*group as usize - 1].push((start, SocketId { owner: role, index: index as u8 }));
         }
-        process.io.open(RoleState::new(&setup, self.place(role, id), groups));
+        process.io.open(RoleState::new(&setup, self.place(role, id), groups, self.now));
         process.node.add(process.clock.local(self.now), make(setup), driver, address, process.buffers);
         process.io.state(role)
     }

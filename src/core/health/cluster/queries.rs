@@ -1,7 +1,7 @@
 //! Questions about a cluster.
 
 use super::{ClusterEvent, ClusterView, differ};
-use crate::health::process::{ObservedProcess, ProcessKey, StatusReport};
+use crate::health::process::{ObservedProcess, ObservedPulse, ProcessKey, StatusReport};
 use crate::protocol::Nanos;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 use wire::status::state;
-use wire::{ProcessStatus, Role};
+use wire::{ProcessStatus, ReplicaCondition, Role};
 
 /// A process that misses so many periodic packets in a row does not hear their sender.
 const MISSED_MAX: u64 = 4;
@@ -19,7 +19,7 @@ const MISSED_MAX: u64 = 4;
 pub struct ListedProcess<'a> {
     pub role: Role,
     pub id: u16,
-    /// `None` for an acceptor of the configuration that was never heard.
+    /// `None` for an acceptor of the configuration, or a faulty replica, that was never heard.
     pub observed: Option<&'a ObservedProcess>,
 }
 
@@ -37,6 +37,10 @@ impl ClusterView {
         self.conf.period * 22 / 10 + Duration::from_millis(200)
     }
 
+    pub fn period(&self) -> Nanos {
+        self.conf.period.as_nanos() as Nanos
+    }
+
     /// Whether every process had time to report. Before, a missing process may just not have been
     /// heard yet.
     pub fn is_warm(&self, now: Nanos) -> bool {
@@ -48,9 +52,43 @@ impl ClusterView {
         self.observed.values()
     }
 
+    pub fn of_role(&self, role: Role) -> impl Iterator<Item = &ObservedProcess> {
+        self.observed.range((role, 0, 0)..=(role, u16::MAX, u64::MAX)).map(|(_, process)| process)
+    }
+
+    /// The starts of one process.
+    pub fn starts(&self, role: Role, id: u16) -> impl Iterator<Item = &ObservedProcess> {
+        self.observed.range((role, id, 0)..=(role, id, u64::MAX)).map(|(_, process)| process)
+    }
+
+    /// The start that was heard last, unless it is silent.
+    pub fn running(&self, role: Role, id: u16, now: Nanos) -> Option<&ObservedProcess> {
+        self.starts(role, id).filter(|start| !start.is_silent(now)).max_by_key(|start| start.last.at)
+    }
+
+    /// What is known of the threads of replicas, by id. Logs below level 3 have no such reports.
+    pub fn pulses(&self) -> impl Iterator<Item = &ObservedPulse> {
+        self.pulses.values()
+    }
+
+    pub fn pulse(&self, replica: u16) -> Option<&ObservedPulse> {
+        self.pulses.get(&replica)
+    }
+
+    /// The condition of the replica with this id, if it is known not to take turns.
+    pub fn halted(&self, replica: u16) -> Option<ReplicaCondition> {
+        let condition = self.pulse(replica)?.health.condition();
+        (condition != ReplicaCondition::Running).then_some(condition)
+    }
+
+    /// Whether the log has ended, and the order goes on in another cluster.
+    pub fn has_moved(&self, now: Nanos) -> bool {
+        self.live(Role::Proposer, now).any(|proposer| proposer.is(state::MOVED))
+    }
+
     /// The processes of a role that are not silent.
     pub fn live(&self, role: Role, now: Nanos) -> impl Iterator<Item = &ObservedProcess> {
-        self.processes().filter(move |process| process.sender.role == role && !process.is_silent(now))
+        self.of_role(role).filter(move |process| !process.is_silent(now))
     }
 
     /// The other starts of a process.
@@ -59,8 +97,7 @@ impl ClusterView {
         process: &'a ObservedProcess,
     ) -> impl Iterator<Item = &'a ObservedProcess> {
         let (role, id, incarnation) = process.key();
-        let starts = self.observed.range((role, id, 0)..=(role, id, u64::MAX));
-        starts.map(|(_, other)| other).filter(move |other| other.sender.incarnation != incarnation)
+        self.starts(role, id).filter(move |other| other.sender.incarnation != incarnation)
     }
 
     /// What happened, the latest last.
@@ -107,12 +144,14 @@ impl ClusterView {
         at.map(|((_, at), digests)| (*at, digests.len()))
     }
 
-    /// All processes that were heard, and the acceptors of the configuration that were not, by role
+    /// All processes that were heard, and the acceptors and faulty replicas that were not, by role
     /// and id.
     pub fn list(&self) -> Vec<ListedProcess<'_>> {
-        let is_known = |id: &u16| self.processes().any(|process| process.is_acceptor(*id));
-        let absent = self.conf.acceptors.iter().filter(|id| !is_known(id));
-        let absent = absent.map(|id| ListedProcess { role: Role::Acceptor, id: *id, observed: None });
+        let acceptors = self.conf.acceptors.iter().map(|id| (Role::Acceptor, *id));
+        let replicas =
+            self.pulses.keys().filter(|id| self.halted(**id).is_some()).map(|id| (Role::Learner, *id));
+        let absent = acceptors.chain(replicas).filter(|(role, id)| self.starts(*role, *id).next().is_none());
+        let absent = absent.map(|(role, id)| ListedProcess { role, id, observed: None });
         let present = self.processes().map(|process| ListedProcess {
             role: process.sender.role,
             id: process.sender.id,
@@ -148,14 +187,17 @@ impl ClusterView {
         let is_sending = |other: &&ObservedProcess| {
             other.key() != process.key() && other.last.at > before.at && !other.is_silent(now)
         };
-        for other in self.processes().filter(is_sending) {
+        let roles = if process.sender.role == Role::Proposer { &Role::GROUPS[..] } else { &[Role::Proposer] };
+        for other in roles.iter().flat_map(|role| self.of_role(*role)).filter(is_sending) {
             let status = &other.last.status;
             let period_ms = match process.sender.role {
                 Role::Proposer => u64::from(status.period_ms.get()),
                 _ if other.leads_steadily() => u64::from(status.heartbeat_us.get()).div_ceil(1000),
                 _ => continue,
             };
-            let patience_ms = (MISSED_MAX * period_ms).max(1000);
+            // With unicast, an idle client or learner hears the leader only about once a second.
+            let is_server = matches!(process.sender.role, Role::Proposer | Role::Acceptor);
+            let patience_ms = (MISSED_MAX * period_ms).max(if is_server { 1000 } else { 4000 });
             if status.up_ms.get() < patience_ms {
                 continue;
             }

@@ -72,13 +72,15 @@ fn another_start_takes_the_place_of_one_that_has_ended() {
 #[test]
 fn nothing_grows_without_bound_whoever_sends_what() {
     let mut scene = Scene::healthy();
-    for id in 0..4000_u16 {
+    for id in 0..WATCH_PROCESSES as u16 + 1000 {
         scene.join((Role::Learner, id, 77), |status| {
             (status.decided_until, status.known_until) = (u64::from(id + 1).into(), u64::from(id + 1).into());
             status.digest = u64::from(id).into();
         });
     }
     assert_eq!(scene.cluster.processes().count(), WATCH_PROCESSES);
-    assert!(scene.cluster.left_out > 0);
+    assert!(scene.warnings().contains(&"unwatched"));
+    scene.join((Role::Proposer, 9, 77), |_| {});
+    assert!(scene.cluster.running(Role::Proposer, 9, scene.now).is_some(), "servers always find room");
     assert!(scene.cluster.digests.len() <= WATCH_DIGESTS && scene.cluster.events.len() <= WATCH_EVENTS);
 }

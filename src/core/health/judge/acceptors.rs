@@ -1,6 +1,7 @@
 //! Acceptors that are missing, forgetful, full or slow.
 
 use super::ClusterJudge;
+use crate::health::finding::Remedy;
 use crate::health::process::ObservedProcess;
 use crate::text::{bytes, counted, list, micros, span};
 use alloc::format;
@@ -52,25 +53,43 @@ impl ClusterJudge<'_> {
             all / 2 + 1,
             list(&missing.iter().map(|id| self.absence(*id)).collect::<Vec<_>>())
         );
-        let advice = if blank.len() == missing.len() {
-            "they lost their memory or are new, and wait for the others: start the acceptors that remember"
+        if let Some(survivor) = self.cluster.sole_survivor(self.now) {
+            return self.findings.problem("no-majority", message, self.cluster.recovery_advice(survivor));
+        }
+        let absent: Vec<u16> = missing.into_iter().filter(|id| !blank.contains(id)).collect();
+        let advice = if !absent.is_empty() {
+            let commands: Vec<String> = absent.iter().map(|id| self.command(Role::Acceptor, *id)).collect();
+            let network = match self.cluster.conf.is_unicast {
+                true => {
+                    "let their answers into this host: docs/operate/operations.md has a rule for its firewall"
+                }
+                false => "check the network between their hosts and this one",
+            };
+            format!("start the missing ones: {}. If they run, {network}", list(&commands))
+        } else if voters.is_empty() {
+            "new acceptors begin a log once they all hear each other, so check the network. If they had one, mount \
+             their disks and restart them. If all disks are lost, stop everything and run `paxos restore`"
                 .into()
         } else {
-            let ids = missing.iter().filter(|id| !blank.contains(id));
-            let commands: Vec<String> = ids.map(|id| self.command(Role::Acceptor, *id)).collect();
-            let firewall = if self.cluster.conf.is_unicast {
-                ". If they run, let their answers into this host: docs/operate/operations.md has a rule for its firewall"
-            } else {
-                ""
-            };
-            format!("start the missing ones: {}{firewall}", list(&commands))
+            "they join once they hear the acceptors that remember. If that takes more than a minute, check the \
+             network, and read their logs"
+                .into()
         };
         self.findings.problem("no-majority", message, advice);
+        self.findings.suggest(absent.iter().map(|id| Remedy::Start(Role::Acceptor, *id)));
+        self.findings.suggest([Remedy::RepairNetwork]);
+    }
+
+    pub(super) fn recovery(&mut self) {
+        let Some(survivor) = self.cluster.sole_survivor(self.now) else { return };
+        let message = "a majority of the acceptors has lost its data, so the cluster cannot heal by itself";
+        self.findings.problem("needs-recovery", message, self.cluster.recovery_advice(survivor));
+        self.findings.suggest([Remedy::Recover(survivor)]);
     }
 
     /// `acceptor 2 is not heard`
     fn absence(&self, id: u16) -> String {
-        let starts = self.cluster.processes().filter(|process| process.is_acceptor(id));
+        let starts = self.cluster.starts(Role::Acceptor, id);
         let Some(process) = starts.max_by_key(|process| process.last.at) else {
             return format!("acceptor {id} is not heard");
         };
@@ -93,8 +112,9 @@ impl ClusterJudge<'_> {
                     format!("{name} has no space left and takes no more values"),
                     "free space on its disk, or give it more memory; it then continues by itself",
                 );
+                self.findings.suggest([Remedy::FreeSpace(Role::Acceptor, process.sender.id)]);
             }
-            if process.is(state::BLIND) {
+            if process.is(state::BLIND) && !self.findings.has("needs-recovery") {
                 self.findings.warning(
                     "acceptor-blind",
                     format!("{name} lost its memory and does not know yet everything that it had accepted"),
@@ -111,23 +131,26 @@ impl ClusterJudge<'_> {
             0 => "no other acceptor may fail now".into(),
             _ => format!("{} more may fail", counted(spare as u64, "acceptor", "acceptors")),
         };
-        let ended =
-            |id: u16| self.cluster.processes().any(|other| other.is_acceptor(id) && other.has_ended());
+        let ended = |id: u16| {
+            self.cluster.starts(Role::Acceptor, id).all(ObservedProcess::has_ended)
+                && self.cluster.starts(Role::Acceptor, id).next().is_some()
+        };
         for id in missing.into_iter().filter(|id| !ended(*id)).collect::<Vec<_>>() {
             let advice = if self.blank().contains(&id) {
-                "it joins by itself with the help of the others; if it does not, see its log".into()
+                "it joins by itself with the help of the others. If it does not, read its log and check the network".into()
             } else {
                 format!(
-                    "restart it: {}. If its host is lost for good, start the same id on another host with an empty \
+                    "restart it: {}. If it runs, check the network. If its host is lost for good, start the same id on another host with an empty \
                      directory; it joins by itself",
                     self.command(Role::Acceptor, id)
                 )
             };
             self.findings.problem("acceptor-missing", format!("{}; {left}", self.absence(id)), advice);
+            self.findings.suggest([Remedy::Start(Role::Acceptor, id), Remedy::RepairNetwork]);
         }
     }
 
-    /// Acceptors that run, but that the leader does not hear.
+    /// Acceptors that run, but that the leader does not hear, or that do not hear it.
     pub(super) fn unheard(&mut self) {
         let leader = self.cluster.leader(self.now);
         let Some(leader) = leader.filter(|leader| leader.leads_steadily() && !self.is_deaf(leader)) else {
@@ -135,27 +158,30 @@ impl ClusterJudge<'_> {
         };
         let reports = [Some(&leader.last), leader.before.as_ref()];
         for (at, id) in self.cluster.conf.acceptors.iter().enumerate() {
-            if reports.iter().flatten().any(|report| report.status.heard.get() & 1 << at != 0) {
-                continue;
-            }
             let should_be_heard = |process: &&ObservedProcess| {
                 let status = &process.last.status;
                 let is_settled = status.up_ms.get() > u64::from(status.suspect_us.get()) / 1000;
-                let votes = process.is(state::MEMBER) && !process.is(state::FULL);
-                process.is_acceptor(*id) && votes && is_settled
+                process.is(state::MEMBER) && !process.is(state::FULL) && is_settled && !self.is_deaf(process)
             };
-            let acceptor = self.cluster.live(Role::Acceptor, self.now).find(should_be_heard);
-            if let Some(acceptor) = acceptor.filter(|acceptor| !self.is_deaf(acceptor)) {
-                let (leader, acceptor) = (self.name(leader), self.full_name(acceptor));
-                self.findings.problem(
-                    "acceptor-unheard",
-                    format!("the leader, {leader}, does not hear {acceptor}, though it runs"),
-                    format!(
-                        "check the network between the two: run `paxos doctor {}` on both hosts at once",
-                        self.conf()
-                    ),
-                );
-            }
+            let Some(acceptor) = self.cluster.running(Role::Acceptor, *id, self.now).filter(should_be_heard)
+            else {
+                continue;
+            };
+            let (leader, name) = (self.name(leader), self.full_name(acceptor));
+            let message = if reports.iter().flatten().all(|report| report.status.heard.get() & 1 << at == 0) {
+                format!("the leader, {leader}, does not hear {name}, though it runs")
+            } else if acceptor.misses_leader() && acceptor.before.is_some_and(|before| before.misses_leader())
+            {
+                format!("{name} does not hear the leader, {leader}")
+            } else {
+                continue;
+            };
+            let advice = format!(
+                "check the network between the two: run `paxos doctor {}` on both hosts at once",
+                self.conf()
+            );
+            self.findings.problem("acceptor-unheard", message, advice);
+            self.findings.suggest([Remedy::RepairNetwork]);
         }
     }
 

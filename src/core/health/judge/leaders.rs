@@ -1,6 +1,7 @@
 //! A cluster without a leader, or with two.
 
 use super::ClusterJudge;
+use crate::health::finding::Remedy;
 use crate::health::process::ObservedProcess;
 use crate::text::list;
 use alloc::format;
@@ -13,16 +14,18 @@ impl ClusterJudge<'_> {
     pub(super) fn leaders(&mut self) {
         let live: Vec<&ObservedProcess> = self.cluster.live(Role::Proposer, self.now).collect();
         if live.is_empty() {
-            let advice = format!("start one: {}", self.command(Role::Proposer, 1));
-            return self.findings.problem("no-leader", "no proposer is heard", advice);
+            let advice =
+                format!("start one: {}. If one runs, check the network", self.command(Role::Proposer, 1));
+            self.findings.problem("no-leader", "no proposer is heard", advice);
+            return self.findings.suggest([Remedy::Start(Role::Proposer, 1), Remedy::RepairNetwork]);
         }
         let leaders: Vec<&ObservedProcess> =
             live.iter().copied().filter(|process| process.is(state::LEADING)).collect();
         if !leaders.is_empty() {
             return self.rivals(leaders);
         }
-        if !self.has_majority() {
-            return; // Nobody can lead then, and `no-majority` says what to do.
+        if !self.has_majority() || self.findings.has("needs-recovery") {
+            return; // Nobody can lead then, and those findings say what to do.
         }
         let is_unanswered = live.iter().any(|process| process.is(state::PREPARING) && !self.is_deaf(process));
         let reason = match is_unanswered {
@@ -38,6 +41,7 @@ impl ClusterJudge<'_> {
         );
         let states: Vec<String> = live.iter().map(|process| self.proposer_state(process)).collect();
         self.findings.problem("no-leader", format!("nobody leads; {}", list(&states)), advice);
+        self.findings.suggest([Remedy::RepairNetwork]);
     }
 
     /// Reports several proposers that lead at the same time.
@@ -60,6 +64,7 @@ impl ClusterJudge<'_> {
                 "they do not hear each other: check the network between them. The order is safe, because only one of \
                  them has a majority, but clients of the other one wait",
             );
+            self.findings.suggest([Remedy::RepairNetwork]);
         }
     }
 

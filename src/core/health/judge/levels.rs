@@ -1,6 +1,7 @@
 //! The protocol level of the log, and the saved positions of replicas.
 
 use super::{ClusterJudge, senders};
+use crate::health::finding::Remedy;
 use crate::text::grouped;
 use alloc::format;
 use alloc::vec::Vec;
@@ -23,9 +24,10 @@ impl ClusterJudge<'_> {
         if current < level::HIGHEST && self.cluster.below_level(level::HIGHEST, self.now).next().is_none() {
             self.findings.warning(
                 "upgrade-ready",
-                format!(
-                    "the log has protocol level {current}, so acceptors may trim what stopped replicas need"
-                ),
+                match current {
+                    level::BASE => "the log has protocol level 1, so acceptors may trim what stopped replicas need".into(),
+                    _ => format!("the log has protocol level {current}, so stuck and failed replicas are not reported, and newer features are off"),
+                },
                 format!("run `paxos upgrade {}` once you will not roll back any more", self.conf()),
             );
         }
@@ -43,6 +45,7 @@ impl ClusterJudge<'_> {
                     self.conf()
                 ),
             );
+            self.findings.suggest([Remedy::StartReplicas]);
         }
     }
 }

@@ -2,9 +2,10 @@
 
 use super::{ClusterJudge, senders};
 use crate::health::cluster::Deafness;
+use crate::health::finding::Remedy;
 use crate::health::process::ObservedProcess;
 use crate::health::strangers::StrangerReason;
-use crate::text::{counted, list, span};
+use crate::text::{abridged, counted, span};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -60,6 +61,7 @@ impl ClusterJudge<'_> {
                 )
             };
             self.findings.problem("deaf", message, advice);
+            self.findings.suggest([Remedy::RepairNetwork]);
         }
     }
 
@@ -71,6 +73,7 @@ impl ClusterJudge<'_> {
             matches!(process.sender.role, Role::Proposer | Role::Learner)
                 && process.is_silent(self.now)
                 && !process.has_ended()
+                && (process.sender.role != Role::Learner || cluster.halted(process.sender.id).is_none())
                 && !cluster.other_starts(process).any(|other| !other.is_silent(self.now))
         };
         for process in cluster.processes().filter(is_missed) {
@@ -81,6 +84,7 @@ impl ClusterJudge<'_> {
                 "restart it if it has ended. If it runs, it is stopped, starved of processor time, or blocked by the \
                  reader of its output. It is forgotten after 10 minutes",
             );
+            self.findings.suggest([Remedy::Start(process.sender.role, process.sender.id)]);
         }
     }
 
@@ -107,7 +111,7 @@ impl ClusterJudge<'_> {
         let past: Vec<String> = self.cluster.processes().filter(is_past).map(describe).collect();
         let drops: Vec<String> = self.cluster.processes().filter(is_recent).map(describe).collect();
         if !past.is_empty() {
-            let message = format!("receive buffers overflowed earlier: {}", list(&past));
+            let message = format!("receive buffers overflowed earlier: {}", abridged(&past));
             self.findings.warning(
                 "drops-past",
                 message,
@@ -117,7 +121,7 @@ impl ClusterJudge<'_> {
         if !drops.is_empty() {
             self.findings.problem(
                 "drops",
-                format!("receive buffers overflowed: {}", list(&drops)),
+                format!("receive buffers overflowed: {}", abridged(&drops)),
                 "the packets are sent again, which costs time. If this continues, allow larger buffers on these hosts \
                  (`sysctl -w net.core.rmem_max=8388608`) and restart the processes, or give them more processor time",
             );
@@ -133,8 +137,9 @@ impl ClusterJudge<'_> {
             self.findings.problem(
                 "client-waits",
                 format!("{} {wait}: none of {their} values was decided lately", senders(waiting)),
-                "fix the other problems first, if there are any; a waiting client says why on its stderr",
+                "fix the other problems first, if there are any; a waiting client says why on its stderr. Otherwise check the network",
             );
+            self.findings.suggest([Remedy::RepairNetwork]);
         }
         let detours = clients.into_iter().filter(|client| client.is(state::DETOUR));
         let detours: Vec<String> = detours.map(|client| self.name(client)).collect();
@@ -142,7 +147,7 @@ impl ClusterJudge<'_> {
         if leader_hears && !detours.is_empty() {
             self.findings.warning(
                 "direct-path",
-                format!("packets of {} to the leader's own address do not arrive", list(&detours)),
+                format!("packets of {} to the leader's own address do not arrive", abridged(&detours)),
                 format!(
                     "the values go through the proposers' group instead, which costs every proposer time. A firewall \
                      at the leader's host may be the reason: run `paxos doctor {}` on both hosts at once",
@@ -183,6 +188,11 @@ impl ClusterJudge<'_> {
                          recording"
                     ),
                     "if a process of the cluster runs there it does not hear this host: run `paxos doctor` on both",
+                ),
+                StrangerReason::Refused(refusal @ (Refusal::Sealed { .. } | Refusal::Forged { .. } | Refusal::Unsealed)) => self.findings.warning(
+                    "unreadable",
+                    format!("{packets} from {from} cannot be read: {refusal}"),
+                    "if a process of this cluster runs there, compare `key` and the key file with those here",
                 ),
                 StrangerReason::Refused(refusal) => self.findings.warning(
                     "unreadable",

@@ -1,8 +1,9 @@
 //! Whether all processes have the same order, and how far behind they are.
 
 use super::ClusterJudge;
+use crate::health::finding::Remedy;
 use crate::health::process::ObservedProcess;
-use crate::text::{counted, grouped, list, rate, span};
+use crate::text::{abridged, counted, grouped, list, rate, span};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -23,7 +24,7 @@ impl ClusterJudge<'_> {
                 sides.entry(*digest).or_default().push(format!("{}{id}", role.letter()));
             }
             let sides: Vec<String> =
-                sides.iter().map(|(digest, who)| format!("{} has {digest:016x}", list(who))).collect();
+                sides.iter().map(|(digest, who)| format!("{} has {digest:016x}", abridged(who))).collect();
             self.findings.problem(
                 "learners-differ",
                 format!("processes have different values below instance {until}: {}", list(&sides)),
@@ -39,7 +40,7 @@ impl ClusterJudge<'_> {
         }
         if logs.len() > 1 {
             let sides: Vec<String> =
-                logs.iter().map(|(log, who)| format!("{} in log {log:08x}", list(who))).collect();
+                logs.iter().map(|(log, who)| format!("{} in log {log:08x}", abridged(who))).collect();
             self.findings.problem(
                 "logs-differ",
                 format!("processes follow different logs: {}", list(&sides)),
@@ -51,7 +52,10 @@ impl ClusterJudge<'_> {
     }
 
     pub(super) fn lag(&mut self) {
-        let (cluster, now) = (self.cluster, self.now);
+        let (cluster, now, pace) = (self.cluster, self.now, self.cluster.rate(self.now));
+        if !self.has_majority() || self.findings.has("needs-recovery") {
+            return; // Nobody can catch up then.
+        }
         let roles = [Role::Learner, Role::Proposer, Role::Acceptor];
         for process in roles.into_iter().flat_map(|role| cluster.live(role, now)) {
             let is_acceptor = process.sender.role == Role::Acceptor;
@@ -70,8 +74,9 @@ impl ClusterJudge<'_> {
                     "it hears the others, but not the values that it requests, which go to its own address: check its \
                      firewall and its log. For a learner, check that the reader of its output keeps up",
                 );
+                self.findings.suggest([Remedy::RepairNetwork]);
             } else if lag > LAG_MAX {
-                let gain = process.rates().unwrap_or_default().decided - cluster.rate(now);
+                let gain = process.rates().unwrap_or_default().decided - pace;
                 let outlook = if gain > 0.0 {
                     let time = Duration::from_secs_f64((lag as f64 / gain).min(1e9));
                     format!("it gains {}/s and will catch up in {}", rate(gain), span(time))

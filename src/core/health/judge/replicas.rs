@@ -1,6 +1,7 @@
 //! What replicas report on themselves.
 
 use super::{ClusterJudge, senders};
+use crate::health::finding::Remedy;
 use crate::health::process::{ObservedProcess, ObservedReplica};
 use alloc::format;
 use alloc::string::String;
@@ -40,6 +41,7 @@ impl ClusterJudge<'_> {
                 format!("replica {} cannot save: {}", self.name(process), error.collect::<String>()),
                 "remove the cause; the replica tries again by itself",
             );
+            self.findings.suggest([Remedy::FreeSpace(Role::Learner, process.sender.id)]);
         }
         let timeless = those(|replica| replica.report.lacks_time == 1);
         if !timeless.is_empty() {

@@ -2,7 +2,7 @@
 
 use super::ClusterJudge;
 use crate::health::process::ObservedProcess;
-use crate::text::{duration_text, list};
+use crate::text::{abridged, duration_text};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -13,22 +13,18 @@ impl ClusterJudge<'_> {
     pub(super) fn settings(&mut self) {
         let mut times: BTreeMap<(Duration, Duration), Vec<String>> = BTreeMap::new();
         let mut versions: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        let mut keys: BTreeMap<u8, Vec<String>> = BTreeMap::new();
         for process in self.cluster.processes().filter(|process| !process.is_silent(self.now)) {
             let (status, name) = (&process.last.status, process.sender.to_string());
             let [heartbeat, suspect] =
                 [status.heartbeat_us, status.suspect_us].map(|us| Duration::from_micros(us.get().into()));
             times.entry((heartbeat, suspect)).or_default().push(name.clone());
-            versions.entry(process.version()).or_default().push(name.clone());
-            if let Some(key) = process.last.key {
-                keys.entry(key).or_default().push(name);
-            }
+            versions.entry(process.version()).or_default().push(name);
         }
         times.entry((self.cluster.conf.heartbeat, self.cluster.conf.suspect)).or_default().push(self.conf());
         if times.len() > 1 {
             let side = |((heartbeat, suspect), who): (&(Duration, Duration), &Vec<String>)| {
                 let (heartbeat, suspect) = (duration_text(*heartbeat), duration_text(*suspect));
-                format!("heartbeat {heartbeat}, suspect {suspect} in {}", list(who))
+                format!("heartbeat {heartbeat}, suspect {suspect} in {}", abridged(who))
             };
             self.findings.problem(
                 "settings-differ",
@@ -38,19 +34,11 @@ impl ClusterJudge<'_> {
             );
         }
         if versions.len() > 1 {
-            let sides = versions.iter().map(|(version, who)| format!("{version} in {}", list(who)));
+            let sides = versions.iter().map(|(version, who)| format!("{version} in {}", abridged(who)));
             self.findings.warning(
                 "versions-differ",
                 format!("processes are of different releases: {}", sides.collect::<Vec<_>>().join("; ")),
                 "this is fine during an upgrade; upgrade the rest when you are done",
-            );
-        }
-        if keys.len() > 1 {
-            let sides = keys.iter().map(|(key, who)| format!("{} with key {key}", list(who)));
-            self.findings.warning(
-                "keys-differ",
-                format!("packets are sealed by {}", sides.collect::<Vec<_>>().join("; ")),
-                "this is fine while you change keys; remove the old key only when nobody seals with it any more",
             );
         }
     }

@@ -2,7 +2,7 @@ mod deaf;
 
 use super::*;
 use crate::health::scene::{ID, S, Scene};
-use wire::status::NEVER;
+use wire::status::{NEVER, state};
 use wire::{Ballot, ProcessId, ProcessStatus};
 use zerocopy::FromZeros;
 
@@ -16,7 +16,7 @@ fn contains(text: &str, parts: &[&str]) {
 fn the_documentation_explains_each_kind_where_it_belongs() {
     let page = include_str!("../../../../docs/operate/watching.md");
     let (problems, warnings) = page.split_once("Warnings do not change").expect("both are there");
-    for (kind, severity) in KINDS {
+    for &(kind, severity) in KINDS {
         let row = format!("\n| `{kind}` |");
         let is_problem = severity == Severity::Problem;
         assert_eq!((problems.contains(&row), warnings.contains(&row)), (is_problem, !is_problem), "{kind}");
@@ -402,6 +402,8 @@ fn who_is_left_in_a_cluster_that_has_moved_is_a_warning() {
     let leader = scene.key(Role::Proposer, 1);
     scene.change(leader, |status| status.state = (status.state.get() | state::MOVED).into());
     scene.pass(S);
+    assert_eq!(scene.problems(), ["successor-unhealthy"], "nobody has looked there");
+    scene.cluster.successor_problems = Some(0);
     assert_eq!((scene.problems(), scene.warnings()), (vec![], vec!["moved"]));
     contains(&scene.told("moved").1, &["1 client and 2 learners are still here"]);
 }

@@ -5,9 +5,9 @@
 //! Only packets to the groups count. Direct answers are rare, and may arrive where multicast does
 //! not.
 
-use paxos_core::protocol::Nanos;
-use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
+use crate::protocol::Nanos;
+use core::net::{IpAddr, SocketAddr};
+use core::time::Duration;
 use wire::ProcessStatus;
 
 /// A process logs that it hears nobody after this time at the earliest.
@@ -38,7 +38,7 @@ pub enum Change {
 impl Hearing {
     /// `heartbeat`: how often other processes send. `logs`: whether the user wants to know.
     pub fn new(heartbeat: Duration, logs: bool) -> Hearing {
-        let patience = crate::clock::nanos((HEARTBEATS * heartbeat).max(SILENCE_MIN));
+        let patience = (HEARTBEATS * heartbeat).max(SILENCE_MIN).as_nanos() as Nanos;
         Hearing { anybody: 0, other_host: 0, patience: logs.then_some(patience), warned: false }
     }
 
@@ -60,7 +60,7 @@ impl Hearing {
     pub fn change(&mut self, now: Nanos) -> Option<Change> {
         let silence = now.saturating_sub(self.anybody);
         let lost = silence >= self.patience?;
-        if lost == std::mem::replace(&mut self.warned, lost) {
+        if lost == core::mem::replace(&mut self.warned, lost) {
             return None;
         }
         Some(if lost { Change::Lost(Duration::from_nanos(silence)) } else { Change::Heard })

@@ -1,0 +1,48 @@
+//! When only `paxos recover` can help.
+
+use super::ClusterView;
+use crate::health::process::ObservedProcess;
+use crate::protocol::Nanos;
+use alloc::format;
+use alloc::string::String;
+use wire::Role;
+use wire::status::state;
+use wire::syntax::shell::quoted;
+
+impl ClusterView {
+    /// The acceptor that remembers most, if a majority has lost its disks. Those cannot join, because
+    /// each needs help from more acceptors than remember. Starting absent ones does not change that.
+    pub fn sole_survivor(&self, now: Nanos) -> Option<u16> {
+        let acceptors = || self.conf.acceptors.iter().filter_map(|id| self.running(Role::Acceptor, *id, now));
+        // A blind acceptor catches up through a proposer, unless it needs an election for that.
+        let is_deadlocked = self.leader(now).is_none() && self.live(Role::Proposer, now).next().is_some();
+        let is_lost = |acceptor: &&ObservedProcess| {
+            let status = &acceptor.last.status;
+            let is_blank =
+                !acceptor.is(state::MEMBER) && status.ballot.get().is_zero() && status.decided_until == 0;
+            let stands_still =
+                acceptor.before.is_some_and(|before| before.status.decided_until == status.decided_until);
+            stands_still && (is_blank || acceptor.is(state::BLIND) && is_deadlocked)
+        };
+        if acceptors().filter(is_lost).count() <= self.conf.acceptors.len() / 2 {
+            return None;
+        }
+        let remembers = |one: &&ObservedProcess| {
+            one.is(state::MEMBER) && one.is(state::DURABLE) && one.last.status.decided_until.get() > 0
+        };
+        let best = acceptors()
+            .filter(remembers)
+            .max_by_key(|one| (!one.is(state::BLIND), one.last.status.decided_until.get()));
+        best.map(|survivor| survivor.sender.id)
+    }
+
+    /// What to do then.
+    pub fn recovery_advice(&self, survivor: u16) -> String {
+        format!(
+            "if their disks are only not mounted, mount them and restart. Otherwise stop all processes, and run \
+             `paxos recover {survivor} {}` on the host of acceptor {survivor}. It changes nothing without --yes; \
+             docs/operate/recovery.md has the steps",
+            quoted(&self.conf.path)
+        )
+    }
+}

@@ -1,0 +1,138 @@
+//! Replicas that do not answer: failed, stuck, not ready, or gone.
+
+use super::{ClusterJudge, senders};
+use crate::health::finding::Remedy;
+use crate::health::process::ObservedProcess;
+use crate::text::{counted, span};
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::vec::Vec;
+use wire::{Agreement, ReplicaCondition, Role};
+
+impl ClusterJudge<'_> {
+    pub(super) fn pulses(&mut self) {
+        for pulse in self.cluster.pulses() {
+            let id = pulse.sender.id;
+            let name = format!("replica {id} on {}", self.cluster.host(pulse.address.ip()));
+            let mut reports =
+                self.cluster.starts(Role::Learner, id).filter_map(|learner| learner.replica.as_ref());
+            match pulse.health.condition() {
+                ReplicaCondition::Failed if reports.any(|replica| replica.agreement() == Agreement::Diverged) => {}
+                ReplicaCondition::Failed => {
+                    self.findings.problem(
+                        "replica-failed",
+                        format!("{name} has failed: {}", pulse.reason),
+                        "remove the cause, and restart its program. The replica resumes from its saved state",
+                    );
+                    self.findings.suggest([Remedy::RestartReplica(id)]);
+                }
+                ReplicaCondition::Stuck => {
+                    self.findings.problem(
+                        "replica-stuck",
+                        format!("{name} is stuck: its state machine has not returned for {}", span(pulse.age())),
+                        "find what `apply`, `snapshot` or a read waits for, such as a lock or a disk. Restart its \
+                         program if that does not end",
+                    );
+                    self.findings.suggest([Remedy::RestartReplica(id)]);
+                }
+                ReplicaCondition::Starting => self.findings.problem(
+                    "replica-unready",
+                    format!("{name} is still loading its stored state"),
+                    "wait until `restore` has returned",
+                ),
+                ReplicaCondition::Running if pulse.health.refuses_transfers == 1 => self.findings.problem(
+                    "transfers-fail",
+                    format!("{name} cannot hand its state to new replicas and backups: {}", pulse.reason),
+                    "free that TCP port, and the replica takes it within a second. Or give the learners another port",
+                ),
+                ReplicaCondition::Running => {}
+            }
+        }
+    }
+
+    /// Whether replicas have ever saved in this log, or one is heard of.
+    pub(super) fn has_service(&self) -> bool {
+        self.recorded_replicas() > 0 || self.cluster.pulses().next().is_some()
+    }
+
+    fn recorded_replicas(&self) -> usize {
+        self.cluster.retention(self.now).map_or(0, |retention| retention.replicas.get().into())
+    }
+
+    /// Compares the replicas that answer with those that the log knows.
+    pub(super) fn service(&mut self) {
+        let cluster = self.cluster;
+        if cluster.has_moved(self.now) {
+            return;
+        }
+        let replicas = || cluster.live(Role::Learner, self.now).filter(|learner| learner.replica.is_some());
+        let heard =
+            replicas().map(|learner| learner.sender).chain(cluster.pulses().map(|pulse| pulse.sender));
+        let (heard, recorded) =
+            (heard.map(|one| one.id).collect::<BTreeSet<_>>().len(), self.recorded_replicas());
+        let is_unready = |learner: &&ObservedProcess| {
+            let differs = learner.replica.as_ref().is_some_and(|replica| replica.differs());
+            learner.unready_reports >= 2 && !differs && cluster.halted(learner.sender.id).is_none()
+        };
+        let unready: Vec<_> = replicas().filter(is_unready).collect();
+        if heard == 0 && recorded > 0 {
+            self.findings.problem(
+                "no-replica",
+                "no replica is heard, so the service answers no call",
+                format!(
+                    "start the replicas. If they run, read their logs and check the network. If the service is \
+                     retired for good, run `paxos release {}`",
+                    self.conf()
+                ),
+            );
+            self.findings.suggest([Remedy::StartReplicas, Remedy::RepairNetwork]);
+        } else if heard < recorded {
+            self.findings.warning(
+                "replica-missing",
+                format!("{} saved in this log, and only {heard} can be heard", counted(recorded as u64, "replica has", "replicas have")),
+                "start the others, or read their logs if they run. The log also counts replicas that you have retired",
+            );
+        }
+        // Without a leader or a majority no replica is ready, and other findings say why.
+        if !unready.is_empty()
+            && self.has_majority()
+            && cluster.leader(self.now).is_some_and(ObservedProcess::leads_steadily)
+        {
+            self.findings.problem(
+                "replica-unready",
+                format!("these replicas do not answer yet: {}", senders(unready)),
+                "wait while they catch up. If that does not end, read their logs: a replica must hear the leader and \
+                 a majority of the acceptors, and may need the state of another replica that runs",
+            );
+            self.findings.suggest([Remedy::RepairNetwork, Remedy::StartReplicas]);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::health::scene::{S, Scene};
+    use wire::ReplicaCondition;
+
+    #[test]
+    fn a_report_on_a_replica_ages_and_that_of_a_failure_outlives_its_program() {
+        let mut scene = Scene::healthy();
+        scene.pulse(1, ReplicaCondition::Running, "10.0.0.1:8000: in use");
+        scene.pulse(2, ReplicaCondition::Failed, "no\x1b number");
+        assert_eq!(scene.problems(), ["transfers-fail", "replica-failed"]);
+        assert_eq!(scene.told("replica-failed").0, "replica 2 on 10.0.0.1 has failed: no  number");
+        scene.pass(4 * S);
+        assert_eq!(scene.problems(), ["replica-failed"]);
+        scene.pulse(2, ReplicaCondition::Running, "");
+        assert_eq!(scene.findings(), []);
+    }
+
+    #[test]
+    fn a_replica_that_stays_unready_is_a_problem() {
+        let mut scene = Scene::healthy();
+        scene.replica(1, |report| report.is_ready = 0);
+        assert_eq!(scene.findings(), []);
+        scene.replica(1, |report| report.is_ready = 0);
+        assert_eq!(scene.problems(), ["replica-unready"]);
+    }
+}

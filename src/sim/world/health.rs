@@ -1,0 +1,232 @@
+//! Invariant 15: judges the verdicts and the advice of `paxos status` and `paxos ready`.
+//!
+//! The tools get the reports that would reach them, and their verdicts are compared with what the cluster
+//! then does.
+
+mod listening;
+mod remedies;
+
+use super::World;
+use super::lives::Farewell;
+use crate::check::Checked;
+use crate::failure::{Failure, hold};
+use crate::network::Who;
+use crate::process::Actor;
+use crate::script::{Examination, Input};
+use crate::service::callers::Ask;
+use crate::stream::Shape;
+pub(super) use listening::host_of;
+use listening::{OUTSIDE, Vantage};
+use paxos_core::health::finding::{Finding, Severity};
+use paxos_core::health::readiness::{Demand, readiness};
+use paxos_core::limits::MS;
+use paxos_core::protocol::{Nanos, Stop};
+use std::collections::BTreeSet;
+use wire::Role;
+
+/// The clients that test a verdict have ids from this one on.
+const PROBES: u16 = 900;
+/// An idle cluster cannot show that its next write will find no room.
+const LATENT: [&str; 2] = ["disk-full", "replicas-unsaved"];
+
+#[derive(Default)]
+pub(super) struct HealthState {
+    probes: u16,
+    /// The nodes whose replicas have failed, by start.
+    failed: BTreeSet<usize>,
+}
+
+impl World {
+    pub(crate) fn examine(&mut self, examination: &Examination) -> Checked {
+        let (expectation, is_met, said) = match examination {
+            Examination::Verdicts => return self.judge_verdicts(),
+            Examination::Advice => return self.follow_advice(),
+            Examination::ReplicaFails(id) => return self.fail_replica(*id),
+            Examination::Finds(kind) => {
+                let findings = self.status()?;
+                let is_met = match kind {
+                    Some(kind) => findings.iter().any(|finding| finding.kind == kind),
+                    None => problems(&findings).next().is_none(),
+                };
+                (format!("status finds {}", kind.as_deref().unwrap_or("no problem")), is_met, text(&findings))
+            }
+            Examination::Ready { id, is_ready } => {
+                let view = self.listen(Vantage::Host(*id))?;
+                let verdict = readiness(&view, *id, Demand::Quorum, self.now);
+                ("another verdict of ready".into(), verdict.is_ok() == *is_ready, format!("{verdict:?}"))
+            }
+        };
+        if is_met { Ok(()) } else { Err(Failure::Unmet { expectation, text: format!("it says: {said}") }) }
+    }
+
+    /// "Healthy" promises a call, and "ready" a quorum.
+    fn judge_verdicts(&mut self) -> Checked {
+        self.keep_lasting_faults()?;
+        let vantage = match self.chance.percent(30) {
+            true => Vantage::Outside,
+            false => Vantage::Host(self.chance.pick(&self.acceptors)),
+        };
+        let id = if let Vantage::Host(id) = vantage { id } else { self.chance.pick(&self.acceptors) };
+        let view = self.listen(vantage)?;
+        let [is_ready, has_spare] =
+            [Demand::Quorum, Demand::Spare].map(|demand| readiness(&view, id, demand, self.now).is_ok());
+        self.count(if is_ready { "ready" } else { "not ready" });
+        hold!(
+            !is_ready || self.has_quorum_with(id),
+            Health,
+            "acceptor {id} is called ready, and is in no quorum"
+        );
+        hold!(
+            !is_ready || self.is_replica_alive(id),
+            Health,
+            "node {id} is called ready without its replica"
+        );
+        if has_spare && self.is_running(Role::Proposer, None) && self.serves_outsiders() {
+            let others: Vec<u16> = self.acceptors.iter().copied().filter(|other| *other != id).collect();
+            let other = self.chance.pick(&others);
+            let stopped = Who { role: Role::Acceptor, id: Some(other) };
+            self.note("node stopped after ready", other);
+            self.pause(stopped, 2 * self.call_time());
+            let goes_on = self.is_value_decided()? || self.has_latent_problem()?;
+            hold!(goes_on, Health, "acceptor {other} may not stop, although `ready {id} --spare` says so");
+            self.pause(stopped, 0);
+            self.until(self.now + 2 * self.conditions.suspect, |_| false)?;
+        }
+        let findings = self.status()?;
+        if problems(&findings).next().is_some() {
+            self.note("unhealthy", text(&findings));
+            return Ok(());
+        }
+        self.judge_healthy()
+    }
+
+    /// `paxos status` has just found no problem.
+    fn judge_healthy(&mut self) -> Checked {
+        self.count("healthy");
+        if !self.is_value_decided()? {
+            hold!(
+                self.has_latent_problem()?,
+                Health,
+                "a healthy cluster decides nothing:\n  {}",
+                self.standing().join("\n  ")
+            );
+            return Ok(());
+        }
+        for id in (1..=self.service.replicas).filter(|id| self.is_node(*id)) {
+            hold!(self.is_replica_alive(id), Health, "replica {id} has failed in a healthy cluster");
+        }
+        let (since, end) = (self.now, self.now + self.call_time());
+        let mut replicas = self.replica_hosts(Who { role: Role::Learner, id: None });
+        replicas.retain(|start| self.is_heard_outside(*start));
+        let has_service = self.service.replicas > 0 && self.has_log_state(|log| log.saved.iter().len() > 0);
+        hold!(!has_service || !replicas.is_empty(), Health, "a healthy service has no replica");
+        for start in replicas {
+            while let Some(replica) = self.replica_mut(start).filter(|replica| replica.read_at < Some(since))
+            {
+                let (id, is_idle) = (replica.id, replica.is_idle());
+                hold!(self.now < end, Health, "replica {id} does not answer in a healthy cluster");
+                if is_idle {
+                    self.ask(start, Ask::Read)?;
+                }
+                self.until(self.now + 10 * MS, |_| false)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the faults that come and go, those that hit only some kinds of packets, and those of clients.
+    /// No report can foretell them. Then the processes get the time to notice the others.
+    fn keep_lasting_faults(&mut self) -> Checked {
+        let is_client = |who: Option<Who>| who.is_some_and(|who| who.role == Role::Client);
+        self.network.weather = Default::default();
+        self.network.cuts.retain(|cut| {
+            cut.kind.is_none() && cut.group.is_none() && !is_client(cut.from) && !is_client(cut.to)
+        });
+        self.network
+            .islands
+            .iter_mut()
+            .for_each(|island| island.retain(|who| *who != Who { role: Role::Client, id: None }));
+        self.release();
+        self.doomed.clear();
+        self.habits.clear();
+        self.slow_turns.clear();
+        for disk in self.processes.iter_mut().flatten().filter_map(|process| process.disk()) {
+            disk.fails_after = None;
+        }
+        self.until(self.now + 2 * self.conditions.suspect, |_| false).map(drop)
+    }
+
+    fn call_time(&self) -> Nanos {
+        20_000 * MS + 5 * self.conditions.suspect
+    }
+
+    /// Whether a new client gets a value decided.
+    fn is_value_decided(&mut self) -> Result<bool, Failure> {
+        let id = PROBES + self.health.probes;
+        self.health.probes += 1;
+        self.submit(id, Input { values: 1, shape: Shape::Named { bytes: 0 }, per_second: None })?;
+        let has_ended =
+            self.until(self.now + self.call_time(), |world| !world.is_running(Role::Client, Some(id)))?;
+        Ok(has_ended && self.ended.iter().all(|ended| ended.who.id != id || ended.stop == Stop::Done))
+    }
+
+    fn has_latent_problem(&mut self) -> Result<bool, Failure> {
+        Ok(problems(&self.status()?).any(|finding| LATENT.contains(&finding.kind)))
+    }
+
+    /// Whether a new client can reach every proposer that runs.
+    fn serves_outsiders(&self) -> bool {
+        self.alive()
+            .filter(|role| role.me.role == Role::Proposer)
+            .all(|proposer| self.are_linked(proposer.me, OUTSIDE))
+    }
+
+    /// Whether this acceptor and enough others for a majority remember everything, and talk to one process.
+    fn has_quorum_with(&self, id: u16) -> bool {
+        let awake = || {
+            self.running()
+                .filter(|(_, process)| process.paused_until <= self.now)
+                .flat_map(|(_, process)| process.roles())
+        };
+        awake().any(|hub| {
+            let voters = awake().filter(|role| matches!(role.actor, Actor::Acceptor(acceptor) if acceptor.is_member() && acceptor.blind_until() == 0));
+            let voters: BTreeSet<u16> = voters.filter(|voter| self.are_linked(voter.me, hub.me)).map(|voter| voter.me.id).collect();
+            matches!(hub.me.role, Role::Proposer | Role::Acceptor) && voters.contains(&id) && 2 * voters.len() > self.acceptors.len()
+        })
+    }
+
+    /// False if the node with this id runs, and its replica has failed.
+    fn is_replica_alive(&self, id: u16) -> bool {
+        self.node_with(id)
+            .is_none_or(|(start, node)| node.replica.is_some() || !self.health.failed.contains(&start))
+    }
+
+    /// The state machine raises an error. A node runs on without its replica.
+    fn fail_replica(&mut self, id: u16) -> Checked {
+        for start in self.replica_hosts(Who { role: Role::Learner, id: Some(id) }) {
+            if self.node_with(id).is_none_or(|(node, _)| node != start) {
+                self.bury(start, false)?;
+                continue;
+            }
+            self.health.failed.insert(start);
+            self.with_process(start, |world, process| {
+                world.crash_replica(*process.replica.take().expect("it hosts a replica"), false);
+                for role in [Role::Client, Role::Learner] {
+                    world.remove_role(start, process, role, Farewell::Sent);
+                }
+                Ok(())
+            })?;
+            self.wake(start, self.now);
+        }
+        Ok(())
+    }
+}
+
+fn problems(findings: &[Finding]) -> impl Iterator<Item = &Finding> {
+    findings.iter().filter(|finding| finding.severity == Severity::Problem)
+}
+
+fn text(findings: &[Finding]) -> String {
+    let line = |finding: &Finding| format!("\n  {}: {} → {}", finding.kind, finding.message, finding.advice);
+    findings.iter().map(line).collect()
+}

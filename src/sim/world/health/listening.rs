@@ -1,0 +1,162 @@
+//! Collects the reports that a watching tool would hear.
+//!
+//! Roles report only while a tool listens, and their packets take no room in the network. So watching
+//! changes nothing else in a run.
+
+use super::World;
+use crate::failure::Failure;
+use crate::network::Hop;
+use crate::process::{Actor, Process, READ_ORDER};
+use core::net::{IpAddr, SocketAddr};
+use core::time::Duration;
+use paxos_core::health::cluster::{ClusterView, HeardPacket, ViewConf};
+use paxos_core::health::finding::Finding;
+use paxos_core::health::judge::judge;
+use paxos_core::health::pulse::Pulse;
+use paxos_core::limits::{MS, US};
+use paxos_core::protocol::{Nanos, Outbox, To};
+use std::collections::BTreeMap;
+use wire::status::{NEVER, state};
+use wire::{Kind, Layout, Packet, ProcessId, ProcessStatus, Role, level};
+use zerocopy::FromZeros;
+
+/// The setting `status`.
+const PERIOD: Nanos = 250 * MS;
+/// A role that is busy when its report is due tries again after this time.
+const RETRY: Nanos = 25 * MS;
+/// A tool on a host that no fault names.
+pub(super) const OUTSIDE: ProcessId = ProcessId { role: Role::Observer, id: 0, incarnation: 0 };
+
+/// Where a tool runs.
+#[derive(Clone, Copy)]
+pub(super) enum Vantage {
+    Outside,
+    /// Beside the acceptor with this id.
+    Host(u16),
+}
+
+/// The roles with one id share a host.
+pub(crate) fn host_of(process: ProcessId) -> IpAddr {
+    let [high, low] = process.id.to_be_bytes();
+    [10, 0, high, low].into()
+}
+
+impl World {
+    /// Runs `paxos status`.
+    pub(super) fn status(&mut self) -> Result<Vec<Finding>, Failure> {
+        Ok(judge(&self.listen(Vantage::Outside)?, self.now))
+    }
+
+    /// Listens as long as `paxos status` does.
+    pub(super) fn listen(&mut self, vantage: Vantage) -> Result<ClusterView, Failure> {
+        let suspect = Duration::from_nanos(self.conditions.suspect);
+        let conf = ViewConf {
+            path: "paxos.conf".into(),
+            is_unicast: self.conditions.unicast,
+            id: self.cluster,
+            acceptors: self.acceptors.clone(),
+            heartbeat: suspect * 2 / 5,
+            suspect,
+            period: Duration::from_nanos(PERIOD),
+            keys: Vec::new(),
+        };
+        let (mut view, mut due) = (ClusterView::new(conf, self.now), BTreeMap::new());
+        while !view.is_warm(self.now) {
+            for (start, process) in self.running().filter(|(_, process)| process.paused_until <= self.now) {
+                for role in READ_ORDER.into_iter().filter(|role| !process.node.is_busy(*role)) {
+                    let due = due.entry((start, role)).or_insert(0);
+                    if *due <= self.now {
+                        *due = self.now + PERIOD;
+                        self.report((start, process), role, vantage, &mut view);
+                    }
+                }
+            }
+            self.until(self.now + RETRY, |_| false)?;
+            view.tick(self.now);
+        }
+        Ok(view)
+    }
+
+    /// Hands the view what the reactor sends for a role once in each period.
+    fn report(
+        &self,
+        (start, process): (usize, &Process),
+        role: Role,
+        vantage: Vantage,
+        view: &mut ClusterView,
+    ) {
+        let (Some(sender), Some(actor)) =
+            (process.role(role), process.node.role(role).and_then(|role| role.process()))
+        else {
+            return;
+        };
+        let tool = match vantage {
+            Vantage::Outside => OUTSIDE,
+            Vantage::Host(id) => ProcessId { role: Role::Acceptor, id, incarnation: 0 },
+        };
+        // With a key or without multicast, only processes that hear the tool reach it.
+        let needs_answer = self.conditions.unicast || self.opener.is_some();
+        if !self.reaches(sender.me, tool) || needs_answer && !self.reaches(tool, sender.me) {
+            return;
+        }
+        let mut status = ProcessStatus::new_zeroed();
+        status.up_ms = ((self.now - sender.started) / MS).into();
+        status.period_ms = ((PERIOD / MS) as u32).into();
+        status.heartbeat_us = (view.conf.heartbeat.as_micros() as u32).into();
+        status.suspect_us = ((self.conditions.suspect / US) as u32).into();
+        status.version_minor = (u16::from(process.level) + 1).into();
+        status.dropped_s = NEVER.into();
+        status.mark(state::DURABLE, sender.driver.out.is_durable());
+        sender.hearing.report(self.now, &mut status);
+        actor.status(process.clock.local(self.now), &mut status);
+        if role == Role::Acceptor && process.level < level::MEMBERS {
+            status.heard = 0.into();
+        }
+        let mut out = Outbox::new(Layout { trailer: 0, ..sender.driver.out.layout() }, sender.me);
+        out.set_log_id(sender.driver.out.log_id());
+        out.send(To::Group(Role::Proposer), &status, &[]);
+        actor.send_details(&mut out);
+        if let Some(pulse) =
+            self.pulse(start, process).filter(|_| matches!(role, Role::Proposer | Role::Client))
+        {
+            let level =
+                process.node.proposer().map_or(level::BASE, |proposer| proposer.proposals().sessions().level);
+            pulse.send(self.now, level, &mut out);
+        }
+        let from = SocketAddr::new(host_of(sender.me), sender.address.port());
+        for (_, bytes) in out.queued(&[]) {
+            view.packet(HeardPacket { at: self.now, from, key: None, packet: Packet::parse(bytes) });
+        }
+    }
+
+    /// What the replica's thread has left for the reactor of this process.
+    fn pulse(&self, start: usize, process: &Process) -> Option<Pulse> {
+        let mut pulse = Pulse::default();
+        match (&process.replica, Actor::of(&process.node, Role::Learner)) {
+            (Some(replica), Some(Actor::Learner(learner))) => {
+                pulse.beat(replica.due.min(self.now), learner.sessions().level)
+            }
+            _ if self.health.failed.contains(&start) => {
+                pulse.failure = Some("the state machine has failed".into())
+            }
+            _ => return None,
+        }
+        Some(pulse)
+    }
+
+    /// Whether a tool on another host hears this process.
+    pub(super) fn is_heard_outside(&self, start: usize) -> bool {
+        let process = self.processes[start].as_ref().filter(|process| process.paused_until <= self.now);
+        process.is_some_and(|process| process.roles().all(|role| self.are_linked(role.me, OUTSIDE)))
+    }
+
+    pub(super) fn are_linked(&self, one: ProcessId, other: ProcessId) -> bool {
+        self.reaches(one, other) && self.reaches(other, one)
+    }
+
+    fn reaches(&self, from: ProcessId, to: ProcessId) -> bool {
+        let is_local = from.id == to.id && (from.role == to.role || self.is_node(from.id));
+        is_local
+            || self.network.passes(&Hop { from, to, kind: Kind::ProcessStatus, group: None, link: (0, 0) })
+    }
+}
