@@ -60,7 +60,7 @@ mod tests {
     fn an_old_process_holds_the_level_back_and_is_outdated_once_it_has_risen() {
         let mut scene = Scene::healthy();
         for key in scene.cluster.processes().map(|process| process.key()).collect::<Vec<_>>() {
-            scene.change(key, |status| status.version_minor = 3.into());
+            scene.change(key, |status| status.version_minor = 4.into());
         }
         scene.pass(S);
         assert_eq!(scene.warnings(), ["upgrade-ready"]);
