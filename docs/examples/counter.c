@@ -7,22 +7,27 @@
 #include <string.h>
 #include <unistd.h>
 
+/* Commands and snapshots are JSON, as those of the counters in Rust and Python. */
+static const char COUNT[] = "\"count\"";
+
 static int snapshot(void *counter, paxos_buffer *copy) {
-    char text[32];
-    paxos_append(copy, text, sprintf(text, "%ld", *(long *)counter));
+    char text[64];
+    paxos_append(copy, text, sprintf(text, "{\"value\":%ld}", *(long *)counter));
     return 0;
 }
 
 static int restore(void *counter, const uint8_t *copy, size_t length) {
-    char text[32] = "";
+    char text[64] = "";
     if (length >= sizeof text) return 1;
     memcpy(text, copy, length);
-    return sscanf(text, "%ld", (long *)counter) != 1;
+    return sscanf(text, "{\"value\":%ld}", (long *)counter) != 1;
 }
 
 static int apply(void *counter, const paxos_value *command, paxos_buffer *reply) {
-    *(long *)counter += command->length == 5 && memcmp(command->bytes, "count", 5) == 0;
-    return snapshot(counter, reply);
+    char text[32];
+    *(long *)counter += command->length == 7 && memcmp(command->bytes, COUNT, 7) == 0;
+    paxos_append(reply, text, sprintf(text, "%ld", *(long *)counter));
+    return 0;
 }
 
 int main(int count, char **arguments) {
@@ -37,7 +42,7 @@ int main(int count, char **arguments) {
     paxos_node *node = paxos_node_open(arguments[2], atoi(arguments[1]), directory);
     paxos_replica *replica = node ? paxos_node_replica(node, &service) : NULL;
     paxos_bytes reply;
-    while (replica && paxos_call(replica, "count", 5, -1, &reply) == PAXOS_OK) {
+    while (replica && paxos_call(replica, COUNT, 7, -1, &reply) == PAXOS_OK) {
         printf("%.*s\n", (int)reply.length, (const char *)reply.bytes);
         fflush(stdout);
         paxos_free(reply);

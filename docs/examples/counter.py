@@ -6,23 +6,18 @@ import time
 import paxos
 
 
-class Counter(paxos.StateMachine):
+class Counter(paxos.Service):
     value = 0
 
-    def apply(self, command: paxos.Value) -> bytes:
-        self.value += command.bytes == b"count"
-        return b"%d" % self.value
-
-    def snapshot(self) -> bytes:
-        return b"%d" % self.value
-
-    def restore(self, state: bytes) -> None:
-        self.value = int(state)
+    @paxos.command
+    def count(self) -> int:
+        self.value += 1
+        return self.value
 
 
 id, conf = sys.argv[1:]
 with paxos.Node(conf, int(id), f"data-{id}") as node:
-    counter = node.replica(Counter())
+    counter = node.service(Counter())
     while True:
-        print(counter.call(b"count").decode(), flush=True)
+        print(counter.count(), flush=True)
         time.sleep(1)

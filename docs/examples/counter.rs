@@ -1,39 +1,42 @@
 //! A counter that has the same value everywhere: `cargo run --example counter [ID paxos.conf]`.
 
-use paxos::{Config, Node, Snapshot, StateMachine, Value};
-use std::io;
+use paxos::{Config, Context, Node, Rejection, Service};
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-struct Counter(u64);
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Counter {
+    value: u64,
+}
 
-impl StateMachine for Counter {
-    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
-        self.0 += u64::from(command.bytes == b"count");
-        reply.extend_from_slice(self.0.to_string().as_bytes());
-    }
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Command {
+    Count,
+}
 
-    fn snapshot(&self) -> Option<Snapshot> {
-        let count = self.0;
-        Some(Box::new(move |to| write!(to, "{count}")))
-    }
+impl Service for Counter {
+    type Command = Command;
+    type Reply = u64;
 
-    fn restore(&mut self, from: &mut dyn io::Read) -> io::Result<()> {
-        self.0 = io::read_to_string(from)?.parse().map_err(io::Error::other)?;
-        Ok(())
+    fn apply(&mut self, command: Command, _: &mut Context<Self>) -> Result<u64, Rejection> {
+        match command {
+            Command::Count => self.value += 1,
+        }
+        Ok(self.value)
     }
 }
 
-fn main() -> Result<(), paxos::Error> {
+fn main() -> Result<(), Box<dyn std::error::Error>> {
     let arguments: Vec<String> = std::env::args().collect();
     let node = match &arguments[1..] {
         [] => Node::open(&Config::single_node(), 1, "counter-data")?,
-        [id, conf] => Node::open(&Config::load(conf)?, id.parse().expect("an id"), format!("data-{id}"))?,
-        _ => panic!("usage: counter [ID paxos.conf]"),
+        [id, conf] => Node::open(&Config::load(conf)?, id.parse()?, format!("data-{id}"))?,
+        _ => return Err("usage: counter [ID paxos.conf]".into()),
     };
-    let counter = node.replica(Counter(0))?;
+    let counter = node.service(Counter::default())?;
     loop {
-        let reply = counter.call(b"count", Duration::MAX)?;
-        println!("{}", String::from_utf8_lossy(&reply));
+        println!("{}", counter.execute(&Command::Count, Duration::MAX)?);
         std::thread::sleep(Duration::from_secs(1));
     }
 }

@@ -1,20 +1,24 @@
 //! The example of the README.
 
-use paxos::{Config, Node, StateMachine, Value};
+use paxos::{Config, Context, Node, Rejection, Service};
+use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
+#[derive(Clone, Serialize, Deserialize)]
 struct Counter(u64);
 
-impl StateMachine for Counter {
-    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
-        self.0 += u64::from(command.bytes == b"count");
-        reply.extend(self.0.to_string().bytes());
+impl Service for Counter {
+    type Command = u64;
+    type Reply = u64;
+
+    fn apply(&mut self, amount: u64, _: &mut Context<Self>) -> Result<u64, Rejection> {
+        self.0 = self.0.checked_add(amount).ok_or("that is too much")?;
+        Ok(self.0)
     }
 }
 
-fn main() -> Result<(), paxos::Error> {
-    let counter = Node::open(&Config::single_node(), 1, "data-1")?.replica(Counter(0))?;
-    let reply = counter.call(b"count", Duration::from_secs(30))?;
-    println!("{}", String::from_utf8_lossy(&reply));
+fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let counter = Node::open(&Config::single_node(), 1, "data-1")?.service(Counter(0))?;
+    println!("{}", counter.execute(&1, Duration::from_secs(30))?);
     Ok(())
 }

@@ -35,6 +35,7 @@ mod replica;
 pub mod state;
 mod sync;
 mod transfer;
+pub(crate) mod typed;
 
 pub use client::{Client, Ticket};
 pub use config::{Config, ConfigBuilder};
@@ -50,6 +51,7 @@ pub use replica::{
     Agreement, ParseRequestIdError, PendingCall, PendingCalls, Replica, ReplicaStatus, Replies, RequestId,
     Snapshot, StateMachine, Timers, request_id,
 };
+pub use typed::{Context, PendingReply, Rejection, Service, Typed};
 
 use rustix::process::{Resource, getrlimit};
 use std::sync::{Mutex, MutexGuard, PoisonError};

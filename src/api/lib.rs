@@ -1,7 +1,7 @@
 //! Total-order broadcast for a LAN: Multi-Paxos over UDP/IP multicast.
 //!
 //! A [`Client`] submits values, and every [`Learner`] receives the same values in the same order. A
-//! [`Replica`] applies them to your [`StateMachine`]. All three join the cluster that a [`Config`]
+//! [`Replica`] applies them to your [`Service`] or [`StateMachine`]. All three join the cluster that a [`Config`]
 //! describes. [`embed`] has an example.
 //!
 //! The default feature `testing` adds a simulator for your state machine.
@@ -13,9 +13,10 @@ pub mod embed;
 pub mod testing;
 
 pub use embed::{
-    Agreement, CallError, Client, Config, ConfigBuilder, Error, Failure, FailureKind, Learner, NoPosition,
-    Node, ParseRequestIdError, PendingCall, PendingCalls, Position, Replica, ReplicaStatus, Replies,
-    RequestId, Snapshot, StateMachine, Ticket, Timers, Value, request_id,
+    Agreement, CallError, Client, Config, ConfigBuilder, Context, Error, Failure, FailureKind, Learner,
+    NoPosition, Node, ParseRequestIdError, PendingCall, PendingCalls, PendingReply, Position, Rejection,
+    Replica, ReplicaStatus, Replies, RequestId, Service, Snapshot, StateMachine, Ticket, Timers, Typed,
+    Value, request_id,
 };
 
 // For the Python binding.

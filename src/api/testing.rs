@@ -6,7 +6,8 @@
 //!
 //! After each command, every replica, replay and restored snapshot must have the same reply, the same
 //! timers and the same state. States are compared by [`StateMachine::digest`], or else by the bytes of
-//! their snapshots.
+//! their snapshots. Add what only you know with [`Simulation::invariant`], and check a new release against
+//! the running one with [`Simulation::previous_version`].
 //!
 //! ```
 //! # use paxos_broadcast as paxos;
@@ -29,10 +30,14 @@
 //! Simulation::new(Counter::default, |random| format!("add {}", random.below(10))).seeds(1..=2).run();
 //! ```
 
-use crate::embed::{Hosted, StateMachine};
+mod audit;
+
+use crate::embed::{CallError, Hosted, Service, StateMachine, Typed, typed};
+use audit::Audit;
 use paxos_core::protocol::Nanos;
 use paxos_sim::service::{self, Subject, Transcript, Workload};
-use paxos_sim::{Chance, Failure};
+use paxos_sim::{Chance, Failure, failure};
+use std::any::{Any, type_name};
 use std::cell::RefCell;
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -47,6 +52,21 @@ const LATER: Duration = Duration::from_millis(1100);
 pub struct Simulation {
     workload: Rc<dyn Workload>,
     seeds: RangeInclusive<u64>,
+    audit: Audit,
+}
+
+/// What one value of the order has done.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Step<'a, M> {
+    /// The state before it.
+    pub before: &'a M,
+    /// The state after it, and after the timers that it has fired.
+    pub after: &'a M,
+    /// `None`: the value only tells the time. A retry with a request id shows its command again.
+    pub command: Option<&'a [u8]>,
+    /// What its caller gets.
+    pub reply: &'a [u8],
 }
 
 /// Random numbers that depend only on the seed.
@@ -67,10 +87,65 @@ impl Simulation {
         machine: impl Fn() -> M + 'static,
         command: impl FnMut(&mut Random) -> C + 'static,
     ) -> Simulation {
+        let machine = Rc::new(machine);
+        let [first, second] = [Rc::clone(&machine), machine].map(|machine| move || machine());
         Simulation {
-            workload: Rc::new(UserWorkload { machine, command: RefCell::new(command) }),
+            workload: Rc::new(UserWorkload { machine: first, command: RefCell::new(command) }),
             seeds: 1..=10,
+            audit: Audit { current: audit::factory(second), previous: None, invariants: Vec::new() },
         }
+    }
+
+    /// Like [`Simulation::new`], for a typed service.
+    pub fn of_service<S: Service>(
+        state: impl Fn() -> S + 'static,
+        mut command: impl FnMut(&mut Random) -> S::Command + 'static,
+    ) -> Simulation {
+        Simulation::new(
+            move || Typed::new(state()),
+            move |random| typed::encode::<S>(&command(random)).unwrap_or_else(|error| panic!("{error}")),
+        )
+    }
+
+    /// Adds something that must hold after every command and timer. `M` is the state machine or the service.
+    ///
+    /// # Panics
+    /// When the simulation runs another type.
+    #[track_caller]
+    pub fn invariant<M: 'static>(self, name: &str, holds: impl Fn(&M) -> bool + 'static) -> Simulation {
+        self.step_invariant(name, move |step| holds(step.after))
+    }
+
+    /// Like [`Simulation::invariant`], for a rule about changes or replies, such as "a sold seat keeps its owner".
+    ///
+    /// # Panics
+    /// When the simulation runs another type.
+    #[track_caller]
+    pub fn step_invariant<M: 'static>(
+        mut self,
+        name: &str,
+        holds: impl Fn(&Step<'_, M>) -> bool + 'static,
+    ) -> Simulation {
+        let fits = audit::downcast::<M>((self.audit.current)().machine()).is_some();
+        assert!(
+            fits,
+            "the invariant \"{name}\" is about {}, which this simulation does not run",
+            type_name::<M>()
+        );
+        let check = move |before: &dyn Any, after: &dyn Any, command: Option<&[u8]>, reply: &[u8]| {
+            let [before, after] = [before, after].map(|machine| audit::downcast(machine).expect("it fits"));
+            holds(&Step { before, after, command, reply })
+        };
+        self.audit.invariants.push((name.into(), Box::new(check)));
+        self
+    }
+
+    /// Checks a rolling deploy from this state machine, and a rollback to it. Until the service is upgraded,
+    /// both must give the same replies and digests, and load each other's snapshots. Wrap a typed service
+    /// in [`Typed::new`].
+    pub fn previous_version<M: StateMachine>(mut self, machine: impl Fn() -> M + 'static) -> Simulation {
+        self.audit.previous = Some(audit::factory(machine));
+        self
     }
 
     /// Runs these seeds instead of 1 to 10. Each has a few hundred commands.
@@ -92,7 +167,8 @@ impl Simulation {
     /// Like [`Simulation::run`], but returns what it finds.
     ///
     /// # Errors
-    /// When the state machine is not deterministic, its snapshots lose something, or it panics.
+    /// When the state machine is not deterministic, its snapshots lose something, it breaks an
+    /// invariant, it differs from its previous version, or it panics.
     ///
     /// # Panics
     /// When there is no seed.
@@ -101,11 +177,23 @@ impl Simulation {
         for seed in self.seeds {
             let transcript =
                 service::examine(seed, self.workload.clone()).map_err(Counterexample::of(seed))?;
+            let audit = || {
+                self.audit.run(&transcript.values());
+                Ok(())
+            };
+            failure::catch(audit).map_err(Counterexample::of(seed))?;
             first.get_or_insert((seed, transcript, Instant::now()));
         }
         let (seed, transcript, ended) = first.expect("the range of seeds is empty");
         std::thread::sleep(LATER.saturating_sub(ended.elapsed()));
         transcript.replay().map_err(Counterexample::of(seed))
+    }
+}
+
+impl<S: Service> Step<'_, S> {
+    /// The command with its reply or its rejection. `None` for a value that is no command.
+    pub fn call(&self) -> Option<(S::Command, Result<S::Reply, CallError>)> {
+        Some((typed::decode_command::<S>(self.command?).ok()?, typed::decode(self.reply)))
     }
 }
 
@@ -131,6 +219,11 @@ impl Counterexample {
     /// The seed that shows it.
     pub fn seed(&self) -> u64 {
         self.seed
+    }
+
+    /// What went wrong.
+    pub fn finding(&self) -> &str {
+        &self.text
     }
 
     fn of(seed: u64) -> impl Fn(Failure) -> Counterexample {

@@ -42,6 +42,10 @@ pub enum Error {
     IdReused,
     /// So many calls wait at this replica that it refuses more. Retry later, or at another replica.
     Overloaded,
+    /// A typed [`Service`](super::Service) has rejected the command, for this reason.
+    Rejected(String),
+    /// A typed command or its reply cannot be encoded or decoded. The sentence says why.
+    Malformed(String),
 }
 
 /// What became of a command that got no reply.
@@ -59,7 +63,8 @@ pub enum CallError {
     },
     /// The command is applied, but its reply is lost. Retry it only with a request id.
     AppliedWithoutReply(Error),
-    /// This try had no effect, and neither will another: [`Error::TooOld`] or [`Error::IdReused`].
+    /// This try had no effect, and neither will another with the same request id: [`Error::TooOld`],
+    /// [`Error::IdReused`], [`Error::Rejected`] or [`Error::Malformed`].
     Refused(Error),
 }
 
@@ -222,6 +227,9 @@ impl fmt::Display for CallError {
             CallError::OutcomeUnknown { cause, .. } => {
                 write!(f, "the command may or may not be applied: {cause}")
             }
+            CallError::AppliedWithoutReply(Error::Malformed(why)) => {
+                write!(f, "the command is applied, but {why}")
+            }
             CallError::AppliedWithoutReply(_) => f.write_str("the command is applied, but its reply is lost"),
             CallError::Refused(cause) => write!(f, "the command was refused: {cause}"),
         }
@@ -240,6 +248,8 @@ impl fmt::Display for Error {
             Error::Configuration(sentence)
             | Error::Ended(sentence)
             | Error::NotSaved(sentence)
+            | Error::Rejected(sentence)
+            | Error::Malformed(sentence)
             | Error::Unsupported(sentence) => f.write_str(sentence),
             Error::TooLong => f.write_str("a value is longer than 1 MiB"),
             Error::TooOld => f.write_str("the request id is too old to tell whether its command was applied"),

@@ -5,6 +5,7 @@
 
 mod advice;
 mod applier;
+mod callback;
 mod callers;
 mod group;
 mod handle;

@@ -5,7 +5,7 @@ use crate::statics;
 use crate::value::Recycler;
 use paxos::Value;
 use pyo3::prelude::*;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 struct Batch {
     /// This thread holds its lock.
@@ -17,13 +17,19 @@ struct Batch {
 thread_local! {
     /// The run of this replica's thread, from its first command on.
     static BATCH: RefCell<Option<Batch>> = const { RefCell::new(None) };
+    static IS_RUNNING: Cell<bool> = const { Cell::new(false) };
 }
 
 pub fn run(commands: &mut dyn FnMut()) {
     gate::attach(|py| {
         let _end = End(py);
+        IS_RUNNING.set(true);
         commands();
     });
+}
+
+pub fn is_running() -> bool {
+    IS_RUNNING.get()
 }
 
 /// Calls the machine's `apply`, within [`run`].
@@ -46,6 +52,7 @@ struct End<'py>(Python<'py>);
 
 impl Drop for End<'_> {
     fn drop(&mut self) {
+        IS_RUNNING.set(false);
         if let Some(batch) = BATCH.take() {
             let _ = batch.adapter.call_method0(self.0, &statics::get(self.0).end_batch); // this thread holds it
         }

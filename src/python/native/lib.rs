@@ -20,6 +20,7 @@ mod process;
 mod replica;
 mod statics;
 mod stream;
+mod testing;
 mod timers;
 mod value;
 
@@ -45,6 +46,7 @@ mod native {
         replica::Replica,
         run_command,
         stream::Stream,
+        testing::simulate,
         timers::{timers_cancel, timers_count, timers_now, timers_remaining, timers_set},
         value::{new_request_id, unwrap_command},
     };

@@ -36,6 +36,15 @@ impl Machine {
         self.call(Access::Read, |adapter| adapter.call_method1("look", (token,)).map(drop));
     }
 
+    pub fn adapter<'py>(&self, py: Python<'py>) -> &Bound<'py, PyAny> {
+        self.adapter.bind(py)
+    }
+
+    /// Gives `look` the adapter, and lends it the timers. Returns `None` after an exception.
+    pub fn inspect<T>(&self, look: impl FnOnce(&Bound<'_, PyAny>) -> PyResult<T>) -> Option<T> {
+        self.call(Access::Read, look)
+    }
+
     /// Returns `None` after an exception.
     fn call<T>(&self, access: Access, work: impl FnOnce(&Bound<'_, PyAny>) -> PyResult<T>) -> Option<T> {
         timers::lend(self.timers.as_ref(), access, || gate::attach(|py| work(self.adapter.bind(py)).ok()))
@@ -57,6 +66,9 @@ impl StateMachine for Machine {
     }
 
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
+        if !batch::is_running() {
+            return batch::run(&mut || self.apply(command, reply)); // the test kit takes turns among machines
+        }
         self.call_or_end(Access::Write, |adapter| {
             let py = adapter.py();
             let answer =

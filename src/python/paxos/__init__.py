@@ -1,21 +1,25 @@
 """Total-order broadcast: every learner gets the same values in the same order.
 
 A Node is a member of the cluster. A Client submits values, a Learner gets all of them, and a Replica applies
-them to a state machine. See docs/program/python.md. Timeouts are seconds; None never ends. Calls that wait
-let other threads and signal handlers run, and have a form for asyncio. Threads can share every object.
+them to a Service or a StateMachine. See docs/program/python.md. Timeouts are seconds; None never ends. Calls
+that wait let other threads and signal handlers run, and have a form for asyncio. Threads can share all
+objects.
 """
 
 from ._client import Client
+from ._commands import command, query
 from ._config import Config
 from ._errors import (
     Ended,
     Error,
     FailureKind,
     IdReused,
+    Malformed,
     NotSaved,
     Outcome,
     Overloaded,
     Reentrant,
+    Rejected,
     TimedOut,
     TooLong,
     TooOld,
@@ -27,6 +31,7 @@ from ._learner import Learner
 from ._machine import StateMachine
 from ._node import Node
 from ._replica import Call, Replica, request_id
+from ._service import Service
 from ._status import Agreement, ReplicaStatus
 from ._timers import Timers
 from ._values import Path as Path
@@ -42,15 +47,18 @@ __all__ = [
     "FailureKind",
     "IdReused",
     "Learner",
+    "Malformed",
     "Node",
     "NotSaved",
     "Outcome",
     "Overloaded",
     "Position",
     "Reentrant",
+    "Rejected",
     "Replica",
     "ReplicaStatus",
     "RequestId",
+    "Service",
     "StateMachine",
     "TimedOut",
     "Timers",
@@ -60,6 +68,8 @@ __all__ = [
     "Unsupported",
     "Value",
     "WrongConfiguration",
+    "command",
+    "query",
     "request_id",
 ]
 

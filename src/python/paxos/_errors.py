@@ -94,6 +94,14 @@ class IdReused(Error, ValueError):
     """The request id came with another command before."""
 
 
+class Rejected(Error):
+    """A command of a Service raises this to refuse, and its caller gets it with the same text."""
+
+
+class Malformed(Error, ValueError):
+    """A command or a reply of a Service does not fit its annotations. `outcome` tells whether it ran."""
+
+
 def timed_out(outcome: Outcome | None = None) -> TimedOut:
     error = TimedOut("nothing came in time")
     error.outcome = outcome

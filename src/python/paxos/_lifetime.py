@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import inspect
 import os
 import time
 import weakref
@@ -58,6 +59,20 @@ def prepare(id: int) -> None:
     _logging.start()
     if not _native.is_in_callback():
         _await_closing(id)
+
+
+def is_in_signal_handler() -> bool:
+    """Python calls a handler with the frame that it interrupts, which is also the caller's frame."""
+    frame = inspect.currentframe()
+    while frame is not None and (caller := frame.f_back) is not None:
+        names, rest, _, values = inspect.getargvalues(frame)
+        arguments = [values.get(name) for name in names]
+        if rest is not None and isinstance(values.get(rest), tuple):
+            arguments += values[rest]
+        if any(argument is caller for argument in arguments):
+            return True
+        frame = caller
+    return False
 
 
 def register(handle: Handle) -> None:

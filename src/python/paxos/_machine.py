@@ -7,9 +7,10 @@ import hashlib
 import io
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, BinaryIO, NoReturn
+from typing import TYPE_CHECKING, Any, BinaryIO, NoReturn, cast
 
 from . import _native
+from ._commands import is_deferred, refuse_deferred
 from ._logging import logger
 from ._timers import Timers
 from ._values import Position, Value, to_bytes
@@ -17,14 +18,17 @@ from ._values import Position, Value, to_bytes
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
+    from ._service import Service
+
 _CHUNK = 1 << 18
+_CALLBACKS = ("apply", "snapshot", "restore", "restore_from", "position")
 
 
 class StateMachine:
     """What a service does with the values of the cluster. All replicas apply the same ones in the same
     order, so apply() must be deterministic. After an exception in it the replica ends.
 
-    The replica calls these methods one at a time, mostly in threads of its own.
+    The replica calls these methods one at a time, mostly in threads of its own. None may be `async`.
     """
 
     def apply(self, command: Value) -> Buffer | None:
@@ -51,8 +55,8 @@ class StateMachine:
         """Returns the position of the last command that the state holds, if it is kept with the state."""
         return None
 
-    def on_timer(self, key: bytes) -> None:
-        """A timer has fired, at the same place in the order on every replica. See Timers."""
+    def on_timer(self, key: Any) -> None:
+        """A timer has fired, at the same place in the order on every replica. `key` is bytes. See Timers."""
 
     def digest(self) -> int | Buffer | str | None:
         """Returns a hash of the state. Replicas compare it about once a second, and one that differs from a
@@ -67,6 +71,7 @@ class Adapter:
         if not callable(getattr(machine, "apply", None)) or isinstance(machine, type):
             raise TypeError(f"the state machine must be an object with a method apply(), not {machine!r}")
         self.machine: Any = machine
+        self.is_typed = getattr(machine, "_is_paxos_service", False) is True
         self.has_position = _overrides(machine, "position")
         self.has_digest = _overrides(machine, "digest")
         self.has_timers = isinstance(getattr(machine, "timers", None), Timers)
@@ -79,6 +84,14 @@ class Adapter:
         self.looks: dict[int, Callable[[], None]] = {}
         self.writers: set[int] = set()
         """The threads that write a snapshot."""
+        for name in _CALLBACKS + (("on_timer",) if self.has_timers else ()):
+            if is_deferred(getattr(machine, name, None)):
+                raise TypeError(f"the state machine's {name}() must be a plain function: nothing awaits it")
+        if self.is_typed:
+            cast("Service", machine)._prepare()
+
+    def note(self, error: BaseException) -> None:
+        """Sees every exception of the state machine. The test kit overrides this."""
 
     def is_held_here(self) -> bool:
         return self.lock._is_owned()  # type: ignore[attr-defined, no-any-return]  # as Condition does
@@ -101,6 +114,7 @@ class Adapter:
 
     @staticmethod
     def reply_bytes(reply: Any) -> bytes:
+        refuse_deferred(reply, "apply")
         try:
             return b"" if reply is None else to_bytes(reply)
         except TypeError:
@@ -111,7 +125,8 @@ class Adapter:
     def on_timer(self, key: bytes) -> None:
         with self.lock:
             try:
-                self.machine.on_timer(key)
+                on_timer = self.machine._fire if self.is_typed else self.machine.on_timer
+                refuse_deferred(on_timer(key), "on_timer")
             except BaseException as error:
                 self.fail("on_timer", error)
 
@@ -120,7 +135,8 @@ class Adapter:
         with self.lock:
             try:
                 return _digest_number(self.machine.digest()) if self.has_digest else None
-            except Exception:
+            except Exception as error:
+                self.note(error)
                 self.has_digest = False
                 logger.exception("the state machine's digest() failed, so this replica compares no digests")
                 return None
@@ -140,6 +156,7 @@ class Adapter:
                 state = self.machine.snapshot() if hasattr(self.machine, "snapshot") else None
                 if state is None:
                     return None
+                refuse_deferred(state, "snapshot")
                 return functools.partial(self._write, state if callable(state) else to_bytes(state))
             except BaseException as error:
                 return functools.partial(self._write, error)
@@ -150,12 +167,13 @@ class Adapter:
             try:
                 file = io.BufferedReader(_File(stream), _CHUNK)
                 if _overrides(self.machine, "restore_from"):
-                    self.machine.restore_from(file)
+                    refuse_deferred(self.machine.restore_from(file), "restore_from")
                 else:
-                    self.machine.restore(file.read())
+                    refuse_deferred(self.machine.restore(file.read()), "restore")
                 while stream.read(_CHUNK):  # damage may show only at the end
                     pass
             except BaseException as error:
+                self.note(error)
                 self.restore_error = error
                 raise
             self.is_whole, self.restore_error = True, None
@@ -176,15 +194,17 @@ class Adapter:
                 stream.write(state)
             else:
                 with io.BufferedWriter(_File(stream), _CHUNK) as file:
-                    state(file)
+                    refuse_deferred(state(file), "the function of snapshot")
             self.save_error = None
         except BaseException as error:
+            self.note(error)
             self.save_error = error
             raise
         finally:
             self.writers.discard(threading.get_ident())
 
     def fail(self, method: str, error: BaseException) -> NoReturn:
+        self.note(error)
         self.is_whole, self.fatal_error = False, error
         logger.error("the state machine's %s() raised an exception", method, exc_info=error)
         raise error

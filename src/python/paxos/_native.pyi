@@ -1,5 +1,6 @@
 """The extension module. native/*.rs describes each name."""
 
+from collections.abc import Callable
 from typing import Any, final
 
 from typing_extensions import Self
@@ -22,6 +23,7 @@ __all__ = [
     "reset_gate",
     "run_command",
     "shut_gate",
+    "simulate",
     "timers_cancel",
     "timers_count",
     "timers_now",
@@ -111,6 +113,13 @@ def new_request_id() -> tuple[int, int]: ...
 def reset_gate() -> None: ...
 def run_command(program: str, arguments: list[str]) -> int: ...
 def shut_gate() -> bool: ...
+def simulate(
+    machine: Callable[[], Adapter],
+    previous: Callable[[], Adapter] | None,
+    command: Callable[[int], bytes],
+    invariants: list[tuple[str, Callable[[Adapter, Adapter, bytes | None, bytes], bool]]],
+    seeds: tuple[int, int],
+) -> tuple[int, str] | None: ...
 def timers_cancel(key: bytes) -> bool: ...
 def timers_count() -> int: ...
 def timers_now() -> float: ...

@@ -6,7 +6,7 @@ import math
 import os
 import weakref
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeVar
 
 from . import _lifetime, _logging, _native
 from ._client import Client
@@ -14,11 +14,14 @@ from ._config import Config, native_config
 from ._learner import Learner
 from ._machine import StateMachine
 from ._replica import Replica
+from ._service import Service
 from ._values import Path, Position
 from ._waiting import wait, wait_async
 
 if TYPE_CHECKING:
     from typing_extensions import Self
+
+S = TypeVar("S", bound=Service)
 
 
 class Node(_lifetime.Handle):
@@ -46,6 +49,13 @@ class Node(_lifetime.Handle):
         self._replica = weakref.ref(replica)
         return replica
 
+    def service(self, service: S) -> S:
+        """Starts the node's replica for a typed service, and returns the service."""
+        if not isinstance(service, Service):
+            raise TypeError(f"expected an instance of a subclass of paxos.Service, not {service!r}")
+        self.replica(service)
+        return service
+
     def client(self) -> Client:
         """Starts the node's client."""
         _lifetime.prepare(self._id)
@@ -69,6 +79,8 @@ class Node(_lifetime.Handle):
     def close(self) -> None:
         """Closes the replica, hands the lead over, and ends all roles."""
         if (replica := self._replica()) is not None:
+            if replica._defers(self.close):
+                return
             replica.close()
         if (pending := self._close()) is not None:
             wait(pending, math.inf)

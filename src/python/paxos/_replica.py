@@ -48,6 +48,8 @@ class Replica(_lifetime.Handle):
 
     def _open(self, id: int, machine: StateMachine, open: Callable[[Adapter], _native.Replica]) -> None:
         self._id, self._adapter = id, Adapter(machine)
+        self._deferred: list[Callable[[], None]] = []
+        """What a signal handler has left to the read that it interrupted."""
         _lifetime.prepare(id)
         try:
             self._inner = open(self._adapter)
@@ -58,6 +60,8 @@ class Replica(_lifetime.Handle):
             error.__cause__ = cause
             raise
         _lifetime.register(self)
+        if self._adapter.is_typed:
+            self._adapter.machine._replica = self
 
     def call(
         self, command: Buffer, timeout: float | None = None, *, request_id: RequestId | None = None
@@ -119,6 +123,13 @@ class Replica(_lifetime.Handle):
 
     def read_local(self, look: Callable[[Any], T]) -> T:
         """Returns look(machine) for the state as this replica has it now. Other replicas may be ahead."""
+        try:
+            return self._look_here(look)
+        finally:
+            while self._deferred and not self._adapter.is_held_here():
+                self._deferred.pop()()
+
+    def _look_here(self, look: Callable[[Any], T]) -> T:
         adapter = self._adapter
         while True:
             self._check()  # first, because a forked child may have inherited the lock
@@ -157,7 +168,12 @@ class Replica(_lifetime.Handle):
         return ReplicaStatus(**{**fields, "agreement": Agreement(fields["agreement"])})
 
     def close(self) -> None:
-        """Saves the state if it can, and ends the replica. Waiting and later calls raise Ended."""
+        """Saves the state if it can, and ends the replica. Waiting and later calls raise Ended.
+
+        In a signal handler that has interrupted a read, it only begins. The read then waits for the end.
+        """
+        if self._defers(self.close):
+            return
         self._refuse_waiting_for_itself()
         if (pending := self._close()) is not None:
             wait(pending, math.inf)
@@ -169,6 +185,14 @@ class Replica(_lifetime.Handle):
         if (pending := self._close()) is not None:
             await wait_async(pending, math.inf)
             self._closed(pending)
+
+    def _defers(self, close: Callable[[], None]) -> bool:
+        """A signal handler can run within a read, whose lock the last snapshot needs."""
+        if not (self._adapter.is_held_here() and _lifetime.is_in_signal_handler()):
+            return False
+        self._start_closing()
+        self._deferred.append(close)
+        return True
 
     def _close(self) -> _native.Pending | None:
         self._is_closing = True

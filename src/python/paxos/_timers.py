@@ -24,20 +24,24 @@ class Timers:
         command on every replica, and never falls."""
         return _native.timers_now()
 
-    def set(self, key: Buffer, after: float) -> None:
+    def set(self, key: Buffer | str, after: float) -> None:
         """Lets on_timer(key) run after so many seconds. It replaces a timer with this key."""
         if math.isnan(after):
             raise ValueError("the time is not a number")
-        _native.timers_set(to_bytes(key), after)
+        _native.timers_set(_key(key), after)
 
-    def cancel(self, key: Buffer) -> bool:
+    def cancel(self, key: Buffer | str) -> bool:
         """Removes a timer. Returns whether there was one."""
-        return _native.timers_cancel(to_bytes(key))
+        return _native.timers_cancel(_key(key))
 
-    def remaining(self, key: Buffer) -> float | None:
+    def remaining(self, key: Buffer | str) -> float | None:
         """Returns the seconds until a timer fires, or None if there is none."""
-        return _native.timers_remaining(to_bytes(key))
+        return _native.timers_remaining(_key(key))
 
     def count(self) -> int:
         """Returns how many timers are set."""
         return _native.timers_count()
+
+
+def _key(key: Buffer | str) -> bytes:
+    return key.encode(errors="surrogatepass") if isinstance(key, str) else to_bytes(key)

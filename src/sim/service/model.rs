@@ -163,6 +163,18 @@ impl Model {
         self.compare(at, &live.apply(origin, value, input.clone()), who);
     }
 
+    /// The value at this index of the order, with the command that the state machine gets for it.
+    pub fn translated(&self, at: usize) -> (ValueOrigin, Vec<u8>) {
+        let Ordered { origin, value, input, .. } = &self.order[at];
+        let ValueOrigin { session, sequence, .. } = *origin;
+        let value = match (input, Envelope::open(session, sequence, value)) {
+            (None, _) => value.clone(),
+            (Some(command), Some(envelope)) => Envelope { command, ..envelope }.seal(session, sequence),
+            (Some(command), None) => command.to_vec(),
+        };
+        (*origin, value)
+    }
+
     /// Restores a snapshot, which must bring back the state from which it was taken.
     pub fn restore(&self, live: &mut Live, image: &Image, who: &str) {
         live.restore(image);

@@ -3,6 +3,7 @@
 use super::model::Model;
 use super::subject::{Image, Live, written};
 use crate::{Failure, failure};
+use paxos_core::protocol::safety::value_list::ValueOrigin;
 
 /// A snapshot is restored after every so many values, and then continues for as many.
 const STRIDE: usize = 7;
@@ -11,6 +12,11 @@ const STRIDE: usize = 7;
 pub struct Transcript(pub(super) Model);
 
 impl Transcript {
+    /// The order as it would be in a real cluster, with the workload's commands in it.
+    pub fn values(&self) -> Vec<(ValueOrigin, Vec<u8>)> {
+        (0..self.0.len()).map(|at| self.0.translated(at)).collect()
+    }
+
     /// # Errors
     /// When a state machine does not do what it did in the run.
     pub fn replay(&self) -> Result<(), Failure> {

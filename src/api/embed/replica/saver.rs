@@ -2,7 +2,7 @@
 
 use super::machine::Hosted;
 use super::worker::{Event, Mailbox};
-use super::{Snapshot, StateMachine};
+use super::{Snapshot, StateMachine, callback};
 use crate::embed::directory::SnapshotDirectory;
 use crate::embed::{Failure, FailureKind, spawn};
 use paxos_core::replica::Service;
@@ -37,9 +37,9 @@ impl Saver {
     ) -> Result<(Saver, StoredState), Failure> {
         let failed = |error| Failure::new(FailureKind::Storage, format!("{}: {error}", path.display()));
         let mut store = SnapshotStore::new(SnapshotDirectory::lock(path).map_err(failed)?);
-        let committed = service.machine.0.position();
-        let stored =
-            store.load(committed, |bookkeeping, from| service.restore(bookkeeping, from)).map_err(failed)?;
+        let committed = callback::run("position", || service.machine.0.position())?;
+        let load = || store.load(committed, |bookkeeping, from| service.restore(bookkeeping, from));
+        let stored = callback::run("restore", load)?.map_err(failed)?;
         let damage: Vec<String> = store.damage().collect();
         for damage in &damage {
             log::warn!(target: "paxos", "{}: {damage}; the replica starts without that file", path.display());

@@ -1,0 +1,115 @@
+//! Services whose commands, replies and state are serde types. This layer adds no protocol.
+//!
+//! All three travel as JSON, so Python, a shell or an HTTP server can use the same service.
+//! `docs/program/embedding.md` describes the format.
+
+mod calls;
+mod json;
+mod machine;
+
+pub use calls::PendingReply;
+#[cfg(feature = "testing")]
+pub(crate) use calls::{decode, decode_command, encode, is_refusal};
+pub use machine::Typed;
+
+use super::{Position, Timers};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::marker::PhantomData;
+use std::time::Duration;
+
+/// A replicated state, and what commands do to it. Snapshots and digests follow from its type.
+///
+/// [`Node::service`](crate::Node::service) runs one. All replicas apply the same commands in the same
+/// order, so `apply` must not depend on the host's clock, on random numbers, or on the order of a hash map.
+///
+/// A replica clones the state for a snapshot, and encodes the clone in another thread. A save fails with
+/// the name of the field if JSON would lose something: a float that is not finite, `Some(None)`, or a map
+/// key that is a tuple or a struct.
+pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
+    /// What callers ask for, usually an enum. A value that is no command only fails its caller.
+    type Command: Serialize + DeserializeOwned;
+    /// What they get back.
+    type Reply: Serialize + DeserializeOwned;
+
+    /// Turns on the cluster time and the timers of [`Context`].
+    const HAS_TIMERS: bool = false;
+    /// See [`StateMachine::is_nonblocking`](crate::StateMachine::is_nonblocking).
+    const IS_NONBLOCKING: bool = false;
+    /// Whether replicas compare digests of the state. A large state is compared less often.
+    const HAS_DIGEST: bool = true;
+
+    /// Applies the next command. A panic ends every replica.
+    ///
+    /// # Errors
+    /// The caller gets [`Error::Rejected`](crate::Error::Rejected). Nothing is rolled back, so reject a
+    /// command before you change the state.
+    fn apply(
+        &mut self,
+        command: Self::Command,
+        context: &mut Context<'_, Self>,
+    ) -> Result<Self::Reply, Rejection>;
+
+    /// A timer has fired, at the same place in the order on every replica.
+    fn on_timer(&mut self, _key: &str, _context: &mut Context<'_, Self>) {}
+}
+
+/// Why a service refuses a command. Make one from a string: `Err("the seat is taken".into())`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rejection(String);
+
+/// What a [`Service`] may know and do beside its state. All of it is the same on every replica.
+#[derive(Debug)]
+pub struct Context<'a, S> {
+    timers: &'a mut Timers,
+    position: Option<Position>,
+    service: PhantomData<fn(&S)>,
+}
+
+impl<S: Service> Context<'_, S> {
+    /// The place of the command in the order. A timer has none.
+    pub fn position(&self) -> Option<Position> {
+        self.position
+    }
+
+    /// The cluster time since the Unix epoch. See [`Timers::now`].
+    pub fn now(&self) -> Duration {
+        const { require_timers::<S>() };
+        self.timers.now()
+    }
+
+    /// Has [`Service::on_timer`] called once `after` has passed. That replaces a timer with the same key.
+    pub fn set_timer(&mut self, key: &str, after: Duration) {
+        const { require_timers::<S>() };
+        self.timers.set(key.as_bytes(), after);
+    }
+
+    /// Removes a timer, and returns whether there was one.
+    pub fn cancel_timer(&mut self, key: &str) -> bool {
+        const { require_timers::<S>() };
+        self.timers.cancel(key.as_bytes())
+    }
+
+    /// How long it takes until a timer fires.
+    pub fn remaining(&self, key: &str) -> Option<Duration> {
+        const { require_timers::<S>() };
+        self.timers.remaining(key.as_bytes())
+    }
+}
+
+/// Fails the build, because such a timer would never fire.
+const fn require_timers<S: Service>() {
+    assert!(S::HAS_TIMERS, "a service that uses time or timers needs `const HAS_TIMERS: bool = true;`");
+}
+
+impl From<String> for Rejection {
+    fn from(reason: String) -> Rejection {
+        Rejection(reason)
+    }
+}
+
+impl From<&str> for Rejection {
+    fn from(reason: &str) -> Rejection {
+        Rejection(reason.into())
+    }
+}

@@ -1,0 +1,137 @@
+//! Calls with typed commands and replies.
+
+use super::json::{self, Form};
+use super::machine::{MALFORMED, OK, REJECTED, UNENCODABLE};
+use super::{Service, Typed};
+use crate::embed::{CallError, Error, Node, PendingCall, Replica, RequestId};
+use serde::de::DeserializeOwned;
+use std::fmt;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+/// A typed command in flight, and a future for its reply. Dropping it withdraws the caller.
+pub struct PendingReply<S>(Result<PendingCall<Typed<S>, Vec<u8>>, CallError>);
+
+impl Node {
+    /// Starts the node's replica for a typed service. `state` is the state before the first command.
+    ///
+    /// # Errors
+    /// As [`Node::replica`].
+    pub fn service<S: Service>(&self, state: S) -> Result<Replica<Typed<S>>, Error> {
+        self.replica(Typed::new(state))
+    }
+}
+
+impl<S: Service> Replica<Typed<S>> {
+    /// Submits a command, and returns the reply of [`Service::apply`].
+    ///
+    /// # Errors
+    /// [`CallError::Refused`] with [`Error::Rejected`] when the service rejects the command.
+    /// [`Error::Malformed`] when JSON cannot hold the command or its reply. Otherwise as
+    /// [`Replica::try_call`].
+    pub fn execute(&self, command: &S::Command, timeout: Duration) -> Result<S::Reply, CallError> {
+        decode(&self.try_call(&encode::<S>(command)?, timeout)?)
+    }
+
+    /// Like [`Replica::execute`], for any async runtime, or to keep many commands in flight.
+    pub fn execute_async(&self, command: &S::Command) -> PendingReply<S> {
+        PendingReply(encode::<S>(command).map(|bytes| self.call_async(&bytes)))
+    }
+
+    /// Like [`Replica::execute`], but the command takes effect once, however often it is submitted with
+    /// this id. Every try returns the first reply or rejection.
+    ///
+    /// # Errors
+    /// As [`Replica::execute`] and [`Replica::call_once`].
+    pub fn execute_once(
+        &self,
+        id: RequestId,
+        command: &S::Command,
+        timeout: Duration,
+    ) -> Result<S::Reply, CallError> {
+        decode(&self.call_once(id, &encode::<S>(command)?, timeout)?)
+    }
+
+    /// Like [`Replica::execute_once`], as a future like that of [`Replica::execute_async`].
+    pub fn execute_once_async(&self, id: RequestId, command: &S::Command) -> PendingReply<S> {
+        PendingReply(encode::<S>(command).map(|bytes| self.call_once_async(id, &bytes)))
+    }
+}
+
+impl<S: Service> PendingReply<S> {
+    /// Blocks until the reply comes, or withdraws the caller after `timeout`.
+    ///
+    /// # Errors
+    /// As [`Replica::execute`].
+    pub fn wait(self, timeout: Duration) -> Result<S::Reply, CallError> {
+        decode(&self.0?.wait(timeout)?)
+    }
+
+    /// Lets the command go on without a caller.
+    pub fn detach(self) {
+        if let Ok(call) = self.0 {
+            call.detach();
+        }
+    }
+}
+
+impl<S: Service> Future for PendingReply<S> {
+    type Output = Result<S::Reply, CallError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        match &mut self.0 {
+            Ok(call) => Pin::new(call).poll(context).map(|reply| decode(&reply?)),
+            Err(error) => Poll::Ready(Err(error.clone())),
+        }
+    }
+}
+
+impl<S> fmt::Debug for PendingReply<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PendingReply").finish_non_exhaustive()
+    }
+}
+
+#[inline]
+pub fn encode<S: Service>(command: &S::Command) -> Result<Vec<u8>, CallError> {
+    json::encode(command, Form::Exact).map_err(|error| {
+        CallError::NotSubmitted(Error::Malformed(format!("the command cannot be encoded: {error}")))
+    })
+}
+
+#[inline]
+pub fn decode_command<S: Service>(bytes: &[u8]) -> serde_json::Result<S::Command> {
+    serde_json::from_slice(bytes)
+}
+
+#[inline]
+pub fn decode<R: DeserializeOwned>(reply: &[u8]) -> Result<R, CallError> {
+    let Some(answer) = content(reply, OK) else { return Err(refusal(reply)) };
+    json::decode(answer).map_err(|error| lost(format!("the reply cannot be decoded: {error}")))
+}
+
+#[cold]
+fn refusal(reply: &[u8]) -> CallError {
+    let reason = |kind| json::decode::<String>(content(reply, kind)?).ok();
+    match [REJECTED, MALFORMED, UNENCODABLE].map(reason) {
+        [Some(reason), ..] => CallError::Refused(Error::Rejected(reason)),
+        [_, Some(reason), _] => CallError::Refused(Error::Malformed(reason)),
+        [.., Some(reason)] => lost(format!("the reply cannot be encoded: {reason}")),
+        _ => lost("the first reply to this request id came from a state machine without types".into()),
+    }
+}
+
+/// Whether a typed service has refused the command to which this is the reply.
+#[cfg(feature = "testing")]
+pub fn is_refusal(reply: &[u8]) -> bool {
+    matches!(refusal(reply), CallError::Refused(_))
+}
+
+fn content<'a>(reply: &'a [u8], kind: &[u8]) -> Option<&'a [u8]> {
+    reply.strip_prefix(kind)?.strip_suffix(b"}")
+}
+
+fn lost(sentence: String) -> CallError {
+    CallError::AppliedWithoutReply(Error::Malformed(sentence))
+}

@@ -1,0 +1,449 @@
+//! Deterministic JSON that loses nothing.
+//!
+//! `serde_json` writes a hash map in the order of its process's seed, and silently turns NaN and
+//! `Some(None)` into `null`. Either would set replicas apart. This writer sorts the former and refuses the
+//! latter. It leaves scalars and all reading to `serde_json`.
+
+use serde::de::DeserializeOwned;
+use serde::ser::{self, Error as _, Serialize, Serializer};
+use serde_json::{Error, Result};
+use std::any::type_name;
+
+/// Reading recurses, so a deeper value might overflow the stack of every replica that restores it.
+const DEPTH_MAX: usize = 400;
+/// What a digest leaves out of a struct, so that a release can add a field.
+const EMPTY: [&[u8]; 7] = [b"null", b"false", b"0", b"0.0", b"\"\"", b"[]", b"{}"];
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Form {
+    /// Only hash maps and hash sets are sorted, because other collections may remember their order.
+    Exact,
+    /// For digests. All maps and structs are sorted, and [empty](EMPTY) fields are left out.
+    Comparable,
+}
+
+#[inline]
+pub fn encode<T: Serialize + ?Sized>(value: &T, form: Form) -> Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(128);
+    write(&mut bytes, value, form).map(|()| bytes)
+}
+
+#[inline]
+pub fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T, form: Form) -> Result<()> {
+    value.serialize(Writer { out, form, depth: 0 })
+}
+
+/// Reads what [`write()`] has written, which may be deeper than `serde_json` allows for a stranger's bytes.
+#[inline]
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+    let mut reader = serde_json::Deserializer::from_slice(bytes);
+    reader.disable_recursion_limit();
+    let value = T::deserialize(&mut reader)?;
+    reader.end().map(|()| value)
+}
+
+struct Writer<'a> {
+    out: &'a mut Vec<u8>,
+    form: Form,
+    depth: usize,
+}
+
+/// An open array or object. A comma follows each item, and `close` removes the last one.
+struct Items<'a> {
+    writer: Writer<'a>,
+    /// Where each item begins, if they must be sorted.
+    starts: Option<Vec<usize>>,
+    /// Empty for a struct in which `serde_json` passes text that is JSON already.
+    closing: &'static [u8],
+}
+
+impl<'a> Writer<'a> {
+    #[inline]
+    fn nested(&mut self) -> Result<Writer<'_>> {
+        if self.depth == DEPTH_MAX {
+            return Err(Error::custom(format_args!("a value is nested more than {DEPTH_MAX} levels deep")));
+        }
+        Ok(Writer { out: self.out, form: self.form, depth: self.depth + 1 })
+    }
+
+    #[inline]
+    fn open(self, opening: u8, closing: &'static [u8], is_sorted: bool) -> Result<Items<'a>> {
+        self.out.push(opening);
+        Ok(Items { writer: self, starts: is_sorted.then(Vec::new), closing })
+    }
+
+    #[inline]
+    fn key(&mut self, name: &str) -> Result<()> {
+        serde_json::to_writer(&mut *self.out, name)?;
+        self.out.push(b':');
+        Ok(())
+    }
+
+    #[inline]
+    fn variant(mut self, name: &str) -> Result<Writer<'a>> {
+        self.out.push(b'{');
+        self.key(name).map(|()| self)
+    }
+
+    fn finite(self, is_finite: bool, number: impl Serialize) -> Result<()> {
+        if !is_finite {
+            return Err(Error::custom("JSON has neither NaN nor infinity"));
+        }
+        serde_json::to_writer(self.out, &number)
+    }
+}
+
+impl Items<'_> {
+    #[inline]
+    fn begin(&mut self) -> usize {
+        let start = self.writer.out.len();
+        self.starts.iter_mut().for_each(|starts| starts.push(start));
+        start
+    }
+
+    #[inline]
+    fn value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        value.serialize(self.writer.nested()?)?;
+        self.writer.out.push(b',');
+        Ok(())
+    }
+
+    #[inline]
+    fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        self.begin();
+        self.value(value)
+    }
+
+    #[inline]
+    fn field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<()> {
+        if self.closing.is_empty() {
+            let text: String = serde_json::from_slice(&serde_json::to_vec(value)?)?;
+            self.writer.out.extend_from_slice(text.as_bytes());
+            return Ok(());
+        }
+        let start = self.begin();
+        self.writer.key(name)?;
+        let content = self.writer.out.len();
+        self.value(value).map_err(|error| Error::custom(format_args!("{name}: {error}")))?;
+        let out = &mut *self.writer.out;
+        if let Some(starts) = &mut self.starts
+            && EMPTY.contains(&&out[content..out.len() - 1])
+        {
+            out.truncate(start);
+            starts.pop();
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn close(self) -> Result<()> {
+        let out = self.writer.out;
+        if let Some(starts) = self.starts.filter(|starts| starts.len() > 1) {
+            sort(out, &starts);
+        }
+        out.pop_if(|last| *last == b',');
+        out.extend_from_slice(self.closing);
+        Ok(())
+    }
+}
+
+/// Sorts the items at the end of `out` by their bytes.
+fn sort(out: &mut Vec<u8>, starts: &[usize]) {
+    let (first, end) = (starts[0], out.len());
+    let unsorted = out.split_off(first);
+    let ends = starts[1..].iter().chain([&end]);
+    let mut items: Vec<_> =
+        starts.iter().zip(ends).map(|(start, end)| &unsorted[start - first..end - first]).collect();
+    items.sort_unstable();
+    items.into_iter().for_each(|item| out.extend_from_slice(item));
+}
+
+/// Serde presents a hash set as it does a vector, so only the name of its type tells them apart.
+fn is_hashed<Collection>() -> bool {
+    let path = type_name::<Collection>().split('<').next().unwrap_or_default();
+    path.ends_with("HashMap") && !path.ends_with("LinkedHashMap")
+        || path.ends_with("HashSet") && !path.ends_with("LinkedHashSet")
+}
+
+macro_rules! scalars {
+    ($($method:ident: $type:ty),*) => {$(
+        #[inline]
+        fn $method(self, value: $type) -> Result<()> {
+            serde_json::Serializer::new(self.out).$method(value)
+        }
+    )*};
+}
+
+impl<'a> Serializer for Writer<'a> {
+    type Ok = ();
+    type Error = Error;
+    type SerializeSeq = Items<'a>;
+    type SerializeTuple = Items<'a>;
+    type SerializeTupleStruct = Items<'a>;
+    type SerializeTupleVariant = Items<'a>;
+    type SerializeMap = Items<'a>;
+    type SerializeStruct = Items<'a>;
+    type SerializeStructVariant = Items<'a>;
+
+    scalars!(serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64, serialize_i128: i128);
+    scalars!(serialize_u8: u8, serialize_u16: u16, serialize_u32: u32, serialize_u64: u64, serialize_u128: u128);
+    scalars!(serialize_bool: bool, serialize_char: char, serialize_str: &str, serialize_bytes: &[u8]);
+
+    fn serialize_f32(self, number: f32) -> Result<()> {
+        self.finite(number.is_finite(), number)
+    }
+
+    fn serialize_f64(self, number: f64) -> Result<()> {
+        self.finite(number.is_finite(), number)
+    }
+
+    #[inline]
+    fn serialize_unit(self) -> Result<()> {
+        self.out.extend_from_slice(b"null");
+        Ok(())
+    }
+
+    #[inline]
+    fn serialize_none(self) -> Result<()> {
+        self.serialize_unit()
+    }
+
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
+        let Writer { out, form, depth } = self;
+        let start = out.len();
+        value.serialize(Writer { out, form, depth })?;
+        match &out[start..] {
+            b"null" => Err(Error::custom("JSON cannot tell `Some` of a null from `None`; use an enum")),
+            _ => Ok(()),
+        }
+    }
+
+    fn serialize_unit_struct(self, _: &'static str) -> Result<()> {
+        self.serialize_unit()
+    }
+
+    #[inline]
+    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Result<()> {
+        self.serialize_str(variant)
+    }
+
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Result<()> {
+        value.serialize(self)
+    }
+
+    fn serialize_newtype_variant<T: Serialize + ?Sized>(
+        self,
+        _: &'static str,
+        _: u32,
+        variant: &'static str,
+        value: &T,
+    ) -> Result<()> {
+        let mut items = Items { writer: self.variant(variant)?, starts: None, closing: b"}" };
+        items.value(value).and_then(|()| items.close())
+    }
+
+    #[inline]
+    fn serialize_seq(self, _: Option<usize>) -> Result<Items<'a>> {
+        self.open(b'[', b"]", false)
+    }
+
+    #[inline]
+    fn serialize_tuple(self, _: usize) -> Result<Items<'a>> {
+        self.serialize_seq(None)
+    }
+
+    #[inline]
+    fn serialize_tuple_struct(self, _: &'static str, _: usize) -> Result<Items<'a>> {
+        self.serialize_seq(None)
+    }
+
+    #[inline]
+    fn serialize_tuple_variant(
+        self,
+        _: &'static str,
+        _: u32,
+        variant: &'static str,
+        _: usize,
+    ) -> Result<Items<'a>> {
+        self.variant(variant)?.open(b'[', b"]}", false)
+    }
+
+    #[inline]
+    fn serialize_map(self, _: Option<usize>) -> Result<Items<'a>> {
+        let is_sorted = self.form == Form::Comparable;
+        self.open(b'{', b"}", is_sorted)
+    }
+
+    #[inline]
+    fn serialize_struct(self, name: &'static str, _: usize) -> Result<Items<'a>> {
+        if name.starts_with("$serde_json::private::") {
+            return Ok(Items { writer: self, starts: None, closing: b"" });
+        }
+        self.serialize_map(None)
+    }
+
+    #[inline]
+    fn serialize_struct_variant(
+        self,
+        _: &'static str,
+        _: u32,
+        variant: &'static str,
+        _: usize,
+    ) -> Result<Items<'a>> {
+        let is_sorted = self.form == Form::Comparable;
+        self.variant(variant)?.open(b'{', b"}}", is_sorted)
+    }
+
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Result<()> {
+        let mut items = self.open(b'[', b"]", is_hashed::<I>())?;
+        elements.into_iter().try_for_each(|element| items.element(&element))?;
+        items.close()
+    }
+
+    fn collect_map<K: Serialize, V: Serialize, I: IntoIterator<Item = (K, V)>>(
+        self,
+        entries: I,
+    ) -> Result<()> {
+        let is_sorted = self.form == Form::Comparable || is_hashed::<I>();
+        let mut items = self.open(b'{', b"}", is_sorted)?;
+        entries
+            .into_iter()
+            .try_for_each(|(key, value)| ser::SerializeMap::serialize_entry(&mut items, &key, &value))?;
+        items.close()
+    }
+}
+
+impl ser::SerializeMap for Items<'_> {
+    type Ok = ();
+    type Error = Error;
+
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
+        let start = self.begin();
+        key.serialize(self.writer.nested()?)?;
+        let out = &mut *self.writer.out;
+        match out[start] {
+            b'"' => {}
+            b'[' | b'{' | b'n' => {
+                return Err(Error::custom(
+                    "the key of a map must be a string, a number or an enum without fields",
+                ));
+            }
+            _ => {
+                out.insert(start, b'"');
+                out.push(b'"');
+            }
+        }
+        out.push(b':');
+        Ok(())
+    }
+
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        self.value(value)
+    }
+
+    fn end(self) -> Result<()> {
+        self.close()
+    }
+}
+
+macro_rules! items {
+    ($($trait:ident::$method:ident($($name:ident)?) => $write:ident),*) => {$(
+        impl ser::$trait for Items<'_> {
+            type Ok = ();
+            type Error = Error;
+
+            #[inline]
+            fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result<()> {
+                self.$write($($name,)? value)
+            }
+
+            #[inline]
+            fn end(self) -> Result<()> {
+                self.close()
+            }
+        }
+    )*};
+}
+
+items!(
+    SerializeSeq::serialize_element() => element,
+    SerializeTuple::serialize_element() => element,
+    SerializeTupleStruct::serialize_field() => element,
+    SerializeTupleVariant::serialize_field() => element,
+    SerializeStruct::serialize_field(name) => field,
+    SerializeStructVariant::serialize_field(name) => field
+);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde::{Deserialize, Serialize};
+    use std::collections::{BTreeMap, HashMap, HashSet};
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    enum Shape {
+        Unit,
+        Newtype(Option<i128>),
+        Tuple(f64, f32, char),
+        Struct { name: String, parts: Vec<Shape>, flags: BTreeMap<bool, ()> },
+    }
+
+    fn text<T: Serialize>(value: &T, form: Form) -> String {
+        encode(value, form).map_or_else(|error| error.to_string(), |bytes| String::from_utf8(bytes).unwrap())
+    }
+
+    #[test]
+    fn ordered_values_are_written_as_by_serde_json_and_come_back() {
+        let parts = vec![
+            Shape::Unit,
+            Shape::Newtype(None),
+            Shape::Newtype(Some(i128::MIN)),
+            Shape::Tuple(0.1, 0.3, ','),
+        ];
+        let empty = Shape::Struct { name: ",".into(), parts: Vec::new(), flags: BTreeMap::new() };
+        let shapes = (Shape::Struct { name: "\"é\n".into(), parts, flags: [(true, ())].into() }, empty);
+        assert_eq!(text(&shapes, Form::Exact), serde_json::to_string(&shapes).unwrap());
+        assert_eq!(decode::<(Shape, Shape)>(&encode(&shapes, Form::Exact).unwrap()).unwrap(), shapes);
+        let floats: Vec<f64> = (1..2000).map(|number| 1.0 / f64::from(number)).collect();
+        assert_eq!(decode::<Vec<f64>>(&encode(&floats, Form::Exact).unwrap()).unwrap(), floats);
+    }
+
+    #[test]
+    fn hash_maps_and_hash_sets_are_sorted_and_vectors_are_not() {
+        let map: HashMap<u8, HashSet<u8>> = (0..3).map(|key| (key, (0..6).collect())).collect();
+        let lists = vec![vec![map], Vec::new()];
+        let expected = r#"[[{"0":[0,1,2,3,4,5],"1":[0,1,2,3,4,5],"2":[0,1,2,3,4,5]}],[]]"#;
+        assert_eq!([Form::Exact, Form::Comparable].map(|form| text(&lists, form)), [expected; 2]);
+        assert_eq!(text(&[2, 1].map(|number| HashSet::from([number])).to_vec(), Form::Exact), "[[2],[1]]");
+    }
+
+    #[test]
+    fn a_digest_ignores_empty_fields_but_no_entry_of_a_map() {
+        #[derive(Serialize)]
+        struct State {
+            total: u64,
+            added: Vec<u8>,
+            accounts: BTreeMap<char, u64>,
+        }
+        let state = State { total: 1, added: Vec::new(), accounts: [('a', 0)].into() };
+        assert_eq!(text(&state, Form::Comparable), r#"{"accounts":{"a":0},"total":1}"#);
+    }
+
+    #[test]
+    fn what_json_would_lose_is_refused_with_its_field() {
+        let parts = vec![Shape::Tuple(f64::NAN, 0.0, 'x')];
+        let shape = Shape::Struct { name: String::new(), parts, flags: BTreeMap::new() };
+        assert_eq!(text(&shape, Form::Exact), "parts: JSON has neither NaN nor infinity");
+        assert!(text(&Some(None::<u8>), Form::Exact).contains("cannot tell"));
+        assert!(text(&BTreeMap::from([((1, 2), 3)]), Form::Exact).contains("key of a map"));
+    }
+
+    #[test]
+    fn the_deepest_value_that_is_written_can_be_read() {
+        let nest =
+            |depth| (0..depth).fold(serde_json::json!(1), |inner, _| serde_json::Value::Array(vec![inner]));
+        let deepest = nest(DEPTH_MAX);
+        assert!(decode::<serde_json::Value>(&encode(&deepest, Form::Exact).unwrap()).unwrap() == deepest);
+        assert!(text(&nest(DEPTH_MAX + 1), Form::Exact).contains("levels deep"));
+    }
+}

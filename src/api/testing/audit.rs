@@ -1,0 +1,207 @@
+//! Applies the order of a finished run again, and judges what replicas cannot tell by comparing each other.
+
+use crate::embed::{Hosted, StateMachine, Typed, typed};
+use paxos_core::protocol::safety::value_list::ValueOrigin;
+use paxos_core::replica::Service;
+use paxos_core::replica::envelope::Envelope;
+use paxos_sim::service::DIFFERENCE;
+use std::any::Any;
+use std::rc::Rc;
+
+/// A snapshot is restored after every so many values.
+const STRIDE: usize = 31;
+/// How many commands an order without time has, and from how many places in the run one begins.
+const TIMELESS: usize = 16;
+
+pub type Order = [(ValueOrigin, Vec<u8>)];
+/// Makes a replica in its initial state.
+pub type Factory = Rc<dyn Fn() -> Box<dyn Specimen>>;
+/// Gets the state machines before and after a value, its command unless it is a tick, and its reply.
+pub type Check = Box<dyn Fn(&dyn Any, &dyn Any, Option<&[u8]>, &[u8]) -> bool>;
+
+pub struct Audit {
+    pub current: Factory,
+    /// The release that the current one replaces.
+    pub previous: Option<Factory>,
+    pub invariants: Vec<(String, Check)>,
+}
+
+/// The replicated state of a replica, whatever the type of its state machine.
+pub trait Specimen {
+    fn apply(&mut self, origin: &ValueOrigin, value: &[u8]) -> Vec<u8>;
+    fn image(&mut self) -> Image;
+    fn restore(&mut self, image: &Image) -> std::io::Result<()>;
+    fn digest(&self) -> Option<u64>;
+    fn machine(&self) -> &dyn Any;
+}
+
+pub struct Image {
+    bookkeeping: Vec<u8>,
+    state: Vec<u8>,
+}
+
+pub fn factory<M: StateMachine>(machine: impl Fn() -> M + 'static) -> Factory {
+    Rc::new(move || {
+        Box::new(Service::new(Hosted(machine())).expect("the simulator has run such a state machine"))
+    })
+}
+
+/// Finds the user's type in a state machine, which may wrap it.
+pub fn downcast<M: 'static>(machine: &dyn Any) -> Option<&M> {
+    machine.downcast_ref().or_else(|| machine.downcast_ref::<Typed<M>>().map(|typed| &**typed))
+}
+
+impl Audit {
+    /// Panics with the first finding, as the state machine itself may.
+    pub fn run(&self, order: &Order) {
+        let replies = self.check_invariants(order, "");
+        self.check_restores(order, &replies);
+        for from in (0..order.len()).step_by(order.len().div_ceil(TIMELESS).max(1)) {
+            self.check_invariants(&timeless(&order[from..]), " in a new cluster whose time is still zero,");
+        }
+        if let Some(previous) = &self.previous {
+            compare(order, ("the previous version", previous), ("the new version", &self.current));
+            compare(order, ("the new version", &self.current), ("the previous version", previous));
+        }
+    }
+
+    /// Returns the replies.
+    fn check_invariants(&self, order: &Order, when: &str) -> Vec<Vec<u8>> {
+        let (mut before, mut after) = ((self.current)(), (self.current)());
+        let step = |(at, (origin, value)): (usize, &(ValueOrigin, Vec<u8>))| {
+            let reply = after.apply(origin, value);
+            for (name, holds) in &self.invariants {
+                if !holds(before.machine(), after.machine(), command(origin, value), &reply) {
+                    report(order, at, &format!("{when} the invariant \"{name}\" is broken"));
+                }
+            }
+            before.apply(origin, value);
+            reply
+        };
+        order.iter().enumerate().map(step).collect()
+    }
+
+    /// The simulator judges a restored state by its digest, which may omit the very field that is lost.
+    fn check_restores(&self, order: &Order, replies: &[Vec<u8>]) {
+        let [first, second] = [(); 2].map(|()| images(order, (self.current)().as_mut()));
+        // A snapshot may hold something of its own process, such as the time at which it was taken.
+        let is_stable = first.iter().zip(&second).all(|((_, first), (_, second))| first.is_like(second));
+        for (at, image) in &first {
+            let mut restored = restore(order, *at, ("a new state machine", &self.current), image);
+            if is_stable && !restored.image().is_like(image) {
+                report(
+                    order,
+                    *at,
+                    " `restore` loses something that the snapshot holds, and the digest omits it",
+                );
+            }
+            for (at, (origin, value)) in order.iter().enumerate().skip(at + 1).take(4 * STRIDE) {
+                let who = "a state machine that has restored an earlier snapshot";
+                compare_replies(order, at, who, &restored.apply(origin, value), &replies[at]);
+            }
+        }
+    }
+}
+
+impl Image {
+    /// Ignores the order of the bytes, because a hash map writes its entries in any order.
+    fn is_like(&self, other: &Image) -> bool {
+        let histogram = |image: &Image| {
+            let mut counts = [0_usize; 256];
+            image.state.iter().for_each(|byte| counts[usize::from(*byte)] += 1);
+            counts
+        };
+        histogram(self) == histogram(other)
+    }
+}
+
+/// In a rolling deploy and in a rollback, either version replays the other's order and loads its state.
+fn compare(order: &Order, (giver, first): (&str, &Factory), (taker, second): (&str, &Factory)) {
+    let (mut original, mut replayed, mut restored) = (first(), second(), None::<Box<dyn Specimen>>);
+    let heir = format!("{taker}, with a snapshot of {giver},");
+    for (at, (origin, value)) in order.iter().enumerate() {
+        let reply = original.apply(origin, value);
+        for (who, other) in [(taker, Some(&mut replayed)), (heir.as_str(), restored.as_mut())] {
+            let Some(other) = other else { continue };
+            compare_replies(order, at, who, &other.apply(origin, value), &reply);
+            if original.digest().zip(other.digest()).is_some_and(|(ours, theirs)| ours != theirs) {
+                report(order, at, &format!(" {who} has another digest than {giver}"));
+            }
+        }
+        if at % STRIDE == 0 {
+            restored = Some(restore(order, at, (taker, second), &original.image()));
+        }
+    }
+}
+
+fn images(order: &Order, replica: &mut dyn Specimen) -> Vec<(usize, Image)> {
+    let step = |(at, (origin, value)): (usize, &(ValueOrigin, Vec<u8>))| {
+        replica.apply(origin, value);
+        (at % STRIDE == 0).then(|| (at, replica.image()))
+    };
+    order.iter().enumerate().filter_map(step).collect()
+}
+
+fn restore(order: &Order, at: usize, (who, factory): (&str, &Factory), image: &Image) -> Box<dyn Specimen> {
+    let mut replica = factory();
+    if let Err(error) = replica.restore(image) {
+        report(order, at, &format!(" {who} refuses the snapshot: {error}"));
+    }
+    replica
+}
+
+/// The first commands as a plain client submits them, before any replica has read the clocks.
+fn timeless(order: &Order) -> Vec<(ValueOrigin, Vec<u8>)> {
+    let plain = |(origin, value): &(ValueOrigin, Vec<u8>)| Some((*origin, command(origin, value)?.to_vec()));
+    order.iter().filter_map(plain).take(TIMELESS).collect()
+}
+
+fn command<'a>(origin: &ValueOrigin, value: &'a [u8]) -> Option<&'a [u8]> {
+    match Envelope::open(origin.session, origin.sequence, value) {
+        Some(envelope) => envelope.tick.is_none().then_some(envelope.command),
+        None => Some(value),
+    }
+}
+
+fn compare_replies(order: &Order, at: usize, who: &str, reply: &[u8], expected: &[u8]) {
+    // A typed service may change its reasons, and rejects a command that its predecessor cannot decode.
+    if reply != expected && ![reply, expected].into_iter().all(typed::is_refusal) {
+        let (reply, expected) = (String::from_utf8_lossy(reply), String::from_utf8_lossy(expected));
+        report(order, at, &format!(" {who} replies `{reply}` instead of `{expected}`"));
+    }
+}
+
+fn report(order: &Order, at: usize, finding: &str) -> ! {
+    let (origin, value) = &order[at];
+    let what = command(origin, value)
+        .map_or("a tick for its timers".into(), |command| format!("`{}`", String::from_utf8_lossy(command)));
+    panic!("{DIFFERENCE} {} of the order, {what},{finding}", at + 1);
+}
+
+impl<M: StateMachine> Specimen for Service<Hosted<M>> {
+    fn apply(&mut self, origin: &ValueOrigin, value: &[u8]) -> Vec<u8> {
+        let mut reply = Vec::new();
+        let _ = Service::apply(self, origin, value, &mut reply); // the simulator has judged the verdicts
+        reply
+    }
+
+    fn image(&mut self) -> Image {
+        let mut state = Vec::new();
+        let snapshot =
+            self.machine.0.snapshot().expect("the state machine must offer a snapshot at any time");
+        snapshot(&mut state).unwrap_or_else(|error| panic!("a snapshot cannot be written: {error}"));
+        Image { bookkeeping: self.bookkeeping(), state }
+    }
+
+    fn restore(&mut self, image: &Image) -> std::io::Result<()> {
+        Service::restore(self, &image.bookkeeping, &mut &image.state[..])
+    }
+
+    fn digest(&self) -> Option<u64> {
+        self.machine.0.digest()
+    }
+
+    fn machine(&self) -> &dyn Any {
+        &self.machine.0
+    }
+}

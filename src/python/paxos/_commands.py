@@ -1,0 +1,216 @@
+"""The decorators that make methods replicated, and the format of their commands and replies.
+
+The format is that of typed services in Rust: `"count"`, or `{"add": {"amount": 3}}`, answered by
+`{"ok": 3}`, `{"rejected": "why"}`, `{"malformed": "why"}` or `{"unencodable": "why"}`.
+"""
+
+from __future__ import annotations
+
+import copy
+import functools
+import inspect
+import json
+import typing
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+
+from ._errors import Error, Malformed, Outcome, Rejected, reentrant
+from ._messages import MISMATCH, Converter, convert_fields, converter, dump
+
+if TYPE_CHECKING:
+    from typing_extensions import Concatenate, ParamSpec, Self  # noqa: UP035 - Python 3.9 lacks them
+
+    from ._service import Service
+    from ._values import RequestId
+
+    P = ParamSpec("P")
+    R = TypeVar("R", covariant=True)
+
+    class Replicated(Protocol[P, R]):
+        """What a type checker sees of a command or a query."""
+
+        def __call__(self, *arguments: P.args, **keywords: P.kwargs) -> R: ...
+        async def acall(self, *arguments: P.args, **keywords: P.kwargs) -> R: ...
+        def encode(self, *arguments: P.args, **keywords: P.kwargs) -> bytes: ...
+        def using(self, *, timeout: float | None = ..., request_id: RequestId | None = ...) -> Self: ...
+
+
+def command(method: Callable[Concatenate[Any, P], R]) -> Replicated[P, R]:
+    """Makes a method of a Service a replicated command. Calling it submits the arguments, every replica runs
+    the method, and the caller gets its result. Annotations say how arguments and results travel."""
+    return cast("Replicated[P, R]", Command(method))
+
+
+def query(method: Callable[Concatenate[Any, P], R]) -> Replicated[P, R]:
+    """Makes a method of a Service a read, which must change nothing. It runs in this process only, sees all
+    that any replica had replied before, and returns a copy of its result."""
+    return cast("Replicated[P, R]", Query(method))
+
+
+class Method:
+    """A decorated method as its class holds it."""
+
+    def __init__(self, function: Callable[..., Any]) -> None:
+        if is_deferred(function):
+            raise TypeError(
+                f"{function.__name__}() must be a plain function, because the replica runs it to its end; "
+                f"in asyncio, write `await service.{function.__name__}.acall(...)`"
+            )
+        self.function, self.name = function, function.__name__
+        self.__doc__ = function.__doc__
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self.name = name
+
+
+class Query(Method):
+    def __get__(self, service: Service | None, owner: type | None = None) -> Query | BoundQuery:
+        return self if service is None else BoundQuery(self, service)
+
+
+class Command(Method):
+    def __init__(self, function: Callable[..., Any]) -> None:
+        super().__init__(function)
+        parameters = list(inspect.signature(function).parameters.values())[1:]
+        if any(one.kind not in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY) for one in parameters):
+            raise TypeError(f"the log names each argument, so {self.name}() can have no *args, **kwargs or /")
+        self.signature = inspect.Signature(parameters)
+        self.required = {one.name for one in parameters if one.default is one.empty}
+
+    def __get__(self, service: Service | None, owner: type | None = None) -> Command | BoundCommand:
+        return self if service is None else BoundCommand(self, service)
+
+    @functools.cached_property
+    def converters(self) -> dict[bool, tuple[dict[str, Converter], Converter]]:
+        """Those of the arguments and of the result, by whether they make JSON. Annotations may name classes
+        that come later in the module, so this waits for the first use."""
+        hints = typing.get_type_hints(self.function)
+
+        def of(name: str, to_json: bool) -> Converter:
+            try:
+                return converter(hints.get(name, Any), to_json=to_json)
+            except TypeError as error:
+                raise TypeError(f"{self.name}(): {name}: {error}") from None
+
+        names = self.signature.parameters
+        return {way: ({name: of(name, way) for name in names}, of("return", way)) for way in (True, False)}
+
+    def encode(self, /, *arguments: object, **keywords: object) -> bytes:
+        """Returns the command as the log holds it, for a Client or a simulation."""
+        bound, converters = self.signature.bind(*arguments, **keywords), self.converters[True][0]
+        # A default goes into the log, so that a replay does not depend on a later release's.
+        bound.apply_defaults()
+        try:
+            return dump({self.name: convert_fields(converters, bound.arguments)} if converters else self.name)
+        except MISMATCH as error:
+            raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
+
+    def decode_arguments(self, plain: object) -> dict[str, Any]:
+        if not isinstance(plain, dict):
+            raise TypeError("its arguments must be an object")
+        if missing := self.required - plain.keys():
+            raise TypeError(f"{min(missing)} is missing")
+        return convert_fields(self.converters[False][0], plain)
+
+    def run(self, service: Service, arguments: dict[str, Any]) -> bytes:
+        try:
+            result = self.function(service, **arguments)
+        except Rejected as rejection:
+            return dump({"rejected": str(rejection)})
+        refuse_deferred(result, self.name)
+        try:
+            return dump({"ok": self.converters[True][1](result)})
+        except MISMATCH as error:
+            return dump({"unencodable": str(error)})
+
+    def decode_reply(self, reply: bytes) -> Any:
+        try:
+            [(kind, content)] = dict(json.loads(reply)).items()
+            if kind == "ok":
+                return self.converters[False][1](content)
+        except MISMATCH as error:
+            raise _failed(Malformed(f"the reply cannot be decoded: {error}"), Outcome.APPLIED) from None
+        if kind == "unencodable":
+            raise _failed(Malformed(f"the reply cannot be encoded: {content}"), Outcome.APPLIED)
+        raise _failed((Rejected if kind == "rejected" else Malformed)(content), Outcome.REFUSED)
+
+
+_M = TypeVar("_M", bound=Method)
+
+
+class _Bound(typing.Generic[_M]):
+    def __init__(self, method: _M, service: Service) -> None:
+        self._method, self._service = method, service
+        self._timeout: float | None = None
+        self._request_id: RequestId | None = None
+
+    def using(self, *, timeout: float | None = None, request_id: RequestId | None = None) -> Self:
+        """Returns this method with a timeout, or with a request id that makes a retry safe."""
+        bound = type(self)(self._method, self._service)
+        bound._timeout = self._timeout if timeout is None else timeout
+        bound._request_id = self._request_id if request_id is None else request_id
+        return bound
+
+    def _is_direct(self) -> bool:
+        """Whether to run the method like any other: in a test without a replica, or from another method."""
+        replica = self._service._replica
+        return replica is None or replica._adapter.is_held_here()
+
+
+class BoundCommand(_Bound[Command]):
+    def __call__(self, /, *arguments: object, **keywords: object) -> Any:
+        if self._is_direct():
+            return self._run_here(arguments, keywords)
+        data = self._method.encode(*arguments, **keywords)
+        reply = self._service.replica.call(data, self._timeout, request_id=self._request_id)
+        return self._method.decode_reply(reply)
+
+    async def acall(self, /, *arguments: object, **keywords: object) -> Any:
+        """The same for asyncio."""
+        if self._is_direct():
+            return self._run_here(arguments, keywords)
+        data = self._method.encode(*arguments, **keywords)
+        reply = await self._service.replica.acall(data, self._timeout, request_id=self._request_id)
+        return self._method.decode_reply(reply)
+
+    def encode(self, /, *arguments: object, **keywords: object) -> bytes:
+        return self._method.encode(*arguments, **keywords)
+
+    def _run_here(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Any:
+        if self._service._replica is not None and not self._service._may_change:
+            raise reentrant(Outcome.NOT_SUBMITTED)  # a query would change this replica alone
+        return self._method.function(self._service, *arguments, **keywords)
+
+
+class BoundQuery(_Bound[Query]):
+    def __call__(self, /, *arguments: object, **keywords: object) -> Any:
+        if self._is_direct():
+            return self._method.function(self._service, *arguments, **keywords)
+        return self._service.replica.read(self._look(arguments, keywords), self._timeout)
+
+    async def acall(self, /, *arguments: object, **keywords: object) -> Any:
+        """The same for asyncio."""
+        if self._is_direct():
+            return self._method.function(self._service, *arguments, **keywords)
+        return await self._service.replica.aread(self._look(arguments, keywords), self._timeout)
+
+    def _look(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Callable[[Any], Any]:
+        return lambda service: copy.deepcopy(self._method.function(service, *arguments, **keywords))
+
+
+def is_deferred(function: object) -> bool:
+    """Whether calling it runs none of its body."""
+    tests = inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction
+    return any(test(function) for test in tests)
+
+
+def refuse_deferred(result: object, name: str) -> None:
+    """Catches what is_deferred() cannot see, such as an `async def` behind a decorator."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(f"{name}() returned a coroutine, which nothing awaits; make it a plain function")
+
+
+def _failed(error: Error, outcome: Outcome) -> Error:
+    error.outcome = outcome
+    return error
