@@ -16,6 +16,7 @@ pub mod health;
 pub mod journal;
 pub mod limits;
 pub mod node;
+pub mod procedures;
 pub mod protocol;
 pub mod replica;
 pub mod text;
@@ -27,6 +28,6 @@ mod pure_std {
     pub use std::hash::DefaultHasher;
 
     pub mod io {
-        pub use super::std::io::{Error, ErrorKind, Read, Result, Write};
+        pub use super::std::io::{Error, ErrorKind, Read, Result, Seek, SeekFrom, Write, copy};
     }
 }

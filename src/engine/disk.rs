@@ -8,4 +8,5 @@ pub mod files;
 pub mod markers;
 pub mod segment_allocator;
 mod segment_deleter;
+pub mod stopped;
 pub mod storage;

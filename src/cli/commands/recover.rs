@@ -1,21 +1,25 @@
 //! `paxos recover`: restarts a cluster after a majority of the acceptors lost their memory for
 //! good.
 
-use super::acceptor::data_of;
+pub mod stopped;
+
+use super::restore::owner::{FileOwner, hand_over};
 use super::{CommandError, load, print};
 use clap::Args;
-use paxos_core::journal::{Journal, Owner};
+use paxos_core::journal::{OpenError, format2, scan};
+use paxos_core::procedures::recover::{RecoverError, Survey};
+use paxos_core::procedures::stopped::StoppedLog;
+use paxos_core::protocol::safety::lineage::Place;
 use paxos_core::protocol::safety::memory::{Memory, Remains};
-use paxos_core::protocol::safety::recovery::{Founding, NoRecovery, Recovery};
-use paxos_engine::clock::random;
-use paxos_engine::conf::Conf;
-use paxos_engine::disk::files::Files;
-use paxos_engine::disk::markers::check_restored;
-use paxos_engine::disk::storage;
+use paxos_core::protocol::safety::recovery::NoRecovery;
 use paxos_engine::text::grouped;
 use std::fmt::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
+use stopped::{StoppedAcceptor, next_steps};
+
+const NEXT: &str = "Nothing was changed. Run this for every acceptor that still has its memory, and choose the one that\n\
+                    remembers most. Stop all processes of the cluster. Then run the same command with --yes.\n";
 
 #[derive(Args, Debug)]
 pub struct RecoverArgs {
@@ -33,86 +37,82 @@ pub struct RecoverArgs {
 
 pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
     let conf = load(&args.conf)?;
-    let acceptor = StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?;
-    let (id, directory) = (args.id, acceptor.directory.display());
-    if !acceptor.directory.exists() {
-        return Err(format!("{directory}: no such directory").into());
-    }
-    check_restored(&acceptor.directory).map_err(|error| CommandError::configuration(error.to_string()))?;
+    let (id, acceptor) = (args.id, StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?);
     let mut memory = Memory::default();
-    let mut journal = acceptor.open(&mut memory)?;
-    let text = match Recovery::plan(&memory, &mut journal) {
-        Err(NoRecovery::NoLog) => return Err(format!("{directory}: acceptor {id} remembers no log").into()),
-        Err(NoRecovery::Done { log_id, until }) => format!(
+    let (survey, journal) = match StoppedLog::open(acceptor.segments()?, acceptor.owner()) {
+        Err(RecoverError::Open(OpenError::Version { found: format2::FORMAT })) if !args.yes => {
+            print(format!("{}\n{NEXT}", describe(id, &remains_of_release_0_1(&acceptor)?)).as_bytes())?;
+            return Ok(ExitCode::SUCCESS);
+        }
+        Ok(mut log) if !args.yes => (log.survey(), None),
+        looked @ (Ok(_) | Err(RecoverError::Open(OpenError::Version { found: format2::FORMAT }))) => {
+            drop(looked); // with its lock
+            let mut journal = acceptor.open(&mut memory)?;
+            (Survey::of(&memory, &mut journal), Some(journal))
+        }
+        Err(error) => return Err(acceptor.explain(error)),
+    };
+    let text = match (survey, journal) {
+        (Err(RecoverError::Nothing(NoRecovery::Done { log_id, until })), _) => format!(
             "Acceptor {id} is recovered already, and holds the order up to instance {}. Nothing was changed.\n\n{}",
             grouped(until),
             next_steps(id, log_id, false)
         ),
-        Ok(recovery) if args.yes => {
-            let founding = acceptor.founding();
-            recovery.commit(&mut journal, founding).map_err(|error| format!("{directory}: {error}"))?;
+        (Err(error), _) => return Err(acceptor.explain(error)),
+        (Ok(survey), None) => format!("{}\n{NEXT}", report(&acceptor, &survey)?),
+        (Ok(survey), Some(mut journal)) => {
+            let (report, founding) = (report(&acceptor, &survey)?, acceptor.founding());
+            let failed = |error| format!("{}: {error}", acceptor.directory.display());
+            survey.commit(&mut journal, founding).map_err(failed)?;
             format!(
-                "{}\nDone. {}Below instance {} the order is what it was, and positions stay valid.\n",
-                describe(id, &recovery.remains),
+                "{report}\nDone. {}Below instance {} the order is what it was, and positions stay valid.\n",
                 next_steps(id, founding.log_id, false),
-                grouped(recovery.shared_until())
+                grouped(survey.recovery.shared_until())
             )
         }
-        Ok(recovery) => format!(
-            "{}\nNothing was changed. Run this for every acceptor that still has its memory, and choose the one that\n\
-             remembers most. Stop all processes of the cluster. Then run the same command with --yes.\n",
-            describe(id, &recovery.remains)
-        ),
     };
+    if args.yes {
+        let handed = hand_over(&acceptor.directory, FileOwner::of(&acceptor.directory));
+        handed.map_err(|error| format!("{}: {error}", acceptor.directory.display()))?;
+    }
     print(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// The acceptor whose journal a recovery or a restore writes.
-pub struct StoppedAcceptor<'a> {
-    conf: &'a Conf,
-    id: u16,
-    pub directory: PathBuf,
+/// Such a log opens only after its conversion, which a dry run must not begin.
+fn remains_of_release_0_1(acceptor: &StoppedAcceptor<'_>) -> Result<Remains, CommandError> {
+    let mut memory = Memory::default();
+    let scanned = scan(&mut acceptor.segments()?, Some(acceptor.owner()), &mut |_, record| {
+        memory.recall(record);
+        Ok(())
+    });
+    scanned.map(|_| memory.remains()).map_err(|error| acceptor.explain(error.into()))
 }
 
-impl<'a> StoppedAcceptor<'a> {
-    /// `data` is the value of `--data`.
-    pub fn find(conf: &'a Conf, id: u16, data: Option<&Path>) -> Result<StoppedAcceptor<'a>, CommandError> {
-        Err(CommandError::configuration(match data_of(data, id, conf)? {
-            _ if !conf.is_acceptor(id) => {
-                format!("{}: acceptor {id} is not one of the acceptors", conf.path.display())
-            }
-            None => format!(
-                "acceptor {id} has no data directory in this configuration; name it with `--data DIR`"
-            ),
-            Some(directory) => return Ok(StoppedAcceptor { conf, id, directory }),
-        }))
+/// What becomes of the log, and of the node's snapshots.
+fn report(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> Result<String, CommandError> {
+    let mut text = describe(acceptor.id, &survey.recovery.remains);
+    for snapshot in acceptor.snapshots(&[])? {
+        let verdict = match survey.place(snapshot.reader.position) {
+            Some(Place::Here(_)) => "fits",
+            Some(Place::Trimmed | Place::Earlier) => "is older than the kept log",
+            Some(Place::Future | Place::Lost { .. }) => "is ahead of what is known to be decided",
+            Some(Place::Foreign) => "belongs to another order",
+            None => continue,
+        };
+        let _ = writeln!(
+            text,
+            "state     {}, up to position {}, {verdict}",
+            snapshot.path, snapshot.reader.position
+        );
     }
-
-    pub fn open(&self, memory: &mut Memory) -> Result<Journal<Files>, String> {
-        let owner = Owner { cluster: self.conf.layout().cluster, acceptor: self.id };
-        storage::open(&self.directory, owner, memory).map_err(|error| error.sentence)
+    if survey.has_moved() {
+        text.push_str(
+            "\nThe order has moved from this log to another cluster. This log holds only the values before the move,\n\
+             and sends clients on. To recover the order itself, use the configuration file of that cluster.\n",
+        );
     }
-
-    /// Draws the id of the new log.
-    pub fn founding(&self) -> Founding {
-        Founding { log_id: random() as u32 | 1, acceptors: self.conf.acceptor_ids.len() }
-    }
-}
-
-/// How to start the cluster whose log this acceptor holds. `has_state`: a replica's state came with it.
-pub fn next_steps(id: u16, log_id: u32, has_state: bool) -> String {
-    let replicas = if has_state {
-        "Keep old snapshot directories aside too, such as a node's `replica`. Empty replicas fetch this state."
-    } else {
-        "A node's folder `replica` may hold the last copy of the state: copy it into the new directory. If\n\
-         it is ahead of this log, its replica says so and ends."
-    };
-    format!(
-        "Now start acceptor {id}, and every other acceptor with an empty data directory. Do not repeat this\n\
-         command for them. If they have old directories, move those aside and keep them. Together they begin\n\
-         log {log_id:08x} with the kept values. Then start proposers, learners, replicas and clients.\n{replicas}\n"
-    )
+    Ok(text)
 }
 
 /// What is kept, what is doubtful and what is lost.

@@ -1,22 +1,27 @@
 //! `paxos restore`: starts a new cluster from a backup.
 
-use super::backup::file::Manifest;
-use super::backup::{self, file_error};
-use super::recover::{StoppedAcceptor, next_steps};
+pub mod owner;
+
+use super::backup::source::BackupFile;
+use super::backup::{describe, file_error};
+use super::recover::stopped::{StoppedAcceptor, next_steps};
 use super::{CommandError, load, print};
 use clap::Args;
-use paxos_broadcast::embed::state::install_state;
+use owner::{FileOwner, hand_over, make_directory};
+use paxos_broadcast::embed::state::SnapshotDirectory;
+use paxos_core::journal::Journal;
+use paxos_core::procedures::restore::{RestoreError, RestoreOptions, RestoreTarget, restore};
 use paxos_core::protocol::safety::memory::Memory;
-use paxos_core::protocol::safety::recovery::Restoration;
 use paxos_engine::conf::Conf;
+use paxos_engine::disk::files::{Files, create_private};
 use paxos_engine::disk::markers::UNFINISHED_RESTORE;
 use paxos_engine::stdio::output_file::sync_parent;
 use rustix::fs::{FlockOperation, flock};
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
 use std::path::{self, Component, Path, PathBuf};
 use std::process::ExitCode;
+use wire::ServiceName;
 
 #[derive(Args, Debug)]
 pub struct RestoreArgs {
@@ -24,59 +29,69 @@ pub struct RestoreArgs {
     id: u16,
     /// Configuration file of the new cluster
     conf: PathBuf,
-    /// File that `paxos backup` wrote
+    /// File that `paxos backup` wrote, or - for stdin
     file: PathBuf,
     /// The acceptor's data directory, as in `paxos acceptor --data`; it must be empty or missing
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Put the replica's state into this empty snapshot directory, for a node DATA/replica; may be repeated
-    #[arg(long, value_name = "DIR")]
+    ///
+    /// If the backup has the states of several services, write NAME=DIR for each one that has a name.
+    #[arg(long, value_name = "[NAME=]DIR")]
     state: Vec<PathBuf>,
-    /// Leave out the replica's state that the backup holds
-    #[arg(long, conflicts_with = "state")]
+    /// Leave out the states for which --state names no directory
+    #[arg(long)]
     log_only: bool,
+    /// As root: give the files to this user [default: the owner of the directory, or of the key file]
+    #[arg(long, value_name = "USER")]
+    owner: Option<FileOwner>,
+}
+
+/// The real directories of a restore.
+struct Target<'a> {
+    acceptor: StoppedAcceptor<'a>,
+    states: Vec<PathBuf>,
+    owner: Option<FileOwner>,
+    /// Locked while the restore runs.
+    marker: Option<File>,
 }
 
 pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     let conf = load(&args.conf)?;
     let acceptor = StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?;
-    check_state_directories(args, &conf, &acceptor.directory)?;
-    let manifest = backup::verify(&args.file)?;
-    check_fit(args, &conf, &manifest)?;
-    let failed = file_error(&acceptor.directory);
-    let marker = claim(&acceptor.directory).map_err(&failed)?;
-    let installed = io::read_to_string(&marker).map_err(&failed)?;
-    let position = manifest.state_position.into();
-    for directory in args.state.iter().filter(|_| manifest.has_state != 0) {
-        let line = format!("{position} {}\n", directory.display());
-        match install_state(directory, position, &mut backup::open(&args.file, "restoring the state")?) {
-            Ok(()) => (&marker).write_all(line.as_bytes()).map_err(&failed)?,
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists && installed.contains(&line) => {}
-            Err(error) => return Err(file_error(directory)(error)),
-        }
+    let (services, states): (_, Vec<PathBuf>) = args.state.iter().map(|state| split_service(state)).unzip();
+    check_state_directories(&states, &conf, &acceptor.directory)?;
+    let directory = path::absolute(&acceptor.directory).map_err(file_error(&acceptor.directory))?;
+    let spool = directory.ancestors().find(|path| path.is_dir()).unwrap_or(&directory);
+    let mut file = BackupFile::open(&args.file, spool).map_err(file_error(&args.file))?;
+    let (batch_room, founding) = (conf.layout().batch_room(), acceptor.founding());
+    let options = RestoreOptions { states: services, log_only: args.log_only, batch_room, founding };
+    let owner = args.owner.or_else(|| FileOwner::guess(&directory, &conf));
+    let mut target = Target { acceptor, states, owner, marker: None };
+    let backup =
+        restore(&mut file, &mut target, &options).map_err(|error| target.explain(error, &args.file))?;
+    let mut text = describe(&backup.contents);
+    if backup.log.ending.is_some() {
+        text += "\nThe order had moved on from this log. The restored copy is separate, and leads no client there.\n";
     }
-
-    let (mut journal, founding) = (acceptor.open(&mut Memory::default())?, acceptor.founding());
-    let mut restoration = Restoration::new(manifest.first.get()..manifest.until.get(), founding);
-    let mut reader = backup::open(&args.file, "restoring the log")?;
-    while let Some(batch) = reader.next_batch().map_err(file_error(&args.file))? {
-        restoration.push(&mut journal, batch).map_err(&failed)?;
-    }
-    drop(reader);
-    restoration.finish(&mut journal, manifest.log_id.get()).map_err(&failed)?;
-    let path = acceptor.directory.join(UNFINISHED_RESTORE);
-    fs::remove_file(&path).and_then(|()| sync_parent(&path)).map_err(&failed)?;
-    let steps = next_steps(args.id, founding.log_id, manifest.has_state != 0 && !args.state.is_empty());
-    print(format!("{}\nDone. {steps}", backup::describe(&manifest)).as_bytes())?;
+    let has_state = !backup.contents.states.is_empty() && !args.state.is_empty();
+    print(format!("{text}\nDone. {}", next_steps(args.id, founding.log_id, has_state)).as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
+/// Splits `NAME=DIR`. A directory with such a name is written `./NAME=DIR`.
+fn split_service(state: &Path) -> (Option<ServiceName>, PathBuf) {
+    let named = state.to_str().and_then(|text| text.split_once('='));
+    let named = named.and_then(|(name, directory)| Some((Some(name.parse().ok()?), directory.into())));
+    named.unwrap_or((None, state.into()))
+}
+
 /// A node would not find a state in its data directory itself, and start without one.
-fn check_state_directories(args: &RestoreArgs, conf: &Conf, own: &Path) -> Result<(), CommandError> {
+fn check_state_directories(states: &[PathBuf], conf: &Conf, own: &Path) -> Result<(), CommandError> {
     let data = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).chain([own.to_owned()]);
     let data: Vec<PathBuf> = data.filter_map(|directory| resolved(&directory)).collect();
     let is_data = |state: &&PathBuf| resolved(state).is_some_and(|state| data.contains(&state));
-    args.state.iter().find(is_data).map_or(Ok(()), |state| {
+    states.iter().find(is_data).map_or(Ok(()), |state| {
         Err(CommandError::configuration(format!(
             "{} is an acceptor's data directory. A node keeps its snapshots in {}: name that with --state",
             state.display(),
@@ -98,48 +113,77 @@ fn resolved(directory: &Path) -> Option<PathBuf> {
     Some(resolved)
 }
 
-fn check_fit(args: &RestoreArgs, conf: &Conf, manifest: &Manifest) -> Result<(), CommandError> {
-    let excess = usize::from(manifest.longest_batch.get()).saturating_sub(conf.layout().batch_room());
-    let sentence = if excess > 0 {
-        format!(
-            "its batches need {excess} bytes more than the packets of {} have. Restore it with the `mtu` and `key` \
-             settings of the old cluster, then change them with `paxos migrate`",
-            conf.path.display()
-        )
-    } else if manifest.has_state != 0 && args.state.is_empty() && !args.log_only {
-        "it holds a replica's state. Name an empty snapshot directory with --state DIR, which for a node is \
-         the folder `replica` in its data directory. Or add --log-only"
-            .into()
-    } else if manifest.has_state == 0 && manifest.is_whole == 0 && !args.state.is_empty() {
-        "it holds neither a replica's state nor the whole order, so it cannot start a replica".into()
-    } else {
-        return Ok(());
-    };
-    Err(CommandError::configuration(format!("{}: {sentence}", args.file.display())))
+impl Target<'_> {
+    fn marker_path(&self) -> PathBuf {
+        self.acceptor.directory.join(UNFINISHED_RESTORE)
+    }
+
+    /// A separate replica may have a user of its own.
+    fn owner_of_state(&self, index: usize) -> Option<FileOwner> {
+        FileOwner::of(&self.states[index]).or(self.owner)
+    }
+
+    fn files(&self) -> io::Result<Vec<PathBuf>> {
+        let entries = match fs::read_dir(&self.acceptor.directory) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            entries => entries?,
+        };
+        let paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+        Ok(paths.into_iter().filter(|path| !path.is_dir()).collect())
+    }
+
+    fn explain(&self, error: RestoreError, backup: &Path) -> CommandError {
+        let directory = &self.acceptor.directory;
+        match error {
+            RestoreError::Backup(error) => file_error(backup)(error),
+            RestoreError::Data(error) => file_error(directory)(error),
+            RestoreError::State(index, error) => file_error(&self.states[index])(error),
+            RestoreError::Misfit(misfit) => CommandError::configuration(format!("{}: {misfit}", backup.display())),
+            RestoreError::NotEmpty => format!(
+                "{}: this directory is not empty. If it was restored already, start its acceptor. Otherwise move it \
+                 aside and keep it: it may hold values that the backup lacks",
+                directory.display()
+            )
+            .into(),
+        }
+    }
 }
 
-/// Marks an empty directory, or clears what an interrupted restore has left. Returns the locked marker,
-/// which lists the states that are installed. The directory may be a mount point, so it cannot be
-/// written aside and renamed.
-fn claim(directory: &Path) -> io::Result<File> {
-    DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    let path = directory.join(UNFINISHED_RESTORE);
-    let mut files =
-        fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-    files.retain(|file| !file.is_dir());
-    if !files.is_empty() && !files.contains(&path) {
-        return Err(io::Error::other(
-            "this directory is not empty. If it was restored already, start its acceptor. Otherwise move it aside and \
-             keep it: it may hold values that the backup lacks",
-        ));
+impl RestoreTarget for Target<'_> {
+    type Medium = Files;
+    type Directory = SnapshotDirectory;
+
+    fn is_in_use(&mut self) -> io::Result<bool> {
+        self.files().map(|files| !files.is_empty() && !files.contains(&self.marker_path()))
     }
-    let marker = File::options().read(true).append(true).create(true).open(&path)?;
-    flock(&marker, FlockOperation::NonBlockingLockExclusive)
-        .map_err(|_| io::Error::other("another restore is running here"))?;
-    files
-        .iter()
-        .filter(|file| file.extension().is_some_and(|extension| extension == "log"))
-        .try_for_each(fs::remove_file)?;
-    sync_parent(&path).and_then(|()| sync_parent(directory))?;
-    Ok(marker)
+
+    fn mark(&mut self) -> io::Result<()> {
+        make_directory(&self.acceptor.directory, self.owner)?;
+        let marker = create_private(&self.marker_path())?;
+        flock(&marker, FlockOperation::NonBlockingLockExclusive)
+            .map_err(|_| io::Error::other("another restore is running here"))?;
+        self.marker = Some(marker);
+        sync_parent(&self.marker_path())
+    }
+
+    fn new_journal(&mut self) -> io::Result<Journal<Files>> {
+        let is_segment = |file: &PathBuf| file.extension().is_some_and(|extension| extension == "log");
+        self.files()?.into_iter().filter(is_segment).try_for_each(fs::remove_file)?;
+        sync_parent(&self.marker_path())?;
+        self.acceptor.open(&mut Memory::default()).map_err(io::Error::other)
+    }
+
+    fn state_directory(&mut self, index: usize) -> io::Result<SnapshotDirectory> {
+        make_directory(&self.states[index], self.owner_of_state(index))?;
+        SnapshotDirectory::lock(&self.states[index])
+    }
+
+    fn unmark(&mut self) -> io::Result<()> {
+        for (index, state) in self.states.iter().enumerate().filter(|(_, state)| state.exists()) {
+            hand_over(state, self.owner_of_state(index))?;
+        }
+        hand_over(&self.acceptor.directory, self.owner)?;
+        fs::remove_file(self.marker_path())?;
+        sync_parent(&self.marker_path())
+    }
 }

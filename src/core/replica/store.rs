@@ -7,11 +7,13 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-const CURRENT: &str = "snapshot";
-const PREVIOUS: &str = "snapshot.old";
+pub const CURRENT: &str = "snapshot";
+pub const PREVIOUS: &str = "snapshot.old";
 const UNFINISHED: &str = "snapshot.new";
 const DAMAGED: &str = "snapshot.damaged";
-const DIVERGED: &str = "snapshot.diverged";
+pub const DIVERGED: &str = "snapshot.diverged";
+/// A position follows. Such a file may be the last copy of its commands, so nothing removes it.
+pub const AHEAD: &str = "snapshot.ahead-";
 
 /// A directory of a real or simulated file system. A missing file is [`ErrorKind::NotFound`].
 pub trait Directory {
@@ -33,6 +35,10 @@ pub struct SnapshotStore<D> {
     directory: D,
     /// Files that failed verification, and why.
     damage: Vec<(&'static str, io::Error)>,
+    /// Files whose states hold commands that a recovery or a restore has dropped, with their positions.
+    ahead: Vec<(&'static str, Position)>,
+    /// The file that was restored last.
+    loaded: Option<(&'static str, Position)>,
 }
 
 /// The state with which a replica starts.
@@ -52,7 +58,7 @@ impl StoredState {
 
 impl<D: Directory> SnapshotStore<D> {
     pub fn new(directory: D) -> SnapshotStore<D> {
-        SnapshotStore { directory, damage: Vec::new() }
+        SnapshotStore { directory, damage: Vec::new(), ahead: Vec::new(), loaded: None }
     }
 
     /// Restores the newest intact snapshot, unless the state machine has `committed` a position
@@ -85,12 +91,26 @@ impl<D: Directory> SnapshotStore<D> {
         }
         let last = committed.or(intact.map(|(_, position, _)| position));
         if let Some((name, ..)) = intact {
-            let mut reader = SnapshotReader::new(self.directory.open(name)?)?;
-            let bookkeeping = core::mem::take(&mut reader.bookkeeping);
-            let restored = restore(&bookkeeping, &mut reader).and_then(|()| reader.finish());
-            restored.map_err(|error| about(&format!("the state machine cannot restore `{name}`"), &error))?;
+            self.restore(name, restore)?;
         }
         Ok(StoredState { last, snapshot_bytes: intact.map(|(.., bytes)| bytes) })
+    }
+
+    /// The log does not continue the snapshot that was loaded. Restores the one before it, and returns
+    /// its last command. Changes no file: the next save keeps the refused one under another name.
+    ///
+    /// # Errors
+    /// When `restore` fails. The state machine may then hold a part of a state.
+    pub fn load_older(
+        &mut self,
+        restore: impl FnOnce(&[u8], &mut dyn Read) -> io::Result<()>,
+    ) -> io::Result<Option<Position>> {
+        let refused = self.loaded.take();
+        self.ahead.extend(refused);
+        if !matches!(refused, Some((CURRENT, _))) || self.read(PREVIOUS, SnapshotReader::finish)?.is_none() {
+            return Ok(None);
+        }
+        self.restore(PREVIOUS, restore).map(Some)
     }
 
     /// Describes each damaged file that [`SnapshotStore::load`] passed over.
@@ -110,6 +130,10 @@ impl<D: Directory> SnapshotStore<D> {
                 let _ = self.remove_previous(); // a disk with room for two snapshots must suffice
             }
         })?;
+        for (name, position) in &self.ahead {
+            if_present(self.directory.rename(name, &format!("{AHEAD}{position}")))?;
+        }
+        (self.ahead, self.loaded) = (Vec::new(), None);
         let is_damaged = self.damage.iter().any(|(name, _)| *name == CURRENT);
         if_present(self.directory.rename(CURRENT, if is_damaged { DAMAGED } else { PREVIOUS }))?;
         self.damage.clear();
@@ -118,12 +142,20 @@ impl<D: Directory> SnapshotStore<D> {
         Ok(bytes)
     }
 
-    /// Writes the first snapshot of a directory.
+    /// Writes the first snapshot of a directory, unless an earlier attempt has done so.
     pub fn install(
         &mut self,
         head: impl Into<SnapshotHead>,
         state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<()> {
+        let head = head.into();
+        let found = self.read(CURRENT, |mut reader| {
+            let found = (reader.position, core::mem::take(&mut reader.bookkeeping));
+            reader.finish().map(|_| found)
+        })?;
+        if found == Some((head.position, head.bookkeeping.clone())) {
+            return self.directory.sync();
+        }
         for name in [CURRENT, PREVIOUS] {
             if if_present(self.directory.open(name))?.is_some() {
                 let sentence = "the directory already has a snapshot; name an empty one";
@@ -141,6 +173,19 @@ impl<D: Directory> SnapshotStore<D> {
     ) -> io::Result<()> {
         let written = self.write(DIVERGED, head, state);
         self.directory.sync().and(written).map(drop)
+    }
+
+    fn restore(
+        &mut self,
+        name: &'static str,
+        restore: impl FnOnce(&[u8], &mut dyn Read) -> io::Result<()>,
+    ) -> io::Result<Position> {
+        let mut reader = SnapshotReader::new(self.directory.open(name)?)?;
+        let (position, bookkeeping) = (reader.position, core::mem::take(&mut reader.bookkeeping));
+        let restored = restore(&bookkeeping, &mut reader).and_then(|()| reader.finish());
+        restored.map_err(|error| about(&format!("the state machine cannot restore `{name}`"), &error))?;
+        self.loaded = Some((name, position));
+        Ok(position)
     }
 
     /// `None`: the file is missing or damaged.
@@ -171,8 +216,11 @@ impl<D: Directory> SnapshotStore<D> {
         self.directory.sync_file(writer.finish()?)
     }
 
-    /// Fails unless the current snapshot is intact and durable.
+    /// Fails unless the current snapshot is intact, durable and of use.
     fn remove_previous(&mut self) -> io::Result<()> {
+        if !self.ahead.is_empty() {
+            return Err(ErrorKind::InvalidInput.into()); // the log does not continue the current one
+        }
         self.directory.open(PREVIOUS)?;
         SnapshotReader::new(self.directory.open(CURRENT)?)?.finish()?;
         self.directory.sync()?;

@@ -19,6 +19,7 @@ use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::recovery::{Founding, Recovery, Restoration};
+use paxos_core::protocol::safety::succession::Fork;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::replica::store::SnapshotStore;
 use wire::{Batch, ProcessId, Role};
@@ -44,7 +45,7 @@ impl World {
         let Ok(recovery) = recovery else {
             return Err(Failure::Script(format!("acceptor {survivor} has no log")));
         };
-        recovery.commit(&mut journal, self.founding()).expect("there is room");
+        recovery.commit(&mut journal, self.founding(), &[]).expect("there is room");
         self.fork("recovered", (survivor, journal), recovery.shared_until());
         Ok(())
     }
@@ -123,7 +124,7 @@ impl World {
                 .push(&mut journal, Batch::parse(batch).expect("it is a copy"))
                 .expect("there is room");
         }
-        restoration.finish(&mut journal, backup.log_id).expect("there is room");
+        restoration.finish(&mut journal, Fork::new(backup.log_id, until), &[]).expect("there is room");
         if let Some((position, image)) = backup.state {
             self.replace_replica_disk(1);
             let disk = self.service.disk(1);

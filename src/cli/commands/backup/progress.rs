@@ -2,8 +2,7 @@
 
 use indicatif::{HumanBytes, ProgressBar, ProgressFinish};
 use std::fs::File;
-use std::io::{self, Read};
-use std::path::Path;
+use std::io::{self, Read, Seek, SeekFrom};
 use std::time::{Duration, Instant};
 
 const TERMINAL_PERIOD: Duration = Duration::from_millis(100);
@@ -48,14 +47,14 @@ pub struct ProgressFile {
 }
 
 impl ProgressFile {
-    pub fn open(path: &Path, activity: &'static str) -> io::Result<ProgressFile> {
-        let file = File::open(path)?;
+    pub fn new(file: File, activity: &'static str) -> io::Result<ProgressFile> {
         Ok(ProgressFile {
             length: file.metadata()?.len(),
             file,
             activity,
             read: 0,
-            progress: Progress::new(),
+            // A pass that is over at once is not worth a line.
+            progress: Progress { next_at: Instant::now() + TERMINAL_PERIOD, ..Progress::new() },
         })
     }
 }
@@ -65,5 +64,11 @@ impl Read for ProgressFile {
         self.progress
             .show(|| format!("{}: {} of {}", self.activity, HumanBytes(self.read), HumanBytes(self.length)));
         self.file.read(to).inspect(|length| self.read += *length as u64)
+    }
+}
+
+impl Seek for ProgressFile {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.file.seek(to).inspect(|offset| self.read = *offset)
     }
 }

@@ -2,6 +2,7 @@
 
 use super::super::safety::quorum::Acceptors;
 use super::super::{Nanos, Setup};
+use super::Learner;
 use crate::limits::ACCEPTORS_MAX;
 use wire::{Ballot, JoinAnswer, Watermark};
 
@@ -14,6 +15,8 @@ pub(super) struct LogEnd {
     fresh_from: Option<Nanos>,
     /// By acceptor: it had accepted nothing from this instance on.
     tops: [u64; ACCEPTORS_MAX],
+    /// One of them has every instance below, and knows it to be decided.
+    complete_until: u64,
 }
 
 impl LogEnd {
@@ -24,6 +27,7 @@ impl LogEnd {
             suspect: setup.suspect,
             fresh_from: None,
             tops: [u64::MAX; ACCEPTORS_MAX],
+            complete_until: 0,
         }
     }
 
@@ -51,8 +55,25 @@ impl LogEnd {
             return None;
         }
         self.tops[self.acceptors.index(id)?] = body.top.get().max(body.complete_until.get());
+        self.complete_until = self.complete_until.max(body.complete_until.get());
+        Some(self.chosen_until())
+    }
+
+    /// `u64::MAX` until a majority is heard.
+    fn chosen_until(&self) -> u64 {
         let mut tops = self.tops;
         tops.sort_unstable();
-        Some(tops[self.acceptors.majority() - 1])
+        tops[self.acceptors.majority() - 1]
+    }
+}
+
+impl Learner {
+    /// For a backup of a cluster that decides nothing, as with full disks: asks for all that the acceptors
+    /// know to be decided. Once that is copied, returns how many more instances may have been chosen.
+    pub fn copy_what_acceptors_have(&mut self) -> Option<u64> {
+        let chosen_until = Some(self.end.chosen_until()).filter(|until| *until < u64::MAX)?;
+        self.learned.hears_decided(self.end.complete_until);
+        let is_copied = self.lag() == 0 && self.learned.is_self_contained();
+        is_copied.then(|| chosen_until.saturating_sub(self.delivered_until()))
     }
 }

@@ -175,6 +175,11 @@ impl LearnedLog {
         }
     }
 
+    /// Somebody says that every instance below is decided. That is a reason to ask for them.
+    pub fn hears_decided(&mut self, until: u64) {
+        self.window.heard(until);
+    }
+
     /// An instance for which two batches came that cannot both be right, or a checkpoint of another
     /// order. The process must not go on.
     pub fn conflict(&self) -> Option<u64> {

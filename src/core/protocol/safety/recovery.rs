@@ -10,9 +10,9 @@ use super::checkpoint::{CheckpointFinder, CheckpointPlace, Piece};
 use super::memory::{Memory, Remains};
 use super::succession::Fork;
 use crate::journal::{Frame, Journal, LogCheckpoint, LogMembership, Medium};
-use crate::limits::CHECKPOINTS_KEPT;
+use crate::limits::{CHECKPOINTS_KEPT, READ_INSTANCES};
 use crate::pure_std::io;
-use wire::{Ballot, Batch};
+use wire::{Ballot, Batch, Control, Range};
 
 /// The ballot of restored batches. Any will do, because all of them are decided.
 const RESTORED: Ballot = Ballot::new(1, 0, 1);
@@ -32,6 +32,10 @@ pub struct Founding {
 #[derive(Clone, Debug)]
 pub struct Recovery {
     pub remains: Remains,
+    /// The first instance that the acceptor keeps.
+    pub first: u64,
+    /// The acceptor had lost its memory before, and was to fetch the log below this instance.
+    pub blind_until: u64,
     /// Undecided pieces of checkpoints that describe instances which are lost.
     void_pieces: Vec<u64>,
 }
@@ -55,7 +59,9 @@ impl Recovery {
             log_id => return Err(NoRecovery::Done { log_id, until: remains.until }),
         }
         remains.missing.splice(0..0, journal.missing(memory.only_on_disk()));
-        let mut recovery = Recovery { remains, void_pieces: Vec::new() };
+        let blind_until = memory.summary.membership.as_ref().map_or(0, |membership| membership.blind_until);
+        let mut recovery =
+            Recovery { remains, first: memory.only_on_disk().first, blind_until, void_pieces: Vec::new() };
         let shared_until = recovery.shared_until();
         let is_void = |instance: &u64| {
             let held = memory.store.get(*instance).filter(|held| !held.decided);
@@ -71,8 +77,38 @@ impl Recovery {
         self.remains.missing.first().map_or(u64::MAX, |first| *first).min(self.remains.decided_until)
     }
 
-    /// Fills the gaps with no-ops, declares everything decided, and forks the log.
-    pub fn commit<M: Medium>(&self, journal: &mut Journal<M>, founding: Founding) -> io::Result<()> {
+    /// Hands out each instance of the recovered log with its batch, in order.
+    pub fn read<M: Medium>(
+        &self,
+        memory: &Memory,
+        journal: &mut Journal<M>,
+        mut each: impl FnMut(u64, Batch<'_>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let on_disk = memory.only_on_disk();
+        for instance in self.first..self.remains.until {
+            if on_disk.contains(instance) && (instance - self.first).is_multiple_of(READ_INSTANCES) {
+                journal.read(Range::new(instance, on_disk.until.min(instance + READ_INSTANCES)));
+            }
+            let bytes = match on_disk.contains(instance) {
+                true => journal.last_read().get(instance).map(|(_, bytes)| bytes),
+                false => memory.store.get(instance).map(|held| held.bytes),
+            };
+            let bytes = bytes.filter(|_| self.void_pieces.binary_search(&instance).is_err());
+            if bytes.is_none() && instance < self.shared_until() {
+                return Err(io::Error::other("the disk fails to read what it has read before"));
+            }
+            each(instance, bytes.and_then(Batch::parse).unwrap_or(Batch::NOOP))?;
+        }
+        Ok(())
+    }
+
+    /// Fills the gaps with no-ops, appends `controls`, declares everything decided, and forks the log.
+    pub fn commit<M: Medium>(
+        &self,
+        journal: &mut Journal<M>,
+        founding: Founding,
+        controls: &[Control],
+    ) -> io::Result<()> {
         // Only a higher ballot replaces an accepted batch.
         let ballot = Ballot::new((self.remains.promised.round() + 1).min(Ballot::ROUND_MAX), 0, 1);
         let mut frame = Frame::default();
@@ -80,7 +116,7 @@ impl Recovery {
             frame.accepted(*instance, ballot, true, Batch::NOOP);
         }
         let fork = Fork::new(self.remains.log, self.shared_until());
-        founding.append(&mut frame, fork, self.remains.until, ballot);
+        founding.append(&mut frame, (controls, fork), self.remains.until, ballot);
         if frame.length() as u64 > journal.medium.segment_len() / 2 {
             return Err(io::Error::other("too many instances are lost; recover another acceptor"));
         }
@@ -89,9 +125,12 @@ impl Recovery {
 }
 
 impl Founding {
-    fn append(self, frame: &mut Frame, fork: Fork, instance: u64, ballot: Ballot) {
-        frame.accepted(instance, ballot, true, Batch::parse(&fork.to_batch()).expect("it is one entry"));
-        frame.decided(instance + 1);
+    fn append(self, frame: &mut Frame, (controls, fork): (&[Control], Fork), first: u64, ballot: Ballot) {
+        let batches = controls.iter().map(|control| control.to_batch().to_vec()).chain([fork.to_batch()]);
+        for (instance, batch) in (first..).zip(batches) {
+            frame.accepted(instance, ballot, true, Batch::parse(&batch).expect("it is one entry"));
+        }
+        frame.decided(first + controls.len() as u64 + 1);
         frame.standing(&LogMembership { founds: self.log_id, ..self.blank() });
     }
 
@@ -149,9 +188,14 @@ impl Restoration {
         Ok(())
     }
 
-    /// Forks the log, whose id was `former_log` when the backup was taken.
-    pub fn finish<M: Medium>(mut self, journal: &mut Journal<M>, former_log: u32) -> io::Result<()> {
-        self.founding.append(&mut self.frame, Fork::new(former_log, self.next), self.next, RESTORED);
+    /// Appends `controls`, and forks the log.
+    pub fn finish<M: Medium>(
+        mut self,
+        journal: &mut Journal<M>,
+        fork: Fork,
+        controls: &[Control],
+    ) -> io::Result<()> {
+        self.founding.append(&mut self.frame, (controls, fork), self.next, RESTORED);
         journal.commit(&mut self.frame)
     }
 }
@@ -190,13 +234,13 @@ mod tests {
             let (memory, mut journal) = open(survivor());
             let recovery = Recovery::plan(&memory, &mut journal).unwrap();
             journal.medium.fails_after = Some(1);
-            recovery.commit(&mut journal, FOUNDING).unwrap_err();
+            recovery.commit(&mut journal, FOUNDING, &[]).unwrap_err();
             let mut disk = journal.into_medium();
             disk.lose_power(|sector| sector < surviving_sectors);
             disk.fails_after = None;
             let (memory, mut journal) = open(disk);
             if let Ok(again) = Recovery::plan(&memory, &mut journal) {
-                again.commit(&mut journal, FOUNDING).unwrap();
+                again.commit(&mut journal, FOUNDING, &[]).unwrap();
             }
             let (memory, mut journal) = open(journal.into_medium());
             let done = NoRecovery::Done { log_id: FOUNDING.log_id, until: 42 };
@@ -212,7 +256,7 @@ mod tests {
         for _ in 500..900 {
             restoration.push(&mut journal, Batch::parse(&batch(&"a".repeat(999))).unwrap()).unwrap();
         }
-        restoration.finish(&mut journal, LOG).unwrap();
+        restoration.finish(&mut journal, Fork::new(LOG, 900), &[]).unwrap();
         let (memory, mut journal) = open(journal.into_medium());
         assert_eq!((memory.only_on_disk().first, memory.remains().decided_until), (500, 901));
         assert_eq!(journal.missing(wire::Range::new(500, 901)), [0; 0]);

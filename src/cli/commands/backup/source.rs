@@ -1,0 +1,36 @@
+//! A backup to read.
+
+use super::progress::ProgressFile;
+use paxos_core::procedures::restore::BackupSource;
+use std::fs::File;
+use std::io::{self, IsTerminal, Seek};
+use std::path::Path;
+
+/// Stays open, so that every pass reads the same backup even if another one takes its name.
+pub struct BackupFile(File);
+
+impl BackupFile {
+    /// `-` is stdin. A backup is read several times, so a pipe is first copied to a nameless file in `spool`.
+    pub fn open(path: &Path, spool: &Path) -> io::Result<BackupFile> {
+        let mut file = File::open(if path == Path::new("-") { Path::new("/dev/stdin") } else { path })?;
+        if file.is_terminal() {
+            return Err(io::Error::other("this is a terminal; name a file, or redirect stdin"));
+        }
+        if file.rewind().is_ok() {
+            return Ok(BackupFile(file));
+        }
+        let no_copy = |error| io::Error::other(format!("cannot keep a copy in {}: {error}", spool.display()));
+        let mut copy = tempfile::tempfile_in(spool).map_err(no_copy)?;
+        io::copy(&mut file, &mut copy).map_err(no_copy)?;
+        Ok(BackupFile(copy))
+    }
+}
+
+impl BackupSource for BackupFile {
+    type Reader = ProgressFile;
+
+    fn open(&mut self, activity: &'static str) -> io::Result<ProgressFile> {
+        self.0.rewind()?;
+        ProgressFile::new(self.0.try_clone()?, activity)
+    }
+}
