@@ -196,7 +196,8 @@ packages=()
 if [[ ! $quick ]]; then
     for pair in iptables:iptables ip:iproute2 tshark:tshark shellcheck:shellcheck mkfs.ext4:e2fsprogs \
         tcpdump:tcpdump python3:python3 chromium:chromium systemd-analyze:systemd groff:groff-base tmux:tmux \
-        prometheus:prometheus faketime:faketime pkg-config:pkg-config /usr/bin/time:time curl:curl; do
+        prometheus:prometheus faketime:faketime pkg-config:pkg-config /usr/bin/time:time curl:curl \
+        valgrind:valgrind; do
         command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
     done
     python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)

@@ -24,7 +24,7 @@ if [[ " $* " == *" --crate-type lib "* ]]; then
 fi
 
 case $CARGO_CRATE_NAME in
-model | speed) ;; # one computes for a long time, the other measures
+counts | model | speed) ;; # one computes for a long time, the others measure
 *) set -- "$@" -C opt-level=0 ;;
 esac
 if clippy-driver --version >/dev/null 2>&1; then set -- clippy-driver "$@"; fi
