@@ -302,6 +302,11 @@ impl<M> Node<M> {
         self.slot(role).is_none_or(|slot| slot.is_busy() || slot.driver.out.stopping().is_some())
     }
 
+    /// Whether a role has asked to stop.
+    pub fn has_stopped_role(&self) -> bool {
+        self.slots.iter().flatten().any(|slot| slot.driver.out.stopping().is_some())
+    }
+
     /// A number that changes whenever a role hears of a decision.
     pub fn progress(&self) -> u64 {
         let processes = self

@@ -4,25 +4,38 @@ use paxos_core::protocol::Nanos;
 use rustix::rand::{GetRandomFlags, getrandom};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Monotonic time since this clock was started. Setting the system's clock does not change it.
 #[derive(Clone, Copy, Debug)]
-pub struct Clock(Instant);
+pub struct Clock(Nanos);
 
 impl Clock {
     pub fn start() -> Clock {
-        Clock(Instant::now())
+        Clock(monotonic())
     }
 
+    #[inline]
     pub fn now(&self) -> Nanos {
-        nanos(self.0.elapsed())
+        monotonic().saturating_sub(self.0)
     }
 
     /// When this clock was started, by the wall clock as it is set now, in nanoseconds since 1970.
     pub fn epoch(&self) -> Nanos {
         nanos(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()).saturating_sub(self.now())
     }
+}
+
+/// A turn reads the clock several times, and [`std::time::Instant`] takes four times the instructions.
+#[inline]
+fn monotonic() -> Nanos {
+    let mut time = std::mem::MaybeUninit::<libc::timespec>::zeroed();
+    // SAFETY: the call writes one timespec, and zeros are one too.
+    let time = unsafe {
+        libc::clock_gettime(libc::CLOCK_MONOTONIC, time.as_mut_ptr());
+        time.assume_init()
+    };
+    time.tv_sec as Nanos * 1_000_000_000 + time.tv_nsec as Nanos
 }
 
 /// A duration in nanoseconds, 584 years at most.

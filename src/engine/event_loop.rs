@@ -3,11 +3,12 @@
 use crate::alarm::Alarm;
 use crate::clock::{self, Clock};
 use crate::net::batch::BatchReceiver;
+use crate::poller::{Events, Poller};
 use crate::reactor::StartError;
 use crate::supervisor::Supervisor;
 use crate::trace::PacketTrace;
 use paxos_core::protocol::Nanos;
-use polling::{Event, Events, PollMode, Poller};
+use polling::{Event, PollMode};
 use std::io;
 use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::net::UnixStream;
@@ -81,20 +82,20 @@ impl EventLoop {
     }
 
     /// Waits for an event, until the deadline, or for `most`. It may return early.
-    pub fn wait(&mut self, events: &mut Events, deadline: Option<Nanos>, most: Duration) -> io::Result<()> {
+    pub fn wait(&mut self, events: &mut Events, deadline: Nanos, most: Duration) -> io::Result<()> {
         let now = self.clock.now();
         let until = now.saturating_add(clock::nanos(most));
-        let is_due = self.set_alarm(now, Some(deadline.map_or(until, |deadline| deadline.min(until))))?;
-        events.clear();
+        let is_due = self.set_alarm(now, deadline.min(until))?;
+
         self.poller.wait(events, is_due.then_some(Duration::ZERO)).map(drop)
     }
 
     /// Makes the poller report an event by the deadline, or when the trace or the service manager
     /// needs a turn. Returns true instead if that time has come.
-    pub fn set_alarm(&mut self, now: Nanos, deadline: Option<Nanos>) -> io::Result<bool> {
+    pub fn set_alarm(&mut self, now: Nanos, deadline: Nanos) -> io::Result<bool> {
         let traced = self.trace.as_mut().and_then(PacketTrace::turn).map(|after| now + after);
         let alive = self.supervisor.as_ref().map(|supervisor| supervisor.next);
-        let deadline = [deadline, traced, alive].into_iter().flatten().min().unwrap_or(Nanos::MAX);
+        let deadline = deadline.min(traced.unwrap_or(deadline)).min(alive.unwrap_or(deadline));
         if deadline > now {
             self.alarm.ring_by(now, deadline)?;
         }

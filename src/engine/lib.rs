@@ -11,6 +11,7 @@ mod event_loop;
 pub mod heap;
 pub mod net;
 mod notices;
+pub mod poller;
 pub mod reactor;
 mod role_sockets;
 pub mod stats;

@@ -25,13 +25,13 @@ use crate::disk::acceptor_start::{AcceptorStart, log_directory};
 use crate::disk::storage::Unopened;
 use crate::event_loop::{EventLoop, OUTPUT, SIGNALS};
 use crate::net::interface;
+use crate::poller::{Events, Poller};
 use crate::stdio::stdout::Stdout;
 use crate::trace::{PacketTrace, TraceError, TraceOptions};
 use cluster::{ClusterRuntime, RoleStats, index};
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::proposer::Proposer;
-use polling::{Events, Poller};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -182,7 +182,7 @@ impl Reactor {
         events: &Events,
         mut application: impl FnMut(&mut Reactor),
     ) -> Result<Option<End>, ReactorError> {
-        for key in events.iter().map(|event| event.key) {
+        for &key in events.keys() {
             if key == SIGNALS {
                 return Ok(Some(End::Signal));
             }
@@ -198,8 +198,9 @@ impl Reactor {
             }
         }
         let now = self.event_loop.clock.now();
+        let has_chores = !matches!(&self.clusters[..], [cluster] if !cluster.chores.are_due(now));
         for at in (0..self.clusters.len()).rev() {
-            if let Err(error) = self.clusters[at].prepare(now, &mut self.event_loop) {
+            if let Err(error) = self.clusters[at].prepare(now, has_chores, &mut self.event_loop) {
                 self.fail(at, Err(error))?;
             }
         }
@@ -209,9 +210,9 @@ impl Reactor {
         }
         application(self);
         self.exchange(&mut application)?;
-        let (now, mut has_read) = (self.event_loop.clock.now(), false);
+        let mut has_read = false;
         for cluster in &mut self.clusters {
-            has_read |= cluster.read_muted(now, &mut self.event_loop)?;
+            has_read |= cluster.read_muted(has_chores, &mut self.event_loop)?;
         }
         if has_read {
             self.exchange(&mut application)?;
@@ -219,13 +220,19 @@ impl Reactor {
         if let Some(end) = self.print()? {
             return Ok(Some(end));
         }
+        if let [cluster] = &mut self.clusters[..]
+            && !has_chores
+            && cluster.put_chores_off(self.urgency)
+        {
+            return Ok(None);
+        }
         if let Some(end) = self.review_members()? {
             return Ok(Some(end));
         }
         let now = self.event_loop.clock.now();
         self.review_growth(now);
         self.review_guests(now);
-        self.clusters.iter_mut().try_for_each(|cluster| cluster.end_turn(now, self.urgency))?;
+        self.clusters.iter_mut().try_for_each(|cluster| cluster.end_chores(now, self.urgency))?;
         self.tell_supervisor(now);
         Ok(None)
     }
@@ -245,9 +252,10 @@ impl Reactor {
         }
     }
 
-    fn deadline(&self) -> Option<Nanos> {
+    fn deadline(&self) -> Nanos {
         let departure = self.departures.first().map(|_| 0);
-        self.clusters.iter().map(ClusterRuntime::deadline).chain(self.wake).chain(departure).min()
+        let own = departure.or(self.wake).unwrap_or(Nanos::MAX);
+        self.clusters.iter().fold(own, |deadline, cluster| deadline.min(cluster.deadline()))
     }
 
     /// Lets the roles and the application act in turn, until neither has work for the other.

@@ -18,12 +18,13 @@ use crate::net::read_policy::{ReadBatchSize, SocketLoad};
 use crate::net::refusals::Refusals;
 use crate::net::sockets;
 use crate::notices::NoticeLog;
+use crate::poller::Poller;
 use crate::stats::Stats;
 use crate::status::Reporter;
 use paxos_core::driver::guard::SOCKETS;
 use paxos_core::driver::{Driver, ReceiveBuffers};
 use paxos_core::protocol::{Nanos, Notice};
-use polling::{Event, PollMode, Poller};
+use polling::{Event, PollMode};
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -71,7 +72,6 @@ pub struct RoleSockets {
 
 #[derive(Clone, Copy, Default)]
 struct SocketState {
-    is_readable: bool,
     /// It does not wake the process.
     is_muted: bool,
     /// How many datagrams it has dropped, as far as is known.
@@ -94,12 +94,10 @@ impl RoleSockets {
         ReceiveBuffers { space: self.space, drops: self.stats.drops }
     }
 
-    /// The poller has reported the key with this offset. The caller handles [`HANGUPS`].
+    /// The poller has reported the key with this offset. The caller handles sockets and [`HANGUPS`].
     pub fn notify(&mut self, offset: usize) {
-        match self.states.get_mut(offset) {
-            Some(socket) => socket.is_readable = true,
-            None if offset == CHANGES => self.endpoints.changed(),
-            None => {}
+        if offset == CHANGES {
+            self.endpoints.changed();
         }
     }
 

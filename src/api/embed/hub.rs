@@ -13,8 +13,8 @@ pub use guests::{ClientEnd, ClientSlot, LearnerSlot, TurnHook};
 
 use super::{Error, Failure, FailureKind, lock, spawn};
 use lease::Lease;
+use paxos_engine::poller::{Events, Poller};
 use paxos_engine::reactor::Reactor;
-use polling::{Events, Poller};
 use std::cell::Cell;
 use std::ops::Deref;
 use std::panic::{self, AssertUnwindSafe};

@@ -1,5 +1,6 @@
 //! The roles that a node has in one cluster, with their sockets and their journal.
 
+mod chores;
 mod reading;
 
 use super::journal_runner::{JournalRunner, JournalThread};
@@ -15,6 +16,8 @@ use crate::role_sockets::{self, RoleSockets, SocketPlan};
 use crate::stats::Stats;
 use crate::supervisor::Supervisor;
 use crate::trace::PacketTrace;
+use chores::Chores;
+use paxos_core::driver::guard::SOCKETS;
 use paxos_core::driver::{Receipt, ReceiveBuffers, Transmit};
 use paxos_core::limits::MS;
 use paxos_core::node::{DiskJob, Environment, HostedRole, Node, NodeTag};
@@ -40,6 +43,7 @@ pub struct ClusterRuntime {
     pub first_key: usize,
     /// The node has acted on the end of this cluster's log.
     pub has_ended: bool,
+    pub chores: Chores,
     id: u16,
     tag: NodeTag,
     io: ClusterIo,
@@ -50,9 +54,10 @@ pub struct ClusterRuntime {
     is_stall_noted: bool,
     /// When the last packet was read.
     heard: Nanos,
-    /// When the muted sockets were last read, and how long they may lie unread.
+    /// When the muted sockets were last read.
     looked: Nanos,
-    look_within: Nanos,
+    /// The sockets that the poller has reported.
+    readable: reading::SocketSet,
 }
 
 #[derive(Default)]
@@ -93,7 +98,8 @@ impl ClusterRuntime {
             is_stall_noted: false,
             heard: 0,
             looked: 0,
-            look_within: Nanos::MAX,
+            readable: reading::SocketSet::default(),
+            chores: Chores::default(),
             solo: None,
         }
     }
@@ -157,6 +163,7 @@ impl ClusterRuntime {
     }
 
     fn find_solo(&mut self) {
+        self.chores.hasten();
         let mut roles = Role::GROUPS.into_iter().filter(|role| self.node.has(*role));
         self.solo = match (roles.next(), roles.next()) {
             (Some(role), None) if role != Role::Client => Some(role),
@@ -207,8 +214,11 @@ impl ClusterRuntime {
     /// The poller has reported this key of the cluster. Returns whether it means SIGHUP.
     pub fn notify(&mut self, key: usize) -> bool {
         let (at, offset) = ((key - self.first_key) / role_sockets::KEYS, key % role_sockets::KEYS);
-        if let Some(sockets) = &mut self.io.sockets[at] {
+        if offset < SOCKETS {
+            self.readable.insert(Role::GROUPS[at], offset);
+        } else if let Some(sockets) = &mut self.io.sockets[at] {
             sockets.notify(offset);
+            self.chores.hasten();
         }
         offset == role_sockets::HANGUPS
     }
@@ -222,8 +232,21 @@ impl ClusterRuntime {
         result
     }
 
-    /// Follows changes of the host, takes the journal back, and notes which statuses are due.
-    pub fn prepare(&mut self, now: Nanos, event_loop: &mut EventLoop) -> Result<(), ReactorError> {
+    /// Begins a turn, and takes the journal back.
+    pub fn prepare(
+        &mut self,
+        now: Nanos,
+        has_chores: bool,
+        event_loop: &mut EventLoop,
+    ) -> Result<(), ReactorError> {
+        if has_chores {
+            self.refresh(now)?;
+        }
+        self.finish_jobs(now, event_loop)
+    }
+
+    /// Follows changes of the host, and notes which statuses are due.
+    fn refresh(&mut self, now: Nanos) -> Result<(), ReactorError> {
         let mut has_reopened = false;
         for sockets in self.io.sockets.iter_mut().flatten() {
             if let Some(address) = sockets.refresh(now, driver_mut(&mut self.node, sockets))? {
@@ -239,7 +262,7 @@ impl ClusterRuntime {
         if has_reopened {
             self.node.set_buffers(self.io.buffers());
         }
-        self.finish_jobs(now, event_loop)
+        Ok(())
     }
 
     /// Lets the acceptor go on after the disk has done its part.
@@ -268,14 +291,7 @@ impl ClusterRuntime {
 
     /// When the next turn is due, even if no packet comes.
     pub fn deadline(&self) -> Nanos {
-        let look = self.looked.saturating_add(self.look_within);
-        let mut deadline = self.node.deadline().map_or(look, |deadline| deadline.min(look));
-        for sockets in self.io.sockets.iter().flatten() {
-            let report =
-                sockets.reporter.due().filter(|due| *due < deadline && !self.node.is_busy(sockets.me.role));
-            deadline = report.unwrap_or(deadline).min(sockets.refresh_due().unwrap_or(Nanos::MAX));
-        }
-        deadline
+        self.node.deadline().unwrap_or(Nanos::MAX).min(self.chores.deadline())
     }
 }
 

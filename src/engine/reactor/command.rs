@@ -2,10 +2,10 @@
 
 use super::{End, NextTurn, Reactor, ReactorError};
 use crate::event_loop::{EventLoop, OUTPUT};
+use crate::poller::Events;
 use crate::stdio::stdout::{self, Stdout, Written};
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::{Nanos, To};
-use polling::Events;
 use std::mem;
 use std::time::Duration;
 use wire::{FixedBody, Role};

@@ -2,9 +2,9 @@
 
 use crate::clock::Clock;
 use crate::disk::files::Files;
+use crate::poller::Poller;
 use paxos_core::node::DiskJob;
 use paxos_core::protocol::Nanos;
-use polling::Poller;
 use std::io;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;

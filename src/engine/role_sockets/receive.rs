@@ -33,11 +33,6 @@ impl RoleSockets {
         self.groups.get(socket).copied()
     }
 
-    /// Whether the poller has reported the socket since the last call.
-    pub fn take_readable(&mut self, socket: usize) -> bool {
-        std::mem::take(&mut self.states[socket].is_readable)
-    }
-
     /// Whether the socket does not wake the process, so that a turn must look at it.
     pub fn is_muted(&self, socket: usize) -> bool {
         self.states[socket].is_muted

@@ -8,9 +8,10 @@
 //! a value one wake-up of a thread. As soon as much comes, or more than the client can take, the
 //! reactor hands the pipe back.
 
+use crate::poller::Poller;
 use core::ops::{Deref, Range};
 use paxos_core::limits::VALUE_MAX;
-use polling::{Event, PollMode, Poller};
+use polling::{Event, PollMode};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::fs::File;
 use std::io::{self, Read};

@@ -2,8 +2,9 @@
 //! gone.
 
 use super::output_file::OutputFile;
+use crate::poller::Poller;
 use paxos_core::protocol::safety::output::LineOutput;
-use polling::{Event, PollMode, Poller};
+use polling::{Event, PollMode};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::fs::File;
 use std::io::{self, ErrorKind, IoSlice, Write};
@@ -200,13 +201,13 @@ mod tests {
         let pipe = Stdout::new(File::from(std::os::fd::OwnedFd::from(pipe_writer)));
         let readers: [Box<dyn Read>; 2] = [Box::new(pipe_reader), Box::new(socket_reader)];
         for (stdout, reader) in [pipe, socket].into_iter().zip(readers) {
-            let (poller, mut events) = (Poller::new().unwrap(), polling::Events::new());
+            let (poller, mut events) = (Poller::new().unwrap(), crate::poller::Events::new());
             stdout.watch(&poller, 7);
             poller.wait(&mut events, Some(Duration::ZERO)).unwrap();
-            assert!(events.is_empty() && !stdout.is_closed());
+            assert!(events.keys().is_empty() && !stdout.is_closed());
             drop(reader);
             poller.wait(&mut events, Some(Duration::from_secs(10))).unwrap();
-            assert!(events.iter().any(|event| event.key == 7) && stdout.is_closed());
+            assert!(events.keys().contains(&7) && stdout.is_closed());
             stdout.unwatch(&poller);
         }
     }

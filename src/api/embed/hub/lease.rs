@@ -6,7 +6,7 @@
 
 use super::Hub;
 use crate::embed::lock;
-use polling::{Events, Poller};
+use paxos_engine::poller::{Events, Poller};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};

@@ -9,8 +9,8 @@ use paxos_core::node::HostedRole;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::value_list::{Position, ValueCursor, ValueOrigin};
+use paxos_engine::poller::{Events, Poller};
 use paxos_engine::reactor::{Reactor, ReactorOwner};
-use polling::{Events, Poller};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -198,8 +198,8 @@ impl Subscription {
     }
 
     /// With this another thread ends a wait.
-    pub fn poller(&self) -> &Arc<Poller> {
-        &self.poller
+    pub fn poller(&self) -> &Arc<polling::Poller> {
+        self.poller.inner()
     }
 }
 

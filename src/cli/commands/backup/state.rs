@@ -4,7 +4,7 @@ use super::file::FRAME;
 use paxos_broadcast::Position;
 use paxos_broadcast::embed::state::fetch_state;
 use paxos_engine::conf::Conf;
-use polling::Poller;
+use paxos_engine::poller::Poller;
 use std::io::{self, Read};
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -3,10 +3,10 @@
 use super::super::error::CommandError;
 use super::resume::{DecidedLookup, InputCheck};
 use paxos_core::protocol::client::Client;
+use paxos_engine::poller::Poller;
 use paxos_engine::reactor::Reactor;
 use paxos_engine::stdio::stdin::{self, Chunk, Stdin, StdinInput, StdinSource};
 use paxos_engine::text::counted;
-use polling::Poller;
 use std::sync::Arc;
 
 pub struct StdinValues {

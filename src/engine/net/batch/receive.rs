@@ -25,6 +25,8 @@ pub struct BatchReceiver {
     /// The datagrams of the last read, which lie in the buffers with the same index.
     arrivals: Box<[DatagramRecord]>,
     count: usize,
+    /// The headers that must be set up before the next read.
+    stale: usize,
     /// The limit of the last read.
     limit: ReadLimit,
     /// The socket's count of dropped datagrams (SO_RXQ_OVFL), from the latest datagram of the last
@@ -86,6 +88,7 @@ impl BatchReceiver {
             controls: vec![Control::EMPTY; READ_MAX].into(),
             arrivals: vec![nothing; READ_MAX].into(),
             count: 0,
+            stale: READ_MAX,
             limit: ReadLimit::default(),
             drops: None,
         }
@@ -103,6 +106,9 @@ impl BatchReceiver {
 
     /// Like [`BatchReceiver::read`], up to this limit.
     pub fn read_up_to(&mut self, socket: &UdpSocket, limit: ReadLimit) -> io::Result<usize> {
+        if limit.bytes != self.limit.bytes {
+            self.stale = READ_MAX;
+        }
         self.limit = limit;
         self.count = 0;
         self.drops = None;
@@ -110,7 +116,7 @@ impl BatchReceiver {
         for index in 0..count {
             self.record(index);
         }
-        self.count = count;
+        (self.count, self.stale) = (count, count);
         Ok(count)
     }
 
@@ -155,7 +161,7 @@ impl BatchReceiver {
             self.prepare();
             let headers = self.headers.as_mut_ptr();
             let (count, flags) = (self.limit.datagrams as _, libc::MSG_DONTWAIT as _);
-            // SAFETY: `prepare` has just pointed each of the first `count` headers to the buffer,
+            // SAFETY: `prepare` has pointed each of the first `count` headers to the buffer,
             // name and control block with its index. `self` owns them and is mutably borrowed until
             // after the call. The kernel writes within the lengths set there, and any bytes are
             // valid.
@@ -182,11 +188,11 @@ impl BatchReceiver {
         }
     }
 
-    /// Points the headers to their buffers, because the kernel overwrote the lengths in the last
-    /// call.
+    /// Points the headers to their buffers, because the kernel overwrote the lengths in those
+    /// that it filled.
     fn prepare(&mut self) {
         let buffers = self.buffers.chunks_exact_mut(DATAGRAM_MAX).enumerate();
-        for (index, buffer) in buffers.take(self.limit.datagrams) {
+        for (index, buffer) in buffers.take(std::mem::take(&mut self.stale)) {
             let iovec = &mut self.iovecs[index];
             *iovec = libc::iovec {
                 iov_base: buffer.as_mut_ptr().cast(),

@@ -1,68 +1,80 @@
-//! Which sockets a turn reads, and which of them wake the process.
+//! Which sockets a turn reads.
 
 use super::{ClusterEnvironment, ClusterRuntime};
 use crate::event_loop::EventLoop;
-use crate::reactor::Urgency;
-use crate::role_sockets::RoleSockets;
-use paxos_core::limits::{ACK_DELAY, MS, TURN_ENOUGH, US};
-use paxos_core::protocol::{Nanos, Process, flow};
+use paxos_core::driver::guard::SOCKETS;
+use paxos_core::limits::TURN_ENOUGH;
+use paxos_core::protocol::proposer::Proposer;
+use paxos_core::protocol::{Nanos, flow};
 use std::{fmt, io};
 use wire::Role;
 
 /// The order in which sockets are read: values before the votes on them.
 const READ_ORDER: [Role; 4] = [Role::Acceptor, Role::Proposer, Role::Learner, Role::Client];
 
-/// While values flow, sockets whose packets can wait are *muted*: they do not wake the process. That
-/// ends after this time without a decision, because looking at them would then cost more.
-const ACTIVE_FOR: Nanos = 10 * MS;
-/// With several roles, a turn looks at the muted sockets if this time has passed since the last look.
-const LOOKS_APART: Nanos = 300 * US;
+/// Sockets of a cluster's roles. It yields them in the [`READ_ORDER`].
+#[derive(Clone, Copy, Default)]
+pub struct SocketSet(u32);
+
+impl SocketSet {
+    pub fn insert(&mut self, role: Role, socket: usize) {
+        let place = READ_ORDER.iter().position(|other| *other == role).expect("all roles are read");
+        self.0 |= 1 << (place * SOCKETS + socket);
+    }
+
+    fn pop(&mut self) -> Option<(Role, usize)> {
+        let bit = self.0.trailing_zeros() as usize;
+        self.0 &= self.0.checked_sub(1)?;
+        Some((READ_ORDER[bit / SOCKETS], bit % SOCKETS))
+    }
+}
 
 impl ClusterRuntime {
     /// Reads the sockets that the poller has reported. A solo role reads its muted ones too, because it
     /// was woken for something that needs them: a learner needs the proposal for a vote.
     pub fn read_urgent(&mut self, now: Nanos, event_loop: &mut EventLoop) -> io::Result<()> {
-        let looks = self.solo.is_some();
-        if looks {
+        let mut wanted = std::mem::take(&mut self.readable);
+        if let Some(role) = self.solo {
             self.looked = now;
+            self.add_muted(role, &mut wanted);
         }
-        let is_urgent =
-            |sockets: &mut RoleSockets, at| sockets.take_readable(at) || looks && sockets.is_muted(at);
-        self.read(now, event_loop, is_urgent).map(drop)
+        self.read(now, event_loop, wanted)
     }
 
-    /// Reads the muted sockets if it is time. Returns whether it has read any.
-    pub fn read_muted(&mut self, now: Nanos, event_loop: &mut EventLoop) -> io::Result<bool> {
+    /// Reads the muted sockets of several roles, if this turn does the chores. Returns whether it has read any.
+    pub fn read_muted(&mut self, has_chores: bool, event_loop: &mut EventLoop) -> io::Result<bool> {
         if self.solo.is_some() {
             return Ok(false);
         }
-        let is_look_due = now >= self.looked + LOOKS_APART;
-        if is_look_due {
-            self.looked = now;
+        let mut wanted = SocketSet::default();
+        if has_chores {
+            self.looked = event_loop.clock.now();
+            READ_ORDER.into_iter().for_each(|role| self.add_muted(role, &mut wanted));
+        } else if self.node.client().is_some_and(|client| client.undecided_entries() > 1)
+            && !self.node.proposer().is_some_and(Proposer::leads)
+        {
+            self.add_muted(Role::Client, &mut wanted); // it must hear of its decisions before it holds values back
         }
-        // A client must hear of its decisions before it holds values back.
-        let needs_acks = self.node.client().is_some_and(|client| client.undecided_entries() > 1);
-        self.read(now, event_loop, |sockets, at| {
-            (is_look_due || sockets.me.role == Role::Client && needs_acks) && sockets.is_muted(at)
-        })
+        if wanted.0 != 0 {
+            self.read(event_loop.clock.now(), event_loop, wanted)?;
+        }
+        Ok(wanted.0 != 0)
     }
 
-    fn read(
-        &mut self,
-        now: Nanos,
-        event_loop: &mut EventLoop,
-        is_wanted: impl Fn(&mut RoleSockets, usize) -> bool,
-    ) -> io::Result<bool> {
-        let mut has_read = false;
-        for role in READ_ORDER {
-            for socket in self.sockets(role).map(RoleSockets::indexes).unwrap_or_default() {
-                if is_wanted(self.io.sockets(role), socket) {
-                    self.read_socket(now, event_loop, role, socket)?;
-                    has_read = true;
-                }
+    fn add_muted(&self, role: Role, wanted: &mut SocketSet) {
+        if let Some(sockets) = self.sockets(role) {
+            sockets.indexes().filter(|at| sockets.is_muted(*at)).for_each(|at| wanted.insert(role, at));
+        }
+    }
+
+    fn read(&mut self, now: Nanos, event_loop: &mut EventLoop, mut wanted: SocketSet) -> io::Result<()> {
+        while let Some((role, socket)) = wanted.pop() {
+            // The role may have ended or lost its interface since the poller reported it.
+            if self.sockets(role).is_some_and(|sockets| sockets.indexes().contains(&socket)) {
+                self.read_socket(now, event_loop, role, socket)?;
             }
         }
-        Ok(has_read)
+        Ok(())
     }
 
     /// One read of runs is enough, while single packets take several. The bound lets the roles act before
@@ -114,33 +126,5 @@ impl ClusterRuntime {
                 return Ok(());
             }
         }
-    }
-
-    /// Decides which sockets wake the process, and logs what is due.
-    pub fn end_turn(&mut self, now: Nanos, urgency: Urgency) -> io::Result<()> {
-        let node = &self.node;
-        let solo = self.solo.and_then(|role| node.role(role)?.process());
-        let progress = solo.map_or_else(|| node.progress(), Process::decided_until);
-        if progress != self.advanced.0 {
-            self.advanced = (progress, now);
-        }
-        // A solo role mutes from the first packet on, so that the first value after a pause is not slower.
-        let is_active = now < if solo.is_some() { self.heard } else { self.advanced.1 } + ACTIVE_FOR;
-        // Several roles share one look, so shorter delays cannot be kept and longer ones gain nothing.
-        let shared = |delay| if delay >= ACK_DELAY { ACK_DELAY } else { 0 };
-        self.look_within = Nanos::MAX;
-        for sockets in self.io.sockets.iter_mut().flatten() {
-            let role = sockets.me.role;
-            let delay = |group| match (solo, role) {
-                _ if !is_active => 0,
-                (Some(process), _) => process.read_delay(group),
-                (None, Role::Client) => shared(urgency.ack_delay),
-                (None, Role::Learner) => 0, // the leader waits until it has read its proposals
-                (None, _) => shared(node.read_delay(role, group, urgency.awaits_values)),
-            };
-            self.look_within = self.look_within.min(sockets.mute(now, delay)?);
-            sockets.log_network(now);
-        }
-        Ok(())
     }
 }

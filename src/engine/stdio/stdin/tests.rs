@@ -2,7 +2,7 @@
 
 use super::*;
 
-use polling::Events;
+use crate::poller::Events;
 use std::io::Write;
 
 fn read_all(source: &'static [u8], rate: Option<u32>) -> (Vec<u8>, Vec<u64>) {
