@@ -1,9 +1,13 @@
 //! Total-order broadcast for a LAN. This is [`paxos_broadcast`] under its short name.
 //!
-//! The default feature `cli` adds the program `paxos`. A library user can turn it off.
+//! The default feature `cli` adds the program `paxos`. It includes the feature `gateway`, which
+//! serves a replica over HTTP. A library user can turn both off.
 
 #[doc(inline)]
 pub use paxos_broadcast::*;
+#[cfg(feature = "gateway")]
+#[doc(inline)]
+pub use paxos_gateway as gateway;
 
 // Releases have these paths to the internals. Our own code names the crate that has the item.
 

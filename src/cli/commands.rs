@@ -9,6 +9,7 @@ mod client;
 mod control;
 mod doctor;
 mod error;
+mod gateway;
 mod init;
 mod keygen;
 mod learner;
@@ -72,6 +73,10 @@ enum PaxosCommand {
     Learner(learner::LearnerArgs),
     /// Submit every line of stdin as a value, and exit when all are decided
     Client(client::ClientArgs),
+    /// Serve HTTP: submit values, follow the order, and watch the cluster on a page
+    ///
+    /// A gateway stores nothing, so run as many as you like. /v1/openapi.json describes the requests.
+    Gateway(gateway::GatewayArgs),
     /// Write paxos.conf and paxos.key for a new cluster with a node on each host
     ///
     /// The cluster uses unicast, keeps its data on disk, and fails over within a second. No file is
@@ -196,6 +201,7 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Proposer(args) => proposer::run(args),
         PaxosCommand::Learner(args) => learner::run(args),
         PaxosCommand::Client(args) => client::run(args),
+        PaxosCommand::Gateway(args) => gateway::run(args),
         PaxosCommand::Sim(args) => Ok(sim::run(args, cli.quiet > 0)?),
         PaxosCommand::Bench(args) => Ok(bench::run(args)?),
         PaxosCommand::Doctor(args) => doctor::run(args).map_err(CommandError::not_examined),

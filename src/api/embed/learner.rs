@@ -7,13 +7,16 @@ pub(super) use subscription::Subscription;
 
 use super::fork::ProcessBound;
 use super::{Config, Error, Failure};
-use paxos_core::protocol::safety::value_list::Position;
+use paxos_core::protocol::json_line;
+use paxos_core::protocol::learner::Lack;
+use paxos_core::protocol::safety::succession::LogPhase;
+use paxos_core::protocol::safety::value_list::{HEAD, Position, ValueOrigin};
 use readiness::Readiness;
 use std::fmt;
 use std::future;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::task::Poll;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Gets all values in their order.
 ///
@@ -44,6 +47,14 @@ pub struct Value<'a> {
     pub bytes: &'a [u8],
 }
 
+impl Value<'_> {
+    /// Appends the line that `paxos learner --format json` prints for it.
+    pub fn write_json(&self, output: &mut Vec<u8>) {
+        let &Value { position, client, session, sequence, bytes } = self;
+        json_line::print(output, &ValueOrigin { position, client, session, sequence }, bytes);
+    }
+}
+
 impl Learner {
     /// Starts a learner that gets all values from this position on. If another learner of the cluster
     /// with this id runs already, this one ends.
@@ -60,6 +71,31 @@ impl Learner {
     /// As [`Learner::open`].
     pub fn open_oldest(config: &Config, id: u16) -> Result<Learner, Error> {
         Subscription::open(config, id, None).map(Learner::of).map_err(Failure::into_error)
+    }
+
+    /// Finds the present end of the order. A learner that starts there gets every value that is submitted
+    /// after this call, and none that was decided before it.
+    ///
+    /// # Errors
+    /// [`Error::TimedOut`] when the cluster makes no progress for `timeout`. Otherwise as [`Learner::open`].
+    pub fn find_end(config: &Config, timeout: Duration) -> Result<Position, Error> {
+        let id = 40_000 + (paxos_engine::clock::random() % 9000) as u16;
+        let mut subscription = Subscription::open(config, id, Some(HEAD)).map_err(Failure::into_error)?;
+        let mut progress = (0, Instant::now());
+        while let Some(left) = timeout.checked_sub(progress.1.elapsed()) {
+            subscription.turn(Some(left))?;
+            subscription.failure().map_or(Ok(()), |failure| Err(failure.into_error()))?;
+            let role = subscription.role();
+            if role.lacks() == Lack::Nothing && !matches!(role.phase(), LogPhase::Ended { .. }) {
+                let end = role.sessions().order_end(role.log_id());
+                // An empty log may still come to continue another one.
+                return Ok(if (end.instance, end.index) == (0, 0) { Position::START } else { end });
+            }
+            if role.delivered_until() != progress.0 {
+                progress = (role.delivered_until(), Instant::now());
+            }
+        }
+        Err(Error::TimedOut)
     }
 
     pub(super) fn of(subscription: Subscription) -> Learner {
@@ -99,6 +135,29 @@ impl Learner {
         })
         .await?;
         self.receive(Duration::ZERO)
+    }
+
+    /// Where another learner would resume this one. `None` while values wait to be received, and until the
+    /// cluster has confirmed the position at which this one started.
+    pub fn position(&mut self) -> Option<Position> {
+        let subscription = self.subscription.get_mut().ok().filter(|subscription| subscription.is_empty())?;
+        subscription.turn(Some(Duration::ZERO)).ok()?;
+        let is_idle = subscription.is_empty() && subscription.failure().is_none();
+        is_idle.then(|| subscription.role().position())?
+    }
+
+    /// Makes a learner that starts at [`Position::START`] end with [`Error::Trimmed`] if the order began in an
+    /// earlier cluster. Otherwise it starts with this cluster's first value. Call it before `receive`.
+    pub fn demand_whole_order(&mut self) {
+        self.subscription
+            .get_mut()
+            .into_iter()
+            .for_each(|subscription| subscription.role().demand_whole_order());
+    }
+
+    /// The configuration of the cluster that it reads now. A migration changes it.
+    pub fn config(&self) -> Config {
+        self.subscription.peek().config()
     }
 
     /// Why the learner has ended, if it has.

@@ -2,10 +2,12 @@
 
 use super::acceptor::{load_for_acceptor, option_directory, warn_of_shortages};
 use super::error::CommandError;
+use super::gateway::GuardArgs;
 use super::roles::{self, RoleArgs};
 use clap::Args;
 use paxos_engine::conf::{Conf, data_directory};
 use paxos_engine::reactor::{NextTurn, Reactor, ReactorOwner};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use wire::Role;
@@ -23,6 +25,11 @@ pub struct NodeArgs {
     /// log is in data-%i beside the configuration.
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
+    /// Also run a gateway on this address and port, as in `127.0.0.1:7080`
+    #[arg(long, value_name = "ADDR")]
+    http: Option<SocketAddr>,
+    #[command(flatten)]
+    guards: GuardArgs,
 }
 
 pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
@@ -37,11 +44,13 @@ pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
     let mut node = Reactor::open(id, ReactorOwner::Program)?;
     let start = node.recover(&conf, Box::new(data))?;
     warn_of_shortages(&start.conf, start.directory());
+    let gateway = args.guards.start_beside(id, &start.conf, args.http)?;
     node.start_members(start)?;
     args.role.start_trace(&mut node)?;
     let end = node.run(|_, _| NextTurn::Whenever);
     let [acceptor, proposer] = [Role::Acceptor, Role::Proposer].map(|role| node.stats(role));
     node.finish();
+    drop(gateway);
     let stats = serde_json::json!({ "role": "node", "id": id, "acceptor": acceptor, "proposer": proposer });
     args.role.write_stats(&stats, &node)?;
     roles::exit_code(end?)

@@ -7,13 +7,14 @@ use crate::interrupt;
 use crate::watch::listen::StatusListener;
 use crate::watch::table::Rows;
 use crate::watch::watcher::Watcher;
-use crate::watch::{exporter, json, successor, table, top};
+use crate::watch::{json, reports, successor, table, top};
 use clap::Args;
 use paxos_core::health::cluster::ClusterView;
 use paxos_core::health::finding::Finding;
 use paxos_core::health::judge::judge;
 use paxos_core::protocol::Nanos;
 use paxos_engine::conf::{self, Conf};
+use paxos_gateway::Gateway;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -106,12 +107,12 @@ pub fn top(path: &Path) -> Result<ExitCode, CommandError> {
 
 pub fn exporter(args: &ExporterArgs) -> Result<ExitCode, CommandError> {
     let mut watcher = watch(&args.conf)?;
-    let server = exporter::bind(args.listen)?;
-    let address = server.local_addr().map_err(|error| format!("{}: {error}", args.listen))?;
-    // Let a scraper wait until every process had time to report, or it would see them as missing.
+    let (server, mut requests) = Gateway::start_exporter(args.listen)?;
     watcher.listener.listen_for(watcher.cluster().warm_up())?;
-    log::info!(target: "paxos", "serving the metrics of {} at http://{address}/metrics", args.conf.display());
-    exporter::run(&mut watcher, &server)?;
+    log::info!(target: "paxos", "serving the metrics of {} at {}/metrics", args.conf.display(), server.url());
+    while !interrupt::is_interrupted() {
+        reports::answer(&mut watcher, &mut requests, None)?;
+    }
     Ok(ExitCode::SUCCESS)
 }
 

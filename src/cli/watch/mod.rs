@@ -3,16 +3,16 @@
 //! ```text
 //! proposers' group ─► listen ─► cluster ─► judge ─┬► table, json: `paxos status`, once
 //!                                                 ├► top: a terminal, live
-//!                                                 └► metrics, exporter: Prometheus, on request
+//!                                                 └► metrics, reports: over HTTP, on request
 //! ```
 //!
 //! [`paxos_core::health`] collects the reports and judges them. This module listens, and shows the result.
 
-pub mod exporter;
 pub mod hosts;
 pub mod json;
 pub mod listen;
 pub mod metrics;
+pub mod reports;
 pub mod successor;
 pub mod table;
 pub mod top;

@@ -1,0 +1,228 @@
+//! Who may read and write.
+//!
+//! Without tokens the gateway listens on loopback only. A web page can still make a browser send
+//! requests there, directly or through a name that it rebinds. The first shows in `Origin` or
+//! `Sec-Fetch-Site`, and the second in `Host`.
+
+use crate::{Problem, StartError};
+use axum::extract::{Query, Request, State};
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::Response;
+use serde::Deserialize;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, PoisonError, RwLock};
+use subtle::ConstantTimeEq;
+
+/// Characters of the shortest token. Nothing limits the rate of guesses.
+const TOKEN_MIN: usize = 16;
+
+pub enum Access {
+    /// Programs on this host, and pages that the gateway serves under a loopback name or one of these.
+    Local {
+        hosts: Vec<String>,
+    },
+    Tokens {
+        file: PathBuf,
+        tokens: RwLock<Vec<(Right, String)>>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Right {
+    Read,
+    Write,
+}
+
+#[derive(Deserialize)]
+struct TokenQuery {
+    access_token: Option<String>,
+}
+
+impl Access {
+    pub fn with_tokens(file: PathBuf) -> Result<Access, StartError> {
+        Ok(Access::Tokens { tokens: RwLock::new(load(&file)?), file })
+    }
+
+    /// Reads the tokens again. After an error the former ones stay in use.
+    pub fn reload(&self) -> Result<(), StartError> {
+        if let Access::Tokens { file, tokens } = self {
+            *tokens.write().unwrap_or_else(PoisonError::into_inner) = load(file)?;
+        }
+        Ok(())
+    }
+
+    /// `needed` is `None` for what holds no data of the cluster.
+    fn admit(&self, request: &Request, needed: Option<Right>) -> Result<(), Problem> {
+        match (self, needed) {
+            (Access::Local { hosts }, _) => admit_local(request, hosts, needed.is_some()),
+            (Access::Tokens { .. }, None) => Ok(()),
+            (Access::Tokens { tokens, .. }, Some(needed)) => {
+                let offered = offered_token(request).unwrap_or_default();
+                let tokens = tokens.read().unwrap_or_else(PoisonError::into_inner);
+                let is_offered = |token: &str| bool::from(token.as_bytes().ct_eq(offered.as_bytes()));
+                let rights: Vec<Right> =
+                    tokens.iter().filter(|(_, token)| is_offered(token)).map(|(right, _)| *right).collect();
+                let name = if needed == Right::Read { "read" } else { "write" };
+                let detail = || format!("send a {name} token, as `Authorization: Bearer TOKEN`");
+                match rights[..] {
+                    _ if rights.contains(&needed) => Ok(()),
+                    [] => Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", detail())),
+                    _ => Err(forbidden(detail())),
+                }
+            }
+        }
+    }
+}
+
+/// The middleware of a group of routes that need this right.
+pub async fn guard(
+    State((access, needed)): State<(Arc<Access>, Option<Right>)>,
+    request: Request,
+    next: Next,
+) -> Result<Response, Problem> {
+    access.admit(&request, needed)?;
+    Ok(next.run(request).await)
+}
+
+fn admit_local(request: &Request, hosts: &[String], holds_data: bool) -> Result<(), Problem> {
+    let headers = request.headers();
+    let is_ours = |authority: &str| {
+        authority.parse::<Authority>().is_ok_and(|authority| {
+            let host = authority.host();
+            host.eq_ignore_ascii_case("localhost")
+                || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+                || hosts.iter().any(|allowed| allowed.eq_ignore_ascii_case(host))
+        })
+    };
+    let host = text(headers, "host");
+    if let Some(host) = host.filter(|host| !is_ours(host)) {
+        return Err(forbidden(format!(
+            "the gateway does not serve the host {host:?}; add it with --allow-host"
+        )));
+    }
+    // Another port of this host is another site too. Behind a proxy, only the browser can tell.
+    let is_foreign = match (text(headers, "sec-fetch-site"), text(headers, "origin")) {
+        (Some(site), _) => !matches!(site, "same-origin" | "none"),
+        (None, Some(origin)) => origin.split_once("://").map(|(_, authority)| authority) != host,
+        (None, None) => false,
+    };
+    if is_foreign && holds_data {
+        return Err(forbidden("the gateway refuses requests that pages of other sites make".into()));
+    }
+    Ok(())
+}
+
+/// A browser's `EventSource` cannot set headers, so a GET may have its token in the query.
+fn offered_token(request: &Request) -> Option<String> {
+    if let Some((scheme, token)) =
+        text(request.headers(), header::AUTHORIZATION.as_str()).and_then(|all| all.split_once(' '))
+    {
+        return scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().into());
+    }
+    let query =
+        Query::<TokenQuery>::try_from_uri(request.uri()).ok().filter(|_| request.method() == Method::GET);
+    query?.0.access_token
+}
+
+/// A header that is no text counts as an empty one, which matches nothing.
+fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
+    headers.get(name).map(|value| value.to_str().unwrap_or_default())
+}
+
+fn forbidden(detail: String) -> Problem {
+    Problem::new(StatusCode::FORBIDDEN, "forbidden", detail)
+}
+
+fn load(file: &Path) -> Result<Vec<(Right, String)>, StartError> {
+    let refuse = |sentence: String| StartError::Configuration(format!("{}{sentence}", file.display()));
+    let text = std::fs::read_to_string(file)
+        .map_err(|error| refuse(format!(": cannot read the tokens: {error}")))?;
+    parse(&text).map_err(refuse)
+}
+
+/// No error repeats a line, because the line may hold a secret.
+fn parse(text: &str) -> Result<Vec<(Right, String)>, String> {
+    let mut tokens = Vec::new();
+    for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
+        let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
+        let (right, token) = match words[..] {
+            [] => continue,
+            [right, token] if right.eq_ignore_ascii_case("read") => (Right::Read, token),
+            [right, token] if right.eq_ignore_ascii_case("write") => (Right::Write, token),
+            _ => return Err(format!(":{number}: write `read TOKEN` or `write TOKEN`")),
+        };
+        if token.len() < TOKEN_MIN || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(format!(
+                ":{number}: a token needs at least {TOKEN_MIN} ASCII characters; `openssl rand -hex 16` makes one"
+            ));
+        }
+        tokens.push((right, token.into()));
+    }
+    if tokens.is_empty() {
+        Err(": the file has no token; write `read TOKEN` or `write TOKEN`".into())
+    } else {
+        Ok(tokens)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const READ: &str = "0123456789abcdef";
+    const WRITE: &str = "fedcba9876543210";
+
+    fn status(access: &Access, line: &str, headers: &[(&str, &str)], needed: Option<Right>) -> u64 {
+        let (method, uri) = line.split_once(' ').unwrap();
+        let request = Request::builder().method(method).uri(uri);
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let refusal = access.admit(&request.body(Default::default()).unwrap(), needed).err();
+        refusal.map_or(200, |problem| problem.to_json()["status"].as_u64().unwrap())
+    }
+
+    #[test]
+    fn loopback_refuses_foreign_hosts_and_other_sites() {
+        let access = Access::Local { hosts: vec!["db.example".into()] };
+        let status = |headers: &[(&str, &str)]| status(&access, "POST /", headers, Some(Right::Write));
+        for host in ["localhost:7080", "127.0.0.1", "[::1]:80", "DB.example:443"] {
+            assert_eq!(status(&[("host", host)]), 200, "{host}");
+            assert_eq!(status(&[("host", host), ("origin", &format!("http://{host}"))]), 200, "{host}");
+        }
+        for host in ["evil.example", "localhost.evil.example", "127.0.0.1.evil.example", "10.0.0.1", ""] {
+            assert_eq!(status(&[("host", host)]), 403, "{host}");
+        }
+        let foreign =
+            [("origin", "http://evil.example"), ("origin", "http://localhost:3000"), ("origin", "null")];
+        for header in
+            foreign.into_iter().chain([("sec-fetch-site", "cross-site"), ("sec-fetch-site", "same-site")])
+        {
+            assert_eq!(status(&[("host", "localhost:7080"), header]), 403, "{header:?}");
+        }
+    }
+
+    #[test]
+    fn each_token_grants_only_its_own_right() {
+        let tokens = parse(&format!("\u{feff}# ours\r\nread {READ}\r\n\nWrite\t{WRITE} # jobs\n")).unwrap();
+        let access = Access::Tokens { file: PathBuf::new(), tokens: tokens.into() };
+        let with = |token: &str, needed| {
+            status(&access, "POST /", &[("authorization", &format!("Bearer {token}"))], Some(needed))
+        };
+        assert_eq!([with(READ, Right::Read), with(READ, Right::Write)], [200, 403]);
+        assert_eq!([with(WRITE, Right::Read), with(WRITE, Right::Write)], [403, 200]);
+        assert_eq!([with("", Right::Read), with(&READ[1..], Right::Read)], [401, 401]);
+        assert_eq!(status(&access, &format!("GET /?access_token={READ}"), &[], Some(Right::Read)), 200);
+        assert_eq!(status(&access, &format!("POST /?access_token={WRITE}"), &[], Some(Right::Write)), 401);
+        assert_eq!(status(&access, "GET /", &[], None), 200);
+    }
+
+    #[test]
+    fn a_wrong_file_of_tokens_is_refused_without_showing_a_secret() {
+        for text in ["", "# none\n", READ, "read short", &format!("admin {READ}"), &format!("read {READ} x")]
+        {
+            assert!(!parse(text).unwrap_err().contains(READ), "{text}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! Reads the bodies of requests within a budget of time and memory.
+
+use crate::Problem;
+use crate::limits::{BODIES, BUFFER, TIMEOUT};
+use axum::body::{Body, HttpBody};
+use axum::http::StatusCode;
+use futures_util::StreamExt;
+use std::sync::Arc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// One permit for each byte.
+#[derive(Clone)]
+pub struct BodyBudget(Arc<Semaphore>);
+
+/// The bytes count against the budget until this is dropped.
+pub struct ReceivedBody {
+    pub bytes: Vec<u8>,
+    permits: Vec<OwnedSemaphorePermit>,
+}
+
+impl Default for BodyBudget {
+    fn default() -> BodyBudget {
+        BodyBudget(Arc::new(Semaphore::new(BODIES)))
+    }
+}
+
+impl BodyBudget {
+    /// Reads a body of at most `limit` bytes.
+    pub async fn read(&self, body: Body, limit: usize) -> Result<ReceivedBody, Problem> {
+        let too_large = || Problem::too_large(format!("the body has more than {} MiB", limit >> 20));
+        if body.size_hint().lower() > limit as u64 {
+            return Err(too_large());
+        }
+        let read = async {
+            let mut pieces = body.into_data_stream();
+            let mut received = ReceivedBody { bytes: Vec::new(), permits: Vec::new() };
+            while let Some(piece) = pieces.next().await {
+                let piece =
+                    piece.map_err(|error| Problem::malformed(format!("the body is broken: {error}")))?;
+                let length = received.bytes.len() + piece.len();
+                if length > limit {
+                    return Err(too_large());
+                }
+                self.make_room(&mut received, length, limit)?;
+                received.bytes.extend_from_slice(&piece);
+            }
+            Ok(received)
+        };
+        tokio::time::timeout(TIMEOUT, read).await.unwrap_or_else(|_| {
+            let detail = format!("the body did not arrive within {} s", TIMEOUT.as_secs());
+            Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "too-slow", detail))
+        })
+    }
+
+    /// Charges for memory as it is allocated, so that an announced length alone holds nothing.
+    fn make_room(&self, body: &mut ReceivedBody, length: usize, limit: usize) -> Result<(), Problem> {
+        let held = body.bytes.capacity();
+        if length <= held {
+            return Ok(());
+        }
+        let wanted = length.next_power_of_two().min(limit);
+        if let Some(more @ 1..) = wanted.checked_sub(held.max(BUFFER)) {
+            let permit = Arc::clone(&self.0).try_acquire_many_owned(more as u32);
+            body.permits
+                .push(permit.map_err(|_| Problem::overloaded("too many large requests are in progress"))?);
+        }
+        body.bytes.reserve_exact(wanted - body.bytes.len());
+        Ok(())
+    }
+}

@@ -1,0 +1,179 @@
+//! `POST /v1/commands` and `POST /v1/queries`: calls to the replica in this process.
+
+use crate::limits::{TIMEOUT, VALUE};
+use crate::routes::Parts;
+use crate::{Gateway, Problem, Server, StartError};
+use axum::body::Body;
+use axum::extract::State;
+use axum::http::{HeaderMap, header};
+use axum::response::{IntoResponse, Response};
+use paxos_broadcast::{Error, Replica, RequestId, StateMachine};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::net::SocketAddr;
+use std::panic::{self, AssertUnwindSafe};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, future};
+use tokio::time::timeout;
+
+const JSON: &str = "application/json";
+const BYTES: &str = "application/octet-stream";
+/// Bytes of the longest `Idempotency-Key`.
+const KEY_MAX: usize = 255;
+
+type Answer = Result<Vec<u8>, Problem>;
+type PendingAnswer = Pin<Box<dyn Future<Output = Answer> + Send>>;
+/// Makes a command of a request's body, or the response's body of a reply.
+type Conversion = fn(Vec<u8>) -> Answer;
+type Look<M> = Arc<dyn Fn(&M, &[u8]) -> Answer + Send + Sync>;
+
+/// How requests become commands and queries of a replica.
+#[must_use]
+pub struct Calls<M> {
+    replica: Arc<Replica<M>>,
+    content_type: &'static str,
+    to_command: Conversion,
+    to_body: Conversion,
+    queries: Option<(&'static str, Look<M>)>,
+}
+
+/// The same without the type of the state machine.
+pub struct Service(Box<dyn AnyCalls>);
+
+trait AnyCalls: Send + Sync {
+    fn command(&self, body: Vec<u8>, id: Option<RequestId>) -> (&'static str, PendingAnswer);
+    fn query(&self, body: Vec<u8>) -> (&'static str, PendingAnswer);
+    fn readiness(&self) -> Result<(), Problem>;
+}
+
+impl<M: StateMachine> Calls<M> {
+    /// A request's body is the command, and the reply is the response's body.
+    pub fn bytes(replica: impl Into<Arc<Replica<M>>>) -> Calls<M> {
+        Calls { replica: replica.into(), content_type: BYTES, to_command: Ok, to_body: Ok, queries: None }
+    }
+
+    /// Answers JSON queries. `answer` sees every command that any replica had answered before the request.
+    pub fn queries<Q, R>(
+        self,
+        answer: impl Fn(&M, Q) -> Result<R, Problem> + Send + Sync + 'static,
+    ) -> Calls<M>
+    where
+        Q: DeserializeOwned,
+        R: Serialize,
+    {
+        let look = move |state: &M, body: &[u8]| {
+            let query = serde_json::from_slice(body).map_err(|error| undecodable("query", &error))?;
+            let mut reply = serde_json::to_vec(&answer(state, query)?).map_err(Problem::internal)?;
+            reply.push(b'\n');
+            Ok(reply)
+        };
+        Calls { queries: Some((JSON, Arc::new(look))), ..self }
+    }
+
+    /// Like [`Calls::queries`], for plain bytes.
+    pub fn byte_queries(self, answer: impl Fn(&M, &[u8]) -> Answer + Send + Sync + 'static) -> Calls<M> {
+        Calls { queries: Some((BYTES, Arc::new(answer))), ..self }
+    }
+
+    /// Serves on an address of loopback. [`Gateway`] has tokens and TLS for other ones.
+    ///
+    /// # Errors
+    /// As [`Gateway::start`].
+    pub fn serve(self, address: SocketAddr) -> Result<Server, StartError> {
+        Gateway::new().calls(self).start(address)
+    }
+
+    pub(crate) fn into_service(self) -> Service {
+        Service(Box::new(self))
+    }
+}
+
+impl<M: StateMachine> AnyCalls for Calls<M> {
+    fn command(&self, body: Vec<u8>, id: Option<RequestId>) -> (&'static str, PendingAnswer) {
+        let call = (self.to_command)(body).map(|command| match id {
+            Some(id) => self.replica.call_once_async(id, &command),
+            None => self.replica.call_async(&command),
+        });
+        let to_body = self.to_body;
+        let answer = async move {
+            let mut call = call?;
+            // Withdrawing the call tells whether it has left this process.
+            to_body(timeout(TIMEOUT, &mut call).await.unwrap_or_else(|_| call.wait(Duration::ZERO))?)
+        };
+        (self.content_type, Box::pin(answer))
+    }
+
+    fn query(&self, body: Vec<u8>) -> (&'static str, PendingAnswer) {
+        let Some((content_type, look)) = self.queries.clone() else {
+            return (BYTES, Box::pin(future::ready(Err(Problem::not_found("this service has no queries")))));
+        };
+        let read = self.replica.read_async(move |state| {
+            let answer = panic::catch_unwind(AssertUnwindSafe(|| look(state, &body)));
+            answer.unwrap_or_else(|_| {
+                Err(Problem::internal("the query has failed; the service's log says why"))
+            })
+        });
+        (content_type, Box::pin(async { timeout(TIMEOUT, read).await.unwrap_or(Err(Error::TimedOut))? }))
+    }
+
+    fn readiness(&self) -> Result<(), Problem> {
+        match self.replica.failure() {
+            Some(_) => Err(Problem::unavailable("the replica has ended; `paxos status` says why")),
+            None if self.replica.status().is_ready => Ok(()),
+            None => Err(Problem::unavailable("the replica is not ready; `paxos status` says why")),
+        }
+    }
+}
+
+impl<M> fmt::Debug for Calls<M> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Calls").finish_non_exhaustive()
+    }
+}
+
+impl Service {
+    pub fn readiness(&self) -> Result<(), Problem> {
+        self.0.readiness()
+    }
+}
+
+fn undecodable(what: &str, error: &serde_json::Error) -> Problem {
+    Problem::malformed(format!("the body is no {what} of this service: {error}"))
+}
+
+pub async fn command(
+    State(parts): State<Arc<Parts>>,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<Response, Problem> {
+    let id = headers.get("idempotency-key").map(|key| request_id(key.as_bytes())).transpose()?;
+    respond(&parts, body, |calls, body| calls.command(body, id)).await
+}
+
+pub async fn query(State(parts): State<Arc<Parts>>, body: Body) -> Result<Response, Problem> {
+    respond(&parts, body, |calls, body| calls.query(body)).await
+}
+
+async fn respond(
+    parts: &Parts,
+    body: Body,
+    call: impl FnOnce(&dyn AnyCalls, Vec<u8>) -> (&'static str, PendingAnswer),
+) -> Result<Response, Problem> {
+    let mut body = parts.bodies.read(body, VALUE).await?;
+    let Service(calls) = parts.service.as_ref().expect("only a gateway with a service has this route");
+    let (content_type, answer) = call(&**calls, std::mem::take(&mut body.bytes));
+    Ok(([(header::CONTENT_TYPE, content_type)], answer.await?).into_response())
+}
+
+/// The standard puts the key in quotes, and many clients do not. Both name the same request.
+fn request_id(key: &[u8]) -> Result<RequestId, Problem> {
+    let key = key.strip_prefix(b"\"").and_then(|key| key.strip_suffix(b"\"")).unwrap_or(key);
+    if !(1..=KEY_MAX).contains(&key.len()) {
+        return Err(Problem::malformed(format!(
+            "an Idempotency-Key has 1 to {KEY_MAX} bytes, as a UUID does"
+        )));
+    }
+    String::from_utf8_lossy(key).parse().map_err(Problem::malformed)
+}

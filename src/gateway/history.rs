@@ -1,0 +1,127 @@
+//! Serves a reader whose next value is older than the recent ones, with a learner from a bounded pool.
+
+use crate::feed::{Feed, TICK, open_learner};
+use crate::limits::{HISTORY_TURN, TIMEOUT};
+use crate::recent::{Cursor, Event, Place};
+use crate::{Problem, lock};
+use axum::http::StatusCode;
+use paxos_broadcast::{Error, FailureKind, Learner, Position};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc};
+
+/// The next chunk of a response, and the reader's place after it. An empty chunk confirms the place.
+pub type Piece = Result<(Vec<u8>, Cursor), Problem>;
+
+/// Starts a learner as soon as the pool has one. The channel closes when the reader can continue with the
+/// recent values, when it stalls, and when its turn is over. It then starts again from its place.
+pub async fn start(
+    feed: &Arc<Feed>,
+    pool: &Arc<Semaphore>,
+    cursor: Cursor,
+) -> Result<mpsc::Receiver<Piece>, Problem> {
+    let Ok(Ok(permit)) = tokio::time::timeout(TIMEOUT, Arc::clone(pool).acquire_owned()).await else {
+        return Err(Problem::overloaded("too many readers ask for older values at once"));
+    };
+    let (sender, pieces) = mpsc::channel(1);
+    let mut turn = HistoryTurn { feed: Arc::clone(feed), sender, cursor, chunk: Vec::new() };
+    let pool = Arc::clone(pool);
+    tokio::task::spawn_blocking(move || {
+        if let Err(problem) = turn.run(&pool) {
+            turn.send(Err(problem));
+        }
+        drop(permit);
+    });
+    Ok(pieces)
+}
+
+struct HistoryTurn {
+    feed: Arc<Feed>,
+    sender: mpsc::Sender<Piece>,
+    cursor: Cursor,
+    chunk: Vec<u8>,
+}
+
+impl HistoryTurn {
+    fn run(&mut self, pool: &Semaphore) -> Result<(), Problem> {
+        let mut learner = open_learner(&self.feed.config(), self.cursor.from)?;
+        if self.cursor.from == Some(Position::START) {
+            learner.demand_whole_order();
+        }
+        let (begun, mut progressed) = (Instant::now(), None);
+        while self.cursor.left > 0 {
+            let timeout = if self.chunk.is_empty() { TICK / 5 } else { Duration::ZERO };
+            let mut has_sent = false;
+            match learner.receive(timeout).map(|value| Event::of(&value)) {
+                Ok(event) => {
+                    while !self.cursor.take(&event, &mut self.chunk).ok_or_else(broken_value)? {
+                        if !self.flush() {
+                            return Ok(());
+                        }
+                        has_sent = true;
+                    }
+                }
+                Err(Error::TimedOut) => {
+                    let reached = learner
+                        .position()
+                        .filter(|reached| Some(*reached) != self.cursor.from || progressed.is_none());
+                    if let Some(reached) = reached.filter(|_| self.cursor.is_between_values()) {
+                        self.cursor.from = Some(reached);
+                    }
+                    has_sent = reached.is_some() || !self.chunk.is_empty();
+                    if has_sent && !self.flush() {
+                        return Ok(());
+                    }
+                }
+                Err(_) if !self.chunk.is_empty() => _ = self.flush(),
+                Err(error) => return Err(refusal(&learner, error)),
+            }
+            if has_sent {
+                progressed = Some(Instant::now());
+            } else if !self.chunk.is_empty() {
+                continue;
+            }
+            let must_yield = begun.elapsed() > HISTORY_TURN && pool.available_permits() == 0;
+            if progressed.is_some()
+                && (must_yield || lock(&self.feed.recent).find(&self.cursor) != Place::Elsewhere)
+                || self.sender.is_closed()
+                || self.feed.must_stop.load(Ordering::Relaxed)
+            {
+                break;
+            }
+            if progressed.unwrap_or(begun).elapsed() > TIMEOUT {
+                return Err(Error::TimedOut.into());
+            }
+        }
+        self.flush();
+        Ok(())
+    }
+
+    fn flush(&mut self) -> bool {
+        let chunk = std::mem::take(&mut self.chunk);
+        self.send(Ok((chunk, self.cursor)))
+    }
+
+    /// Returns whether the reader took it in time.
+    fn send(&self, piece: Piece) -> bool {
+        Handle::current().block_on(self.sender.send_timeout(piece, HISTORY_TURN / 10)).is_ok()
+    }
+}
+
+pub fn broken_value() -> Problem {
+    Problem::unavailable("the order has changed in the middle of a value; resume after the last whole one")
+}
+
+fn refusal(learner: &Learner, error: Error) -> Problem {
+    match learner.failure().map(|failure| failure.kind()) {
+        Some(FailureKind::Trimmed) => Problem::new(
+            StatusCode::GONE,
+            "trimmed",
+            "the cluster no longer keeps the values that come next; `from=oldest` begins with those that it has",
+        ),
+        Some(FailureKind::OtherOrder) => Problem::new(StatusCode::GONE, "other-order", error),
+        _ => error.into(),
+    }
+}

@@ -1,0 +1,121 @@
+//! Errors as RFC 9457 problems. The status code tells whether a retry is safe.
+
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use paxos_broadcast::{CallError, Error};
+use serde_json::{Value, json};
+use std::fmt::Display;
+
+/// Why a request has failed.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{detail}")]
+pub struct Problem {
+    status: StatusCode,
+    code: &'static str,
+    detail: String,
+    /// The sequence number that a producer must send next.
+    expected: Option<u64>,
+}
+
+impl Problem {
+    pub(crate) fn new(status: StatusCode, code: &'static str, detail: impl Display) -> Problem {
+        Problem { status, code, detail: detail.to_string(), expected: None }
+    }
+
+    /// 400: the request cannot be understood.
+    pub fn malformed(detail: impl Display) -> Problem {
+        Problem::new(StatusCode::BAD_REQUEST, "malformed", detail)
+    }
+
+    /// 404: there is no such thing.
+    pub fn not_found(detail: impl Display) -> Problem {
+        Problem::new(StatusCode::NOT_FOUND, "not-found", detail)
+    }
+
+    /// 422: the service refuses the request.
+    pub fn rejected(detail: impl Display) -> Problem {
+        Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "rejected", detail)
+    }
+
+    /// 500: the service's own code has failed.
+    pub fn internal(detail: impl Display) -> Problem {
+        Problem::new(StatusCode::INTERNAL_SERVER_ERROR, "service-failed", detail)
+    }
+
+    pub(crate) fn too_large(detail: impl Display) -> Problem {
+        Problem::new(StatusCode::PAYLOAD_TOO_LARGE, "too-large", detail)
+    }
+
+    pub(crate) fn overloaded(detail: impl Display) -> Problem {
+        Problem::new(StatusCode::TOO_MANY_REQUESTS, "overloaded", detail)
+    }
+
+    /// 503: nothing was submitted, so any gateway may be tried.
+    pub fn unavailable(detail: impl Display) -> Problem {
+        Problem::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", detail)
+    }
+
+    /// 504: the request may take effect, now or later.
+    pub fn outcome_unknown(detail: impl Display) -> Problem {
+        Problem::new(StatusCode::GATEWAY_TIMEOUT, "outcome-unknown", detail)
+    }
+
+    pub(crate) fn gap(expected: u64) -> Problem {
+        let detail =
+            format!("the producer's next sequence number is {expected}; send the earlier values first");
+        Problem { expected: Some(expected), ..Problem::new(StatusCode::CONFLICT, "sequence-gap", detail) }
+    }
+
+    /// Whether the same request may succeed soon.
+    pub(crate) fn is_transient(&self) -> bool {
+        matches!(self.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE)
+    }
+
+    pub(crate) fn to_json(&self) -> Value {
+        let Problem { status, code, detail, expected } = self;
+        let title = status.canonical_reason();
+        let mut object = json!({ "title": title, "status": status.as_u16(), "code": code, "detail": detail });
+        if let Some(expected) = expected {
+            object["expected"] = json!(expected);
+        }
+        object
+    }
+}
+
+/// For an error after which nothing was submitted.
+impl From<Error> for Problem {
+    fn from(error: Error) -> Problem {
+        match error {
+            Error::TooLong => Problem::too_large(error),
+            Error::Overloaded => Problem::overloaded(error),
+            Error::TooOld => Problem::new(StatusCode::GONE, "key-too-old", error),
+            Error::IdReused => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "key-reused", error),
+            Error::Unsupported(_) => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unsupported", error),
+            Error::TimedOut => Problem::unavailable("the cluster does not answer; `paxos status` says why"),
+            _ => Problem::unavailable(error),
+        }
+    }
+}
+
+impl From<CallError> for Problem {
+    fn from(error: CallError) -> Problem {
+        match error {
+            CallError::NotSubmitted(cause) | CallError::Refused(cause) => cause.into(),
+            _ => Problem::outcome_unknown(error),
+        }
+    }
+}
+
+impl IntoResponse for Problem {
+    fn into_response(self) -> Response {
+        let content_type = [(header::CONTENT_TYPE, "application/problem+json")];
+        let mut response = (self.status, content_type, format!("{}\n", self.to_json())).into_response();
+        if self.is_transient() {
+            response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from(1));
+        }
+        if self.status == StatusCode::UNAUTHORIZED {
+            response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        response
+    }
+}

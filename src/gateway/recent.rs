@@ -1,0 +1,277 @@
+//! The newest values, which all live readers share, and a reader's place in the order.
+
+use crate::limits::{CHUNK, RECENT};
+use paxos_broadcast::{Position, Value};
+use std::collections::VecDeque;
+use std::io::Write;
+use twox_hash::XxHash3_64;
+
+/// How a response lists values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    Events,
+    Lines,
+}
+
+/// A value as a server-sent event. Its data is the JSON line.
+pub struct Event {
+    pub position: Position,
+    pub origin: Origin,
+    pub digest: u64,
+    text: Box<[u8]>,
+    line_start: usize,
+}
+
+/// A client's id, and the value's sequence number among that client's values.
+pub type Origin = (u16, u64);
+
+/// What a reader gets next.
+#[derive(Clone, Copy, Debug)]
+pub struct Cursor {
+    /// `None`: the oldest value that the acceptors keep.
+    pub from: Option<Position>,
+    /// How many more values it wants.
+    pub left: u64,
+    pub format: Format,
+    /// The value that it has received in part, and how many bytes of its text.
+    partial: Option<(Position, usize)>,
+    /// Which of the recent values is next. This carries a reader across a migration, after which
+    /// positions do not compare.
+    number: Option<u64>,
+}
+
+/// Where a position lies, seen from the recent values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// It is older, or of another log. Only a learner can tell what follows it.
+    Elsewhere,
+    /// The value with this number follows it, or will.
+    At(u64),
+    /// The gateway has not come that far yet.
+    Ahead,
+}
+
+#[derive(Default)]
+pub struct RecentValues {
+    events: VecDeque<Event>,
+    /// The number of the first of them. Numbers never repeat.
+    first: u64,
+    /// Every value from this position on is here. `None` while no learner follows the order.
+    begin: Option<Position>,
+    bytes: usize,
+}
+
+impl Event {
+    pub fn of(value: &Value<'_>) -> Event {
+        let mut text = Vec::with_capacity(value.bytes.len() + 192);
+        write!(text, "id: {}\ndata: ", value.position).expect("a vector takes everything");
+        let line_start = text.len();
+        value.write_json(&mut text);
+        text.push(b'\n');
+        let origin = (value.client, value.sequence);
+        Event { position: value.position, origin, digest: digest(value.bytes), text: text.into(), line_start }
+    }
+
+    fn size(&self) -> usize {
+        size_of::<Event>() + self.text.len()
+    }
+}
+
+/// Tells whether a retried value is the one that was decided.
+pub fn digest(value: &[u8]) -> u64 {
+    XxHash3_64::oneshot(value)
+}
+
+impl Cursor {
+    pub fn new(from: Option<Position>, left: u64, format: Format) -> Cursor {
+        Cursor { from, left, format, partial: None, number: None }
+    }
+
+    /// Appends as much of the next value as the chunk holds, and returns whether that was all of it.
+    /// `None`: the reader has a part of another value, so its response cannot continue.
+    pub fn take(&mut self, event: &Event, chunk: &mut Vec<u8>) -> Option<bool> {
+        let text = match self.format {
+            Format::Events => &event.text[..],
+            Format::Lines => &event.text[event.line_start..event.text.len() - 1],
+        };
+        let (position, sent) = self.partial.unwrap_or((event.position, 0));
+        let rest = text.get(sent..).filter(|_| position == event.position)?;
+        let length = rest.len().min(CHUNK - chunk.len());
+        chunk.extend_from_slice(&rest[..length]);
+        let is_whole = length == rest.len();
+        self.partial = (!is_whole && sent + length > 0).then_some((position, sent + length));
+        self.from = Some(if is_whole { position.next() } else { position });
+        self.left -= u64::from(is_whole);
+        self.number = None;
+        Some(is_whole)
+    }
+
+    /// Whether the response is between two values.
+    pub fn is_between_values(&self) -> bool {
+        self.partial.is_none()
+    }
+}
+
+impl RecentValues {
+    /// Forgets everything. A new learner continues at `begin`, if there is one.
+    pub fn restart(&mut self, begin: Option<Position>) {
+        // The gap voids the numbers that readers hold.
+        *self = RecentValues { first: self.next_number() + 1, begin, ..RecentValues::default() };
+    }
+
+    pub fn push(&mut self, event: Event) {
+        self.bytes += event.size();
+        self.events.push_back(event);
+        while self.bytes > RECENT
+            && let Some(oldest) = self.events.pop_front()
+        {
+            self.bytes -= oldest.size();
+            (self.first, self.begin) = (self.first + 1, Some(oldest.position.next()));
+        }
+    }
+
+    /// The position from which the newest `count` values follow, or as many of them as are here.
+    pub fn before_last(&self, count: usize) -> Option<Position> {
+        self.before(self.events.len().saturating_sub(count))
+    }
+
+    /// The values that these sequence numbers of a client have, as far as they are here.
+    pub fn of_client(&self, client: u16, from: u64) -> impl Iterator<Item = &Event> {
+        let newest_first = self.events.iter().rev().filter(move |event| event.origin.0 == client);
+        newest_first.take_while(move |event| event.origin.1 >= from)
+    }
+
+    pub fn find(&self, cursor: &Cursor) -> Place {
+        if let Some(number) = cursor.number.filter(|number| *number >= self.first) {
+            return Place::At(number);
+        }
+        let (Some(from), Some(end)) = (cursor.from, self.before_last(0)) else { return Place::Elsewhere };
+        if Some(from) == self.begin {
+            return Place::At(self.first);
+        }
+        if from.log_id != end.log_id {
+            // A migration has left values of the former log here, and only an exact match counts among them.
+            let last = self.events.iter().position(|event| event.position.next() == from);
+            return last.map_or(Place::Elsewhere, |last| Place::At(self.first + last as u64 + 1));
+        }
+        if from > end {
+            return Place::Ahead;
+        }
+        let index = self
+            .events
+            .partition_point(|event| event.position.log_id != from.log_id || event.position < from);
+        match self.before(index) {
+            Some(before) if before.log_id == from.log_id && before <= from => {
+                Place::At(self.first + index as u64)
+            }
+            _ => Place::Elsewhere,
+        }
+    }
+
+    /// Takes the next chunk of a reader that is [at](Place::At) this number. `None` as in [`Cursor::take`].
+    pub fn read(&self, mut number: u64, cursor: &mut Cursor) -> Option<Vec<u8>> {
+        let mut chunk = Vec::new();
+        while cursor.left > 0
+            && let Some(event) = self.events.get((number - self.first) as usize)
+            && cursor.take(event, &mut chunk)?
+        {
+            number += 1;
+        }
+        cursor.number = Some(number);
+        Some(chunk)
+    }
+
+    fn before(&self, index: usize) -> Option<Position> {
+        index.checked_sub(1).map_or(self.begin, |last| Some(self.events[last].position.next()))
+    }
+
+    fn next_number(&self) -> u64 {
+        self.first + self.events.len() as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(log_id: u32, instance: u64) -> Position {
+        Position { log_id, instance, index: 0 }
+    }
+
+    fn event(position: Position, length: usize) -> Event {
+        Event::of(&Value {
+            position,
+            client: 1,
+            session: 1,
+            sequence: position.instance,
+            bytes: &vec![b'v'; length],
+        })
+    }
+
+    fn holding(begin: Position, positions: &[Position], length: usize) -> RecentValues {
+        let mut recent = RecentValues::default();
+        recent.restart(Some(begin));
+        positions.iter().for_each(|position| recent.push(event(*position, length)));
+        recent
+    }
+
+    fn find(recent: &RecentValues, from: Position) -> Place {
+        recent.find(&Cursor::new(Some(from), 1, Format::Lines))
+    }
+
+    #[test]
+    fn a_position_is_found_only_if_no_value_after_it_is_missing() {
+        let recent = holding(at(7, 10), &[at(7, 12), at(7, 14)], 1);
+        let places = [9, 10, 11, 12, 13, 15].map(|instance| find(&recent, at(7, instance)));
+        assert_eq!(
+            places,
+            [Place::Elsewhere, Place::At(1), Place::At(1), Place::At(1), Place::At(2), Place::Ahead]
+        );
+        assert_eq!(find(&recent, at(7, 14).next()), Place::At(3));
+        assert_eq!([find(&recent, Position::START), find(&recent, at(8, 12))], [Place::Elsewhere; 2]);
+        assert_eq!(find(&holding(Position::START, &[at(7, 1)], 1), Position::START), Place::At(1));
+    }
+
+    #[test]
+    fn positions_of_two_logs_are_never_compared() {
+        let recent = holding(at(9, 10), &[at(9, 12), at(3, 4), at(3, 6)], 1);
+        assert_eq!([find(&recent, at(9, 12).next()), find(&recent, at(3, 5))], [Place::At(2), Place::At(3)]);
+        assert_eq!([find(&recent, at(9, 11)), find(&recent, at(3, 2))], [Place::Elsewhere; 2]);
+    }
+
+    #[test]
+    fn long_values_come_in_chunks_that_add_up_to_their_lines() {
+        let positions = [at(7, 1), at(7, 2), at(7, 3)];
+        let recent = holding(Position::START, &positions, 3 * CHUNK);
+        let (mut cursor, mut text) = (Cursor::new(Some(Position::START), 2, Format::Lines), Vec::new());
+        while let (1.., Place::At(number)) = (cursor.left, recent.find(&cursor)) {
+            let chunk = recent.read(number, &mut cursor).unwrap();
+            assert!((1..=CHUNK).contains(&chunk.len()));
+            text.extend(chunk);
+        }
+        let lines: Vec<serde_json::Value> = String::from_utf8(text)
+            .unwrap()
+            .lines()
+            .map(|line| serde_json::from_str(line).unwrap())
+            .collect();
+        assert_eq!(
+            lines.iter().map(|line| line["position"].clone()).collect::<Vec<_>>(),
+            ["00000007.1.0", "00000007.2.0"]
+        );
+        assert_eq!(lines[1]["value"].as_str().unwrap().len(), 3 * CHUNK);
+    }
+
+    #[test]
+    fn a_reader_loses_its_place_when_its_values_are_dropped_or_the_learner_restarts() {
+        let mut recent = holding(Position::START, &[at(7, 1)], 1);
+        let mut cursor = Cursor::new(Some(Position::START), u64::MAX, Format::Events);
+        recent.read(1, &mut cursor).unwrap();
+        assert_eq!(recent.find(&cursor), Place::At(2));
+        let mut other = holding(Position::START, &[at(7, 1)], 1);
+        other.restart(Some(at(7, 5)));
+        assert_eq!(other.find(&cursor), Place::Elsewhere);
+        (2..40).for_each(|instance| recent.push(event(at(7, instance), 1 << 20)));
+        assert!(recent.bytes <= RECENT);
+        assert_eq!(recent.find(&cursor), Place::Elsewhere);
+    }
+}

@@ -1,0 +1,150 @@
+//! Every path, and the right that it needs.
+
+use crate::access::{Access, Right, guard};
+use crate::body::BodyBudget;
+use crate::calls::{self, Service};
+use crate::follow::{Readers, follow};
+use crate::reports::{Report, Reporter};
+use crate::submit::{Submitters, submit};
+use crate::{Problem, json};
+use axum::Router;
+use axum::extract::State;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::middleware::{from_fn_with_state, map_response};
+use axum::response::{Html, IntoResponse, Response};
+use axum::routing::{MethodRouter, get, post};
+use std::fmt::Write;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+const OPENAPI: &str = include_str!("openapi.json");
+const PAGE: [(&str, &str, &str); 3] = [
+    ("/", "text/html; charset=utf-8", include_str!("page/index.html")),
+    ("/page.css", "text/css; charset=utf-8", include_str!("page/page.css")),
+    ("/page.js", "text/javascript; charset=utf-8", include_str!("page/page.js")),
+];
+const EXPORTER_PAGE: &str = "<!doctype html><title>paxos exporter</title><p>The metrics of a cluster are at <a href=\"/metrics\">/metrics</a>.\n";
+const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+/// The page loads nothing from elsewhere, and no other page may frame it.
+const POLICY: &str =
+    "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+pub struct Parts {
+    pub order: Option<(Arc<Submitters>, Arc<Readers>)>,
+    pub service: Option<Service>,
+    pub reporter: Option<Reporter>,
+    pub bodies: BodyBudget,
+}
+
+pub fn all(parts: Parts, access: &Arc<Access>) -> Router {
+    let parts = Arc::new(parts);
+    let needs = |right: Option<Right>, route: MethodRouter<Arc<Parts>>| {
+        route.route_layer(from_fn_with_state((Arc::clone(access), right), guard))
+    };
+    let (read, write) = (Some(Right::Read), Some(Right::Write));
+    let mut routes = Router::new()
+        .route("/v1/ready", needs(None, get(ready)))
+        .route("/v1/openapi.json", needs(None, get(async || json(OPENAPI.into()))));
+    if let Some((submitters, readers)) = parts.order.clone() {
+        let values = needs(write, post(submit).with_state(submitters))
+            .merge(needs(read, get(follow).with_state(readers)));
+        routes = routes.route("/v1/values", values).route("/v1/gateway", needs(read, get(statistics)));
+    }
+    if parts.service.is_some() {
+        routes = routes
+            .route("/v1/commands", needs(write, post(calls::command)))
+            .route("/v1/queries", needs(read, post(calls::query)));
+    }
+    if parts.reporter.is_some() {
+        for (path, report) in [("/v1/status", Report::Status), ("/v1/members", Report::Members)] {
+            let answer =
+                move |State(parts): State<Arc<Parts>>| async move { parts.ask(report).await.map(json) };
+            routes = routes.route(path, needs(read, get(answer)));
+        }
+        routes = routes.route("/metrics", needs(read, get(metrics)));
+        for (path, content_type, text) in PAGE {
+            routes = routes
+                .route(path, needs(None, get(async move || ([(header::CONTENT_TYPE, content_type)], text))));
+        }
+    }
+    finish(routes.with_state(parts))
+}
+
+pub fn of_exporter(reporter: Reporter) -> Router {
+    let parts = Parts { order: None, service: None, reporter: Some(reporter), bodies: BodyBudget::default() };
+    let routes = Router::new().route("/", get(Html(EXPORTER_PAGE))).route("/metrics", get(metrics));
+    finish(routes.with_state(Arc::new(parts)))
+}
+
+fn finish(routes: Router) -> Router {
+    let protect = async |mut response: Response| {
+        let headers = response.headers_mut();
+        headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+        headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+        response
+    };
+    routes
+        .method_not_allowed_fallback(async || {
+            Problem::new(
+                StatusCode::METHOD_NOT_ALLOWED,
+                "wrong-method",
+                "the header Allow lists this path's methods",
+            )
+        })
+        .fallback(async || Problem::not_found("this server has no such path"))
+        .layer(map_response(protect))
+}
+
+impl Parts {
+    async fn ask(&self, report: Report) -> Result<String, Problem> {
+        self.reporter.as_ref().expect("only a gateway with reports has this route").ask(report).await
+    }
+
+    /// Each has a name, a type, an explanation and a value.
+    fn statistics(&self) -> Vec<(&'static str, &'static str, &'static str, f64)> {
+        let Some((submitters, readers)) = &self.order else { return Vec::new() };
+        let [posts, waited_us] =
+            [&submitters.answered, &submitters.waited_us].map(|sum| sum.load(Ordering::Relaxed) as f64);
+        vec![
+            ("readers", "gauge", "Readers that follow the order at this gateway.", readers.count() as f64),
+            (
+                "posts_total",
+                "counter",
+                "Posts of values that this gateway has answered with positions.",
+                posts,
+            ),
+            (
+                "post_seconds_total",
+                "counter",
+                "The time that those posts have waited for the cluster.",
+                waited_us / 1e6,
+            ),
+        ]
+    }
+}
+
+async fn ready(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
+    if parts.reporter.is_some() {
+        parts.ask(Report::Readiness).await?;
+    }
+    if parts.order.as_ref().is_some_and(|(_, readers)| !readers.is_live()) {
+        return Err(Problem::unavailable("the gateway does not follow the order yet"));
+    }
+    parts.service.as_ref().map_or(Ok(()), Service::readiness)?;
+    Ok(json("{\"ready\":true}\n".into()))
+}
+
+async fn statistics(State(parts): State<Arc<Parts>>) -> Response {
+    let fields = parts.statistics().into_iter().map(|(name, .., value)| (name, value));
+    json(format!("{}\n", serde_json::Value::from_iter(fields)))
+}
+
+async fn metrics(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
+    let mut text = parts.ask(Report::Metrics).await?;
+    for (name, kind, help, value) in parts.statistics() {
+        let name = format!("paxos_gateway_{name}");
+        writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}")
+            .expect("a string takes everything");
+    }
+    Ok(([(header::CONTENT_TYPE, METRICS_TYPE)], text).into_response())
+}
