@@ -4,7 +4,11 @@
 #[path = "../../docs/examples/kv/store.rs"]
 mod store;
 
-use paxos::testing::{Random, Simulation};
+#[path = "../../docs/examples/locks.rs"]
+mod locks;
+mod seats;
+
+use paxos::testing::{Random, Simulation, Step};
 use paxos::{Snapshot, StateMachine, Timers, Value};
 use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Read};
@@ -106,6 +110,28 @@ fn finds(simulation: Simulation, words: &[&str]) {
 fn the_correct_store_passes_and_its_long_timers_fire() {
     simulation(Mistake::None).run();
     assert!(EXPIRED.load(Ordering::Relaxed) > 0);
+}
+
+#[test]
+fn the_lock_service_passes_with_its_hash_map() {
+    use locks::{Command, Locks};
+    let command = |random: &mut Random| {
+        let (name, owner) = (format!("lock{}", random.below(8)), random.pick(&["ada", "bob"]).into());
+        match random.pick(&[None, Some(100), Some(60_000)]) {
+            Some(ms) => Command::Acquire { name, owner, lease: Duration::from_millis(ms) },
+            None => Command::Release { name, owner },
+        }
+    };
+    let is_fenced = |step: &Step<'_, Locks>| match step.call() {
+        Some((Command::Acquire { name, owner, .. }, Ok(token))) if step.after.token > step.before.token => {
+            token == step.after.token && step.after.owners[&name] == owner
+        }
+        _ => step.after.token == step.before.token,
+    };
+    Simulation::of_service(Locks::default, command)
+        .step_invariant("each grant has a new token", is_fenced)
+        .seeds(1..=1)
+        .run();
 }
 
 #[test]

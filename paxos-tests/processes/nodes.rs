@@ -54,7 +54,7 @@ impl StateMachine for Counter {
     }
 }
 
-fn nodes(count: u16, is_unicast: bool, more: &str) -> Cluster {
+pub fn nodes(count: u16, is_unicast: bool, more: &str) -> Cluster {
     let more = format!("{QUICK}{more}");
     let ids: Vec<_> = (1..=count).map(|id| id.to_string()).collect();
     match is_unicast {
