@@ -32,7 +32,7 @@ def prepare(host, draw):
     host.sh("""iptables -t raw -A PREROUTING -f -j DROP
                ip6tables -t raw -A PREROUTING -m frag -j DROP 2>/dev/null || true""")
     for tables in ["iptables", "ip6tables"] if draw.firewall else []:
-        host.sh(f"""{tables} -A INPUT -p udp -m multiport --dports 5000,6000,7000,8000 -j ACCEPT
+        host.sh(f"""{tables} -A INPUT -p udp -m multiport --dports 5000,6000,7000,7380,8000 -j ACCEPT
                     {tables} -A INPUT -p udp -j DROP""")
 
 

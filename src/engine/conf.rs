@@ -59,6 +59,8 @@ const KEEP_DEFAULT: u64 = 1 << 30;
 pub struct Conf {
     /// The file, as the user named it.
     pub path: PathBuf,
+    /// The working directory from which the key file is found. `None`: the present one.
+    origin: Option<PathBuf>,
     /// The groups that clients, proposers, acceptors and learners listen to, in the order of
     /// [`Role::GROUPS`]. No two of them have the same address.
     pub groups: [Group; 4],
@@ -138,6 +140,7 @@ impl Conf {
     fn defaults(path: &str) -> Conf {
         Conf {
             path: path.into(),
+            origin: None,
             groups: [const { Group::Unicast(UnicastGroup { port: 0, members: Vec::new() }) }; 4],
             acceptor_ids: vec![1, 2, 3],
             interface: InterfaceSelector::Loopback,
@@ -194,7 +197,13 @@ impl Conf {
 
     /// The file with the keys. A relative one lies beside the configuration.
     pub fn key_file(&self) -> Option<PathBuf> {
-        Some(self.path.parent().unwrap_or(Path::new("")).join(self.key.as_ref()?))
+        let path = self.path.parent().unwrap_or(Path::new("")).join(self.key.as_ref()?);
+        Some(self.origin.as_deref().unwrap_or(Path::new("")).join(path))
+    }
+
+    /// A copy that finds its key file even after the program has changed its working directory.
+    pub fn anchored(&self) -> Conf {
+        Conf { origin: self.origin.clone().or_else(|| std::env::current_dir().ok()), ..self.clone() }
     }
 
     pub fn group(&self, role: Role) -> &Group {

@@ -3,6 +3,8 @@
 //! On the packet path this costs one comparison per turn, and per write to the journal a few
 //! nanoseconds.
 
+pub mod pulse;
+
 use super::clock::nanos;
 use super::heap::MemoryGauge;
 use super::stats::Stats;

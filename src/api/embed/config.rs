@@ -13,6 +13,8 @@ const NO_FILE: &str = "configuration";
 
 /// The port of a node's acceptor, unless the address has one. Its proposer takes the next port.
 const NODE_PORT: u16 = 7000;
+/// Web servers like this port, too. It stays, because the firewalls of existing programs let it in.
+const LEARNER_PORT: u16 = 8000;
 
 /// The configuration that all processes of a cluster share: `paxos.conf`.
 ///
@@ -68,6 +70,7 @@ impl Config {
             settings: Vec::new(),
             problems: Vec::new(),
             first_port: NODE_PORT,
+            learner_port: LEARNER_PORT,
         };
         // Four heartbeats in a row may be lost, and an election still ends within a second.
         empty.set("heartbeat", "100ms").set("suspect", "500ms")
@@ -103,6 +106,7 @@ pub struct ConfigBuilder {
     settings: Vec<(String, String)>,
     problems: Vec<String>,
     first_port: u16,
+    learner_port: u16,
 }
 
 #[derive(Clone, Debug)]
@@ -119,6 +123,10 @@ impl ConfigBuilder {
     /// host has.
     pub fn node(mut self, id: u16, address: &str) -> ConfigBuilder {
         match split_address(address) {
+            // `build` refuses so many nodes, and the search for a port would take long.
+            Ok((host, _)) if self.nodes.len() >= ACCEPTORS_MAX => {
+                self.nodes.push(NodeAddress { id, host, port: NODE_PORT })
+            }
             Ok((host, port)) => {
                 let is_free = |port: &u16| self.nodes.iter().all(|node| !node.overlaps(&host, *port));
                 let port = port.or_else(|| (self.first_port..u16::MAX).step_by(2).find(is_free));
@@ -133,6 +141,12 @@ impl ConfigBuilder {
     #[doc(hidden)] // For the commands.
     pub fn first_port(self, first_port: u16) -> ConfigBuilder {
         ConfigBuilder { first_port, ..self }
+    }
+
+    /// The port of learners and replicas, for UDP and for TCP. It is 8000 unless you choose another one, so do
+    /// that if a web server has 8000.
+    pub fn learner_port(self, learner_port: u16) -> ConfigBuilder {
+        ConfigBuilder { learner_port, ..self }
     }
 
     /// Names the cluster. Processes ignore clusters of other names.
@@ -198,7 +212,7 @@ impl ConfigBuilder {
             ("clients", unlisted(5000)),
             ("proposers", listed(1)),
             ("acceptors", listed(0)),
-            ("learners", unlisted(8000)),
+            ("learners", unlisted(self.learner_port)),
         ]
     }
 
@@ -320,6 +334,8 @@ mod tests {
             (nodes(&["0.0.0.0"]), "not the address of one host"),
             (nodes(&["a 2=b"]), "is not a host"),
             (nodes(&["http://a:1"]), "is not a host"),
+            (nodes(&[&"a".repeat(254)]), "longer than the 253 characters"),
+            (nodes(&["a"; 50_000]), "50000 nodes are too many"),
             (nodes(&["a:65535"]), "no valid port"),
             (nodes(&["a"]).key("keys#1"), "without #"),
             (nodes(&["a"]).key("my keys"), "one word too many"),

@@ -1,8 +1,7 @@
 //! A replica's directory on a real file system.
 
 use paxos_core::replica::store::Directory;
-use paxos_engine::disk::files::FileLock;
-use paxos_engine::disk::files::create_private;
+use paxos_engine::disk::files::{FileLock, create_private, open_lock};
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 use std::fs::{self, File};
@@ -25,7 +24,7 @@ impl SnapshotDirectory {
         for parent in path.ancestors().skip(1).take(missing) {
             File::open(parent)?.sync_all()?;
         }
-        let lock = File::options().write(true).create(true).truncate(false).open(path.join("lock"))?;
+        let lock = open_lock(&path)?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
             Errno::WOULDBLOCK => {
                 io::Error::new(ErrorKind::ResourceBusy, "another replica uses this directory")

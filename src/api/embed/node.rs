@@ -9,7 +9,7 @@ use paxos_engine::conf::Conf;
 use paxos_engine::disk::storage::Unopened;
 use paxos_engine::reactor::{Reactor, ReactorOwner};
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 /// An acceptor and a proposer in this process, and with them a replica, or a client and a learner.
@@ -52,7 +52,9 @@ impl Node {
     /// # Errors
     /// As [`Node::open`].
     pub fn try_open(config: &Config, id: u16, directory: impl AsRef<Path>) -> Result<Node, Failure> {
-        let (conf, directory) = (&config.0, directory.as_ref());
+        // The program may change its working directory.
+        let (config, directory) = (&Config(config.0.anchored()), directory.as_ref());
+        let (conf, directory) = (&config.0, &path::absolute(directory).unwrap_or_else(|_| directory.into()));
         if !conf.is_acceptor(id) {
             let ids: Vec<_> = conf.acceptor_ids.iter().map(u16::to_string).collect();
             let sentence = format!(

@@ -7,7 +7,7 @@
 //! asker   → "paxos snapshot 1", cluster id, key id, 16 random bytes
 //! replica → 16 random bytes
 //! asker   → an empty record
-//! replica → the frames of a snapshot, a record each
+//! replica → the frames of a snapshot, a record each; or four bytes 0xff if it is busy
 //! ```
 //!
 //! A record is its length and its bytes. In a cluster with a key the bytes are encrypted, and the random
@@ -19,6 +19,7 @@ use paxos_core::replica::SILENCE_MAX;
 use paxos_core::replica::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use paxos_engine::clock;
 use paxos_engine::conf::Conf;
+use paxos_engine::net::tcp;
 use rustix::net::sockopt;
 use rustix::net::{Shutdown, shutdown};
 use std::io::{self, ErrorKind, Read, Write};
@@ -26,7 +27,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use wire::sealing::StreamCipher;
 use wire::{Keys, TRAILER_LEN};
 
@@ -39,6 +40,10 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const PEERS: usize = 4;
 /// How many connections may be open whose askers have not proved yet that they know the secrets.
 const ASKERS: usize = 32;
+/// In place of a record's length: the replica serves enough others. Release 0.3 takes it for a refusal.
+const BUSY: u32 = u32::MAX;
+/// How often an upload that cannot write checks whether its asker is still there.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// No record is longer: a frame of a snapshot and what it begins with.
 const RECORD: usize = (1 << 20) + 64;
 
@@ -56,7 +61,9 @@ pub type SharedSecrets = Arc<Mutex<Secrets>>;
 
 impl Secrets {
     pub fn of(conf: &Conf) -> Result<Secrets, String> {
-        let mut secrets = Secrets { cluster: conf.layout().cluster, keys: None, key_file: conf.key_file() };
+        // The program may change its working directory before it reloads the keys.
+        let key_file = conf.key_file().map(|path| std::path::absolute(&path).unwrap_or(path));
+        let mut secrets = Secrets { cluster: conf.layout().cluster, keys: None, key_file };
         secrets.reload().map(|()| secrets)
     }
 
@@ -183,15 +190,40 @@ fn answer(
     open.unproven.retain(|unproven| !Arc::ptr_eq(unproven, stream));
     let cipher = cipher?;
     if Arc::strong_count(&open.served) > PEERS {
-        return Err(refused("enough others get one")); // it asks again
+        drop(open);
+        (&**stream).write_all(&BUSY.to_be_bytes())?;
+        return Err(refused("this replica is busy with other transfers")); // it asks again
     }
     let _served = Arc::clone(&open.served);
     drop(open);
-    allow_silence(stream, Duration::from_nanos(SILENCE_MAX))?; // the asker's `restore` may be slow
+    allow_silence(stream, CHECK_EVERY)?;
     let (head, state) = snapshot().ok_or_else(|| refused("there is none"))?;
-    let mut writer = SnapshotWriter::new(Records::new(&**stream, cipher), head)?;
+    let mut writer = SnapshotWriter::new(Records::new(Upload(stream), cipher), head)?;
     state(&mut writer)?;
     writer.finish().map(|_| ())
+}
+
+/// The connection to an asker. It waits long for one whose `restore` is slow, but not for a host that has
+/// vanished. Keepalive does not probe while data waits, and `TCP_USER_TIMEOUT` would end both.
+struct Upload<'a>(&'a TcpStream);
+
+impl Write for Upload<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let end = Instant::now() + Duration::from_nanos(SILENCE_MAX);
+        loop {
+            match self.0.write(bytes) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock && Instant::now() < end => {}
+                result => return result,
+            }
+            if tcp::is_unanswered(self.0, PATIENCE) {
+                return Err(io::Error::new(ErrorKind::TimedOut, "its host has stopped answering"));
+            }
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Lets an asker prove that it knows the secrets. Returns the cipher for what it gets.
@@ -228,7 +260,8 @@ pub fn connect(peer: SocketAddr) -> io::Result<TcpStream> {
 /// Asks a replica for its state. It may be silent for `timeout` while it takes the snapshot.
 ///
 /// # Errors
-/// [`ErrorKind::NotFound`] when it offers none, and [`ErrorKind::TimedOut`] when it is too slow.
+/// [`ErrorKind::NotFound`] when it offers none, [`ErrorKind::ResourceBusy`] when it serves enough others, and
+/// [`ErrorKind::TimedOut`] when it is too slow.
 pub fn fetch(stream: TcpStream, secrets: &Secrets, timeout: Duration) -> io::Result<Download> {
     let cipher = greet(&stream, secrets).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock => refused("it does not answer"),
@@ -311,7 +344,9 @@ impl<S: Read> Records<S> {
         let mut length = [0; 4];
         self.stream.read_exact(&mut length)?;
         let length = u32::from_be_bytes(length) as usize;
-        if length > RECORD {
+        if length == BUSY as usize {
+            return Err(io::Error::new(ErrorKind::ResourceBusy, "it is busy with other transfers"));
+        } else if length > RECORD {
             return Err(refused("it sends something else"));
         }
         self.record.resize(length, 0);
@@ -406,6 +441,26 @@ mod tests {
         assert!(fetch(connect(address).unwrap(), &secrets, PATIENCE).is_ok());
         assert!(begun.elapsed() < PATIENCE / 2);
         drop(idle);
+    }
+
+    #[test]
+    fn a_busy_replica_says_so_and_serves_the_asker_later() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let (address, secrets, uploads) =
+            (listener.local_addr().unwrap(), secrets(5, None), Uploads::default());
+        let endless = || {
+            let state: Snapshot = Box::new(|to| (0..1 << 20).try_for_each(|_| to.write_all(&[0; 1 << 16])));
+            Some((POSITION.into(), state))
+        };
+        let _server = Server::start(listener, Arc::new(Mutex::new(secrets.clone())), &uploads, endless);
+        let ask = || fetch(connect(address).unwrap(), &secrets, PATIENCE);
+        let mut stalled: Vec<Download> = (0..PEERS).map(|_| ask().unwrap()).collect();
+        assert_eq!(ask().err().map(|error| error.kind()), Some(ErrorKind::ResourceBusy));
+        stalled.pop();
+        let end = Instant::now() + 6 * PATIENCE;
+        while ask().is_err() {
+            assert!(Instant::now() < end, "the slot stays taken");
+        }
     }
 
     #[test]

@@ -8,13 +8,20 @@ use crate::keygen;
 use clap::Args;
 use paxos_broadcast::{Config, ConfigBuilder};
 use paxos_engine::clock;
+use paxos_engine::conf::ACCEPTORS_MAX;
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use wire::syntax::shell::quoted;
 
 const CONF_FILE: &str = "paxos.conf";
 const KEY_FILE: &str = "paxos.key";
+
+/// Replicas listen there with TCP, too. No common server uses this port.
+const LEARNER_PORT: u16 = 7380;
+/// No command reads a longer configuration.
+const TEXT_MAX: usize = 64 * 1024;
 
 const HEAD: &str = "\
 # Every host of the cluster gets this file and the key. `paxos check paxos.conf` shows all settings.
@@ -46,6 +53,10 @@ pub struct InitArgs {
 }
 
 pub fn run(args: &InitArgs) -> Result<ExitCode, CommandError> {
+    if args.hosts.len() > ACCEPTORS_MAX {
+        let sentence = format!("{} nodes are too many; name {ACCEPTORS_MAX} at most", args.hosts.len());
+        return Err(CommandError::configuration(sentence));
+    }
     let name = args.cluster.clone().map_or_else(random_name, Ok)?;
     let steps = match &args.continues {
         Some(old) => successor::write(old, &name, &args.hosts)?,
@@ -61,7 +72,8 @@ pub fn run(args: &InitArgs) -> Result<ExitCode, CommandError> {
 
 /// Returns what to do next.
 fn write_first(args: &InitArgs, name: &str) -> Result<String, CommandError> {
-    let builder = Config::builder().cluster(name).key(KEY_FILE).set("data", &args.data);
+    let builder =
+        Config::builder().cluster(name).key(KEY_FILE).set("data", &args.data).learner_port(LEARNER_PORT);
     let builder = (1..).zip(&args.hosts).fold(builder, |builder, (id, host)| builder.node(id, host));
     let config = build(builder)?;
 
@@ -83,6 +95,11 @@ fn write_first(args: &InitArgs, name: &str) -> Result<String, CommandError> {
 
 fn build(builder: ConfigBuilder) -> Result<Config, CommandError> {
     let config = builder.build().map_err(|error| CommandError::configuration(error.to_string()))?;
+    if HEAD.len() + config.to_string().len() > TEXT_MAX {
+        return Err(CommandError::configuration(
+            "the file would be over 64 KiB; choose shorter names".into(),
+        ));
+    }
     match &config.conf().data {
         Some(data) if !data.contains("%i") && shares_a_host(&config) => Err(CommandError::configuration(
             format!("nodes of one host cannot share {data}; name {data}/%i as their data directory"),
@@ -110,7 +127,7 @@ fn create(path: &Path, text: &str) -> io::Result<()> {
 }
 
 fn next_steps(hosts: &[String], conf: &Path, key: &Path) -> String {
-    let (conf, key) = (conf.display(), key.display());
+    let (conf, key) = (quoted(conf.display()), quoted(key.display()));
     let starts = (1..).zip(hosts).map(|(id, host)| format!("    paxos node {id} {conf}    # on {host}\n"));
     format!(
         "Wrote {conf} and {key}. Copy both to every host, and keep the key secret.\n\

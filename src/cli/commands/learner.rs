@@ -210,7 +210,7 @@ impl Finish {
 /// Exit status of a learner with `--until-idle` or `--until-now` that ends before it has printed
 /// all that it should.
 fn idle_exit_code(end: End, lack: Lack, conf: &Path) -> Result<ExitCode, CommandError> {
-    let conf = conf.display();
+    let conf = wire::syntax::shell::quoted(conf.display());
     let reason = match (end, lack) {
         (End::Role(_), _) => return roles::exit_code(end),
         // Whoever closed stdout knows that the output is cut off.

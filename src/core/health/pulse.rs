@@ -19,7 +19,9 @@ pub struct Pulse {
     beat: Option<Nanos>,
     /// The protocol level of the log, as far as the replica knows.
     level: u8,
-    /// Why the replica has ended.
+    /// The program has closed the replica, which is no news for watchers.
+    pub is_closed: bool,
+    /// Why the replica has ended otherwise.
     pub failure: Option<String>,
     /// Why it cannot listen for peers that need its state.
     pub transfer_error: Option<String>,
@@ -40,9 +42,13 @@ impl Pulse {
         }
     }
 
+    pub fn has_ended(&self) -> bool {
+        self.is_closed || self.failure.is_some()
+    }
+
     /// Reports to the watchers if the log's level allows it. `level` is what the sender knows of that.
     pub fn send(&self, now: Nanos, level: u8, out: &mut Outbox) {
-        if self.level.max(level) < level::MEMBERS {
+        if self.level.max(level) < level::MEMBERS || self.is_closed && self.failure.is_none() {
             return;
         }
         let health = ReplicaHealth {

@@ -35,6 +35,8 @@ pub(super) struct Digests {
     period_ends: Nanos,
     /// The peers have not heard the newest digest, or not in this period.
     is_news: bool,
+    /// Periods for which the state has been beyond the latest comparison.
+    unchecked_periods: u64,
     peers: BTreeMap<u16, (Nanos, Vec<(Position, u64)>)>,
 }
 
@@ -55,8 +57,21 @@ impl Digests {
             if is_alone && self.agreement == Agreement::Disputed {
                 self.agreement = Agreement::Unchecked;
             }
+            if self.agreement == Agreement::Agreed && last.is_some_and(|last| last != self.compared) {
+                self.age_agreement();
+            }
         }
         self.is_due &= last.is_some();
+    }
+
+    /// An agreement says nothing about later commands, so it expires unless a new comparison follows.
+    fn age_agreement(&mut self) {
+        self.unchecked_periods += 1;
+        if self.unchecked_periods > PEER_LIFE / PERIOD {
+            self.agreement = Agreement::Unchecked;
+            // Otherwise the next report of a peer would renew it.
+            self.own.truncate(self.own.iter().take_while(|(after, _)| *after != self.compared).count());
+        }
     }
 
     /// The state machine's answer for the state after `last`.
@@ -86,11 +101,15 @@ impl Digests {
 
     /// The newest comparison counts, except that divergence is final.
     fn compare(&mut self) {
+        let before = self.compared;
         for &(after, digest) in self.own.iter().rev() {
             let agreement = self.judge(after, digest);
             if agreement != Agreement::Unchecked && self.agreement != Agreement::Diverged {
                 (self.agreement, self.compared) = (agreement, after);
             }
+        }
+        if self.compared != before {
+            self.unchecked_periods = 0;
         }
     }
 
@@ -163,6 +182,18 @@ mod tests {
         {
             digests.turn(now, Some(at(9)));
             assert_eq!(digests.agreement, agreement);
+        }
+    }
+
+    #[test]
+    fn an_agreement_lasts_at_rest_and_expires_once_the_state_has_moved_on() {
+        let mut digests = Digests::default();
+        let newest = StateDigest { after: field(at(9)), digest: 1.into() };
+        digests.taken(at(9), Some(1));
+        for second in 0..45 {
+            digests.turn(second * PERIOD, Some(at(if second < 30 { 9 } else { 10 })));
+            digests.hears(second * PERIOD, 2, &ReplicaReport { newest, ..ReplicaReport::new_zeroed() });
+            assert_eq!(digests.agreement == Agreement::Agreed, second < 40, "after {second} s");
         }
     }
 

@@ -113,6 +113,12 @@ impl Member {
                 return Err(format!("{ip} is not the address of one host; {todo}"));
             }
             Some(_) => {}
+            None if host.len() > 253 => {
+                return Err(format!(
+                    "{} is longer than the 253 characters that a name may have; {todo}",
+                    excerpt(host)
+                ));
+            }
             None if host.is_empty()
                 || looks_like_address
                 || bare.is_some()

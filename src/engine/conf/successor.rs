@@ -37,6 +37,7 @@ impl Conf {
             text.lines().filter(|line| !is_local(line)).chain(own.lines().filter(is_local)).collect();
         let mut conf = Conf::parse(&lines.join("\n"), &self.path.to_string_lossy())?;
         conf.path.clone_from(&self.path);
+        conf.origin.clone_from(&self.origin);
         Ok(conf)
     }
 }

@@ -20,9 +20,9 @@ use rustix::fs::{Access, Advice, FlockOperation, access, fadvise, flock};
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, Write};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// A directory to which only this process writes.
 #[derive(Debug)]
@@ -34,6 +34,10 @@ pub struct Files {
     existing: BTreeSet<u64>,
     /// The segment that is written to.
     open: Option<(u64, DirectFile)>,
+    /// The one after it. It is opened early, because the program may run out of descriptors meanwhile.
+    next: Option<(u64, File)>,
+    /// That has happened, and so the journal must not count on the next segment.
+    lacks_descriptor: bool,
     /// The segment that old batches were read from last.
     read: Option<(u64, File)>,
     allocator: SegmentAllocator,
@@ -67,6 +71,8 @@ impl Files {
             physical_sector: SECTOR as u64,
             existing: BTreeSet::new(),
             open: None,
+            next: None,
+            lacks_descriptor: false,
             read: None,
             allocator: SegmentAllocator::start(directory, segment_len).map_err(no_thread)?,
             deleter: SegmentDeleter::start(directory).map_err(no_thread)?,
@@ -79,6 +85,7 @@ impl Files {
 
     /// Finds out which segments exist.
     pub(super) fn list_again(&mut self) -> io::Result<()> {
+        self.next = None;
         let found = self.segments()?;
         let right = |segment: &u64| {
             fs::metadata(path(&self.directory, *segment)).is_ok_and(|file| file.len() == self.segment_len)
@@ -104,10 +111,65 @@ impl Files {
     fn file(&mut self, segment: u64) -> io::Result<&mut DirectFile> {
         let open = match self.open.take() {
             Some(open) if open.0 == segment => open,
-            _ => (segment, DirectFile::new(writable(&path(&self.directory, segment))?)),
+            _ => match self.next.take_if(|(next, _)| *next == segment) {
+                Some((_, file)) => (segment, DirectFile::new(file)),
+                None => (segment, DirectFile::new(writable(&path(&self.directory, segment))?)),
+            },
         };
         Ok(&mut self.open.insert(open).1)
     }
+
+    /// Opens a segment that exists, ahead of its first write. Returns false while descriptors are short.
+    /// That write reports any other error.
+    fn reserve_descriptor(&mut self, segment: u64) -> bool {
+        if self.next.as_ref().is_some_and(|(next, _)| *next == segment) {
+            return true;
+        }
+        let opened = writable(&path(&self.directory, segment));
+        let is_short = opened.as_ref().is_err_and(is_shortage);
+        if is_short && !self.lacks_descriptor {
+            log::warn!(
+                target: "paxos",
+                "{}: the process has run out of file descriptors; the acceptor refuses values if that lasts until \
+                 its segment is full. Close some, or raise `ulimit -n`",
+                self.directory.display()
+            );
+        }
+        (self.next, self.lacks_descriptor) = (opened.ok().map(|file| (segment, file)), is_short);
+        !is_short
+    }
+}
+
+/// Whether the process or the system has no free file descriptor. Nothing is wrong with the disk then.
+fn is_shortage(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE))
+}
+
+/// Repeats a rare step that cannot have its descriptor in advance. The acceptor pauses meanwhile, as for a
+/// slow disk. The wait is bounded, because closing the node waits for it.
+fn outlast_shortage<T>(mut attempt: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    let end = Instant::now() + Duration::from_secs(60);
+    loop {
+        match attempt() {
+            Err(error) if is_shortage(&error) && Instant::now() < end => {
+                std::thread::sleep(Duration::from_millis(20))
+            }
+            result => return result,
+        }
+    }
+}
+
+/// Opens the lock file of a directory. Whoever can read it can take the lock, so only its owner may.
+pub fn open_lock(directory: &Path) -> io::Result<File> {
+    let file = OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .open(directory.join("lock"))?;
+    let _ = file.set_permissions(fs::Permissions::from_mode(0o600)); // an earlier release made it, perhaps as another user
+    Ok(file)
 }
 
 /// Makes the names in a directory durable.
@@ -170,13 +232,7 @@ pub fn create_private(path: &Path) -> io::Result<File> {
 
 /// Locks the directory against other processes, until the file is closed.
 fn lock(directory: &Path, who: &str) -> Result<File, DirectoryError> {
-    let mut file = OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .open(directory.join("lock"))
-        .map_err(refused("write to this directory"))?;
+    let mut file = open_lock(directory).map_err(refused("write to this directory"))?;
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => {}
         Err(rustix::io::Errno::WOULDBLOCK) => {
@@ -255,35 +311,32 @@ impl Medium for Files {
     }
 
     fn is_full(&self) -> bool {
-        self.allocator.has_failed()
+        self.allocator.has_failed() || self.lacks_descriptor
     }
 
     fn require(&mut self, features: Features) -> io::Result<()> {
-        markers::require(&self.directory, features)
+        outlast_shortage(|| markers::require(&self.directory, features))
     }
 
     fn prepare(&mut self, segment: u64) -> bool {
-        if self.existing.contains(&segment) {
-            return true;
-        }
-        let made = self.allocator.want(segment);
-        if made {
+        if !self.existing.contains(&segment) && self.allocator.want(segment) {
             self.existing.insert(segment);
         }
-        made
+        self.existing.contains(&segment) && self.reserve_descriptor(segment)
     }
 
     /// Waits for the disk if the segment does not exist yet. That does not happen while the disk
     /// keeps up.
     fn create(&mut self, segment: u64) -> io::Result<bool> {
         if self.existing.contains(&segment) {
-            return Ok(true);
+            return Ok(self.reserve_descriptor(segment));
         }
         match self.allocator.wait(segment) {
             Ok(()) => {
                 self.existing.insert(segment);
-                Ok(true)
+                Ok(self.reserve_descriptor(segment))
             }
+            Err(error) if is_shortage(&error) => Ok(false),
             Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
                 Ok(false)
             }
@@ -294,7 +347,7 @@ impl Medium for Files {
     fn read_at(&mut self, segment: u64, offset: u64, bytes: &mut [u8]) -> io::Result<()> {
         let read = match self.read.take() {
             Some(read) if read.0 == segment => read,
-            _ => (segment, File::open(path(&self.directory, segment))?),
+            _ => (segment, outlast_shortage(|| File::open(path(&self.directory, segment)))?),
         };
         self.read.insert(read).1.read_exact_at(bytes, offset)
     }
@@ -334,7 +387,7 @@ impl Medium for Files {
         File::open(&aside)?.sync_all()?;
         sync_directory(&self.directory)?;
         self.existing = self.existing.split_off(&below);
-        (self.open, self.read, self.aside) = (None, None, Some(aside));
+        (self.open, self.next, self.read, self.aside) = (None, None, None, Some(aside));
         Ok(())
     }
 }
@@ -419,6 +472,9 @@ fn read_all(file: &mut File) -> io::Result<Vec<u8>> {
 
 /// Adds the file's name to an error.
 fn named(path: &Path, error: io::Error) -> io::Error {
+    if is_shortage(&error) {
+        return error; // which keeps its number, and has nothing to do with this file
+    }
     let name = path.file_name().unwrap_or(path.as_os_str());
     io::Error::new(error.kind(), format!("{}: {error}", Path::new(name).display()))
 }
@@ -483,6 +539,7 @@ mod tests {
             error.starts_with("another acceptor uses this directory") && error.contains(&holder),
             "{error}"
         );
+        assert_eq!(fs::metadata(directory.path().join("lock")).unwrap().permissions().mode() & 0o777, 0o600);
         drop(first);
         Files::open(directory.path(), LENGTH, "acceptor 6").unwrap();
     }

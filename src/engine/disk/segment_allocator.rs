@@ -160,9 +160,10 @@ fn make(directory: &Path, segment: u64, length: u64, stopped: &AtomicBool) -> io
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         Err(error) => return Err(error),
     }
-    let result = fill(&draft, length, stopped)
-        .and_then(|()| fs::rename(&draft, path))
-        .and_then(|()| File::open(directory)?.sync_all());
+    // Opened first: without a descriptor for it, a segment would keep a name that is not durable.
+    let names = File::open(directory)?;
+    let result =
+        fill(&draft, length, stopped).and_then(|()| fs::rename(&draft, path)).and_then(|()| names.sync_all());
     if result.is_err() {
         let _ = fs::remove_file(&draft); // the first error matters
     }

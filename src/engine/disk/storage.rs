@@ -72,7 +72,7 @@ fn log_report(report: &ScanReport, journal: &Journal<Files>) {
         }
     }
     if let Some(more) = report.damage.len().checked_sub(LOGGED_MAX + 1) {
-        log::warn!(target: "paxos", "data: {place}: and {} more; see `paxos log verify {place}`", more + 1);
+        log::warn!(target: "paxos", "data: {place}: and {} more; see `paxos log verify {}`", more + 1, wire::syntax::shell::quoted(&place));
     }
     if report.lost() {
         let aside = journal.medium.aside().unwrap_or(journal.medium.directory()).display();

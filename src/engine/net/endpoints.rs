@@ -161,11 +161,10 @@ impl Endpoints {
         if self.lookup.next.is_none() && self.members.is_empty() {
             return;
         }
+        // No role hears all others: an acceptor gets nothing from a follower. One member proves an address.
         let is_silent = |host: &str| {
-            self.conf
-                .members()
-                .enumerate()
-                .any(|(at, (_, member))| member.host == host && roster.is_silent(at))
+            let mut there = self.conf.members().enumerate().filter(|(_, (_, member))| member.host == host);
+            there.all(|(at, (role, member))| (role, member.id) != self.me && roster.is_silent(at))
         };
         if self.lookup.turn(now, is_silent) {
             self.look_at = Some(now);

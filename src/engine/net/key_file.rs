@@ -1,14 +1,18 @@
 //! The file with the keys of a cluster. SIGHUP makes a process read it again.
 
+use paxos_core::protocol::{Outbox, To};
 use std::io::{self, Read};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
-use wire::Keys;
+use wire::{HeldKey, KeyList, Keys, Role};
+use zerocopy::IntoBytes;
 
 /// Where the keys come from.
 pub struct KeyFile {
     path: PathBuf,
     encrypts: bool,
+    /// The keys that are in use.
+    held: Vec<HeldKey>,
     /// Becomes readable after SIGHUP, if that is caught.
     pub hangups: Option<UnixStream>,
 }
@@ -22,7 +26,9 @@ impl KeyFile {
     /// Reads the keys.
     pub fn open(path: PathBuf, encrypts: bool) -> Result<(KeyFile, Keys), KeyFileError> {
         let keys = Keys::load(&path).map_err(KeyFileError)?;
-        Ok((KeyFile { path, encrypts, hangups: None }, keys))
+        // The program may change its working directory before it reloads the keys.
+        let path = std::path::absolute(&path).unwrap_or(path);
+        Ok((KeyFile { path, encrypts, held: keys.held().to_vec(), hangups: None }, keys))
     }
 
     /// Catches SIGHUP from now on.
@@ -43,6 +49,7 @@ impl KeyFile {
         }
         match Keys::load(&self.path) {
             Ok(keys) => {
+                self.held = keys.held().to_vec();
                 log::info!(target: "paxos", "{}", self.text(&keys));
                 Ok(keys)
             }
@@ -50,6 +57,15 @@ impl KeyFile {
                 log::error!(target: "paxos", "{error}; the keys from before stay in use");
                 Err(KeyFileError(error))
             }
+        }
+    }
+
+    /// Lists the keys for watchers while there are several. The seal tells them about a single one.
+    pub fn tell_watchers(&self, out: &mut Outbox) {
+        if let [sealing, accepted @ ..] = &self.held[..]
+            && !accepted.is_empty()
+        {
+            out.send(To::Group(Role::Proposer), &KeyList { sealing: *sealing }, &[accepted.as_bytes()]);
         }
     }
 

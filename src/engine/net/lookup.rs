@@ -16,6 +16,12 @@ use std::time::{Duration, Instant};
 
 /// The first pause between two lookups of a name. It doubles up to a heartbeat.
 const SOON: Nanos = 50 * MS;
+/// A host that stays silent is looked up after this share of its silence, within a heartbeat and
+/// [`PAUSE_MAX`]. A host that returns announces itself anyway.
+const SILENCE_SHARE: Nanos = 8;
+const PAUSE_MAX: Nanos = 10_000 * MS;
+/// The name of a host that is heard is looked up this often. The system's resolver does not tell the TTL.
+const REFRESH: Nanos = 120_000 * MS;
 /// A name without an answer is logged after this time. In containers, names often come a little late.
 const COMPLAIN: Nanos = 1_000 * MS;
 
@@ -38,8 +44,12 @@ struct Host {
     /// Why the last lookup failed.
     error: Option<io::Error>,
     is_pending: bool,
+    /// When the last lookup began, and when the host was last checked for silence.
     asked: Nanos,
+    checked: Nanos,
     pause: Nanos,
+    /// When it last had an address and was heard.
+    heard: Nanos,
     /// Since when it has waited for a good answer.
     waiting: Option<Nanos>,
     has_complained: bool,
@@ -97,10 +107,17 @@ impl Lookup {
             if let Ok(answer) = host.answers.try_recv() {
                 changed |= host.take(answer);
             }
-            if !host.is_pending && now >= host.asked + host.pause {
-                (host.asked, host.pause) = (now, (2 * host.pause).min(self.heartbeat.max(SOON)));
-                host.is_pending = (host.addresses.is_empty() || is_silent(&host.name))
-                    && host.questions.try_send(()).is_ok();
+            if !host.is_pending && now >= host.checked + host.pause {
+                let is_lost = host.addresses.is_empty() || is_silent(&host.name);
+                if !is_lost {
+                    host.heard = now;
+                }
+                let longest =
+                    ((now - host.heard) / SILENCE_SHARE).min(PAUSE_MAX).max(self.heartbeat).max(SOON);
+                (host.checked, host.pause) = (now, (2 * host.pause).min(longest));
+                if is_lost || now >= host.asked + REFRESH {
+                    (host.asked, host.is_pending) = (now, host.questions.try_send(()).is_ok());
+                }
             }
             let waits = host.is_pending || host.error.is_some();
             if waits && now >= *host.waiting.get_or_insert(now) + COMPLAIN && !host.has_complained {
@@ -110,7 +127,7 @@ impl Lookup {
         }
         let due = |host: &Host| match host.is_pending {
             true => now + (now - host.asked).clamp(5 * MS, SOON),
-            false => host.asked + host.pause,
+            false => host.checked + host.pause,
         };
         self.next = self.hosts.iter().map(due).min();
         changed
@@ -132,6 +149,8 @@ impl Host {
             error: None,
             is_pending: true,
             asked: 0,
+            checked: 0,
+            heard: 0,
             pause: SOON,
             waiting: None,
             has_complained: false,
@@ -198,19 +217,31 @@ mod tests {
         assert!(lookup.failures().next().unwrap().contains("does not answer for stuck"));
     }
 
-    #[test]
-    fn a_name_without_an_address_is_looked_up_less_and_less_often_but_at_each_heartbeat() {
-        let resolve = |_: &str| Err(io::ErrorKind::NotFound.into());
-        let mut lookup = Lookup::with_resolver(&conf(["gone"; 2]), Duration::from_secs(60), resolve).unwrap();
+    /// When the only name is looked up within this many seconds, in ms.
+    fn lookups(resolve: fn(&str) -> Answer, is_silent: impl Fn(Nanos) -> bool, seconds: u64) -> Vec<Nanos> {
+        let mut lookup = Lookup::with_resolver(&conf(["db1"; 2]), Duration::from_secs(60), resolve).unwrap();
         let mut times = Vec::new();
-        for now in (0..8_000).map(|ms| ms * MS) {
-            lookup.turn(now, |_| false);
+        for now in (0..seconds * 100).map(|step| step * 10 * MS) {
+            lookup.turn(now, |_| is_silent(now / MS));
             let host = &mut lookup.hosts[0];
             if host.is_pending {
                 host.take(host.answers.recv().unwrap());
                 times.push(now / MS);
             }
         }
-        assert_eq!(times, [50, 150, 350, 750, 1550, 3150, 5150, 7150]);
+        times
+    }
+
+    #[test]
+    fn a_name_without_an_address_is_looked_up_less_and_less_often() {
+        let times = lookups(|_| Err(io::ErrorKind::NotFound.into()), |_| false, 200);
+        assert_eq!(times[..8], [50, 150, 350, 750, 1550, 3150, 5150, 7150]);
+        assert_eq!(times[times.len() - 1] - times[times.len() - 2], PAUSE_MAX / MS);
+    }
+
+    #[test]
+    fn a_host_that_is_heard_is_rarely_looked_up_and_at_once_when_it_falls_silent() {
+        let times = lookups(|_| Ok(vec![[10, 0, 0, 1].into()]), |ms| ms > 200_000, 204);
+        assert_eq!(times, [121_150, 201_150, 203_150]);
     }
 }

@@ -110,7 +110,7 @@ pub fn unicast_at(interface: &Interface, port: Port, ttl: u8, buffer: usize) -> 
     let socket = open(own)?;
     let prepared = prepare_to_receive(&socket, buffer)
         .and_then(|()| socket.set_send_buffer_size(clamped(buffer)))
-        .and_then(|()| prepare_to_multicast(&socket, interface, ttl));
+        .and_then(|()| optional("the multicast options", prepare_to_multicast(&socket, interface, ttl)));
     prepared.map_err(gone_or_refused("prepare a socket to send from", own, interface))?;
     let taken = |error: &io::Error| error.raw_os_error() == Some(libc::EADDRINUSE);
     let bound = match (socket.bind(&own.into()), port) {
@@ -269,13 +269,25 @@ pub(crate) fn open(at: SocketAddr) -> Result<Socket> {
 fn prepare_to_receive(socket: &Socket, buffer: usize) -> io::Result<()> {
     socket.set_recv_buffer_size(clamped(buffer))?;
     let on: c_int = 1;
-    set_option(socket, libc::SOL_SOCKET, libc::SO_RXQ_OVFL, &on)?;
+    optional("SO_RXQ_OVFL", set_option(socket, libc::SOL_SOCKET, libc::SO_RXQ_OVFL, &on))?;
     if let Err(error) = set_option(socket, libc::SOL_UDP, libc::UDP_GRO, &on) {
         log::info!(
             "the kernel does not coalesce received packets (UDP_GRO: {error}); each is read by itself"
         );
     }
     Ok(())
+}
+
+/// Goes on without an option that an emulator or a sandbox lacks. Unicast needs none of them, and Linux
+/// sends multicast through the interface of the bound address.
+fn optional(name: &str, result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if error.raw_os_error() == Some(libc::ENOPROTOOPT) => {
+            log::info!(target: "paxos", "the system lacks {name} ({error}); going on without");
+            Ok(())
+        }
+        result => result,
+    }
 }
 
 /// Limits a buffer size to what setsockopt accepts. That is an int, and the kernel doubles it.

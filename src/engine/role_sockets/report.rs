@@ -2,11 +2,11 @@
 
 use super::{RoleSockets, chatty};
 use crate::net::batch::SendMode;
-use crate::net::hearing::Change;
 use crate::net::sockets;
 use crate::stats::Stats;
 use crate::supervisor::StatusLine;
 use crate::trace::{PacketTrace, TraceCounts};
+use paxos_core::health::hearing::Change;
 use paxos_core::protocol::{Nanos, Outbox, Process, To};
 use wire::Role;
 
@@ -47,6 +47,9 @@ impl RoleSockets {
         status.mark(state, true);
         out.send(To::Group(Role::Proposer), &status, &[]);
         role.send_details(out); // second, because watchers ignore the details of a process that is new to them
+        if let Some(key_file) = &self.key_file {
+            key_file.tell_watchers(out);
+        }
     }
 
     /// Logs refused packets, and when the role hears nobody, or others again.

@@ -14,7 +14,7 @@ use paxos_core::protocol::safety::value_list::Position;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use zerocopy::byteorder::big_endian::U64;
@@ -231,7 +231,7 @@ pub fn sync_parent(path: &Path) -> io::Result<()> {
 }
 
 fn open_output(path: &Path) -> io::Result<File> {
-    let file = File::options().read(true).append(true).create(true).open(path)?;
+    let file = File::options().read(true).append(true).create(true).mode(0o640).open(path)?;
     if file.metadata()?.is_file() { Ok(file) } else { Err(invalid("it is no regular file".into())) }
 }
 
@@ -239,13 +239,14 @@ fn open_output(path: &Path) -> io::Result<File> {
 fn open_record(output: &Path) -> io::Result<(File, Option<Record>)> {
     let mut path = output.as_os_str().to_owned();
     path.push(".position");
-    let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
+    let mut file =
+        File::options().read(true).write(true).create(true).truncate(false).mode(0o640).open(&path)?;
     flock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock => io::Error::new(ErrorKind::ResourceBusy, "another learner writes this file"),
         _ => error.into(),
     })?;
     let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes)?;
+    (&mut file).take(size_of::<Record>() as u64 + 1).read_to_end(&mut bytes)?;
     match Record::read_from_bytes(&bytes).ok().filter(|record| record.checksum == record.checksum()) {
         None if !bytes.is_empty() => Err(invalid(format!(
             "{} is damaged; remove it, and say with --after where the output ends",

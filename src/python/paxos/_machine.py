@@ -74,6 +74,7 @@ class Adapter:
         self.is_typed = getattr(machine, "_is_paxos_service", False) is True
         self.has_position = _overrides(machine, "position")
         self.has_digest = _overrides(machine, "digest")
+        self.has_digested = self.digest_fails = False
         self.has_timers = isinstance(getattr(machine, "timers", None), Timers)
         self.lock = threading.RLock()
         self.is_whole = True
@@ -131,15 +132,22 @@ class Adapter:
                 self.fail("on_timer", error)
 
     def digest(self) -> int | None:
-        """An exception only ends the comparison: an older program may mean something else by the name."""
+        """An exception in the first call ends the comparison: an older program may mean something else by the
+        name. A later one costs only that digest."""
         with self.lock:
             try:
-                return _digest_number(self.machine.digest()) if self.has_digest else None
+                number = _digest_number(self.machine.digest()) if self.has_digest else None
             except Exception as error:
                 self.note(error)
-                self.has_digest = False
-                logger.exception("the state machine's digest() failed, so this replica compares no digests")
+                self.has_digest = self.has_digested
+                if not self.has_digest:
+                    logger.exception("the state machine's digest() failed, so this replica compares no digests")
+                elif not self.digest_fails:
+                    logger.exception("the state machine's digest() failed; the replica keeps trying")
+                self.digest_fails = True
                 return None
+            self.has_digested, self.digest_fails = True, False
+            return number
 
     def position(self) -> Position | None:
         with self.lock:

@@ -8,6 +8,7 @@ use paxos_engine::conf::{Conf, Member, duration_text};
 use std::io::ErrorKind;
 use std::path::Path;
 use wire::Role;
+use wire::syntax::shell::quoted;
 
 const NEW_FILE: &str = "paxos-new.conf";
 
@@ -85,7 +86,7 @@ fn ids(old: &Conf, places: &[Member]) -> Vec<u16> {
 }
 
 fn next_steps(old: &Conf, new: &Conf, path: &Path) -> String {
-    let (old_path, path) = (old.path.display(), path.display());
+    let (old_path, path) = (quoted(old.path.display()), quoted(path.display()));
     let line = |Member { id, host, .. }: &Member| match old.is_acceptor(*id) {
         true => format!("    # node {id} on {host} keeps running, and joins by itself\n"),
         false => format!("    paxos node {id} {path}    # on {host}\n"),
