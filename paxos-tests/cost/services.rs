@@ -1,17 +1,17 @@
 //! What timers and request ids cost, used and unused: `cargo bench -p paxos-tests --bench services`.
 //!
 //! Each line gives the median and the range of its rounds. Under `cargo test` the sizes are a hundredth,
-//! and no goal is judged.
+//! and no goal is judged. With `-- keys` it runs only the ten million request keys.
 
 use paxos::{Config, Node, Position, RequestId, StateMachine, Timers, Value};
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::protocol::{LogSizes, Setup};
-use paxos_core::replica::calls::Calls;
-use paxos_core::replica::envelope::Envelope;
+use paxos_core::replica::calls::{Calls, Refusal};
+use paxos_core::replica::envelope::{Context, Envelope};
 use paxos_core::replica::service::Machine;
-use paxos_core::replica::{self, Service};
+use paxos_core::replica::{self, Service, WINDOW};
 use rustix::time::{ClockId, clock_gettime};
 use std::hint::black_box;
 use std::io::{self, Read};
@@ -22,6 +22,7 @@ use wire::{Layout, ProcessId, Role};
 const ROUNDS: usize = 7;
 const COMMAND: [u8; 64] = [b'x'; 64];
 const SECOND: u64 = 1_000_000_000;
+const KEYS_PER_SECOND: u64 = 15_000;
 
 /// Counts commands. With timers, each command sets one, whose key it is.
 #[derive(Default)]
@@ -57,35 +58,58 @@ impl Machine for Counter {
     fn restore(&mut self, _: &mut dyn Read) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
-
-    fn has_position(&self) -> bool {
-        false
-    }
 }
 
 fn main() {
     let measures = std::env::args().any(|argument| argument == "--bench");
     let scale = if measures { 100 } else { 1 };
     // Memory comes first, while the heap has no holes to fill.
-    let goals = [request_ids(100_000 * scale), timers(1000 * scale), unused(200 * scale)];
+    let is_flat = request_keys(if measures { 10_000_000 } else { 20_000 });
+    let only_keys = std::env::args().any(|argument| argument == "keys");
+    let goals = [is_flat, only_keys || timers(1000 * scale), only_keys || unused(200 * scale)];
     assert!(!measures || goals == [true; 3], "a goal is missed");
 }
 
-/// Every id has a client of its own, which is the worst case for the table.
-fn request_ids(count: u64) -> bool {
-    let mut service = Service::new(Counter::default()).unwrap();
+/// Random keys are the worst case for the table. They come at [`KEYS_PER_SECOND`] of cluster time, and every
+/// fourth call is followed by a retry from anywhere in the window. Returns whether the memory stays flat.
+fn request_keys(count: u64) -> bool {
+    let (mut service, in_window) =
+        (Service::new(Counter::default()).unwrap(), KEYS_PER_SECOND * WINDOW / SECOND);
+    let mut call = |key: u64, at: u64| {
+        let id = Some(RequestId::from_key(&scramble(key).to_be_bytes()));
+        let (time, context) = (Some(SECOND + at * SECOND / KEYS_PER_SECOND), Some(Context::default()));
+        let value = Envelope { time, id, tick: None, context, command: &COMMAND }.seal(1, 0);
+        let before = service.machine.count;
+        (service.apply(&origin(0), &value, &mut Vec::new()).unwrap(), service.machine.count > before)
+    };
+    let (mut refused, mut twice) = (0, 0);
     let tenths = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9].map(|tenth| {
         let cost = cpu_each(count / 10, |at| {
-            let id = Some(RequestId { client: tenth * count + at, sequence: 1 });
-            apply(&mut service, Envelope { id, command: &COMMAND, ..Envelope::default() });
+            let key = tenth * count / 10 + at;
+            refused += u64::from(call(key, key) != (Ok(()), true));
+            if key % 4 == 0 {
+                twice += u64::from(call(key - scramble(!key) % in_window.min(key + 1), key).1);
+            }
         });
         (cost, resident_mib())
     });
-    assert_eq!(service.machine.count, count);
-    report("ns per request id", tenths.map(|(cost, _)| cost));
-    let (first, last) = (tenths[0].1, tenths[9].1);
-    println!("resident after {} ids: {first:.1} MiB; after {count}: {last:.1} MiB (goal: flat)", count / 10);
-    last < 1.05 * first
+    report("ns per request key, with a quarter of a retry", tenths.map(|(cost, _)| cost));
+    println!("of {count} keys, first tries refused: {refused}; applied twice: {twice} (goals: 0)");
+    assert_eq!((refused, twice), (0, 0));
+    let peak = |tenths: &[(f64, f64)]| tenths.iter().map(|(_, resident)| *resident).fold(0.0, f64::max);
+    let (early, late) = (peak(&tenths[..3]), peak(&tenths[3..]));
+    println!(
+        "resident in the first {} keys: {early:.1} MiB; later: {late:.1} MiB (goal: flat)",
+        3 * count / 10
+    );
+
+    // A flood within one instant is refused before any key of the window is forgotten, and it ends with its cause.
+    if let Some(key) = (count..count + count / 4).find(|key| call(*key, count).0 == Err(Refusal::TooManyIds))
+    {
+        println!("a flood is refused as overload after {} more keys", key - count);
+        assert!(!call(count - in_window + 1, count).1 && call(key, count + in_window).1);
+    }
+    late < 1.05 * early
 }
 
 /// Sets timers with random keys and deadlines, and then fires them all.

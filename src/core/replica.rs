@@ -2,7 +2,7 @@
 //!
 //! A host owns the state machine, a learner and a client. After each turn of the learner it
 //!
-//! 1. applies the delivered values to its [`Service`] while [`Replica::is_following`], and tells
+//! 1. applies the delivered values to its [`Service`] if [`Replica::takes_values`], and tells
 //!    [`Replica::applied`], [`Replica::set_needs`] and then [`Replica::observe`];
 //! 2. performs each [`Action`] that [`Replica::poll`] returns;
 //! 3. passes [`Replica::brief`] to [`calls::Calls`], lets that advance, and hands out its answers
@@ -11,20 +11,26 @@
 //! The library and the simulator are such hosts. `docs/internals/replica.md` has the whole picture.
 
 mod admission;
+mod applied_ids;
 pub mod calls;
 mod clock;
 mod digests;
 pub mod envelope;
+mod newcomer;
 mod replies;
+mod rollout;
 mod saving;
 mod search;
 pub mod service;
 pub mod snapshot;
 mod status;
 pub mod store;
+mod timeline;
 mod timers;
 
+pub use applied_ids::{REMEMBERED, WINDOW};
 pub use replies::{ParseRequestIdError, RequestId};
+pub use rollout::UpgradeRefusal;
 pub use saving::{Capture, NoSave};
 pub use search::SILENCE_MAX;
 pub use service::Service;
@@ -40,9 +46,11 @@ use alloc::string::String;
 use clock::ClusterClock;
 use core::net::SocketAddr;
 use digests::Digests;
+use newcomer::Newcomer;
+use rollout::Rollout;
 use saving::{Persistence, SaveSchedule};
 use search::PeerSearch;
-use service::Needs;
+use service::{Needs, Unsupported};
 use store::StoredState;
 
 /// How long a closing replica waits for the log to record its last save. The earlier record is safe, too.
@@ -117,6 +125,8 @@ pub struct Replica {
     needs: Needs,
     clock: ClusterClock,
     digests: Digests,
+    rollout: Rollout,
+    newcomer: Newcomer,
     /// Since when `level` is known.
     level_since: Option<Nanos>,
     /// Why the last save failed, for watchers. Empty if it did not.
@@ -126,6 +136,7 @@ pub struct Replica {
 impl Replica {
     /// The host opens the first learner at [`StoredState::resume_at`]. `keep` is that of its configuration.
     pub fn new(stored: StoredState, needs: Needs, keep: u64) -> Replica {
+        let knows_its_peers = needs.identity.name.is_named() || needs.identity.type_hash != 0;
         Replica {
             phase: Phase::Following,
             prefix: Prefix { last: stored.last, until: None },
@@ -142,12 +153,18 @@ impl Replica {
             needs,
             clock: ClusterClock::default(),
             digests: Digests::default(),
+            rollout: Rollout::default(),
+            newcomer: if stored.last.is_none() && knows_its_peers {
+                Newcomer::Undecided
+            } else {
+                Newcomer::Settled
+            },
             level_since: None,
             save_problem: String::new(),
         }
     }
 
-    /// Whether the learner's values continue the state. Otherwise the host drops them.
+    /// Whether the learner's values continue the state.
     pub fn is_following(&self) -> bool {
         self.phase == Phase::Following && self.reopen.is_none()
     }
@@ -174,6 +191,11 @@ impl Replica {
         self.settled().filter(|_| self.digests.agreement != wire::Agreement::Disputed)
     }
 
+    /// The protocol level of the log, or 0 until it is known.
+    pub fn level(&self) -> u8 {
+        self.level
+    }
+
     /// The last command of a state that may be looked at.
     fn settled(&self) -> Option<Position> {
         self.prefix.last.filter(|_| self.is_following() && self.prefix.until.is_some())
@@ -186,7 +208,7 @@ impl Replica {
         if self.prefix.last.replace(position).is_none() && self.saves.persistence == Persistence::Unknown {
             self.saves.request();
         }
-        self.saves.grow(0, length as u64);
+        self.saves.applied(length as u64);
     }
 
     /// Whether the host should perform [`Action::Digest`] before it applies more.
@@ -235,7 +257,10 @@ impl Replica {
         }
         self.awaits_save &= self.prefix.until.is_none() || self.is_saving();
         match &mut self.phase {
-            Phase::Searching => self.ask_peer(now, learner.peers()),
+            Phase::Searching => match self.newcomer {
+                Newcomer::Searching(first) => self.prefer_peer(now, learner, first),
+                _ => self.ask_peer(now, learner.peers()),
+            },
             Phase::Closing { linger_until } if !self.saves.is_busy() => {
                 let lingers = self.reported.is_some() && !is_recorded && self.stop.is_none();
                 (!lingers || now >= *linger_until.get_or_insert(now + LINGER)).then_some(Action::Exit)
@@ -267,19 +292,32 @@ impl Replica {
 
     /// A peer offers the state after this command. Returns whether the host should restore it, and
     /// then tell [`Replica::restored`] or [`Replica::transfer_failed`].
-    pub fn offered(&mut self, position: Position) -> bool {
+    ///
+    /// # Errors
+    /// When the bookkeeping shows that the state is not for this state machine. The search goes on.
+    pub fn offered(&mut self, position: Position, bookkeeping: &[u8]) -> Result<bool, Unsupported> {
         if self.phase != Phase::Fetching {
-            return false;
+            return Ok(false);
         }
+        let has_choice = matches!(self.newcomer, Newcomer::Searching(_));
+        self.needs
+            .identity
+            .check_offer(bookkeeping, has_choice)
+            .inspect_err(|_| self.phase = Phase::Searching)?;
         if self.prefix.last.is_some_and(|own| own.log_id == position.log_id && own >= position) {
             self.phase = Phase::Searching;
-            return false;
+            return Ok(false);
         }
+        if has_choice {
+            // After half a restore the state is no longer empty, so the log is of no more use.
+            self.search = Some(PeerSearch::new(Some(Stop::Trimmed { next: 0, kept_from: 0 })));
+        }
+        self.newcomer = Newcomer::Settled;
         (self.phase, self.reopen) = (Phase::Restoring(position), Some(position.next()));
         // Half a state, or one that the log refuses, must never replace the snapshot.
         (self.prefix.until, self.has_fetched, self.awaits_save) = (None, true, true);
         (self.saves.saved, self.digests) = (None, Digests::default());
-        true
+        Ok(true)
     }
 
     pub fn restored(&mut self) {
@@ -316,6 +354,9 @@ impl Replica {
 
     /// Takes note of how far the learner has come. The host has applied all that it delivered.
     pub fn observe(&mut self, learner: &Learner) {
+        if self.newcomer == Newcomer::Undecided && self.is_current(learner) && learner.has_read_to_end() {
+            self.newcomer = Newcomer::Settled;
+        }
         // At instance 0 a new replica may still turn out to be late, and a snapshot would only delay it.
         if !self.is_current(learner) || learner.delivered_until() == 0 {
             return;
@@ -326,7 +367,7 @@ impl Replica {
         match self.prefix.until.replace(until) {
             Some(before) if before == until => return,
             Some(before) if before.log_id == until.log_id => {
-                self.saves.grow(until.instance - before.instance, 0)
+                self.saves.grow(until.instance - before.instance)
             }
             None if !self.has_fetched => {
                 // The learner has just shown that the stored state can resume from its checkpoint.
@@ -351,7 +392,7 @@ impl Replica {
         match self.phase {
             Phase::Restoring(_) | Phase::Closing { .. } => return None,
             Phase::Following if is_late => {
-                self.search.get_or_insert(PeerSearch::new(stop));
+                self.search.get_or_insert(PeerSearch::new(Some(stop)));
                 self.phase = Phase::Searching;
             }
             _ if is_late => {}
@@ -379,6 +420,7 @@ impl Replica {
         };
         if is_news {
             self.reported = Some(saved);
+            learner.set_service(self.needs.identity.name);
             learner.set_saved(saved);
         }
         is_news
@@ -390,7 +432,7 @@ impl Replica {
             self.phase = Phase::Fetching;
             return Some(Action::Fetch { peer, timeout: search.timeout });
         }
-        let cause = search.is_exhausted().then_some(search.cause)?;
+        let cause = search.cause.filter(|_| search.is_exhausted())?;
         self.close();
         Some(Action::Fail(cause))
     }

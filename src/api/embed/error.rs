@@ -4,7 +4,7 @@ use super::{Position, Ticket};
 use paxos_core::limits::CALL_QUEUE;
 use paxos_core::protocol::Stop;
 use paxos_core::replica::calls::{NoReply, Refusal};
-use paxos_core::replica::service::NEEDS_SNAPSHOTS;
+use paxos_core::replica::service::{NEEDS_RECORDS, Unsupported};
 use paxos_engine::reactor::{End, ReactorError, StartError};
 use std::path::Path;
 use std::{fmt, io};
@@ -34,13 +34,15 @@ pub enum Error {
     Reentrant,
     /// A replica could not save its state. The sentence says why.
     NotSaved(String),
-    /// Timers or request ids are not available here. The sentence says why, and what to do.
+    /// Timers, request ids or a version are not available here. The sentence says why, and what to do.
     Unsupported(String),
-    /// The replicas no longer remember whether a command with this request id was applied.
+    /// The reply to this request id is no longer kept. At protocol level 3 its command was applied, and below
+    /// that level it may have been.
     TooOld,
     /// The request id came with another command before.
     IdReused,
-    /// So many calls wait at this replica that it refuses more. Retry later, or at another replica.
+    /// So many calls wait at this replica that it refuses more, or over a million unrelated request ids came
+    /// within a minute. Retry later.
     Overloaded,
     /// A typed [`Service`](super::Service) has rejected the command, for this reason.
     Rejected(String),
@@ -104,7 +106,7 @@ pub enum FailureKind {
     Internal,
     /// A majority of the replicas has another state. See [`Failure::position`].
     Diverged,
-    /// Timers or request ids met a state machine that implements `position`.
+    /// The state machine lacks what its service needs: the active version, a valid name, or records.
     Unsupported,
     /// This process is a forked child of the one that opened it.
     Forked,
@@ -128,11 +130,13 @@ impl CallError {
             NoReply::OutcomeUnknown(number) => CallError::OutcomeUnknown { ticket: number.into(), cause },
             NoReply::Applied => CallError::AppliedWithoutReply(cause),
             NoReply::Refused(Refusal::Level) => unsupported(
-                "timers and request ids need protocol level 2; run `paxos upgrade` once every process has this release",
+                "timers and request ids need protocol level 2, and names, versions and records need level 3; \
+                 run `paxos upgrade` once every process has this release",
             ),
-            NoReply::Refused(Refusal::Database) => unsupported(NEEDS_SNAPSHOTS),
+            NoReply::Refused(Refusal::Database) => unsupported(NEEDS_RECORDS),
             NoReply::Refused(Refusal::TooLong) => CallError::NotSubmitted(Error::TooLong),
             NoReply::Refused(Refusal::TooOld) => CallError::Refused(Error::TooOld),
+            NoReply::Refused(Refusal::TooManyIds) => CallError::NotSubmitted(Error::Overloaded),
             NoReply::Refused(Refusal::IdReused) => CallError::Refused(Error::IdReused),
         }
     }
@@ -177,8 +181,8 @@ impl Failure {
         Failure { position: Some(position), ..Failure::new(FailureKind::StateMachine, sentence) }
     }
 
-    pub(super) fn unsupported() -> Failure {
-        Failure::new(FailureKind::Unsupported, NEEDS_SNAPSHOTS)
+    pub(super) fn unsupported(reason: Unsupported) -> Failure {
+        Failure::new(FailureKind::Unsupported, reason.to_string())
     }
 
     pub(super) fn diverged(position: Position, directory: &Path) -> Failure {
@@ -252,11 +256,14 @@ impl fmt::Display for Error {
             | Error::Malformed(sentence)
             | Error::Unsupported(sentence) => f.write_str(sentence),
             Error::TooLong => f.write_str("a value is longer than 1 MiB"),
-            Error::TooOld => f.write_str("the request id is too old to tell whether its command was applied"),
+            Error::TooOld => {
+                f.write_str("the request id is too old, so the reply to its first try is no longer kept")
+            }
             Error::IdReused => f.write_str("the request id came with another command before"),
             Error::Overloaded => write!(
                 f,
-                "{} MiB of calls already wait at this replica; retry later, and check `paxos status`",
+                "{} MiB of calls already wait at this replica, or over a million request keys came within a minute; \
+                 retry later, and check `paxos status`",
                 CALL_QUEUE >> 20
             ),
             Error::Reentrant => f.write_str("a replica cannot be used from within its own `apply` or read"),

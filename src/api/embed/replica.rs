@@ -40,7 +40,7 @@ use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use worker::{Event, TICK};
 
 /// A state machine that applies all commands of the cluster, and submits some.
@@ -152,8 +152,9 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// [`CallError::Refused`] when a retry comes after about 250,000 later requests or 32 MiB of their
     /// replies, or has another command. [`Error::Unsupported`] at protocol level 1, and for a state
-    /// machine that implements `position`. [`Error::TooLong`] within 48 bytes of the usual limit. After
-    /// any other error, retry with the same id.
+    /// machine with `position` that stores no records. [`Error::TooLong`] within 48 bytes of the usual limit.
+    /// After any other error, retry with the same id. Replicas remember it for at least a minute, and until
+    /// a million unrelated ids have followed.
     pub fn call_once(&self, id: RequestId, command: &[u8], timeout: Duration) -> Result<Vec<u8>, CallError> {
         self.blocking().map_err(CallError::NotSubmitted)?.call(Some(id), command).wait(timeout)
     }
@@ -202,10 +203,10 @@ impl<M: StateMachine> Replica<M> {
     pub fn read_local<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
         let shared = &self.blocking()?.shared;
         loop {
-            let state = shared.machine.lock();
+            let mut state = shared.machine.lock();
             shared.check_running()?;
             if state.is_whole {
-                return Ok(look(state.machine()));
+                return Ok(state.look(|| shared.cluster_time(), look));
             }
             drop(state);
             thread::sleep(TICK);
@@ -227,6 +228,34 @@ impl<M: StateMachine> Replica<M> {
             Err(RecvTimeoutError::Disconnected) => {
                 Err(self.failure().unwrap_or_else(Failure::closed).into_error())
             }
+        }
+    }
+
+    /// Switches the service to a later version, at one position in the order. Until then the former release can
+    /// come back. Afterwards a replica that lacks this version ends. A repeated call does nothing.
+    ///
+    /// A replica that has just started first listens to its peers for 2.5 s.
+    ///
+    /// # Errors
+    /// [`Error::Unsupported`] when a running replica lacks the version, the service is past it, or the log is below
+    /// protocol level 3. After [`Error::TimedOut`] the switch may still happen. Otherwise as [`Replica::call`].
+    pub fn upgrade(&self, version: u32, timeout: Duration) -> Result<(), Error> {
+        let (shared, begun) = (&self.blocking()?.shared, Instant::now());
+        self.read(timeout, |_| ())?;
+        loop {
+            let (done, result) = mpsc::channel();
+            shared.mailbox.send(Event::Upgrade(version, done));
+            let result = result.recv_timeout(timeout.saturating_sub(begun.elapsed()));
+            shared.check_running()?;
+            let refused =
+                |why| Error::Unsupported(format!("the service cannot switch to version {version}: {why}"));
+            if result.map_err(|_| Error::TimedOut)?.map_err(refused)? {
+                return Ok(());
+            }
+            if begun.elapsed() >= timeout {
+                return Err(Error::TimedOut);
+            }
+            thread::sleep(TICK / 5);
         }
     }
 

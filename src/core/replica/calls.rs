@@ -16,7 +16,7 @@ mod reply_batch;
 pub use reply_batch::{ReplyBatch, ReplySlice};
 
 use super::admission::Admission;
-use super::envelope::{self, Envelope};
+use super::envelope::{self, Context, Envelope};
 use super::replies::RequestId;
 use super::status::{Briefing, Gate, Status};
 use crate::limits::{CALL_QUEUE, MS, VALUE_MAX};
@@ -63,9 +63,10 @@ pub enum NoReply {
 /// Why a command is not applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// It needs an envelope, which older releases in this log would take for a command.
+    /// It needs an envelope, which older releases in this log would take for a command, or its service
+    /// has a name that they would ignore.
     Level,
-    /// It needs an envelope, and the state machine has a position.
+    /// It needs an envelope, and the state machine has a position but stores no records.
     Database,
     /// It leaves no room for its envelope.
     TooLong,
@@ -73,6 +74,8 @@ pub enum Refusal {
     TooOld,
     /// Its request id came with another command before.
     IdReused,
+    /// Its request id is new, and too many others came within the window.
+    TooManyIds,
 }
 
 /// What consecutive calls get. The reply to a read is empty, and a read is answered alone.
@@ -169,6 +172,11 @@ impl Calls {
         self.briefing.status
     }
 
+    /// The replica's estimate of cluster time, if it needs one and has one.
+    pub fn cluster_time(&self, now: &dyn Fn() -> Nanos) -> Option<Nanos> {
+        self.briefing.time(now)
+    }
+
     /// Hands the client as much as it has room for. Returns whether the client should take a turn.
     /// `now` reads the clock of [`Calls::brief`]; a plain command does not need it.
     pub fn submit(&mut self, client: &mut Client, now: &dyn Fn() -> Nanos) -> bool {
@@ -178,9 +186,13 @@ impl Calls {
             if self.has_queued() {
                 self.submit_commands(&session, client, now);
             }
-            if let Some(seen) = self.due_tick.take_if(|_| client.has_room_for(envelope::OVERHEAD)) {
-                let tick =
-                    Envelope { time: self.briefing.time(now), tick: Some(seen), ..Envelope::default() };
+            if let Some(seen) = self.due_tick.take_if(|_| client.has_room_for(envelope::OVERHEAD_MAX)) {
+                let tick = Envelope {
+                    time: self.briefing.time(now),
+                    tick: Some(seen),
+                    context: self.briefing.context,
+                    ..Envelope::default()
+                };
                 let value = tick.seal(session.incarnation, session.former + client.progress().offered);
                 self.last_tick = (offer(client, &value), now());
             }
@@ -310,7 +322,7 @@ impl Calls {
             let fits = bytes.len() + envelope::OVERHEAD <= VALUE_MAX;
             let gate = match self.briefing.gate {
                 _ if must_wrap && !fits => Gate::Refuse(Refusal::TooLong),
-                gate if must_wrap || self.briefing.has_timers => gate,
+                gate if must_wrap || self.briefing.gates_all => gate,
                 _ => Gate::Open,
             };
             self.is_gated = gate == Gate::Wait;
@@ -320,15 +332,21 @@ impl Calls {
                 return true;
             }
             if self.is_gated
-                || !client.has_room_for(bytes.len() + envelope::OVERHEAD)
+                || !client.has_room_for(bytes.len() + envelope::OVERHEAD_MAX)
                 || !self.admission.admits(self.unapplied)
             {
                 return false;
             }
-            let number = match self.briefing.time(now).filter(|_| fits) {
+            let number = match (fits && (must_wrap || self.briefing.has_timers))
+                .then(|| self.briefing.time(now))
+                .flatten()
+            {
                 None if !must_wrap => offer(client, bytes),
                 time => {
-                    let envelope = Envelope { time, id, tick: None, command: bytes };
+                    let context =
+                        self.briefing.context.filter(|_| bytes.len() + envelope::OVERHEAD_MAX <= VALUE_MAX);
+                    let context = context.map(|context| Context { change: None, ..context });
+                    let envelope = Envelope { time, id, tick: None, context, command: bytes };
                     offer(client, &envelope.seal(session.incarnation, sequence))
                 }
             };
@@ -386,7 +404,7 @@ impl Span {
 }
 
 impl Briefing {
-    /// The cluster time, if the replica has timers and knows it.
+    /// The cluster time, if the replica needs it and knows it.
     fn time(&self, now: &dyn Fn() -> Nanos) -> Option<Nanos> {
         self.offset.map(|offset| offset.saturating_add(now()))
     }

@@ -1,25 +1,33 @@
 //! How a replica puts a time stamp and a request id around a command.
 //!
 //! ```text
-//! MAGIC  session  sequence  flags  [time]  [client  sequence]  [timers seen]  command
+//! MAGIC  session  sequence  flags  [time]  [client  sequence]  [timers seen]  [context]  command
 //! ```
 //!
 //! A value is an envelope only if it names its own session and its own sequence number. So a copy of
 //! an envelope is a plain command, wherever it is submitted. A replica also wraps any command that would
 //! pass for an envelope in its place.
+//!
+//! Only a log of protocol level 3 has envelopes with a [`Context`].
 
 use super::replies::RequestId;
 use crate::protocol::Nanos;
 use alloc::vec::Vec;
+use wire::ServiceName;
 
 /// No text begins like this, and no line of `paxos client` contains it.
 const MAGIC: &[u8; 7] = b"\xffpaxos\n";
 const HAS_TIME: u8 = 1;
 const HAS_ID: u8 = 2;
 const IS_TICK: u8 = 4;
+const HAS_CONTEXT: u8 = 8;
+const REBASES: u8 = 16;
+const UPGRADES: u8 = 32;
 
-/// The most bytes that an envelope adds to a command.
+/// The most bytes that an envelope without a context adds to a command.
 pub const OVERHEAD: usize = MAGIC.len() + 16 + 1 + 8 + 16;
+/// The same for any envelope, also that of a tick.
+pub const OVERHEAD_MAX: usize = OVERHEAD + 16 + 8 + ServiceName::LENGTH;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Envelope<'a> {
@@ -28,7 +36,28 @@ pub struct Envelope<'a> {
     pub id: Option<RequestId>,
     /// `Some`: there is no command, only the time. Its sender had seen this many timers set.
     pub tick: Option<u64>,
+    pub context: Option<Context>,
     pub command: &'a [u8],
+}
+
+/// What the sender had applied when it read its clock. See [`super::timeline`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Context {
+    /// How many values, counted from the first one with a context.
+    pub seen: u64,
+    /// How many rebases.
+    pub base: u64,
+    /// Only a tick has one.
+    pub change: Option<Change>,
+}
+
+/// What a tick does beside telling the time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Cluster time is this far ahead of the acceptors' clocks from now on.
+    Rebase { skew: Nanos },
+    /// Switches a service to this version, if it has a lower one.
+    Upgrade { service: ServiceName, version: u32 },
 }
 
 impl<'a> Envelope<'a> {
@@ -43,29 +72,53 @@ impl<'a> Envelope<'a> {
     fn parse(session: u64, sequence: u64, mut rest: &'a [u8]) -> Option<Envelope<'a>> {
         let rest = &mut rest;
         let (place, flags) = ((take_number(rest)?, take_number(rest)?), *rest.split_off_first()?);
-        if place != (session, sequence) || flags > HAS_TIME | HAS_ID | IS_TICK {
+        if place != (session, sequence) || flags >= REBASES | UPGRADES {
             return None;
         }
         let mut field = |flag: u8| if flags & flag == 0 { Some(None) } else { take_number(rest).map(Some) };
         let (time, client, sequence, tick) =
             (field(HAS_TIME)?, field(HAS_ID)?, field(HAS_ID)?, field(IS_TICK)?);
         let id = client.zip(sequence).map(|(client, sequence)| RequestId { client, sequence });
-        Some(Envelope { time, id, tick, command: rest })
+        let (seen, base, skew, version) =
+            (field(HAS_CONTEXT)?, field(HAS_CONTEXT)?, field(REBASES)?, field(UPGRADES)?);
+        let change = match version {
+            Some(version) => {
+                let service =
+                    ServiceName::from_be_bytes(rest.split_off(..ServiceName::LENGTH)?.try_into().ok()?);
+                Some(Change::Upgrade { service, version: version.try_into().ok()? })
+            }
+            None => skew.map(|skew| Change::Rebase { skew }),
+        };
+        let context = seen.zip(base).map(|(seen, base)| Context { seen, base, change });
+        (change.is_none() || context.is_some()).then_some(Envelope { time, id, tick, context, command: rest })
     }
 
     /// The value to submit with this session and sequence number.
     pub fn seal(&self, session: u64, sequence: u64) -> Vec<u8> {
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
-        let mut value = Vec::with_capacity(OVERHEAD + self.command.len());
+        let change = self.context.and_then(|context| context.change);
+        let mut value = Vec::with_capacity(OVERHEAD_MAX + self.command.len());
         value.extend_from_slice(MAGIC);
         put_numbers(&mut value, [session, sequence]);
         value.push(
             flag(self.time.is_some(), HAS_TIME)
                 | flag(self.id.is_some(), HAS_ID)
-                | flag(self.tick.is_some(), IS_TICK),
+                | flag(self.tick.is_some(), IS_TICK)
+                | flag(self.context.is_some(), HAS_CONTEXT)
+                | flag(matches!(change, Some(Change::Rebase { .. })), REBASES)
+                | flag(matches!(change, Some(Change::Upgrade { .. })), UPGRADES),
         );
         let id = self.id.into_iter().flat_map(|id| [id.client, id.sequence]);
         put_numbers(&mut value, self.time.into_iter().chain(id).chain(self.tick));
+        put_numbers(&mut value, self.context.into_iter().flat_map(|context| [context.seen, context.base]));
+        match change {
+            Some(Change::Rebase { skew }) => put_numbers(&mut value, [skew]),
+            Some(Change::Upgrade { service, version }) => {
+                put_numbers(&mut value, [version.into()]);
+                value.extend_from_slice(&service.to_be_bytes());
+            }
+            None => {}
+        }
         value.extend_from_slice(self.command);
         value
     }
@@ -98,14 +151,22 @@ mod tests {
         time: Some(3),
         id: Some(RequestId { client: 4, sequence: 5 }),
         tick: None,
+        context: None,
         command: b"incr",
     };
 
     #[test]
     fn an_envelope_opens_only_in_its_own_place() {
         let tick = Envelope { time: Some(3), tick: Some(9), ..Envelope::default() };
-        for envelope in [FULL, tick, Envelope { time: None, ..FULL }, Envelope::default()] {
+        let upgrade = Change::Upgrade { service: "orders".parse().unwrap(), version: 2 };
+        let in_context = [(FULL, None), (tick, Some(Change::Rebase { skew: 8 })), (tick, Some(upgrade))].map(
+            |(envelope, change)| Envelope { context: Some(Context { seen: 6, base: 7, change }), ..envelope },
+        );
+        for envelope in
+            [FULL, tick, Envelope { time: None, ..FULL }, Envelope::default()].into_iter().chain(in_context)
+        {
             let value = envelope.seal(1, 2);
+            assert!(value.len() <= envelope.command.len() + OVERHEAD_MAX);
             assert_eq!(Envelope::open(1, 2, &value), Some(envelope));
             assert_eq!((Envelope::open(1, 3, &value), Envelope::open(2, 2, &value)), (None, None));
         }

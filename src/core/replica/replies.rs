@@ -1,12 +1,14 @@
 //! The replies to commands with a request id, so that a retry takes no effect [Ongaro14 §6.3].
 //!
-//! The table forgets in two steps, and neither lets a command be applied twice. The oldest reply gives
-//! way to a mark: its client's sequence numbers up to this one are too old. Beyond [`CLIENTS`] marks, the
-//! smallest client id and all below it are too old. No clock takes part.
+//! The table keeps the newest replies. At protocol level 3, [`AppliedIds`] tells which other requests were
+//! applied. At level 2 the oldest reply gives way to a mark: its client's sequence numbers up to this one are
+//! too old. Beyond [`CLIENTS`] marks, the smallest client id and all below it are too old.
 //!
 //! The limits decide what is applied, so they belong to the protocol level.
 
+use super::applied_ids::{AppliedIds, WINDOW};
 use super::envelope::{put_bytes, put_numbers, take_bytes, take_number};
+use crate::protocol::Nanos;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -24,11 +26,20 @@ const CLIENTS: usize = 1 << 16;
 /// As text it is `CLIENT-SEQUENCE`, both in decimal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId {
-    /// Unique to one run of the caller. Replicas remember the 65,536 largest, so let later runs have
-    /// larger ones, such as the time in nanoseconds. A caller that runs for long takes a new one every minute.
+    /// Unique to one run of the caller, such as a random number. Below protocol level 3, replicas remember only
+    /// the 65,536 largest, so take the time in nanoseconds there, and take it anew every minute.
     pub client: u64,
     /// Grows with each new command of that run. Commands may be in flight together.
     pub sequence: u64,
+}
+
+impl RequestId {
+    /// The id for a key of any bytes, such as a UUID or an `Idempotency-Key` header. It is the first half of
+    /// the key's SHA-256, in every language and release. Use keys only at protocol level 3.
+    pub fn from_key(key: &[u8]) -> RequestId {
+        let hash = wire::key_hash(key);
+        RequestId { client: (hash >> 64) as u64, sequence: hash as u64 }
+    }
 }
 
 /// A text is no [`RequestId`].
@@ -43,6 +54,8 @@ pub(super) enum Lookup<'a> {
     /// The id came with another command.
     Reused,
     TooOld,
+    /// It is new, and there is no room to remember it.
+    Full,
 }
 
 #[derive(Default)]
@@ -57,6 +70,10 @@ pub(super) struct Replies {
     marks: BTreeMap<u64, u64>,
     /// Clients with smaller ids are forgotten.
     first_client: u64,
+    /// `Some` at level 3, in place of the marks.
+    ids: Option<AppliedIds>,
+    /// The time of the first stamp at level 3. `first_client` holds for one more window.
+    switched_at: Option<Nanos>,
 }
 
 struct Reply {
@@ -66,7 +83,7 @@ struct Reply {
 }
 
 impl Replies {
-    pub fn look_up(&self, id: RequestId, command: &[u8]) -> Lookup<'_> {
+    pub fn look_up(&self, id: RequestId, command: &[u8], now: Nanos) -> Lookup<'_> {
         match self.index.get(&id).map(|at| &self.queue[(at - self.dropped) as usize]) {
             Some(reply) if reply.command_hash == XxHash3_64::oneshot(command) => {
                 Lookup::Replied(&reply.bytes)
@@ -75,16 +92,38 @@ impl Replies {
             None if id.client < self.first_client || self.marks.get(&id.client) >= Some(&id.sequence) => {
                 Lookup::TooOld
             }
-            None => Lookup::New,
+            None => match &self.ids {
+                Some(ids) if ids.contains(id) => Lookup::TooOld,
+                Some(ids) if !ids.has_room(now) => Lookup::Full,
+                _ => Lookup::New,
+            },
         }
     }
 
     /// Keeps the reply to a new request. The newest one stays, however long it is.
     pub fn insert(&mut self, id: RequestId, command: &[u8], reply: &[u8]) {
-        while !self.queue.is_empty() && self.bytes + ENTRY_BYTES + reply.len() > BYTES {
-            self.drop_oldest();
+        self.add(Reply { id, command_hash: XxHash3_64::oneshot(command), bytes: reply.into() });
+    }
+
+    /// Switches to the rules of level 3. What was too old before stays so for a window at least.
+    pub fn keep_ids(&mut self) {
+        let ids = self.ids.insert(AppliedIds::default());
+        for (client, mark) in &self.marks {
+            ids.insert(RequestId { client: *client, sequence: 0 }, *mark);
         }
-        self.push(Reply { id, command_hash: XxHash3_64::oneshot(command), bytes: reply.into() });
+        let marks = core::mem::take(&mut self.marks);
+        for id in self.index.keys().filter(|id| marks.get(&id.client) < Some(&id.sequence)) {
+            ids.insert(*id, id.sequence);
+        }
+    }
+
+    /// A stamp has confirmed that cluster time is `now`.
+    pub fn date(&mut self, now: Nanos) {
+        let Some(ids) = &mut self.ids else { return };
+        ids.date(now);
+        if now.saturating_sub(*self.switched_at.get_or_insert(now)) >= WINDOW {
+            self.first_client = 0;
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -95,22 +134,50 @@ impl Replies {
         put_numbers(to, [self.first_client, self.marks.len() as u64]);
         put_numbers(to, self.marks.iter().flat_map(|(client, sequence)| [*client, *sequence]));
         put_numbers(to, [self.queue.len() as u64]);
-        for reply in &self.queue {
-            put_numbers(to, [reply.id.client, reply.id.sequence, reply.command_hash]);
-            put_bytes(to, &reply.bytes);
+        self.queue.iter().for_each(|reply| reply.write(to));
+        if let Some(ids) = &self.ids {
+            put_numbers(to, [self.switched_at.unwrap_or(Nanos::MAX)]);
+            ids.write(to);
         }
     }
 
+    /// Reads the part of level 2.
     pub fn read(from: &mut &[u8]) -> Option<Replies> {
         let mut replies = Replies { first_client: take_number(from)?, ..Replies::default() };
         for _ in 0..take_number(from)? {
             replies.marks.insert(take_number(from)?, take_number(from)?);
         }
         for _ in 0..take_number(from)? {
-            let id = RequestId { client: take_number(from)?, sequence: take_number(from)? };
-            replies.push(Reply { id, command_hash: take_number(from)?, bytes: take_bytes(from)?.into() });
+            replies.push(Reply::read(from)?);
         }
         Some(replies)
+    }
+
+    /// Reads the part of level 3, which follows.
+    pub fn read_ids(&mut self, from: &mut &[u8]) -> Option<()> {
+        self.switched_at = Some(take_number(from)?).filter(|at| *at != Nanos::MAX);
+        self.ids = Some(AppliedIds::read(from)?);
+        Some(())
+    }
+
+    /// Writes what the last [`Replies::insert`] got.
+    pub fn write_newest(&self, to: &mut Vec<u8>) {
+        self.queue.back().expect("the newest one stays").write(to);
+    }
+
+    /// Repeats that insertion.
+    pub fn read_newest(&mut self, from: &mut &[u8]) -> Option<()> {
+        Reply::read(from).map(|reply| self.add(reply))
+    }
+
+    fn add(&mut self, reply: Reply) {
+        while !self.queue.is_empty() && self.bytes + ENTRY_BYTES + reply.bytes.len() > BYTES {
+            self.drop_oldest();
+        }
+        if let Some(ids) = &mut self.ids {
+            ids.insert(reply.id, reply.id.sequence);
+        }
+        self.push(reply);
     }
 
     fn push(&mut self, reply: Reply) {
@@ -123,7 +190,7 @@ impl Replies {
         let Some(Reply { id, bytes, .. }) = self.queue.pop_front() else { return };
         self.index.remove(&id);
         (self.dropped, self.bytes) = (self.dropped + 1, self.bytes - ENTRY_BYTES - bytes.len());
-        if id.client >= self.first_client {
+        if self.ids.is_none() && id.client >= self.first_client {
             let mark = self.marks.entry(id.client).or_default();
             *mark = id.sequence.max(*mark);
         }
@@ -132,6 +199,18 @@ impl Replies {
         {
             self.first_client = smallest + 1;
         }
+    }
+}
+
+impl Reply {
+    fn write(&self, to: &mut Vec<u8>) {
+        put_numbers(to, [self.id.client, self.id.sequence, self.command_hash]);
+        put_bytes(to, &self.bytes);
+    }
+
+    fn read(from: &mut &[u8]) -> Option<Reply> {
+        let id = RequestId { client: take_number(from)?, sequence: take_number(from)? };
+        Some(Reply { id, command_hash: take_number(from)?, bytes: take_bytes(from)?.into() })
     }
 }
 
@@ -180,9 +259,9 @@ mod tests {
             replies.insert(id(9, sequence), b"incr", &long);
         }
         for replies in [&replies, &copy(&replies)] {
-            assert!(replies.look_up(id(9, 6), b"incr") == Lookup::Replied(&long));
-            assert_eq!(replies.look_up(id(9, 6), b"decr"), Lookup::Reused);
-            let found = [id(9, 3), id(9, 5), id(9, 8), id(1, 0)].map(|id| replies.look_up(id, b"incr"));
+            assert!(replies.look_up(id(9, 6), b"incr", 0) == Lookup::Replied(&long));
+            assert_eq!(replies.look_up(id(9, 6), b"decr", 0), Lookup::Reused);
+            let found = [id(9, 3), id(9, 5), id(9, 8), id(1, 0)].map(|id| replies.look_up(id, b"incr", 0));
             assert_eq!(found, [Lookup::TooOld, Lookup::TooOld, Lookup::New, Lookup::New]);
         }
     }
@@ -193,12 +272,32 @@ mod tests {
         let ids = (1..150_000).map(|at| id(if at % 3 == 0 { at + 1_000_000 } else { at }, at % 5));
         let mut replies = Replies::default();
         for id in ids.clone() {
-            assert_eq!(replies.look_up(id, b""), Lookup::New);
+            assert_eq!(replies.look_up(id, b"", 0), Lookup::New);
             replies.insert(id, b"", &[0; 384]);
         }
         assert_eq!((replies.bytes, replies.index.len(), replies.marks.len()), (BYTES, 1 << 16, CLIENTS));
         let restored = copy(&replies);
-        assert!(ids.into_iter().all(|id| restored.look_up(id, b"") != Lookup::New));
+        assert!(ids.into_iter().all(|id| restored.look_up(id, b"", 0) != Lookup::New));
+    }
+
+    #[test]
+    fn level_3_inherits_what_was_applied_and_then_refuses_no_first_try() {
+        let (mut replies, long) = (Replies { first_client: 5, ..Replies::default() }, vec![7; BYTES / 3]);
+        [3, 6, 7].into_iter().for_each(|sequence| replies.insert(id(9, sequence), b"", &long));
+        replies.keep_ids();
+        replies.date(1);
+        [8, 9, 10].into_iter().for_each(|sequence| replies.insert(id(9, sequence), b"", &long));
+        let is_new = |replies: &Replies, id| replies.look_up(id, b"", 0) == Lookup::New;
+        let new: Vec<u64> = (0..12).filter(|sequence| is_new(&replies, id(9, *sequence))).collect();
+        assert_eq!(new, [4, 5, 11]);
+        assert!(!is_new(&replies, id(4, 1)), "it may have been applied within the window");
+        replies.date(1 + WINDOW);
+        assert!(is_new(&replies, id(4, 1)));
+    }
+
+    #[test]
+    fn the_id_of_a_key_never_changes() {
+        assert_eq!(RequestId::from_key(b"abc"), id(0xba78_16bf_8f01_cfea, 0x4141_40de_5dae_2223));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::Prefix;
 use super::store::StoredState;
-use crate::limits::MS;
+use crate::limits::{MS, REPLICAS};
 use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::Position;
 
@@ -12,6 +12,9 @@ const GROWTH_MIN: u64 = 16 << 20;
 const GROWTH_RATIO: u64 = 4;
 /// The most bytes that an instance takes in the log beside its values.
 const INSTANCE_BYTES: u64 = 1024;
+/// Each save adds an instance to the log. Without values a save needs more growth than the saves of all
+/// replicas cause, or an idle service with a tiny `keep` would never rest.
+const IDLE_GROWTH_MIN: u64 = 2 * REPLICAS as u64 * INSTANCE_BYTES;
 /// The pause after a save. It doubles with each failure, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Nanos = 20 * MS;
 const PAUSE_MAX: Nanos = 2_000 * MS;
@@ -53,6 +56,7 @@ pub(super) struct SaveSchedule {
     snapshot: Option<(Position, u64)>,
     /// Roughly how many bytes the log has grown since the last capture.
     growth: u64,
+    has_new_values: bool,
     is_requested: bool,
     is_closing: bool,
     /// The last command in the snapshot that is being written, and the saved position after that.
@@ -76,6 +80,7 @@ impl SaveSchedule {
             keep,
             snapshot: last.zip(snapshot_bytes),
             growth: 0,
+            has_new_values: false,
             is_requested: false,
             is_closing: false,
             writing: None,
@@ -85,8 +90,13 @@ impl SaveSchedule {
     }
 
     #[inline]
-    pub fn grow(&mut self, instances: u64, bytes: u64) {
-        self.growth += instances * INSTANCE_BYTES + bytes;
+    pub fn applied(&mut self, bytes: u64) {
+        self.growth += bytes;
+        self.has_new_values = true;
+    }
+
+    pub fn grow(&mut self, instances: u64) {
+        self.growth += instances * INSTANCE_BYTES;
     }
 
     /// Makes the next attempt due at once.
@@ -131,7 +141,7 @@ impl SaveSchedule {
         prefix: Prefix,
         capture: Capture,
     ) -> Result<Option<Position>, NoSave> {
-        self.growth = 0;
+        (self.growth, self.has_new_values) = (0, false);
         if matches!(self.persistence, Persistence::Unknown | Persistence::Volatile) {
             // A state machine with both may keep its position only in its snapshots.
             self.persistence = match capture {
@@ -190,7 +200,8 @@ impl SaveSchedule {
     /// Half of `keep` leaves time to write before the acceptors want to trim.
     fn has_outgrown_snapshot(&self) -> bool {
         let bytes = self.snapshot.map_or(0, |(_, bytes)| bytes);
-        self.growth >= (GROWTH_RATIO * bytes).max(GROWTH_MIN).min(self.keep / 2)
+        let least = if self.has_new_values { 0 } else { IDLE_GROWTH_MIN };
+        self.growth >= (GROWTH_RATIO * bytes).max(GROWTH_MIN).min(self.keep / 2).max(least)
     }
 }
 
@@ -214,7 +225,8 @@ mod tests {
         let mebibytes = |bytes| {
             let mut saves = resumed(Some(bytes));
             (1..1000).find(|_| {
-                saves.grow(1, 1 << 20);
+                saves.grow(1);
+                saves.applied(1 << 20);
                 saves.is_due(0, Prefix { last: at(2), until: at(3) }, false)
             })
         };
@@ -227,6 +239,15 @@ mod tests {
         assert!(saves.is_due(0, prefix, true) && !saves.wants_snapshot(prefix));
         assert_eq!(saves.captured(0, prefix, NOTHING), Ok(None));
         assert_eq!(saves.saved, at(9));
+    }
+
+    #[test]
+    fn the_entries_that_record_saves_cause_no_further_save() {
+        let mut saves = SaveSchedule::new(StoredState { last: at(1), snapshot_bytes: Some(5) }, 0);
+        saves.grow(REPLICAS as u64);
+        assert!(!saves.is_due(0, Prefix { last: at(1), until: at(70) }, false));
+        saves.applied(0);
+        assert!(saves.is_due(0, Prefix { last: at(70), until: at(71) }, false));
     }
 
     #[test]

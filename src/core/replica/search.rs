@@ -7,6 +7,8 @@ use core::net::SocketAddr;
 
 /// A replica gives up after pausing this long in total. Transfers do not count, however slow.
 const SEARCH_TIME: Nanos = 20_000 * MS;
+/// The same for a replica that can replay the log instead.
+const SHORT_SEARCH_TIME: Nanos = 3_000 * MS;
 /// The pause between two rounds over all peers doubles, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Nanos = 100 * MS;
 const PAUSE_MAX: Nanos = 3_200 * MS;
@@ -16,8 +18,8 @@ const SILENCE_MIN: Nanos = 60_000 * MS;
 pub const SILENCE_MAX: Nanos = 16 * SILENCE_MIN;
 
 pub(super) struct PeerSearch {
-    /// Why the log is not enough.
-    pub cause: Stop,
+    /// Why the log is not enough. `None`: it is, but a peer's state is better.
+    pub cause: Option<Stop>,
     pub timeout: Nanos,
     /// The peers that were asked in this round.
     asked: Vec<SocketAddr>,
@@ -28,7 +30,7 @@ pub(super) struct PeerSearch {
 }
 
 impl PeerSearch {
-    pub fn new(cause: Stop) -> PeerSearch {
+    pub fn new(cause: Option<Stop>) -> PeerSearch {
         PeerSearch {
             cause,
             timeout: SILENCE_MIN,
@@ -58,7 +60,7 @@ impl PeerSearch {
     }
 
     pub fn is_exhausted(&self) -> bool {
-        self.paused >= SEARCH_TIME
+        self.paused >= if self.cause.is_some() { SEARCH_TIME } else { SHORT_SEARCH_TIME }
     }
 }
 
@@ -70,7 +72,7 @@ mod tests {
     fn every_peer_is_asked_a_few_times_however_long_the_attempts_take() {
         let peers = [1, 2].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
         for attempt in [0, SILENCE_MIN] {
-            let (mut search, mut now, mut asked) = (PeerSearch::new(Stop::Done), 0, Vec::new());
+            let (mut search, mut now, mut asked) = (PeerSearch::new(Some(Stop::Done)), 0, Vec::new());
             loop {
                 match search.next(now, &peers) {
                     Some(peer) => {

@@ -3,67 +3,132 @@
 //! Everything here is a function of the order alone. The library, the simulator and the test kit pass
 //! each value through [`Service::apply`].
 
+mod bookkeeping;
+mod identity;
+
+pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of};
+
 use super::calls::Refusal;
-use super::envelope::{Envelope, put_numbers, take_number};
+use super::envelope::{Change, Context, Envelope};
 use super::replies::{Lookup, Replies};
+use super::timeline::{TimeBase, Timeline};
 use super::timers::Timers;
 use crate::protocol::Nanos;
-use crate::protocol::safety::value_list::ValueOrigin;
-use crate::pure_std::io::{self, ErrorKind, Read};
+use crate::protocol::safety::value_list::{Position, ValueOrigin};
+use crate::pure_std::io::{self, Read};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
+use bookkeeping::Changes;
+use core::ops::RangeInclusive;
 
-/// Why a state machine that has a position gets neither timers nor request ids.
-pub const NEEDS_SNAPSHOTS: &str = "timers and request ids live in snapshots, and a state machine that \
-    implements `position` restarts without one. Keep deadlines and request ids in its database, or remove `position`";
-
-/// What a [`Service`] needs of a program's state machine.
+/// What a [`Service`] needs of a program's state machine. The library's `StateMachine` explains the methods.
 pub trait Machine {
     fn apply(&mut self, origin: &ValueOrigin, command: &[u8], reply: &mut Vec<u8>);
     fn timers(&mut self) -> Option<&mut Timers>;
     fn on_timer(&mut self, key: &[u8]);
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()>;
-    /// Whether it resumes from a position of its own.
-    fn has_position(&self) -> bool;
+
+    fn position(&self) -> Option<Position> {
+        None
+    }
+    fn load_records(&mut self) -> Option<Vec<u8>> {
+        None
+    }
+    fn store_record(&mut self, _position: Position, _record: &[u8], _replaces: bool) {}
+
+    fn service_name(&self) -> Option<&str> {
+        None
+    }
+    fn type_name(&self) -> Option<&str> {
+        None
+    }
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        FIRST_VERSION..=FIRST_VERSION
+    }
+    fn set_service_version(&mut self, _version: u32) {}
+    fn on_upgrade(&mut self, _version: u32) {}
 }
 
 pub struct Service<M> {
     pub machine: M,
+    identity: Identity,
+    version: u32,
     now: Nanos,
     replies: Replies,
-    /// `None` until it was asked with a command in its state. A new database has no position.
-    has_position: Option<bool>,
-    /// The replica that sent the last tick. Only a hint, which snapshots omit.
+    /// `Some` since the first envelope of level 3. From there on time and retries follow the rules of that
+    /// level. No older release can read so far.
+    timeline: Option<Timeline>,
+    /// Whether it has a position and stores no records. `None` until it was asked with a command in its state,
+    /// because a new database has no position.
+    lacks_records: Option<bool>,
+    /// `Some`: it stores records, and those of changes may take this many more bytes.
+    record_room: Option<usize>,
+    /// The replica that sent the last tick or stamp. Only a hint, which snapshots omit.
     ticker: Option<u16>,
+    callback: Callback,
+}
+
+/// A method of the state machine that [`Service::apply`] calls.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Callback {
+    #[default]
+    Apply,
+    /// With the key of the timer.
+    Timer(Box<[u8]>),
+    Upgrade,
+    StoreRecord,
 }
 
 /// What a [`Service`] needs of its replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Needs {
+    pub(super) identity: Identity,
+    pub(super) version: u32,
     pub(super) has_timers: bool,
-    pub(super) has_position: bool,
+    /// Timers or the age of request ids depend on stamps.
+    pub(super) wants_time: bool,
+    pub(super) has_records: bool,
+    pub(super) lacks_records: bool,
     /// The cluster time at which a tick is due, and how many timers were set so far.
     pub(super) tick: Option<(Nanos, u64)>,
     pub(super) ticker: Option<u16>,
+    pub(super) now: Nanos,
+    /// See [`Timeline`].
+    pub(super) values: u64,
+    pub(super) base: TimeBase,
 }
-
-/// The replica must end: see [`NEEDS_SNAPSHOTS`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unsupported;
 
 /// Whether the caller gets the reply.
 pub type Verdict = Result<(), Refusal>;
 
 impl<M: Machine> Service<M> {
     /// # Errors
-    /// When the state machine has both timers and a position.
-    pub fn new(machine: M) -> Result<Service<M>, Unsupported> {
-        let has_position = machine.has_position().then_some(true);
-        let mut service =
-            Service { machine, now: 0, replies: Replies::default(), has_position, ticker: None };
-        service.check().map(|()| service)
+    /// When the state machine contradicts itself, or its records.
+    pub fn new(mut machine: M) -> Result<Service<M>, Unsupported> {
+        let identity = Identity::of(&machine)?;
+        machine.set_service_version(identity.lowest);
+        let mut service = Service {
+            machine,
+            identity,
+            version: FIRST_VERSION,
+            now: 0,
+            replies: Replies::default(),
+            timeline: None,
+            lacks_records: None,
+            record_room: None,
+            ticker: None,
+            callback: Callback::Apply,
+        };
+        service.load_records()?;
+        service.ask_position()?;
+        service.lacks_records.take_if(|lacks| !*lacks);
+        Ok(service)
     }
 
     /// Applies the next value of the order. `reply` must be empty.
+    ///
+    /// # Errors
+    /// When the replica must end. The state is of no more use then.
     #[inline]
     pub fn apply(
         &mut self,
@@ -71,53 +136,55 @@ impl<M: Machine> Service<M> {
         value: &[u8],
         reply: &mut Vec<u8>,
     ) -> Result<Verdict, Unsupported> {
-        if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
-            return self.apply_envelope(origin, envelope, reply);
+        let mut changes = Changes::default();
+        let verdict = if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
+            self.apply_envelope(origin, envelope, reply, &mut changes)?
+        } else {
+            self.show_time(false);
+            self.run(origin, value, reply)?;
+            if self.lacks_records.is_none() {
+                self.ask_position()?;
+            }
+            Ok(())
+        };
+        if let Some(timeline) = &mut self.timeline {
+            timeline.advance(self.machine.timers());
         }
-        self.show_time(false);
-        self.machine.apply(origin, value, reply);
-        if self.has_position.is_none() {
-            self.ask_position()?;
+        if self.record_room.is_some() {
+            self.store_record(origin.position, changes);
         }
-        Ok(Ok(()))
+        Ok(verdict)
+    }
+
+    /// The method that [`Service::apply`] called last. After a panic it is the one that failed.
+    pub fn callback(&self) -> &Callback {
+        &self.callback
     }
 
     pub fn needs(&mut self) -> Needs {
-        let timers = self.machine.timers();
+        let (timers, timeline) = (self.machine.timers(), self.timeline);
+        let due = |timers: &Timers| timeline.map_or(timers.next_tick(), |line| line.next_tick(timers));
         Needs {
+            identity: self.identity,
+            version: self.version,
             has_timers: timers.is_some(),
-            has_position: self.has_position == Some(true),
-            tick: timers.and_then(|timers| Some((timers.next_tick()?, timers.count))),
+            wants_time: timers.is_some() || timeline.is_some() && !self.replies.is_empty(),
+            has_records: self.record_room.is_some(),
+            lacks_records: self.lacks_records == Some(true),
+            tick: timers.and_then(|timers| Some((due(timers)?, timers.count))),
             ticker: self.ticker,
+            now: self.now,
+            values: timeline.unwrap_or_default().values,
+            base: timeline.unwrap_or_default().base,
         }
     }
 
-    /// What a snapshot holds beside the state machine's bytes. It is empty while no feature is in use,
-    /// and the snapshot then has the format of release 0.2.
-    pub fn bookkeeping(&mut self) -> Vec<u8> {
-        let (mut bytes, none) = (Vec::new(), Timers::default());
-        let timers = self.machine.timers().map_or(&none, |timers| timers);
-        if self.now > 0 || timers.count > 0 || !self.replies.is_empty() {
-            put_numbers(&mut bytes, [self.now]);
-            timers.write(&mut bytes);
-            self.replies.write(&mut bytes);
+    /// Lets [`Timers::remaining`] count from this cluster time in a read, until the next call. Nothing that
+    /// replicas compare may see that, so `None` must follow, or a value.
+    pub fn set_present(&mut self, present: Option<Nanos>) {
+        if let Some(timers) = self.machine.timers() {
+            timers.present = present.unwrap_or(0);
         }
-        bytes
-    }
-
-    /// Replaces the whole state with that of a snapshot.
-    pub fn restore(&mut self, bookkeeping: &[u8], state: &mut dyn Read) -> io::Result<()> {
-        let unknown = || io::Error::new(ErrorKind::Unsupported, "its timers or replies have a newer format");
-        let (now, timers, replies) = parse(bookkeeping).ok_or_else(unknown)?;
-        self.machine.restore(state)?;
-        match self.machine.timers() {
-            Some(own) => *own = timers,
-            None if timers.is_empty() => {}
-            None => return Err(io::Error::other("it holds timers, and the state machine has no `timers`")),
-        }
-        (self.now, self.replies) = (now, replies);
-        self.show_time(false);
-        self.ask_position().map_err(|Unsupported| io::Error::other(NEEDS_SNAPSHOTS))
     }
 
     fn apply_envelope(
@@ -125,46 +192,89 @@ impl<M: Machine> Service<M> {
         origin: &ValueOrigin,
         envelope: Envelope<'_>,
         reply: &mut Vec<u8>,
+        changes: &mut Changes,
     ) -> Result<Verdict, Unsupported> {
-        let Envelope { time, id, tick, command } = envelope;
-        if self.now == 0 && self.replies.is_empty() {
+        let Envelope { id, tick, context, command, .. } = envelope;
+        if !self.has_bookkeeping() {
             self.ask_position()?; // a database may have committed since its first command
         }
-        if self.has_position == Some(true) {
+        let upgrade = match context.and_then(|context| context.change) {
+            Some(Change::Upgrade { service, version }) if service == self.identity.name => version,
+            _ => 0,
+        };
+        if upgrade > self.version {
+            self.identity.check_version(upgrade)?;
+        }
+        if self.lacks_records == Some(true) {
             // Its sender did not know yet. To end here would end every replica at every restart.
             if tick.is_none() {
-                self.machine.apply(origin, command, reply);
+                self.run(origin, command, reply)?;
             }
             return Ok(Ok(()));
         }
-        self.now = self.now.max(time.unwrap_or(0));
-        self.show_time(time.is_some());
-        if time.is_some() {
-            self.fire_timers(tick.unwrap_or(0));
+        changes.needs_whole = self.timeline.is_none();
+        if context.is_some() && self.timeline.is_none() {
+            self.timeline = Some(Timeline::default());
+            self.replies.keep_ids();
+        }
+        changes.is_stamped = self.advance_time(&envelope);
+        if tick.is_some() || changes.is_stamped && context.is_some() {
+            self.ticker = Some(origin.client);
+        }
+        if upgrade > self.version {
+            (self.version, self.callback, changes.needs_whole) = (upgrade, Callback::Upgrade, true);
+            self.machine.on_upgrade(upgrade);
+            self.machine.set_service_version(upgrade);
         }
         if tick.is_some() {
-            self.ticker = Some(origin.client);
             return Ok(Ok(()));
         }
-        match id.map_or(Lookup::New, |id| self.replies.look_up(id, command)) {
+        match id.map_or(Lookup::New, |id| self.replies.look_up(id, command, self.now)) {
             Lookup::New => {
-                self.machine.apply(origin, command, reply);
+                self.run(origin, command, reply)?;
                 if let Some(id) = id {
                     self.replies.insert(id, command, reply);
+                    changes.has_reply = true;
                 }
                 self.ask_position()?; // each time, because a database may commit late
             }
             Lookup::Replied(first) => reply.extend_from_slice(first),
             Lookup::Reused => return Ok(Err(Refusal::IdReused)),
             Lookup::TooOld => return Ok(Err(Refusal::TooOld)),
+            Lookup::Full => return Ok(Err(Refusal::TooManyIds)),
         }
         Ok(Ok(()))
     }
 
     #[inline]
+    fn run(&mut self, origin: &ValueOrigin, command: &[u8], reply: &mut Vec<u8>) -> Result<(), Unsupported> {
+        self.identity.check_version(self.version)?;
+        self.callback = Callback::Apply;
+        self.machine.apply(origin, command, reply);
+        Ok(())
+    }
+
+    /// Moves cluster time to the stamp of an envelope, and fires timers. Returns whether the stamp counts.
+    fn advance_time(&mut self, envelope: &Envelope<'_>) -> bool {
+        let context @ Context { seen, .. } = envelope.context.unwrap_or_default();
+        let timeline = &mut self.timeline;
+        let stamp = envelope
+            .time
+            .filter(|stamp| timeline.as_mut().is_none_or(|line| line.accepts(self.now, *stamp, context)));
+        self.now = self.now.max(stamp.unwrap_or(0));
+        self.show_time(stamp.is_some() && self.timeline.is_none());
+        if stamp.is_some() {
+            self.replies.date(self.now);
+            let seen = self.timeline.as_mut().map(|timeline| timeline.take_seen_timers(seen));
+            self.fire_timers(seen.or(envelope.tick).unwrap_or(0));
+        }
+        stamp.is_some()
+    }
+
+    #[inline]
     fn show_time(&mut self, is_fresh: bool) {
         if let Some(timers) = self.machine.timers() {
-            (timers.now, timers.is_fresh) = (self.now, is_fresh);
+            (timers.now, timers.present, timers.is_fresh) = (self.now, 0, is_fresh);
         }
     }
 
@@ -174,27 +284,25 @@ impl<M: Machine> Service<M> {
         timers.arm(seen);
         let count = timers.count;
         while let Some(key) = self.machine.timers().and_then(|timers| timers.pop_due(count)) {
-            self.machine.on_timer(&key);
+            self.callback = Callback::Timer(key);
+            if let Callback::Timer(key) = &self.callback {
+                self.machine.on_timer(key);
+            }
         }
     }
 
     fn ask_position(&mut self) -> Result<(), Unsupported> {
-        self.has_position = Some(self.machine.has_position());
-        self.check()
+        let lacks_records = self.record_room.is_none() && self.machine.position().is_some();
+        self.lacks_records = Some(lacks_records);
+        let is_used = self.has_bookkeeping()
+            || self.identity.highest > FIRST_VERSION
+            || self.machine.timers().is_some();
+        if is_used && lacks_records { Err(Unsupported::Database) } else { Ok(()) }
     }
 
-    fn check(&mut self) -> Result<(), Unsupported> {
-        let is_used = self.now > 0 || !self.replies.is_empty() || self.machine.timers().is_some();
-        if is_used && self.has_position == Some(true) { Err(Unsupported) } else { Ok(()) }
+    fn has_bookkeeping(&self) -> bool {
+        self.now > 0 || !self.replies.is_empty()
     }
-}
-
-fn parse(mut bookkeeping: &[u8]) -> Option<(Nanos, Timers, Replies)> {
-    if bookkeeping.is_empty() {
-        return Some(Default::default());
-    }
-    let from = &mut bookkeeping;
-    Some((take_number(from)?, Timers::read(from)?, Replies::read(from)?)).filter(|_| from.is_empty())
 }
 
 #[cfg(test)]

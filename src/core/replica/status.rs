@@ -2,12 +2,14 @@
 
 use super::calls::Refusal;
 use super::digests::field;
+use super::envelope::{Change, Context};
+use super::service::{FIRST_VERSION, Needs};
 use super::{Action, Persistence, Phase, Replica};
 use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
 use crate::protocol::safety::value_list::Position;
-use wire::{Agreement, ReplicaReport, StateDigest, level};
+use wire::{Agreement, ReplicaReport, ServiceReport, StateDigest, level};
 use zerocopy::FromZeros;
 
 /// How long calls wait at level 1 before they are refused. A new log raises its level by itself.
@@ -25,6 +27,8 @@ pub struct Status {
     pub leader: Option<u16>,
     pub agreement: Agreement,
     pub lacks_time: bool,
+    pub version: u32,
+    pub clock_offset: Nanos,
 }
 
 /// What [`super::calls::Calls`] needs to know of the replica.
@@ -34,6 +38,10 @@ pub struct Briefing {
     pub(super) gate: Gate,
     /// Every command needs an envelope with the time.
     pub(super) has_timers: bool,
+    /// The gate holds for every command, with or without an envelope.
+    pub(super) gates_all: bool,
+    /// For the envelopes of level 3. Only a tick carries the change.
+    pub(super) context: Option<Context>,
     /// Cluster time less the replica's monotonic time.
     pub(super) offset: Option<Nanos>,
     /// When a tick is due by the replica's clock, and how many timers it has seen.
@@ -53,30 +61,50 @@ impl Replica {
     /// Describes the replica for its callers, and leaves a report for watchers with the learner.
     pub fn brief(&mut self, now: Nanos, learner: &mut Learner) -> Briefing {
         let status = self.update_report(now, learner);
-        let (needs, offset) = (self.needs, self.clock.offset);
+        let (needs, offset) = (&self.needs, self.clock.offset);
+        let (has_level, is_new) = (self.level >= self.needed_level(), needs.version < needs.identity.lowest);
+        let is_database = needs.lacks_records || self.saves.persistence == Persistence::Database;
+        let needs_gate = needs.has_timers || is_new || needs.identity.name.is_named() && !has_level;
         let gate = match self.level_since {
-            _ if needs.has_position || self.saves.persistence == Persistence::Database => {
-                Gate::Refuse(Refusal::Database)
+            _ if is_database && !needs.has_records && !needs_gate => Gate::Refuse(Refusal::Database),
+            _ if has_level && (is_new || needs.has_timers && offset.is_none() && !status.lacks_time) => {
+                Gate::Wait
             }
-            _ if self.level >= level::CONTROLS => {
-                if needs.has_timers && offset.is_none() && !status.lacks_time {
-                    Gate::Wait
-                } else {
-                    Gate::Open
-                }
-            }
+            _ if has_level => Gate::Open,
             Some(since) if now - since >= RAISE_WAIT => Gate::Refuse(Refusal::Level),
             _ => Gate::Wait,
         };
-        let defers = needs.ticker.is_some_and(|ticker| ticker != learner.id());
-        let tick = needs.tick.zip(offset).filter(|_| gate == Gate::Open && self.is_current(learner));
-        let tick = tick.map(|((due, seen), offset)| {
-            (
-                due.saturating_sub(offset).saturating_add(if defers && due > 0 { TICK_DEFERENCE } else { 0 }),
-                seen,
-            )
-        });
-        Briefing { status, gate, has_timers: needs.has_timers, offset, tick }
+        let upgrade =
+            self.due_upgrade(now).map(|version| Change::Upgrade { service: needs.identity.name, version });
+        let change = self.clock.rebase.map(|skew| Change::Rebase { skew }).or(upgrade);
+        let context = Context { seen: needs.values, base: self.clock.base.number, change };
+        let tick = match change {
+            Some(_) => Some((0, 0)),
+            None => self.timer_tick(learner.id()).filter(|_| gate == Gate::Open),
+        };
+        Briefing {
+            status,
+            gate,
+            has_timers: needs.has_timers,
+            gates_all: needs_gate,
+            context: (self.level >= level::MEMBERS).then_some(context),
+            offset,
+            tick: tick.filter(|_| has_level && self.is_current(learner)),
+        }
+    }
+
+    /// The protocol level that the service needs for its envelopes.
+    fn needed_level(&self) -> u8 {
+        let Needs { identity, has_records, .. } = &self.needs;
+        let is_of_level_3 = *has_records || identity.name.is_named() || identity.lowest > FIRST_VERSION;
+        if is_of_level_3 { level::MEMBERS } else { level::CONTROLS }
+    }
+
+    /// When the timers need a tick from the replica with this id, by its clock, and how many it has seen.
+    fn timer_tick(&self, id: u16) -> Option<(Nanos, u64)> {
+        let ((due, seen), offset) = self.needs.tick.zip(self.clock.offset)?;
+        let defers = due > 0 && self.needs.ticker.is_some_and(|ticker| ticker != id);
+        Some((due.saturating_sub(offset).saturating_add(if defers { TICK_DEFERENCE } else { 0 }), seen))
     }
 
     /// Takes the clock readings and digests that the learner has heard, and has it send what is due.
@@ -85,11 +113,20 @@ impl Replica {
             self.level_since.get_or_insert(now);
         }
         let (log_id, link) = (learner.log_id(), learner.link());
+        let has_level_3 = self.level >= level::MEMBERS;
+        if has_level_3 {
+            self.clock.follow(now, self.needs.base, self.needs.now);
+        }
         while let Some((index, reading)) = link.readings.pop() {
             self.clock.hears(now, index, link.acceptors(), reading);
         }
-        for (peer, report) in link.reports.drain(..) {
-            self.digests.hears(now, peer, &report);
+        for (peer, news) in
+            link.reports.drain(..).filter(|(_, news)| news.service == self.needs.identity.name)
+        {
+            self.rollout.hears(now, peer, news.versions());
+            if news.replica.digests().next().is_some() {
+                self.digests.hears(now, peer, &news.replica);
+            }
         }
         if self.digests.agreement == Agreement::Diverged && self.is_following() {
             (self.phase, self.prefix.until) = (Phase::Diverged, None);
@@ -100,11 +137,11 @@ impl Replica {
         if self.digests.is_due {
             return Some(Action::Digest);
         }
-        if self.needs.has_timers && self.level >= level::CONTROLS && self.clock.asks(now, log_id) {
+        if self.needs.wants_time && self.level >= level::CONTROLS && self.clock.asks(now, log_id) {
             link.asks_clocks = Some(now);
             return Some(Action::Turn);
         }
-        if self.digests.take_news() {
+        if self.digests.take_news() | (has_level_3 && self.rollout.is_report_due(now)) {
             link.tells_peers = true;
             self.update_report(now, learner);
             return Some(Action::Turn);
@@ -114,21 +151,24 @@ impl Replica {
 
     fn update_report(&mut self, now: Nanos, learner: &mut Learner) -> Status {
         let has_caught_up = self.may_answer() && self.is_current(learner) && learner.has_read_to_end();
+        let is_protected = !self.needs.identity.name.is_named() || !(1..level::MEMBERS).contains(&self.level);
         let (lag, link) = (learner.lag(), learner.link());
         let status = Status {
-            is_ready: has_caught_up && link.leader.is_some() && link.hears_majority,
+            is_ready: has_caught_up && is_protected && link.leader.is_some() && link.hears_majority,
             applied: self.prefix.last,
             saved: self.saves.durable,
             lag,
             leader: link.leader,
             agreement: self.digests.agreement,
-            lacks_time: self.clock.has_given_up(now),
+            lacks_time: self.needs.has_timers && self.clock.has_given_up(now),
+            version: self.needs.version.max(self.needs.identity.lowest),
+            clock_offset: self.needs.base.skew,
         };
         let digest = |at: usize| match self.digests.own.get(at) {
             Some(&(after, digest)) => StateDigest { after: field(after), digest: digest.into() },
             None => StateDigest::new_zeroed(),
         };
-        link.report = ReplicaReport {
+        let replica = ReplicaReport {
             applied: field(status.applied.unwrap_or_default()),
             saved: field(status.saved.unwrap_or_default()),
             lag: lag.into(),
@@ -138,6 +178,15 @@ impl Replica {
             newest: digest(0),
             second: digest(1),
             third: digest(2),
+        };
+        link.names_service = self.level >= level::MEMBERS;
+        link.report = ServiceReport {
+            replica,
+            service: self.needs.identity.name,
+            active: status.version.into(),
+            lowest: self.needs.identity.lowest.into(),
+            highest: self.needs.identity.highest.into(),
+            clock_offset_ns: status.clock_offset.into(),
         };
         if link.problem != self.save_problem {
             link.problem.clone_from(&self.save_problem);

@@ -2,7 +2,7 @@
 //!
 //! A command without a time stamp sees the time of the last stamp, which may be hours old. A deadline
 //! counted from there would pass at once. So its timers stay *unarmed* until a tick comes from a
-//! replica that has seen them.
+//! replica that has seen them. At protocol level 3 all timers start like that: see [`super::timeline`].
 
 use super::envelope::{put_bytes, put_numbers, take_bytes, take_number};
 use crate::protocol::Nanos;
@@ -23,6 +23,8 @@ const UNARMED: Nanos = Nanos::MAX;
 #[derive(Clone, Debug, Default)]
 pub struct Timers {
     pub(super) now: Nanos,
+    /// In a read, the replica's estimate of cluster time. Otherwise 0.
+    pub(super) present: Nanos,
     /// `now` is no older than the call of the present command.
     pub(super) is_fresh: bool,
     /// How many timers were ever set. It numbers them.
@@ -30,6 +32,8 @@ pub struct Timers {
     queue: BTreeMap<Turn, Timer>,
     /// By the hash of the key, so that a search follows no pointer.
     index: BTreeSet<(u64, Turn)>,
+    /// For a database: the keys of the timers that have changed since its last record.
+    changed: Option<Vec<Box<[u8]>>>,
 }
 
 /// The order in which timers fire.
@@ -67,12 +71,13 @@ impl Timers {
         self.remove(hash(key), key).is_some()
     }
 
-    /// How long after [`Timers::now`] a timer fires at the earliest.
+    /// How long until a timer fires at the earliest. In a read that counts from the present, and otherwise
+    /// from [`Timers::now`].
     pub fn remaining(&self, key: &[u8]) -> Option<Duration> {
         let turn = self.find(hash(key), key)?;
         Some(Duration::from_nanos(match turn.deadline {
             UNARMED => self.queue[&turn].after,
-            deadline => deadline.saturating_sub(self.now),
+            deadline => deadline.saturating_sub(self.now.max(self.present)),
         }))
     }
 
@@ -88,8 +93,15 @@ impl Timers {
 
     /// The cluster time from which on a tick would fire or arm a timer.
     pub(super) fn next_tick(&self) -> Option<Nanos> {
-        let (first, last) = (self.queue.first_key_value()?.0, self.queue.last_key_value()?.0);
-        Some(if last.deadline == UNARMED { 0 } else { first.deadline })
+        if self.has_unarmed() { Some(0) } else { self.first_deadline() }
+    }
+
+    pub(super) fn first_deadline(&self) -> Option<Nanos> {
+        self.queue.first_key_value().map(|(turn, _)| turn.deadline).filter(|deadline| *deadline != UNARMED)
+    }
+
+    pub(super) fn has_unarmed(&self) -> bool {
+        self.queue.last_key_value().is_some_and(|(turn, _)| turn.deadline == UNARMED)
     }
 
     /// Starts the unarmed ones among the first `count` timers.
@@ -110,6 +122,7 @@ impl Timers {
         let Turn { deadline, number } = *first.key();
         let (turn, timer) = (deadline <= self.now && number < count).then(|| first.remove_entry())?;
         self.index.remove(&(hash(&timer.key), turn));
+        self.note_change(&timer.key);
         Some(timer.key)
     }
 
@@ -131,6 +144,44 @@ impl Timers {
         Some(timers)
     }
 
+    /// From now on [`Timers::write_changes`] works.
+    pub(super) fn track_changes(&mut self) {
+        self.changed = Some(Vec::new());
+    }
+
+    /// Writes the timers that have changed since the last call. Returns false if nobody has tracked them.
+    pub(super) fn write_changes(&mut self, to: &mut Vec<u8>) -> bool {
+        let Some(keys) = self.changed.as_mut().map(core::mem::take) else { return false };
+        put_numbers(to, [self.count, keys.len() as u64]);
+        for key in keys {
+            put_bytes(to, &key);
+            match self.find(hash(&key), &key) {
+                Some(turn) => put_numbers(to, [1, turn.deadline, turn.number, self.queue[&turn].after]),
+                None => put_numbers(to, [0]),
+            }
+        }
+        true
+    }
+
+    pub(super) fn read_changes(&mut self, from: &mut &[u8]) -> Option<()> {
+        self.count = take_number(from)?;
+        for _ in 0..take_number(from)? {
+            let key = take_bytes(from)?;
+            self.cancel(key);
+            if take_number(from)? == 1 {
+                let turn = Turn { deadline: take_number(from)?, number: take_number(from)? };
+                self.insert(hash(key), turn, Timer { after: take_number(from)?, key: key.into() });
+            }
+        }
+        Some(())
+    }
+
+    fn note_change(&mut self, key: &[u8]) {
+        if let Some(changed) = &mut self.changed {
+            changed.push(key.into());
+        }
+    }
+
     fn deadline(&self, after: Nanos) -> Nanos {
         self.now.saturating_add(after).min(UNARMED - 1)
     }
@@ -141,12 +192,14 @@ impl Timers {
     }
 
     fn insert(&mut self, hash: u64, turn: Turn, timer: Timer) {
+        self.note_change(&timer.key);
         self.index.insert((hash, turn));
         self.queue.insert(turn, timer);
     }
 
     fn remove(&mut self, hash: u64, key: &[u8]) -> Option<Timer> {
         let turn = self.find(hash, key)?;
+        self.note_change(key);
         self.index.remove(&(hash, turn));
         self.queue.remove(&turn)
     }

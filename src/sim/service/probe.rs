@@ -99,8 +99,8 @@ impl Machine for Probe {
         Ok(())
     }
 
-    fn has_position(&self) -> bool {
-        false
+    fn type_name(&self) -> Option<&str> {
+        Some("probe")
     }
 }
 

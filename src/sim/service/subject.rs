@@ -8,10 +8,11 @@ use crate::Chance;
 use crate::chance::mix;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
-use paxos_core::replica::service::{Machine, NEEDS_SNAPSHOTS, Verdict};
+use paxos_core::replica::service::{Machine, Verdict};
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
 use std::io::{self, Read, Write};
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 /// Writes the state as it was when this was made.
@@ -69,13 +70,13 @@ pub struct Image {
 impl Live {
     pub fn new(model: &Model) -> Live {
         let translator = Translator { subject: model.workload.machine(), input: None };
-        Live(Service::new(translator).unwrap_or_else(|_| panic!("{NEEDS_SNAPSHOTS}")))
+        Live(Service::new(translator).unwrap_or_else(|error| panic!("{error}")))
     }
 
     pub fn apply(&mut self, origin: &ValueOrigin, value: &[u8], input: Option<Rc<[u8]>>) -> Effect {
         self.0.machine.input = input;
         let mut reply = Vec::new();
-        let verdict = self.0.apply(origin, value, &mut reply).unwrap_or_else(|_| panic!("{NEEDS_SNAPSHOTS}"));
+        let verdict = self.0.apply(origin, value, &mut reply).unwrap_or_else(|error| panic!("{error}"));
         Effect { verdict, reply, fingerprint: self.fingerprint() }
     }
 
@@ -139,8 +140,28 @@ impl Machine for Translator {
         self.subject.restore(from)
     }
 
-    fn has_position(&self) -> bool {
-        self.subject.has_position()
+    fn position(&self) -> Option<Position> {
+        self.subject.position()
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        self.subject.service_name()
+    }
+
+    fn type_name(&self) -> Option<&str> {
+        self.subject.type_name()
+    }
+
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        self.subject.service_versions()
+    }
+
+    fn set_service_version(&mut self, version: u32) {
+        self.subject.set_service_version(version);
+    }
+
+    fn on_upgrade(&mut self, version: u32) {
+        self.subject.on_upgrade(version);
     }
 }
 

@@ -66,7 +66,9 @@ enum Job {
 impl ReplicaHost {
     /// The state that a peer or a backup gets now.
     pub(super) fn offer(&mut self) -> Option<(Position, Image)> {
-        self.core.offer().map(|position| (position, self.live.image(self.state)))
+        let (position, bookkeeping) =
+            (self.core.offer()?, self.live.0.offered_bookkeeping(self.core.level()));
+        Some((position, Image { bookkeeping, ..self.live.image(self.state) }))
     }
 
     pub(super) fn is_closing(&self) -> bool {
@@ -235,12 +237,16 @@ impl World {
 
     fn apply(&mut self, process: &mut Process, replica: &mut ReplicaHost) -> Checked {
         let (cluster, learner) = (cluster_of(process), learner_of(&mut process.node));
-        let (is_following, before) = (replica.core.is_following(), replica.state.count);
+        let (is_following, before) = (replica.core.takes_values(learner), replica.state.count);
         let mut replies = ReplyBatch::default();
         for (origin, value) in values(learner).filter(|_| is_following) {
             if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
                 assert!(learner.sessions().level >= level::CONTROLS, "an envelope in a log of level 1");
-                assert!(envelope.time <= Some(self.true_time()), "cluster time is ahead of the true time");
+                let is_exact = self.conditions.drift == 0;
+                assert!(
+                    !is_exact || envelope.time <= Some(self.true_time()),
+                    "cluster time is ahead of the true time"
+                );
                 self.count(if envelope.tick.is_some() { "tick" } else { "envelope" });
             }
             self.extend_state(&mut replica.state, cluster, &origin, value)?;
@@ -394,7 +400,7 @@ impl World {
             }
             Job::Fetch(None) => replica.core.transfer_failed(self.chance.once_in(4)),
             Job::Fetch(Some((position, image))) => {
-                if replica.core.offered(position) {
+                if replica.core.offered(position, &image.bookkeeping) == Ok(true) {
                     replica.state = State::GARBAGE;
                     self.schedule(replica, Job::Restore(image));
                 }

@@ -7,12 +7,20 @@ use paxos_core::protocol::safety::lineage::Place;
 use paxos_core::replica::Status;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::time::Duration;
 use wire::Agreement;
 
 /// Warns of troubles that begin, and with which the replica goes on.
 pub fn log_changes(id: u16, before: Status, now: Status) {
     if now.agreement == Agreement::Disputed && before.agreement != now.agreement {
         log::warn!(target: "paxos", "replica {id} has another digest than a peer: the state machine is not deterministic");
+    }
+    if now.clock_offset != before.clock_offset {
+        let ahead = Duration::from_nanos(now.clock_offset).as_secs_f64();
+        log::warn!(target: "paxos", "the acceptors' clocks have stepped, and cluster time now runs {ahead:.1} s ahead of them");
+    }
+    if before.version > 0 && now.version != before.version {
+        log::info!(target: "paxos", "replica {id} applies version {} of its service now", now.version);
     }
     if now.lacks_time && !before.lacks_time {
         log::warn!(
@@ -30,6 +38,9 @@ pub fn explain(stop: Stop, saver: &Saver, refusals: &BTreeMap<SocketAddr, String
         false => format!("No other replica supplied a state ({})", refusals.join("; ")),
     };
     let reason = match stop {
+        Stop::Trimmed { kept_from: 0, .. } => {
+            format!("the transfer of a peer's state broke off. {peers}. Start this replica again")
+        }
         Stop::Trimmed { kept_from, .. } => format!(
             "the state lacks commands from before instance {kept_from}, which the acceptors have trimmed. {peers}. \
              Start a replica with a newer state, and then this one again"

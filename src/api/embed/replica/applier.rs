@@ -13,7 +13,6 @@ use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::value_list::{ValueCursor, ValueOrigin};
 use paxos_core::replica::calls::{Calls, ReplyBatch};
-use paxos_core::replica::service::Unsupported;
 use paxos_core::replica::{Briefing, Replica, Status};
 use paxos_engine::reactor::Reactor;
 use std::mem;
@@ -74,7 +73,9 @@ impl Applier {
         let (Some(learner), Some(mut state)) = (reactor.learner_mut(), shared.machine.try_lock()) else {
             return false;
         };
-        self.apply(shared, learner, &mut state, wakers);
+        if self.core.takes_values(learner) {
+            self.apply(shared, learner, &mut state, wakers);
+        }
         learner.clear_values();
         if !self.core.is_current(learner) {
             self.answer(&mut shared.callers.lock(), wakers);
@@ -99,7 +100,7 @@ impl Applier {
             || !self.core.may_answer())
     }
 
-    /// Applies what the learner has delivered, and wakes the callers. The core must be following.
+    /// Applies what the learner has delivered, and wakes the callers. The core must take the values.
     pub fn apply_in_thread<M: StateMachine>(&mut self, shared: &Shared<M>, learner: &Learner) {
         let (mut state, mut wakers) = (shared.machine.lock(), Vec::new());
         self.apply(shared, learner, &mut state, &mut wakers);
@@ -122,9 +123,9 @@ impl Applier {
 
     /// Gives callers all that is ready, and runs the closures of reads. Only the replica's thread may.
     pub fn answer_with_looks<M: StateMachine>(&mut self, shared: &Shared<M>) {
-        let (state, mut wakers) = (shared.machine.lock(), Vec::new());
+        let (mut state, mut wakers) = (shared.machine.lock(), Vec::new());
         self.answer_in_thread(shared);
-        shared.callers.run_looks(state.machine(), &mut wakers);
+        state.look(|| shared.cluster_time(), |machine| shared.callers.run_looks(machine, &mut wakers));
         wakers.into_iter().for_each(Waker::wake);
     }
 
@@ -171,7 +172,7 @@ impl Applier {
                 state.service.apply(&origin, bytes, &mut self.reply)
             }))
             .map_err(|_| Failure::of_command(origin.position))?
-            .map_err(|Unsupported| Failure::unsupported())?;
+            .map_err(Failure::unsupported)?;
             self.core.applied(origin.position, bytes.len());
             self.unwatched += bytes.len() + size_of::<ValueOrigin>();
             if origin.client == self.id {

@@ -1,13 +1,14 @@
 //! The program's state machine, and the lock around it.
 
 use crate::embed::{Position, Value, lock};
+use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::envelope::Envelope;
-use paxos_core::replica::service::Machine;
+use paxos_core::replica::service::{FIRST_VERSION, Machine};
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
 use std::io::{self, Read, Write};
-use std::ops::{Deref, DerefMut};
+use std::ops::{Deref, DerefMut, RangeInclusive};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, TryLockError};
 
@@ -41,9 +42,47 @@ pub trait StateMachine: Send + 'static {
     /// itself, as a database does in the transaction of the command, has an answer. It needs no
     /// snapshots to go on after a restart. The position must be durable: acceptors trim up to it.
     ///
-    /// Such a state machine can have neither timers nor request ids, which live in snapshots.
+    /// For timers, request ids and versions, such a state machine also needs [`StateMachine::store_record`].
     fn position(&self) -> Option<Position> {
         None
+    }
+
+    /// Lets a database keep the library's timers, replies and version. It runs after every value, and after
+    /// `restore`. Append the record to the earlier ones, or drop those if it `replaces` them. Store the position,
+    /// and commit. No other method may commit, so that a crash keeps all of a value's effects or none.
+    fn store_record(&mut self, _position: Position, _record: &[u8], _replaces: bool) {}
+
+    /// Returns the stored records, joined in their order, or no bytes in a new database. It runs once, at the
+    /// start. `Some` turns [`StateMachine::store_record`] on.
+    fn load_records(&mut self) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Names the service, with up to 32 ASCII letters, digits, `-`, `_` or `.`. Services with different names
+    /// can share one order, and never a state. Each gets all commands. It needs protocol level 3.
+    fn service_name(&self) -> Option<&str> {
+        None
+    }
+
+    /// The versions of the service that this code can apply. Add one whenever `apply`, `on_timer` or the
+    /// format of snapshots changes, and keep the former behaviour until [`super::Replica::upgrade`] has
+    /// switched the service. A new service begins with the lowest.
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        FIRST_VERSION..=FIRST_VERSION
+    }
+
+    /// Tells the active version: at the start, around each `restore`, and after an upgrade. Keep it in a field
+    /// for the other methods, and change nothing else.
+    fn set_service_version(&mut self, _version: u32) {}
+
+    /// The service switches to this version, and may convert its state. This runs once, at the same place in the
+    /// order on every replica, before [`StateMachine::set_service_version`].
+    fn on_upgrade(&mut self, _version: u32) {}
+
+    /// An empty replica of an unnamed service prefers the state of a peer whose state machine has the same type.
+    #[doc(hidden)]
+    fn machine_type_name(&self) -> Option<&str> {
+        Some(std::any::type_name::<Self>())
     }
 
     /// Turns on cluster time and timers: return a field of the state machine, always the same. The
@@ -125,8 +164,36 @@ impl<M: StateMachine> Machine for Hosted<M> {
         self.0.restore(from)
     }
 
-    fn has_position(&self) -> bool {
-        self.0.position().is_some()
+    fn position(&self) -> Option<Position> {
+        self.0.position()
+    }
+
+    fn load_records(&mut self) -> Option<Vec<u8>> {
+        self.0.load_records()
+    }
+
+    fn store_record(&mut self, position: Position, record: &[u8], replaces: bool) {
+        self.0.store_record(position, record, replaces);
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        self.0.service_name()
+    }
+
+    fn type_name(&self) -> Option<&str> {
+        self.0.machine_type_name()
+    }
+
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        self.0.service_versions()
+    }
+
+    fn set_service_version(&mut self, version: u32) {
+        self.0.set_service_version(version);
+    }
+
+    fn on_upgrade(&mut self, version: u32) {
+        self.0.on_upgrade(version);
     }
 }
 
@@ -158,6 +225,21 @@ impl<M: StateMachine> MachineState<M> {
     /// The rest of a snapshot that is taken now, after the command at this position.
     pub fn head(&mut self, position: Position) -> SnapshotHead {
         SnapshotHead { position, bookkeeping: self.service.bookkeeping() }
+    }
+
+    /// Runs a read, in which timers count from the `present` cluster time.
+    pub fn look<T>(&mut self, present: impl FnOnce() -> Option<Nanos>, look: impl FnOnce(&M) -> T) -> T {
+        /// Also after a panic, because the next digest must not depend on the read.
+        struct Reset<'a, M: StateMachine>(&'a mut MachineState<M>);
+        impl<M: StateMachine> Drop for Reset<'_, M> {
+            fn drop(&mut self) {
+                self.0.service.set_present(None);
+            }
+        }
+        if self.service.machine.timers().is_some() {
+            self.service.set_present(present());
+        }
+        look(Reset(self).0.machine())
     }
 }
 

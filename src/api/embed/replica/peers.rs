@@ -109,7 +109,9 @@ impl Peers {
                 let mut state = shared.machine.lock();
                 state.is_whole = false;
                 state.service.restore(&std::mem::take(&mut download.bookkeeping), &mut download)?;
+                let position = download.position;
                 download.finish()?;
+                state.service.restored(position);
                 state.is_whole = true;
                 Ok(())
             }));
@@ -128,6 +130,8 @@ impl Peers {
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
                 (log::Level::Debug, "no replica accepts TCP connections there".into())
             }
+            // Replicas of other services are no cause for alarm.
+            Err(error) if error.kind() == ErrorKind::InvalidInput => (log::Level::Info, error.to_string()),
             Err(error) => (log::Level::Warn, error.to_string()),
         };
         if result.is_err() && self.refusals.get(&peer) != Some(&reason) {

@@ -40,6 +40,9 @@ impl Saver {
         let committed = callback::run("position", || service.machine.0.position())?;
         let load = || store.load(committed, |bookkeeping, from| service.restore(bookkeeping, from));
         let stored = callback::run("restore", load)?.map_err(failed)?;
+        if let (None, Some(last)) = (committed, stored.last) {
+            callback::run("store_record", || service.restored(last))?;
+        }
         let damage: Vec<String> = store.damage().collect();
         for damage in &damage {
             log::warn!(target: "paxos", "{}: {damage}; the replica starts without that file", path.display());

@@ -11,6 +11,7 @@ use super::worker::{Event, Mailbox};
 use crate::embed::hub::{LearnerSlot, TurnHook};
 use crate::embed::transfer::SharedSecrets;
 use crate::embed::{Error, Failure};
+use paxos_core::protocol::Nanos;
 use paxos_engine::clock::Clock;
 use paxos_engine::reactor::Reactor;
 use std::sync::atomic::AtomicBool;
@@ -38,6 +39,11 @@ impl<M> Shared<M> {
     #[inline]
     pub fn check_running(&self) -> Result<(), Error> {
         self.failure.get().map_or(Ok(()), |failure| Err(failure.clone().into_error()))
+    }
+
+    /// The replica's estimate of cluster time, for [`super::machine::MachineState::look`].
+    pub fn cluster_time(&self) -> Option<Nanos> {
+        self.callers.lock().calls.cluster_time(&|| self.clock.now())
     }
 
     /// Has the replica's thread stop after the present command, save the state, and end.

@@ -3,6 +3,7 @@
 use super::Agreement;
 use super::shared::Shared;
 use crate::embed::{Error, FailureKind, Position, lock};
+use std::time::Duration;
 
 /// How a replica fares. `paxos status`, `paxos top` and the exporter show the same.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,6 +27,10 @@ pub struct ReplicaStatus {
     /// It has timers, and no majority of the acceptors' clocks agrees. Its commands do not advance
     /// cluster time, and timers may fire late.
     pub lacks_time: bool,
+    /// The version of the service after the last command that it has applied.
+    pub version: u32,
+    /// How far cluster time runs ahead of the acceptors' clocks, because those have stepped back.
+    pub clock_offset: Duration,
 }
 
 impl ReplicaStatus {
@@ -46,6 +51,8 @@ impl ReplicaStatus {
                 status.agreement
             },
             lacks_time: status.lacks_time,
+            version: status.version,
+            clock_offset: Duration::from_nanos(status.clock_offset),
         }
     }
 }

@@ -12,9 +12,8 @@ use crate::embed::learner::Subscription;
 use crate::embed::transfer::Download;
 use crate::embed::{Client, Config, Error, Failure, FailureKind, Position, lock};
 use paxos_core::protocol::safety::sessions::Session;
-use paxos_core::replica::service::Unsupported;
 use paxos_core::replica::snapshot::SnapshotHead;
-use paxos_core::replica::{Action, Capture, NoSave, Replica, Service};
+use paxos_core::replica::{Action, Capture, NoSave, Replica, Service, UpgradeRefusal};
 use paxos_engine::clock::{self, Clock};
 use polling::Poller;
 use std::io::{self, ErrorKind};
@@ -39,6 +38,8 @@ const VOLATILE: &str = "the state machine offers neither `snapshot` nor `positio
 pub enum Event {
     Close,
     Save(Sender<Result<(), Error>>),
+    /// See [`Replica::upgrade`].
+    Upgrade(u32, Sender<Result<bool, UpgradeRefusal>>),
     ReloadKeys(Sender<Result<(), Error>>),
     Written(io::Result<u64>),
     /// A peer wants the state.
@@ -97,7 +98,7 @@ impl<M: StateMachine> Worker<M> {
         let (sender, events) = mpsc::channel();
         let (mailbox, is_nonblocking) =
             (Mailbox { events: sender, poller: Arc::default() }, machine.is_nonblocking());
-        let mut service = Service::new(Hosted(machine)).map_err(|Unsupported| Failure::unsupported())?;
+        let mut service = Service::new(Hosted(machine)).map_err(Failure::unsupported)?;
         let (saver, stored) = Saver::open(directory, &mut service, mailbox.clone())?;
         let core = Replica::new(stored, service.needs(), config.0.keep);
         Client::refuse_reserved(id)?;
@@ -149,7 +150,7 @@ impl<M: StateMachine> Worker<M> {
             let turned = learner.turn(Some(timeout));
             let mut event = turned.is_err().then(|| self.events.recv_timeout(timeout).ok()).flatten();
             let applier = &mut *lock(&shared.applier);
-            if turned.is_ok() && !learner.is_empty() && applier.core.is_following() {
+            if turned.is_ok() && !learner.is_empty() && applier.core.takes_values(learner.role()) {
                 applier.apply_in_thread(&shared, learner.role());
             }
             let core = &mut applier.core;
@@ -265,6 +266,9 @@ impl<M: StateMachine> Worker<M> {
                 core.request_save();
                 self.save_waiters.push(waiter);
             }
+            Event::Upgrade(version, done) => {
+                let _ = done.send(core.upgrade(self.shared.clock.now(), version)); // it may have timed out
+            }
             Event::ReloadKeys(done) => {
                 let _ = done.send(learner.reload_keys()); // its caller waits for nothing else
             }
@@ -276,14 +280,17 @@ impl<M: StateMachine> Worker<M> {
                 if let Some(position) = core.offer()
                     && let Some(Some(snapshot)) = self.inspect(core, |state| state.machine().snapshot())
                 {
-                    let head = self.shared.machine.lock().head(position);
-                    let _ = peer.send((head, snapshot)); // its thread waits for nothing else
+                    let bookkeeping = self.shared.machine.lock().service.offered_bookkeeping(core.level());
+                    let _ = peer.send((SnapshotHead { position, bookkeeping }, snapshot)); // its thread waits for nothing else
                 }
             }
             Event::Connected(connection) => self.peers.connection = Some(connection),
-            Event::Offered(download) => match core.offered(download.position) {
-                true => self.peers.restore(*download, Arc::clone(&self.shared))?,
-                false => self.peers.finish(&Ok(())),
+            Event::Offered(download) => match core.offered(download.position, &download.bookkeeping) {
+                Ok(true) => self.peers.restore(*download, Arc::clone(&self.shared))?,
+                Ok(false) => self.peers.finish(&Ok(())),
+                Err(reason) => {
+                    self.peers.finish(&Err(io::Error::new(ErrorKind::InvalidInput, reason.to_string())))
+                }
             },
             Event::Transferred(result) => {
                 self.peers.finish(&result);

@@ -174,8 +174,8 @@ impl Contents {
 }
 
 /// The service whose state this is.
-pub fn service_of<R>(_snapshot: &SnapshotReader<R>) -> ServiceName {
-    ServiceName::NONE
+pub fn service_of<R>(snapshot: &SnapshotReader<R>) -> ServiceName {
+    crate::replica::service::name_of(&snapshot.bookkeeping)
 }
 
 /// A snapshot as a backup stores it: the length of the bookkeeping in 8 bytes, the bookkeeping, and the

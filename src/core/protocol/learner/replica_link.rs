@@ -5,7 +5,7 @@ use super::super::{Nanos, Setup};
 use crate::limits::REPLICAS;
 use alloc::string::String;
 use alloc::vec::Vec;
-use wire::{Body, ClockReading, LIVES_MAX, Packet, ReplicaReport, Role};
+use wire::{Body, ClockReading, LIVES_MAX, Packet, Role, ServiceReport};
 use zerocopy::FromZeros;
 
 /// A report carries no more bytes of the reason why saves fail, so that it fits the shortest packet.
@@ -13,7 +13,9 @@ const PROBLEM_MAX: usize = 256;
 
 pub struct ReplicaLink {
     /// What watchers get with the next status.
-    pub report: ReplicaReport,
+    pub report: ServiceReport,
+    /// The log has protocol level 3, so the report may name the service.
+    pub names_service: bool,
     /// Why the last save failed; empty if it did not.
     pub problem: String,
     /// The other replicas get the report in the next turn.
@@ -23,7 +25,7 @@ pub struct ReplicaLink {
     /// Their answers, each with the acceptor's index. What finds no room is lost like any packet.
     pub readings: heapless::Vec<(usize, ClockReading), LIVES_MAX>,
     /// Reports of other replicas, with their ids.
-    pub reports: heapless::Vec<(u16, ReplicaReport), REPLICAS>,
+    pub reports: heapless::Vec<(u16, ServiceReport), REPLICAS>,
     /// The leader, if it was heard lately.
     pub leader: Option<u16>,
     /// Whether a majority of the acceptors was heard lately.
@@ -36,7 +38,8 @@ pub struct ReplicaLink {
 impl ReplicaLink {
     pub(super) fn new(setup: &Setup) -> ReplicaLink {
         ReplicaLink {
-            report: ReplicaReport::new_zeroed(),
+            report: ServiceReport::new_zeroed(),
+            names_service: false,
             problem: String::new(),
             tells_peers: false,
             asks_clocks: None,
@@ -69,7 +72,8 @@ impl ReplicaLink {
             (_, Body::Watermark(_) | Body::Phase2a(..)) if id == leader => {
                 self.leader_heard = Some((id, now))
             }
-            (_, Body::ReplicaReport(report, _)) => _ = self.reports.push((id, *report)),
+            (_, Body::ReplicaReport(report, _)) => _ = self.reports.push((id, (*report).into())),
+            (_, Body::ServiceReport(report)) => _ = self.reports.push((id, *report)),
             _ => {}
         }
     }
@@ -88,13 +92,20 @@ impl ReplicaLink {
             );
         }
         if core::mem::take(&mut self.tells_peers) && may_send {
-            out.send(To::Group(Role::Learner), &self.report, &[]);
+            if self.names_service {
+                out.send(To::Group(Role::Learner), &self.report, &[]);
+            } else if !self.report.service.is_named() {
+                out.send(To::Group(Role::Learner), &self.report.replica, &[]);
+            }
         }
     }
 
     pub(super) fn tell_watchers(&self, out: &mut Outbox) {
         // The cause comes last, behind a path of any length.
         let problem = &self.problem.as_bytes()[self.problem.len().saturating_sub(PROBLEM_MAX)..];
-        out.send(To::Group(Role::Proposer), &self.report, &[problem]);
+        out.send(To::Group(Role::Proposer), &self.report.replica, &[problem]);
+        if self.names_service {
+            out.send(To::Group(Role::Proposer), &self.report, &[]);
+        }
     }
 }

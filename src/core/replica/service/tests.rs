@@ -1,5 +1,4 @@
 use super::*;
-use crate::protocol::safety::value_list::Position;
 use crate::replica::replies::RequestId;
 use core::time::Duration;
 
@@ -7,10 +6,16 @@ const ORIGIN: ValueOrigin = ValueOrigin { position: Position::START, client: 1, 
 const ID: Option<RequestId> = Some(RequestId { client: 1, sequence: 1 });
 
 /// The command `[key, after]` sets a timer, and `[key]` cancels it. The timer 0 sets itself again.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Alarm {
     timers: Option<Timers>,
     is_database: bool,
+    /// `Some`: the database stores records.
+    records: Option<Vec<u8>>,
+    name: Option<&'static str>,
+    versions: Option<RangeInclusive<u32>>,
+    /// The active version, and those to which it has converted its state.
+    version: (u32, Vec<u32>),
     applied: u8,
     fired: Vec<u8>,
 }
@@ -41,8 +46,33 @@ impl Machine for Alarm {
         Ok(())
     }
 
-    fn has_position(&self) -> bool {
-        self.is_database && self.applied > 0
+    fn position(&self) -> Option<Position> {
+        (self.is_database && self.applied > 0).then_some(ORIGIN.position)
+    }
+
+    fn load_records(&mut self) -> Option<Vec<u8>> {
+        self.records.clone()
+    }
+
+    fn store_record(&mut self, _: Position, record: &[u8], replaces: bool) {
+        let records = self.records.as_mut().unwrap();
+        records.splice(if replaces { 0 } else { records.len() }.., record.iter().copied());
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        self.name
+    }
+
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        self.versions.clone().unwrap_or(1..=1)
+    }
+
+    fn set_service_version(&mut self, version: u32) {
+        self.version.0 = version;
+    }
+
+    fn on_upgrade(&mut self, version: u32) {
+        self.version.1.push(version);
     }
 }
 
@@ -100,7 +130,7 @@ fn a_timer_that_sets_itself_fires_once_per_tick() {
 fn a_snapshot_replaces_time_timers_and_replies() {
     let (mut service, mut other) = (timed(), timed());
     assert_eq!(service.bookkeeping(), []);
-    let request = Envelope { time: Some(100), id: ID, tick: None, command: &[1, 10] };
+    let request = Envelope { time: Some(100), id: ID, command: &[1, 10], ..Envelope::default() };
     assert_eq!(service.send(request), Ok(Ok(vec![1])));
     other.at(7, &[2, 1]);
     other.restore(&service.bookkeeping(), &mut &[][..]).unwrap();
@@ -114,16 +144,16 @@ fn a_snapshot_replaces_time_timers_and_replies() {
 }
 
 #[test]
-fn a_database_is_refused_timers_and_request_ids() {
+fn a_database_without_records_is_refused_timers_and_request_ids() {
     let database =
-        |timers, applied| Service::new(Alarm { timers, is_database: true, applied, fired: Vec::new() });
+        |timers, applied| Service::new(Alarm { timers, is_database: true, applied, ..Alarm::default() });
     assert!(database(Some(Timers::default()), 1).is_err());
     assert_eq!(
         database(Some(Timers::default()), 0).unwrap().apply(&ORIGIN, b"", &mut Vec::new()),
-        Err(Unsupported)
+        Err(Unsupported::Database)
     );
     let mut new = database(None, 0).unwrap();
-    assert_eq!(new.send(Envelope { id: ID, ..Envelope::default() }), Err(Unsupported));
+    assert_eq!(new.send(Envelope { id: ID, ..Envelope::default() }), Err(Unsupported::Database));
     assert_eq!(new.machine.applied, 1);
 }
 
@@ -136,6 +166,129 @@ fn a_database_passes_the_request_ids_and_ticks_that_reached_its_log() {
     for service in [&mut restarted, &mut committed_late] {
         assert_eq!(service.send(Envelope { id: ID, ..Envelope::default() }), Ok(Ok(vec![2])));
         assert_eq!((service.tick(100, 0), service.machine.applied), (vec![], 2));
-        assert!(service.needs().has_position && service.bookkeeping().is_empty());
+        assert!(service.needs().lacks_records && service.bookkeeping().is_empty());
     }
+}
+
+/// A command of level 3 from a sender that has applied as much as this service.
+fn stamped<'a>(service: &mut Service<Alarm>, time: Nanos, command: &'a [u8]) -> Envelope<'a> {
+    let Needs { values: seen, base, .. } = service.needs();
+    let context = Some(Context { seen, base: base.number, change: None });
+    Envelope { time: Some(time), context, command, ..Envelope::default() }
+}
+
+impl Service<Alarm> {
+    fn call(&mut self, time: Nanos, command: &[u8]) {
+        let envelope = stamped(self, time, command);
+        self.send(envelope).unwrap().unwrap();
+    }
+
+    /// Sends a tick of level 3, and returns the timers that have fired.
+    fn change(&mut self, time: Nanos, change: Option<Change>) -> Result<Vec<u8>, Unsupported> {
+        let tick = stamped(self, time, b"");
+        let context = tick.context.map(|context| Context { change, ..context });
+        self.send(Envelope { tick: Some(0), context, ..tick })?.unwrap();
+        Ok(core::mem::take(&mut self.machine.fired))
+    }
+
+    fn upgrade(&mut self, service: &str, version: u32) -> Result<(), Unsupported> {
+        self.change(1, Some(Change::Upgrade { service: service.parse().unwrap_or_default(), version }))
+            .map(drop)
+    }
+}
+
+#[test]
+fn at_level_3_a_timer_counts_from_a_stamp_that_was_read_after_it_was_set() {
+    let mut service = timed();
+    let in_flight = stamped(&mut service, 101, b"");
+    service.call(100, &[1, 10]);
+    service.send(in_flight).unwrap().unwrap();
+    assert_eq!([900, 909, 910].map(|time| service.change(time, None).unwrap()), [vec![], vec![], vec![1]]);
+    assert_eq!(service.needs().tick, None);
+}
+
+#[test]
+fn a_stamp_from_before_a_rebase_or_from_the_end_of_time_is_void() {
+    let mut service = timed();
+    service.call(100, &[1, 10]);
+    let in_flight = stamped(&mut service, 5_000, b"");
+    service.change(100, Some(Change::Rebase { skew: 70 })).unwrap();
+    service.send(in_flight).unwrap().unwrap();
+    service.call(Nanos::MAX, b"");
+    assert_eq!((service.now, service.needs().base.skew, service.machine.applied), (100, 70, 3));
+    assert_eq!(service.change(110, None), Ok(vec![1]));
+}
+
+#[test]
+fn only_a_read_counts_from_the_present() {
+    let mut service = timed();
+    service.at(100, &[1, 10]);
+    let remaining = |service: &mut Service<Alarm>| service.machine.timers().unwrap().remaining(&[1]).unwrap();
+    service.set_present(Some(106));
+    assert_eq!(remaining(&mut service), Duration::from_nanos(4));
+    service.apply(&ORIGIN, b"", &mut Vec::new()).unwrap().unwrap();
+    assert_eq!(remaining(&mut service), Duration::from_nanos(10));
+}
+
+fn release(name: &'static str, versions: RangeInclusive<u32>) -> Service<Alarm> {
+    let name = Some(name).filter(|name| !name.is_empty());
+    Service::new(Alarm { name, versions: Some(versions), ..Alarm::default() }).unwrap()
+}
+
+#[test]
+fn a_version_begins_at_its_switch_and_code_without_it_stops_there() {
+    let (mut old, mut new) = (release("a", 1..=1), release("a", 1..=2));
+    new.call(1, b"");
+    old.restore(&new.bookkeeping(), &mut &[][..]).expect("a rollback works before the switch");
+    assert_eq!((old.upgrade("b", 2), old.upgrade("", 2)), (Ok(()), Ok(())));
+    assert!(matches!(old.upgrade("a", 2), Err(Unsupported::Version { version: 2, .. })));
+    [2, 2, 1].into_iter().for_each(|version| new.upgrade("a", version).unwrap());
+    assert_eq!(new.machine.version, (2, vec![2]));
+
+    let refusal = old.restore(&new.bookkeeping(), &mut &[][..]).unwrap_err().to_string();
+    assert!(refusal.contains("service `a` has version 2"), "{refusal}");
+    let mut newest = release("a", 2..=3);
+    assert!(newest.apply(&ORIGIN, b"", &mut Vec::new()).is_err(), "it cannot replay version 1");
+    newest.restore(&new.bookkeeping(), &mut &[][..]).unwrap();
+    assert_eq!(newest.machine.version, (2, vec![]));
+}
+
+#[test]
+fn a_state_goes_only_to_its_own_service_which_may_take_a_name() {
+    let [unnamed, a] = ["", "a"].map(|name| release(name, 1..=1).bookkeeping());
+    assert_eq!((name_of(&a).to_string(), name_of(&unnamed).is_named()), ("a".into(), false));
+    for (name, bookkeeping, is_stored, is_fetched) in
+        [("a", &a, true, true), ("b", &a, false, false), ("", &a, false, false), ("a", &unnamed, true, false)]
+    {
+        let mut service = release(name, 1..=1);
+        assert_eq!(service.identity.check_offer(bookkeeping, false).is_ok(), is_fetched);
+        assert_eq!(service.restore(bookkeeping, &mut &[][..]).is_ok(), is_stored);
+    }
+    assert_eq!(Service::new(Alarm { name: Some("a b"), ..Alarm::default() }).err(), Some(Unsupported::Name));
+}
+
+#[test]
+fn a_database_finds_time_timers_replies_and_version_in_its_records_after_every_value() {
+    let (timers, records, versions) = (Some(Timers::default()), Some(Vec::new()), Some(1..=2));
+    let mut service =
+        Service::new(Alarm { timers, records, versions, is_database: true, ..Alarm::default() }).unwrap();
+    service.at(1, &[9, 200]);
+    for step in 1..120_u8 {
+        let (time, command) = (Nanos::from(step) * 3, [step % 7, step % 11]);
+        match step % 4 {
+            _ if step == 50 => service.upgrade("", 2).unwrap(),
+            0 => _ = service.change(time, None).unwrap(),
+            1 => service.apply(&ORIGIN, &command[..1], &mut Vec::new()).unwrap().unwrap(),
+            _ => {
+                let id = Some(RequestId::from_key(&[step]));
+                let request = Envelope { id, ..stamped(&mut service, time, &command) };
+                service.send(request).unwrap().unwrap();
+            }
+        }
+        let stored = Alarm { timers: Some(Timers::default()), ..service.machine.clone() };
+        assert_eq!(Service::new(stored).unwrap().bookkeeping(), service.bookkeeping(), "after step {step}");
+    }
+    assert!(service.machine.records.as_ref().unwrap().len() < 3 * service.bookkeeping().len());
+    service.machine.applied = 0;
+    assert_eq!(Service::new(service.machine).err(), Some(Unsupported::Records));
 }

@@ -1,0 +1,61 @@
+//! An empty replica prefers a peer's state to replaying the log.
+//!
+//! The old commands may have been applied by older code. So when the first command that it gets was decided
+//! before it came, the replica looks at the end of the log. If a peer has saved a state with that command, the
+//! replica asks for that. Otherwise, or if no peer answers for a few seconds, it replays the log after all.
+
+use super::search::PeerSearch;
+use super::{Action, Phase, Replica};
+use crate::protocol::Nanos;
+use crate::protocol::learner::Learner;
+use crate::protocol::safety::value_list::{HEAD, Position, ValueCursor};
+use wire::level;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Newcomer {
+    /// The state is empty, and the learner has not reached the end of the log.
+    Undecided,
+    /// It looks for a peer's state instead of applying the order from this command on.
+    Searching(Position),
+    Settled,
+}
+
+impl Replica {
+    /// Whether the host should apply the values that the learner has delivered. Otherwise it drops them.
+    #[inline]
+    pub fn takes_values(&mut self, learner: &Learner) -> bool {
+        if self.newcomer == Newcomer::Undecided && self.is_following() {
+            self.look_at_first_value(learner);
+        }
+        self.is_following()
+    }
+
+    #[cold]
+    fn look_at_first_value(&mut self, learner: &Learner) {
+        let (values, held) = learner.values();
+        let Some((first, _)) = values.next(&mut ValueCursor::default(), held) else { return };
+        self.newcomer = Newcomer::Searching(first.position);
+        (self.phase, self.search) = (Phase::Searching, Some(PeerSearch::new(None)));
+        (self.reopen, self.prefix.until) = (Some(HEAD), None);
+    }
+
+    /// Takes the next step of a search that has a choice. `first` is the first command of the order.
+    pub(super) fn prefer_peer(&mut self, now: Nanos, learner: &Learner, first: Position) -> Option<Action> {
+        let (sessions, has_end) = (learner.sessions(), learner.has_read_to_end());
+        let has_first = |until| first.log_id != learner.log_id() || until > first.instance;
+        let mut saved = sessions.saved.of(self.needs.identity.name);
+        let is_hopeless = has_end
+            && (sessions.level < level::MEMBERS
+                || !saved.any(|(id, until)| id != learner.id() && has_first(until)));
+        let search = self.search.as_mut().expect("the phase began with a search");
+        if let Some(peer) = search.next(now, if has_end && !is_hopeless { learner.peers() } else { &[] }) {
+            self.phase = Phase::Fetching;
+            return Some(Action::Fetch { peer, timeout: search.timeout });
+        }
+        (is_hopeless || search.is_exhausted()).then(|| {
+            (self.phase, self.search, self.newcomer) = (Phase::Following, None, Newcomer::Settled);
+            self.reopen = Some(Position::START);
+            Action::Turn
+        })
+    }
+}

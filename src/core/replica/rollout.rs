@@ -1,0 +1,118 @@
+//! When a replica may switch its service to another version.
+//!
+//! Replicas tell each other once a second which versions they can apply. A switch waits until all that run
+//! have the new one. That is a courtesy: a replica that was not heard stops at the switch, and never diverges.
+
+use super::Replica;
+use super::service::Identity;
+use crate::limits::{MS, REPLICAS};
+use crate::protocol::Nanos;
+use alloc::collections::BTreeMap;
+use core::fmt;
+use core::ops::RangeInclusive;
+use wire::level;
+
+const REPORT_INTERVAL: Nanos = 1000 * MS;
+/// How long a replica listens before it knows its peers, and how long a silent one still counts.
+const LISTENING_TIME: Nanos = 5 * REPORT_INTERVAL / 2;
+const PEER_LIFE: Nanos = 5 * REPORT_INTERVAL;
+/// How long a request holds. So no switch begins long after its caller has given up.
+const REQUEST_LIFE: Nanos = 500 * MS;
+
+#[derive(Default)]
+pub(super) struct Rollout {
+    /// The other replicas of the service: when each was heard, and its versions.
+    peers: BTreeMap<u16, (Nanos, RangeInclusive<u32>)>,
+    listens_since: Option<Nanos>,
+    report_at: Nanos,
+    /// The version to switch to, and until when.
+    request: Option<(u32, Nanos)>,
+}
+
+/// Why a service does not switch to a version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpgradeRefusal {
+    Level,
+    /// It has this later one.
+    Past {
+        active: u32,
+    },
+    /// The state machine of this replica lacks it.
+    Own,
+    /// That of this peer does.
+    Peer {
+        id: u16,
+    },
+}
+
+impl Rollout {
+    /// Whether the peers should get a report now. Ask only at level 3.
+    pub fn is_report_due(&mut self, now: Nanos) -> bool {
+        self.listens_since.get_or_insert(now);
+        let is_due = now >= self.report_at;
+        if is_due {
+            self.report_at = now + REPORT_INTERVAL;
+            self.peers.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
+        }
+        is_due
+    }
+
+    pub fn hears(&mut self, now: Nanos, peer: u16, versions: RangeInclusive<u32>) {
+        self.peers.remove(&peer);
+        if self.peers.len() < REPLICAS {
+            self.peers.insert(peer, (now, versions));
+        }
+    }
+}
+
+impl Replica {
+    /// Asks for a switch to this version, and returns whether it is applied. The host repeats the call every
+    /// 100 ms until then. The replica should have caught up.
+    ///
+    /// # Errors
+    /// When the switch cannot happen now.
+    pub fn upgrade(&mut self, now: Nanos, version: u32) -> Result<bool, UpgradeRefusal> {
+        self.rollout.request = None;
+        let active = self.needs.version;
+        if version <= active {
+            return if version == active { Ok(true) } else { Err(UpgradeRefusal::Past { active }) };
+        }
+        self.needs.identity.check_version(version).map_err(|_| UpgradeRefusal::Own)?;
+        if self.level < level::MEMBERS {
+            return Err(UpgradeRefusal::Level);
+        }
+        let Rollout { peers, listens_since, request, .. } = &mut self.rollout;
+        if let Some((&id, _)) = peers.iter().find(|(_, (_, versions))| !versions.contains(&version)) {
+            return Err(UpgradeRefusal::Peer { id });
+        }
+        if listens_since.is_some_and(|since| now - since >= LISTENING_TIME) {
+            *request = Some((version, now + REQUEST_LIFE));
+        }
+        Ok(false)
+    }
+
+    /// The version to which a tick should switch the service now.
+    pub(super) fn due_upgrade(&self, now: Nanos) -> Option<u32> {
+        // A state machine that lacks the first version has met no command yet, so its service is new.
+        let Identity { lowest, .. } = self.needs.identity;
+        let request = self.rollout.request.filter(|(_, until)| now < *until);
+        Some(request.map_or(lowest, |(version, _)| version)).filter(|version| *version > self.needs.version)
+    }
+}
+
+impl fmt::Display for UpgradeRefusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            UpgradeRefusal::Level => f.write_str("versions need protocol level 3; run `paxos upgrade` first"),
+            UpgradeRefusal::Past { active } => {
+                write!(f, "the service has version {active} already, and versions never go back")
+            }
+            UpgradeRefusal::Own => f.write_str("this state machine's `service_versions` lack it"),
+            UpgradeRefusal::Peer { id } => write!(
+                f,
+                "replica {id} cannot apply it; restart that one with the new release, or stop it and wait {} s",
+                PEER_LIFE / (1000 * MS) + 1
+            ),
+        }
+    }
+}
