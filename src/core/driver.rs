@@ -137,6 +137,7 @@ impl Driver {
     /// Allocates everything it will ever use.
     pub fn new(setup: &Setup, roster: Roster, options: DriverOptions<'_>) -> Driver {
         let mut out = Outbox::new(setup.layout, setup.me);
+        out.is_unicast = roster.is_unicast();
         out.has_gaps = setup.me.role == Role::Proposer && setup.sizes.headroom > 0;
         if let Some(keys) = &options.keys {
             out.seal_with(Sealer::new(keys.first(), setup.layout.cluster, setup.me, options.encrypts));
@@ -296,6 +297,7 @@ impl Driver {
         }
         let result = input(role);
         role.turn(now, &mut self.out);
+        self.gate.presence().traits = self.out.traits;
         result
     }
 

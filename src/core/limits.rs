@@ -93,9 +93,28 @@ pub const CLIENTS_MAX: usize = REORDER_POOL / 2;
 /// 1,400 bytes = 2.9 MB.
 pub const REORDER_POOL: usize = PIPELINE as usize;
 
-/// Processes outside the configuration that get copies of what is sent to a unicast group: the clients
-/// that a leader serves, and as many learners as it watches.
-pub const ROSTER_MAX: usize = CLIENTS_MAX + RECEIVERS_MAX;
+/// Clients and learners, together called guests, that a cluster serves. The leader refuses further ones.
+pub const GUESTS_MAX: usize = 2 * PIPELINE as usize;
+
+/// The ids from which `auto` draws. A client reuses an id whose last session was also drawn, so these
+/// take at most 16,384 × 52 bytes = 850 KB of a checkpoint.
+pub const AUTO_IDS: core::ops::Range<u16> = wire::MIGRATION - (1 << 14)..wire::MIGRATION;
+
+/// Up to this many guests greet each other, and share acks and repairs through their groups.
+pub const CROWD: usize = 16;
+
+/// How often an idle guest greets the servers, and for how long they remember it. With three nodes and
+/// without multicast, the greetings, the challenges that go with them and the beats add up to 7 packets
+/// a second for a learner, and to 3 for a client.
+pub const GUEST_PERIOD: u64 = 5_000 * MS;
+pub const GUEST_LEASE: u64 = 3 * GUEST_PERIOD;
+
+/// How often an idle guest hears from the leader at least, unless `heartbeat` is longer.
+pub const GUEST_BEAT: u64 = 1_000 * MS;
+
+/// Processes that get copies of what is sent to a unicast group: the guests, and room for servers,
+/// observers, and guests that are being refused.
+pub const ROSTER_MAX: usize = GUESTS_MAX + 256;
 
 /// Other proposers that a proposer watches.
 pub const PEERS_MAX: usize = 64;
@@ -115,11 +134,14 @@ pub const OUTBOX_PACKETS: usize = 8192;
 /// read of a socket returns at most, 16 datagrams of 64 KiB, so delivery keeps up with reading.
 pub const OUTPUT_TURN: usize = 2 << 20;
 
-/// Places for senders whose key or address a process remembers: twice the clients that a leader
-/// serves. A new sender replaces one that is silent, which is let in again when it speaks. Where
-/// packets are sealed, each place has windows for 4 sockets: 2,048 × 2,080 bytes = 4.3 MB, and only
-/// used ones take memory.
-pub const SENDERS: usize = 2 * CLIENTS_MAX;
+/// Places for senders whose key or address a server remembers. A new sender replaces one that is
+/// silent, which is let in again when it speaks. Where packets are sealed, each place has windows for
+/// 4 sockets: 8,192 × 2,080 bytes = 17 MB, and only used ones take memory.
+pub const SENDERS: usize = 2 * GUESTS_MAX;
+
+/// The same for a guest. It hears the servers, and at most the replicas and a few others.
+pub const GUEST_SENDERS: usize = 512;
+
 /// Places that one sender may take. Several ids and starts share them.
 pub const SENDERS_WAYS: usize = 8;
 
@@ -239,10 +261,9 @@ pub const DOCTOR_OTHERS: usize = wire::HEARD_MAX - 1;
 /// Processes of clusters that an examination lists, each start by itself.
 pub const DOCTOR_PROCESSES: usize = 256;
 
-/// Processes that `paxos status` and its relatives tell apart: the clients that a leader serves,
-/// and as many others. With two statuses and the history of each, 2,048 × (2 × 250 + 8 × 240) bytes
-/// = 5 MB.
-pub const WATCH_PROCESSES: usize = 2 * CLIENTS_MAX;
+/// Processes that `paxos status` and its relatives tell apart: the guests that a cluster serves, and as
+/// many others.
+pub const WATCH_PROCESSES: usize = 2 * GUESTS_MAX;
 /// Rates of a process that are remembered, one for each period.
 pub const WATCH_HISTORY: usize = 240;
 /// Senders outside the cluster that are told apart.

@@ -52,6 +52,11 @@ impl Role {
         if matches!(self, Role::Observer) { Role::Proposer } else { self }
     }
 
+    /// Whether it is a client or a learner. The configuration lists none, and they come and go.
+    pub const fn is_guest(self) -> bool {
+        matches!(self, Role::Client | Role::Learner)
+    }
+
     /// In lower case, as messages and JSON show it.
     pub const fn name(self) -> &'static str {
         match self {

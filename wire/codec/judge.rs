@@ -262,6 +262,7 @@ impl Judge {
             // Observers have no part in the cluster.
             Body::Probe(..) | Body::Tally(..) => {}
             // Neither have addresses.
+            Body::Admission(_) => {}
             Body::Roster(..) | Body::Relay(..) | Body::Successor(..) | Body::Invite(..) => {}
             Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => {}
             Body::ClockReading(_) | Body::ReplicaReport(..) | Body::ServiceReport(_) => {}

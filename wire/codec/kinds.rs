@@ -2,6 +2,7 @@
 //! it in the list below.
 
 mod ack;
+mod admission;
 mod catch_up;
 mod checkpoint;
 mod health;
@@ -28,11 +29,12 @@ mod tally;
 mod watermark;
 
 pub use ack::{Ack, AckRecord, BEYOND_BITS, SessionStatus};
+pub use admission::{Admission, IdVerdict};
 pub use catch_up::{CatchUp, Fetch};
 pub use checkpoint::Checkpoint;
 pub use health::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 pub use heartbeat::Heartbeat;
-pub use hello::Hello;
+pub use hello::{Hello, traits};
 pub use invite::Invite;
 pub use members::{LIST_MAX, ListedNode, MemberList, Members, Seat, Settings};
 pub use nack::Nack;
@@ -231,6 +233,8 @@ kinds! {
     Settings = 36 (conf: &'a [u8]),
     /// A replica tells about its service.
     ServiceReport = 37,
+    /// The leader tells a client or learner whether it may use its id.
+    Admission = 38,
 }
 
 /// What a kind's declaration says beside its fields.

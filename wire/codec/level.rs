@@ -34,6 +34,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::ReplicaHealth(..) | Body::KeyList(..) => MEMBERS,
         Body::Members(..) | Body::Settings(..) => MEMBERS,
         Body::ServiceReport(_) => MEMBERS,
+        Body::Admission(_) => MEMBERS,
         _ => BASE,
     }
 }

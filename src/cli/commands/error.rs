@@ -60,6 +60,7 @@ impl CommandError {
             Stop::Done
             | Stop::Moved
             | Stop::SameId { .. }
+            | Stop::Full { .. }
             | Stop::Numbers
             | Stop::Superseded
             | Stop::Ended => ExitStatus::Failed,

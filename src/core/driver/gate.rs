@@ -33,7 +33,7 @@ impl Gate {
             Some(keys) => Checks::Sealed(Guard::new(keys, setup.me, setup.suspect)),
             None => Checks::Plain(
                 Presence::new(setup.me, setup.suspect, secret),
-                Sources::new(&setup.acceptors, setup.suspect),
+                Sources::new(setup.me.role, &setup.acceptors, setup.suspect),
             ),
         };
         let unicast = listens_to(setup.me.role).iter().filter(|group| !groups.contains(group));
@@ -42,7 +42,7 @@ impl Gate {
         let destinations = groups.iter().map(|group| vec![Destination::group(*group)]).chain([own]).collect();
         let mut gate = Gate { checks, destinations, packet_max: setup.layout.packet };
         if is_unicast {
-            gate.presence().ask_observers();
+            gate.presence().use_unicast();
         }
         gate
     }
@@ -75,6 +75,9 @@ impl Gate {
         Inlet { from, socket }: Inlet<'_>,
         packet: &Packet<'_>,
     ) -> Result<(), Refusal> {
+        if socket + 1 < self.destinations.len() && self.presence().overhears(now, packet) {
+            return Err(Refusal::Unanswered { questions: 0 });
+        }
         match &mut self.checks {
             Checks::Sealed(guard) => guard.accept(now, *from, socket, packet),
             Checks::Plain(presence, sources) => {

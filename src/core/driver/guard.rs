@@ -17,9 +17,9 @@
 
 mod window;
 
-use crate::limits::SENDERS;
 use crate::protocol::Nanos;
 use crate::protocol::presence::Presence;
+use crate::protocol::senders::table_len;
 use alloc::boxed::Box;
 use core::net::SocketAddr;
 use window::ReplayWindow;
@@ -45,8 +45,8 @@ impl Guard {
         Guard {
             presence: Presence::new(me, suspect, secret(keys.first(), me)),
             keys,
-            subkeys: (0..SENDERS).map(|_| None).collect(),
-            windows: window::zeroed(SENDERS),
+            subkeys: (0..table_len(me.role)).map(|_| None).collect(),
+            windows: window::zeroed(table_len(me.role)),
         }
     }
 

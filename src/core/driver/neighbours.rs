@@ -14,9 +14,9 @@
 
 use super::ADDRESSES_MAX;
 use super::roster::Roster;
-use crate::limits::{ACCEPTORS_MAX, MS, SENDERS};
+use crate::limits::{ACCEPTORS_MAX, MS};
 use crate::protocol::Nanos;
-use crate::protocol::senders::places;
+use crate::protocol::senders::{places, table_len};
 use alloc::boxed::Box;
 use alloc::vec;
 use core::net::{IpAddr, SocketAddr};
@@ -57,7 +57,7 @@ impl Neighbours {
     pub fn new(role: Role, roster: &Roster) -> Option<Neighbours> {
         roster.is_anonymous().then(|| Neighbours {
             role,
-            agreed: vec![None; SENDERS].into(),
+            agreed: vec![None; table_len(role)].into(),
             suspects: heapless::Vec::new(),
             logs: [0; ACCEPTORS_MAX],
             confirmed: 0,
@@ -130,7 +130,7 @@ impl Neighbours {
 
     /// Returns whether the sender agrees now, or did before.
     fn note_agreement(&mut self, now: Nanos, sender: ProcessId, agrees: bool) -> bool {
-        let set = &mut self.agreed[places(sender.role, sender.id)];
+        let set = &mut self.agreed[places(sender.role, sender.id, table_len(self.role))];
         let is_sender = |place: &Option<(ProcessId, Nanos)>| place.is_some_and(|(known, _)| known == sender);
         if agrees
             && let Some(place) =

@@ -4,7 +4,7 @@
 //! capped for a LAN. These samples are of single packets that were sent once. Their minimum is the
 //! delay of the path itself, below which no timeout makes sense.
 
-use crate::limits::{ACCEPTORS_MAX, MS, PEERS_MAX};
+use crate::limits::{ACCEPTORS_MAX, GUEST_LEASE, MS, PEERS_MAX};
 use crate::protocol::rto::{NEAR, RoundTrips};
 use crate::protocol::{Nanos, Setup};
 use wire::{ProcessId, Role};
@@ -31,7 +31,7 @@ impl Paths {
         Paths {
             peers: heapless::Vec::new(),
             majority: setup.acceptors.len() / 2 + 1,
-            lifetime: 6 * setup.suspect,
+            lifetime: (6 * setup.suspect).max(if setup.me.role.is_guest() { 2 * GUEST_LEASE } else { 0 }),
         }
     }
 

@@ -16,6 +16,9 @@
 //! as one of them does not answer in time, or keeps stalling. What was lost until then is repaired like any other loss. So a
 //! mistake here costs time, and never a value. Members that are not heard get no proposals meanwhile. They
 //! catch up when they are back.
+//!
+//! Passive learners pass nothing on. They are the last leaves, and those that find no place there get their
+//! copies from the leader.
 
 use crate::limits::{MS, READ_DELAY, ROSTER_MAX};
 use crate::protocol::{Nanos, Outbox, To};
@@ -25,7 +28,7 @@ use wire::{Listener, ProcessId, Relay, flags};
 use zerocopy::IntoBytes;
 
 /// How many copies of a proposal a process of a tree sends.
-const COPIES: usize = 2;
+pub const COPIES: usize = 2;
 /// With more listeners a tree is as fast as a chain, at 1 Gbit/s.
 const CHAIN_MAX: usize = 6;
 /// From this round trip on, the hops of a chain cost more than the copies that it saves. A sample
@@ -57,6 +60,8 @@ pub struct RelayTree {
     /// All listeners that are heard. The first `copies` get the proposals from this process, the next ones
     /// from the first listener, and so on.
     listeners: Vec<Listener>,
+    /// Those who get their copies from this process while the others relay.
+    direct: Vec<SocketAddr>,
     /// How many there are with those that are not heard.
     all: usize,
     /// One for each listener that is a relay, in the same order.
@@ -100,22 +105,40 @@ impl RelayTree {
     /// Allocates everything it will ever use.
     pub fn new() -> RelayTree {
         let (listeners, relays) = (Vec::with_capacity(ROSTER_MAX), Vec::with_capacity(ROSTER_MAX));
-        RelayTree { listeners, relays, ..RelayTree::default() }
+        RelayTree { listeners, relays, direct: Vec::with_capacity(ROSTER_MAX), ..RelayTree::default() }
     }
 
-    /// The listeners are others now. `all`: how many there are with those that are not heard.
-    pub fn arrange(&mut self, listeners: impl Iterator<Item = Listener>, all: usize) {
-        self.arrangement = self.arrangement.wrapping_add(1);
+    /// The listeners may be others now. `all`: how many there are with those that are not heard.
+    pub fn arrange(
+        &mut self,
+        able: impl Iterator<Item = Listener> + Clone,
+        passive: impl Iterator<Item = Listener> + Clone,
+        all: usize,
+    ) {
+        let (relays, leaves) = (able.clone().count(), passive.clone().count());
+        let copies = if relays + leaves <= CHAIN_MAX && leaves <= 1 { 1 } else { COPIES };
+        let (mut ordered, places) = (able.chain(passive), copies * (relays + 1));
+        let is_same = |(old, new): (&Listener, Listener)| old.as_bytes() == new.as_bytes();
+        // A client that comes or goes must not make the relays prove themselves again.
+        if (copies, places.min(relays + leaves)) != (self.copies, self.listeners.len())
+            || !self.listeners.iter().zip(ordered.clone()).all(is_same)
+        {
+            (self.arrangement, self.copies, self.asked) = (self.arrangement.wrapping_add(1), copies, 0);
+            self.listeners.clear();
+            self.listeners.extend(ordered.clone().take(places));
+            self.relays.clear();
+            self.relays
+                .resize(self.listeners.len().saturating_sub(copies).div_ceil(copies), RelayHealth::default());
+        }
         self.all = all;
-        self.listeners.clear();
-        self.listeners.extend(listeners.take(ROSTER_MAX));
-        self.copies = if self.listeners.len() <= CHAIN_MAX { 1 } else { COPIES };
-        self.relays.clear();
-        self.relays.resize(
-            self.listeners.len().saturating_sub(self.copies).div_ceil(self.copies),
-            RelayHealth::default(),
-        );
-        self.asked = 0;
+        self.direct.clear();
+        self.direct.extend(ordered.by_ref().take(copies).map(|one| one.at()));
+        self.direct.extend(ordered.skip(places - copies).map(|one| one.at()));
+    }
+
+    /// Who gets proposals from this process if it sends this many copies. `None`: all listeners do.
+    pub fn direct(&self, copies: usize) -> Option<&[SocketAddr]> {
+        (copies < self.all).then_some(&self.direct)
     }
 
     /// Gives up the relays if the leader has only repeated itself for a while: a link between two of them
@@ -146,7 +169,7 @@ impl RelayTree {
         let is_reliable = |relay: &RelayHealth| relay.is_reliable(now);
         let passed_on =
             now < self.pays_until && !self.relays.is_empty() && self.relays.iter().all(is_reliable);
-        if passed_on { self.copies } else { self.all }
+        if passed_on { self.direct.len() } else { self.all }
     }
 
     /// Asks those who are to pass something on, if it is time to.

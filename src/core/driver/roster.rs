@@ -6,39 +6,47 @@
 //!
 //! The roles of a [node](crate::node) share one copy of each proposal and vote.
 
+mod beats;
+mod introductions;
+mod listing;
 mod silence;
 
 use super::relay::{Forwarding, RelayTree};
 use super::{ADDRESSES_MAX, Directory, ListedMember, Transmit};
-use crate::limits::ROSTER_MAX;
-use crate::node::{are_siblings, is_hosted, sharing_role};
+use crate::limits::{GUEST_LEASE, MS, ROSTER_MAX};
+use crate::node::is_hosted;
 use crate::protocol::{Nanos, Outbox, To, listens_to};
 use alloc::vec::Vec;
+use beats::Beats;
 use core::net::SocketAddr;
+use introductions::Introductions;
+use listing::GroupList;
 use silence::{Probes, Trickle};
-use wire::{Body, Header, Hello, Kind, LISTENERS_MAX, Listener, Packet, ProcessId, Role, flags};
-use zerocopy::{FromBytes, IntoBytes};
+use wire::{Body, Header, Hello, Kind, Packet, ProcessId, Role, flags, level, traits};
+use zerocopy::FromBytes;
 
-/// How many other learners a learner is told of.
-const NEIGHBOURS: usize = 4;
+/// How long a guest has to show that it still runs, when another start of its id appears.
+const RIVALRY: Nanos = 1_000 * MS;
 
 /// The addresses of the groups and of their listeners.
 pub struct Roster {
     me: ProcessId,
     /// By role: the address of its multicast group.
     multicast: [Option<SocketAddr>; 4],
-    /// By role: the listeners of its unicast group.
-    listeners: [Vec<SocketAddr>; 4],
-    /// By role: how many of these are heard. The silent members follow them.
-    present: [usize; 4],
-    /// By role: how many of these get proposals and votes through a sibling. They come first.
-    sharers: [usize; 4],
+    /// By role: the listeners of its unicast group, and those of them that are not quiet.
+    lists: [[GroupList; 2]; 4],
+    beats: Beats,
+    /// Bytes behind the body of a packet.
+    trailer: usize,
+    introductions: Introductions,
+    /// See [`Outbox::is_settled`].
+    is_settled: bool,
     trickles: [Trickle; 4],
     /// This role belongs to a node, which delivers to its siblings without the network.
     is_hosted: bool,
     is_named: bool,
     listed: Vec<ListedMember>,
-    /// Ascending by role and id.
+    /// Ascending by role and id. A guest may have two starts here.
     heard: Vec<RosterEntry>,
     /// The place in `heard` of the last packet's sender, which often sends the next one, too.
     last: usize,
@@ -59,6 +67,21 @@ struct RosterEntry {
     address: SocketAddr,
     at: Nanos,
     probes: Probes,
+    /// What it has said of itself. `None`: it has not greeted yet.
+    traits: Option<u8>,
+    /// When another start of its id appeared, if it has been silent since.
+    rivalled: Option<Nanos>,
+}
+
+impl RosterEntry {
+    fn new(sender: ProcessId, address: SocketAddr, at: Nanos) -> RosterEntry {
+        RosterEntry { sender, address, at, probes: Probes::default(), traits: None, rivalled: None }
+    }
+
+    /// A guest that has not greeted yet is expected to need and to give as little as possible.
+    fn is(&self, wanted: u8) -> bool {
+        self.sender.role.is_guest() && self.traits.is_none_or(|traits| traits & wanted != 0)
+    }
 }
 
 impl Roster {
@@ -69,9 +92,11 @@ impl Roster {
         let mut roster = Roster {
             me,
             multicast: directory.multicast,
-            listeners: [0; 4].map(|_| Vec::with_capacity(most)),
-            present: [0; 4],
-            sharers: [0; 4],
+            lists: [0; 4].map(|_| [0; 2].map(|_| GroupList::with_capacity(most))),
+            beats: Beats::default(),
+            trailer: 0,
+            introductions: Introductions::default(),
+            is_settled: false,
             trickles: Default::default(),
             is_hosted: false,
             is_named: directory.is_named,
@@ -104,7 +129,10 @@ impl Roster {
 
     /// Whether the member with this index in the [`Directory`] was not heard lately.
     pub fn is_silent(&self, member: usize) -> bool {
-        place(&self.heard, self.listed[member].role, self.listed[member].id).is_err()
+        let ListedMember { role, id, .. } = self.listed[member];
+        // A client has no business with acceptors.
+        let is_expected = !self.is_settled || (self.me.role, role) != (Role::Client, Role::Acceptor);
+        is_expected && place(&self.heard, role, id).is_err()
     }
 
     /// Whether only the addresses of its acceptors tell this cluster from others.
@@ -161,6 +189,8 @@ impl Roster {
     pub fn spread(&mut self, now: Nanos, out: &mut Outbox, held: &[u8]) -> usize {
         if self.is_unicast() && !out.is_empty() {
             self.ration(now, out);
+            self.trailer = out.layout().trailer;
+            self.beats.decide(now, out, held);
         }
         if let Some(relays) = &mut self.relays {
             let is_spread =
@@ -204,8 +234,8 @@ impl Roster {
 
     /// Whether another process was heard at this address lately, or should be there.
     pub fn knows(&self, address: SocketAddr) -> bool {
-        self.heard.iter().any(|known| known.address == address)
-            || self.listed.iter().any(|member| member.addresses.contains(&address))
+        self.listed.iter().any(|member| member.addresses.contains(&address))
+            || self.heard.iter().rev().any(|known| known.address == address)
     }
 
     /// Where the sender of a packet is, if a relay at this address has passed it on.
@@ -215,22 +245,28 @@ impl Roster {
             return None;
         }
         let is_sender = |known: &&RosterEntry| is_from(known.sender, bytes);
-        let known = self.heard.get(self.last).filter(is_sender).or_else(|| self.heard.iter().find(is_sender));
+        let known = self
+            .heard
+            .get(self.last)
+            .filter(is_sender)
+            .or_else(|| of_role(&self.heard, Role::Proposer).iter().find(is_sender));
         known.map(|known| known.address).filter(|address| address != from && self.knows(*from))
     }
 
     /// Where a run of packets goes: to the first address, and to all that follow. `copies`: how many of
     /// the listeners get proposals from here.
     pub fn recipients(&self, to: To, bytes: &[u8], copies: usize) -> (Option<SocketAddr>, &[SocketAddr]) {
-        let (first, others) = self.listeners(to);
-        let others = match to {
-            To::Group(group) if !others.is_empty() && shared_group(bytes) == Some(group) => {
-                &others[self.sharers[group as usize - 1]..]
-            }
-            _ => others,
-        };
-        let is_spread = to == To::Group(Role::Acceptor) && self.relays.is_some() && is_proposal(bytes);
-        (first, if is_spread { &others[..others.len().min(copies)] } else { others })
+        let To::Group(group) = to else { return self.listeners(to) };
+        let at = group as usize - 1;
+        if self.multicast[at].is_some() {
+            return (self.multicast[at], &[]);
+        }
+        let relays = self.relays.as_ref().filter(|_| group == Role::Acceptor && is_proposal(bytes));
+        if let Some(direct) = relays.and_then(|relays| relays.direct(copies)) {
+            return (None, direct);
+        }
+        let list = &self.lists[at][usize::from(!self.beats.passes(group, bytes, self.trailer))];
+        (None, list.addresses(shared_group(bytes) == Some(group), self.trickles[at].is_shut))
     }
 
     /// All to whom a packet goes: the first address, and all that follow.
@@ -239,8 +275,9 @@ impl Roster {
             To::Peer(address) => (Some(address), &[]),
             To::Group(role) => {
                 let at = role as usize - 1;
-                let all = &self.listeners[at][..];
-                (self.multicast[at], if self.trickles[at].is_shut { &all[..self.present[at]] } else { all })
+                // An observer reaches guests one by one, when it is told of them.
+                let list = &self.lists[at][usize::from(self.me.role == Role::Observer)];
+                (self.multicast[at], list.addresses(false, self.trickles[at].is_shut))
             }
         }
     }
@@ -252,64 +289,94 @@ impl Roster {
         match packet.body {
             Body::Roster(_, listeners) => {
                 for one in listeners {
-                    out.send(To::Peer(one.at()), &Hello::greeting(out.level), &[]);
+                    out.send(To::Peer(one.at()), &out.greeting(), &[]);
                 }
             }
-            // Nobody can have values sent to strangers.
-            Body::Relay(relay, to) if packet.has(flags::ASK) && to.iter().all(|one| self.knows(one.at())) => {
-                self.forwarding.asked(now, (sender, address), relay, to, out);
+            Body::Relay(relay, to) if packet.has(flags::ASK) => {
+                self.meet(now, to, out);
+                // Nobody can have values sent to strangers.
+                if to.iter().all(|one| self.knows(one.at())) {
+                    self.forwarding.asked(now, (sender, address), relay, to, out);
+                }
             }
-            Body::Relay(..) if packet.has(flags::ASK) => {}
             Body::Relay(relay, _) => {
                 if let Some(relays) = &mut self.relays {
                     relays.hears(now, address, relay);
                 }
             }
+            Body::Hello(hello, ..) if hello.ends(sender) => return self.leaves(sender),
+            _ if Beats::is_activity(packet.kind) => self.beats.active = now,
             _ => {}
         }
-        if let Body::Hello(hello, ..) = packet.body
-            && hello.ends(sender)
-        {
-            return self.leaves(sender);
-        }
-        if let Some(known) = self.heard.get_mut(self.last)
-            && (known.sender, known.address) == (sender, address)
-        {
-            known.at = now;
+        let hello = if let Body::Hello(hello, ..) = packet.body { Some(hello) } else { None };
+        let is_last =
+            self.heard.get(self.last).is_some_and(|known| (known.sender, known.address) == (sender, address));
+        if !is_last && !self.enter(now, address, packet, out) {
             return;
         }
-        match place(&self.heard, sender.role, sender.id) {
-            Ok(at) => {
-                self.last = at;
-                let known = &mut self.heard[at];
-                if sender.incarnation < known.sender.incarnation {
-                    // Two processes with one id do not get each other's copies. They must meet, so that one ends.
-                    if matches!(self.me.role, Role::Proposer | Role::Acceptor)
-                        && matches!(packet.body, Body::Hello(..))
-                    {
-                        let later = *known;
-                        self.tell(address, [&later].into_iter(), out);
-                    }
-                    return;
-                }
-                // A restart may also have changed whether it belongs to a node.
-                let moved = known.address != address
-                    || known.sender != sender && (is_hosted(known.sender) || is_hosted(sender));
-                *known = RosterEntry { sender, address, at: now, probes: Probes::default() };
-                if moved {
-                    self.list();
-                }
+        let known = &mut self.heard[self.last];
+        (known.at, known.rivalled) = (now, None);
+        let Some(hello) = hello.filter(|_| sender.role.is_guest()) else { return };
+        let traits = hello.level().map(|_| if out.level >= level::MEMBERS { hello.traits() } else { 0 });
+        if traits.is_some() && core::mem::replace(&mut known.traits, traits) != traits {
+            if self.me.role == Role::Proposer && !known.is(traits::PLAIN) {
+                self.next = Some(now); // it wants to know at once who else is there
             }
-            Err(at) if self.heard.len() < ROSTER_MAX => {
-                self.heard.insert(at, RosterEntry { sender, address, at: now, probes: Probes::default() });
-                if self.me.role == Role::Proposer && matches!(sender.role, Role::Observer | Role::Learner) {
-                    self.next = Some(now); // it wants to know at once who else is there
-                }
-                self.last = at;
-                self.list();
-            }
-            Err(_) => {} // it gets no copies before another one is gone
+            self.list();
         }
+        if let Some(later) =
+            self.heard.get(self.last + 1).filter(|next| name(next) == (sender.role, sender.id))
+        {
+            self.introduce_twin(address, later, out);
+        }
+    }
+
+    /// Makes `last` the place of this packet's sender. Returns false if it gets none.
+    fn enter(&mut self, now: Nanos, address: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) -> bool {
+        let (sender, new) = (packet.sender, RosterEntry::new(packet.sender, address, now));
+        let Ok(at) = self.heard.binary_search_by_key(&key(sender), |known| key(known.sender)) else {
+            return self.insert(new, out);
+        };
+        let known = self.heard[at];
+        // Two servers with one id do not get each other's copies.
+        if sender.incarnation < known.sender.incarnation {
+            if matches!(packet.body, Body::Hello(..)) {
+                self.introduce_twin(address, &known, out);
+            }
+            return false;
+        }
+        self.last = at;
+        self.heard[at] = RosterEntry { traits: known.traits, ..new };
+        // A restart may also have changed whether it belongs to a node.
+        if known.address != address
+            || known.sender != sender && (is_hosted(known.sender) || is_hosted(sender))
+        {
+            self.list();
+        }
+        true
+    }
+
+    /// The leader decides between two starts of a guest. Meanwhile both get copies, if both run.
+    fn insert(&mut self, new: RosterEntry, out: &mut Outbox) -> bool {
+        if new.sender.role.is_guest() {
+            let is_twin = |known: &RosterEntry| name(known) == name(&new);
+            let is_successor =
+                |known: &RosterEntry| known.address == new.address && known.sender.role.is_guest();
+            self.heard.retain(|known| !is_successor(known) && !(is_twin(known) && known.rivalled.is_some()));
+            for twin in self.heard.iter_mut().filter(|known| is_twin(known)) {
+                twin.rivalled = Some(new.at);
+                probe(twin.sender.role, twin.sender.id, twin.address, out);
+            }
+        }
+        // Otherwise it gets no copies before another one is gone. Guests leave room for the others.
+        let has_room = self.heard.len() < ROSTER_MAX - if new.sender.role.is_guest() { 128 } else { 0 };
+        if has_room {
+            self.last = self.heard.partition_point(|known| key(known.sender) < key(new.sender));
+            self.heard.insert(self.last, new);
+            self.welcome(&new, out);
+        }
+        self.list();
+        has_room
     }
 
     /// A process has said that it ends.
@@ -321,99 +388,50 @@ impl Roster {
         }
     }
 
-    /// Forgets who is silent, and says to the listed ones that this process
-    /// is there, if they do not hear it otherwise.
+    /// Forgets who is silent. An observer says that it is there, and a proposer who else is.
     pub fn turn(&mut self, now: Nanos, out: &mut Outbox) {
-        let before = self.heard.len();
-        self.heard.retain(|known| now.saturating_sub(known.at) < self.patience);
+        self.is_settled = out.is_settled;
+        let (before, is_quiet) = (self.heard.len(), out.traits & traits::QUIET != 0);
+        self.heard.retain(|known| {
+            let lease = match known.sender.role {
+                Role::Observer if is_quiet => introductions::OBSERVER_LEASE,
+                Role::Observer => 0,
+                _ if self.is_settled || known.is(traits::QUIET) => GUEST_LEASE,
+                _ => 0,
+            };
+            let has_lost = known.rivalled.is_some_and(|since| now >= since + RIVALRY);
+            now.saturating_sub(known.at) < lease.max(self.patience) && !has_lost
+        });
         if self.heard.len() < before {
             self.list();
         }
-        if matches!(self.me.role, Role::Client | Role::Learner | Role::Observer) {
+        match self.me.role {
             // Proposers listen to this group, too.
-            out.send(To::Group(Role::Acceptor), &Hello::greeting(out.level), &[]);
-        }
-        if self.me.role == Role::Proposer {
-            self.introduce(out);
+            Role::Observer => out.send(To::Group(Role::Acceptor), &out.greeting(), &[]),
+            Role::Proposer => self.introduce(now, out),
+            _ => {}
         }
         self.next = Some(now + self.heartbeat);
     }
+}
 
-    /// Tells observers where the others are. They know only the configuration, which lists no clients and
-    /// learners, and may be older than the address of an acceptor. A learner is told of some other ones:
-    /// a replica that starts late gets the state from them.
-    fn introduce(&self, out: &mut Outbox) {
-        let of = |role: Role| self.heard.iter().filter(move |known| known.sender.role == role);
-        for observer in of(Role::Observer) {
-            self.tell(
-                observer.address,
-                self.heard.iter().filter(|known| known.sender.role != Role::Observer),
-                out,
-            );
-        }
-        for (at, learner) in of(Role::Learner).enumerate() {
-            let next = of(Role::Learner).skip(at + 1).chain(of(Role::Learner).take(at));
-            self.tell(learner.address, next.take(NEIGHBOURS), out);
-        }
-    }
+/// Asks a process for a sign of life.
+fn probe(role: Role, id: u16, address: SocketAddr, out: &mut Outbox) {
+    out.send_flagged(To::Peer(address), flags::ASK, &Hello::question(role, id, 0, false), &[]);
+}
 
-    fn tell<'a>(&self, whom: SocketAddr, of: impl Iterator<Item = &'a RosterEntry>, out: &mut Outbox) {
-        let known = (self.heard.len() as u32).into();
-        let mut all = of.map(|known| Listener::new(known.sender, known.address)).peekable();
-        while all.peek().is_some() {
-            let some: heapless::Vec<Listener, LISTENERS_MAX> = all.by_ref().take(LISTENERS_MAX).collect();
-            out.send(To::Peer(whom), &wire::Roster { known }, &[some.as_bytes()]);
-        }
-    }
+fn name(known: &RosterEntry) -> (Role, u16) {
+    (known.sender.role, known.sender.id)
+}
 
-    /// Writes down who listens to which group: acceptors first, since everybody waits for them, and last
-    /// those who are not heard.
-    fn list(&mut self) {
-        const ORDER: [Role; 5] =
-            [Role::Acceptor, Role::Learner, Role::Proposer, Role::Client, Role::Observer];
-        let me = (self.me.role, self.me.id);
-        let is_heard = |member: &ListedMember| place(&self.heard, member.role, member.id).is_ok();
-        for (group, listeners) in Role::GROUPS.into_iter().zip(&mut self.listeners) {
-            listeners.clear();
-            if self.multicast[group as usize - 1].is_some() {
-                continue;
-            }
-            let is_remote = |known: &&RosterEntry| !(self.is_hosted && are_siblings(self.me, known.sender));
-            let shares = |known: &RosterEntry| {
-                let sharing = sharing_role(group).filter(|role| *role != known.sender.role);
-                let sibling = sharing.and_then(|role| place(&self.heard, role, known.sender.id).ok());
-                sibling.map(|at| &self.heard[at]).is_some_and(|sibling| {
-                    are_siblings(sibling.sender, known.sender) && sibling.address.ip() == known.address.ip()
-                })
-            };
-            for is_sharer in [true, false] {
-                self.sharers[group as usize - 1] = listeners.len();
-                for role in ORDER.into_iter().filter(|role| listens(*role, group)) {
-                    let present =
-                        self.heard.iter().filter(|known| known.sender.role == role).filter(is_remote);
-                    listeners.extend(
-                        present.filter(|known| shares(known) == is_sharer).map(|known| known.address),
-                    );
-                }
-            }
-            self.present[group as usize - 1] = listeners.len();
-            for role in ORDER.into_iter().filter(|role| listens(*role, group)) {
-                let silent = self
-                    .listed
-                    .iter()
-                    .filter(|member| member.role == role && (role, member.id) != me && !is_heard(member));
-                listeners.extend(silent.flat_map(|member| &member.addresses));
-            }
-        }
-        if let Some(relays) = &mut self.relays {
-            let at = Role::Acceptor as usize - 1;
-            let all = &self.listeners[at][self.sharers[at]..];
-            let is_heard = |address: &&SocketAddr| self.heard.iter().any(|known| known.address == **address);
-            // Who they are does not matter here.
-            let heard = all.iter().filter(is_heard).map(|address| Listener::new(self.me, *address));
-            relays.arrange(heard, all.len());
-        }
-    }
+/// What the list of those who are heard ascends by.
+fn key(sender: ProcessId) -> (Role, u16, u64) {
+    (sender.role, sender.id, if sender.role.is_guest() { sender.incarnation } else { 0 })
+}
+
+fn of_role(heard: &[RosterEntry], role: Role) -> &[RosterEntry] {
+    let rest = &heard[heard.partition_point(|known| known.sender.role < role)..];
+    &rest[..rest.partition_point(|known| known.sender.role == role)]
 }
 
 /// Whether processes of this role get copies of what is sent to this group.
@@ -426,7 +444,7 @@ fn listens(role: Role, group: Role) -> bool {
 
 /// Where a process is in a list that ascends by role and id, or where it belongs.
 fn place(heard: &[RosterEntry], role: Role, id: u16) -> Result<usize, usize> {
-    heard.binary_search_by_key(&(role, id), |known| (known.sender.role, known.sender.id))
+    heard.binary_search_by_key(&(role, id), name)
 }
 
 /// Whether the header of the first packet names this sender.

@@ -12,9 +12,8 @@
 //! once: a later start of the same acceptor speaks from elsewhere. That happens when a host
 //! restarts its acceptors in another order.
 
-use crate::limits::SENDERS;
 use crate::protocol::Nanos;
-use crate::protocol::senders::places;
+use crate::protocol::senders::{places, table_len};
 use alloc::boxed::Box;
 use alloc::vec;
 use core::net::SocketAddr;
@@ -41,9 +40,9 @@ pub struct Sources {
 impl Sources {
     /// Allocates everything it will ever use. After `silence` a start may speak from another
     /// address.
-    pub fn new(acceptors: &[u16], silence: Nanos) -> Sources {
+    pub fn new(role: Role, acceptors: &[u16], silence: Nanos) -> Sources {
         Sources {
-            known: vec![None; SENDERS].into_boxed_slice(),
+            known: vec![None; table_len(role)].into_boxed_slice(),
             last: 0,
             acceptors: acceptors.into(),
             silence,
@@ -83,7 +82,7 @@ impl Sources {
                 && live(known)
         };
         let here = |id: u16| {
-            let starts = || self.known[places(Role::Acceptor, id)].iter().flatten();
+            let starts = || self.known[places(Role::Acceptor, id, self.known.len())].iter().flatten();
             let is_over = |here: &Source| {
                 starts().any(|later| {
                     (later.sender.role, later.sender.id, later.cluster) == (Role::Acceptor, id, cluster)
@@ -99,7 +98,7 @@ impl Sources {
         // Living senders keep their places, so an attacker cannot take away an address by inventing
         // names.
         let free = |at: &usize| self.known[*at].as_ref().is_none_or(|known| !live(known));
-        if let Some(at) = found.or_else(|| places(sender.role, sender.id).find(free)) {
+        if let Some(at) = found.or_else(|| places(sender.role, sender.id, self.known.len()).find(free)) {
             self.known[at] = Some(Source { sender, cluster, from, heard: now });
             self.last = at;
         }
@@ -111,7 +110,7 @@ impl Sources {
         let is = |at: &usize| {
             self.known[*at].is_some_and(|known| (known.sender, known.cluster) == (sender, cluster))
         };
-        Some(self.last).filter(is).or_else(|| places(sender.role, sender.id).find(is))
+        Some(self.last).filter(is).or_else(|| places(sender.role, sender.id, self.known.len()).find(is))
     }
 }
 
@@ -123,7 +122,7 @@ mod tests {
     const SILENCE: Nanos = 100;
 
     fn sources() -> Sources {
-        Sources::new(&[1, 2, 3], SILENCE)
+        Sources::new(Role::Proposer, &[1, 2, 3], SILENCE)
     }
 
     fn acceptor(id: u16) -> ProcessId {

@@ -11,6 +11,7 @@
 //! its entries may be in the order already, and must not get there twice.
 
 mod acks;
+mod identity;
 mod moving;
 mod resume;
 mod sending;
@@ -22,6 +23,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
+use super::attendance::Attendance;
 use super::notice::Stop;
 use super::outbox::{Outbox, To};
 use super::rto::{PROBE_PACKETS, Rto};
@@ -32,7 +34,7 @@ use crate::limits::{CLIENT_BYTES, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
 use resume::Resumption;
 use wire::status::state;
-use wire::{AckRecord, Ballot, HEADER_LEN, LISTED, Packet, ProcessStatus, Role, Submit, flags};
+use wire::{AckRecord, Ballot, HEADER_LEN, LISTED, Packet, ProcessStatus, Role, Submit, flags, traits};
 use zerocopy::FromZeros;
 
 const HEARTBEAT: usize = 0;
@@ -90,6 +92,7 @@ pub struct AcceptorsHeard {
 pub struct Client {
     setup: Setup,
     identity: IdentityCheck,
+    attendance: Attendance,
     /// The number of this client's session.
     session: u64,
     /// A leader has told the latest session of this client id. From then on `session` does not
@@ -156,6 +159,7 @@ impl Client {
         let window = (1 << most.ilog2()).max(least.next_power_of_two());
         Client {
             identity: IdentityCheck::new(&setup),
+            attendance: Attendance::new(&setup, traits::PLAIN | traits::QUIET),
             session: setup.me.incarnation,
             knows_latest: false,
             room,
@@ -391,13 +395,21 @@ impl Client {
 
 impl Process for Client {
     fn start(&mut self, now: Nanos, out: &mut Outbox) {
-        self.identity.hello(0, out);
-        out.arm(HEARTBEAT, now + self.setup.heartbeat);
-        out.arm(SETTLE, now + SETTLE_TIME);
+        self.attendance.start(now, &mut self.identity, out);
+        self.attend(now, out);
+        if self.knows_latest {
+            out.arm(SETTLE, now + SETTLE_TIME); // it has come from another cluster
+        }
     }
 
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        self.attendance.hears_hello(from, packet);
         if self.identity.admit(now, from, packet, out) {
+            if let wire::Body::Admission(body) = packet.body
+                && self.attendance.hears_verdict(now, packet.sender, body, out)
+            {
+                self.attend(now, out);
+            }
             self.acked(now, from, packet, out);
             self.hears_successor(packet, out);
             if let wire::Body::Retention(body) = packet.body {
@@ -413,10 +425,7 @@ impl Process for Client {
         match timer {
             SETTLE => self.settled = true,
             QUESTION => {} // the turn asks again
-            HEARTBEAT => {
-                self.identity.hello(0, out);
-                out.arm(HEARTBEAT, now + self.setup.heartbeat);
-            }
+            HEARTBEAT => self.attend(now, out),
             _ => {
                 self.timer_set = false;
                 if !self.knows_latest {
@@ -450,11 +459,20 @@ impl Process for Client {
         *self = self.in_successor(setup);
     }
 
+    fn may_change_id(&self) -> bool {
+        self.is_auto() && !self.settled
+    }
+
+    fn change_id(&mut self, setup: Setup) {
+        self.begin_as(setup);
+    }
+
     fn send_buffer(&self) -> &[u8] {
         &self.bytes
     }
 
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
+        self.attendance.turn(0, out);
         self.rto.set_path(out.round_trips.through_leader());
         if self.open() && (self.ended || self.sends_at_once()) {
             self.close_entry();

@@ -17,7 +17,7 @@ use alloc::vec;
 use super::notice::Notice;
 use super::outbox::Outbox;
 use super::{Nanos, To};
-use crate::limits::{ACCEPTORS_MAX, CREDIT_SHARE, MS, PACKET_COST, PATIENCE, RECEIVERS_MAX};
+use crate::limits::{ACCEPTORS_MAX, CREDIT_SHARE, GUEST_BEAT, MS, PACKET_COST, PATIENCE, RECEIVERS_MAX};
 use core::net::SocketAddr;
 use wire::Room;
 use wire::{Ballot, ProcessId, Report, Role};
@@ -41,6 +41,8 @@ pub struct ReadReporter {
     due: bool,
     space: u32,
     drops: u32,
+    /// What the latest reports said, since when, and when the last one left.
+    repeated: ((Ballot, u64, u64, u32), Nanos, Nanos),
 }
 
 impl ReadReporter {
@@ -83,6 +85,23 @@ impl ReadReporter {
             self.read_until = self.read_until.max(proposed_until);
         }
         self.due = true;
+    }
+
+    /// Drops a report that is due if it would only say again what the leader has long been told.
+    #[inline]
+    pub fn skip_repetition(&mut self, now: Nanos, delivered_until: u64) {
+        if !self.due {
+            return;
+        }
+        let news = (self.ballot(), self.read_until, delivered_until, self.drops);
+        let (told, since, last) = &mut self.repeated;
+        if core::mem::replace(told, news) != news {
+            *since = now;
+        }
+        self.due = now < *since + GUEST_BEAT || now >= *last + 2 * GUEST_BEAT;
+        if self.due {
+            *last = now;
+        }
     }
 
     /// Reports when a twelfth of the share was read, or when something else is due. The leader
@@ -395,6 +414,12 @@ impl FlowControl {
         let majority = credits.get(self.majority - 1).copied();
         let unknown = || share(self.own_space).saturating_sub(self.sent.cost);
         least.into_iter().chain(majority).min().unwrap_or_else(unknown)
+    }
+
+    /// Whether the leader watches this receiver, or could.
+    pub fn has_room_for(&self, sender: ProcessId) -> bool {
+        let is_it = |receiver: &TrackedReceiver| (receiver.role, receiver.id) == (sender.role, sender.id);
+        self.receivers.len() < RECEIVERS_MAX || self.receivers.iter().any(is_it)
     }
 
     /// Whether this receiver does not keep up, so that the leader does not wait for it.

@@ -3,11 +3,13 @@
 //! [`LearnedLog`] decides what is delivered, in which order. This file decides only when the
 //! learner asks.
 
+mod attending;
 mod log_end;
 mod replica_link;
 
 pub use replica_link::ReplicaLink;
 
+use super::attendance::Attendance;
 use super::catch_up::CatchUpTimer;
 use super::flow::ReadReporter;
 use super::notice::{Notice, Stop};
@@ -28,9 +30,7 @@ use crate::limits::{MS, READ_DELAY};
 use alloc::boxed::Box;
 use core::net::SocketAddr;
 use log_end::LogEnd;
-use wire::{
-    Batch, Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, RangeRecord, Role, flags, level,
-};
+use wire::{Batch, Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, Role, flags, level};
 use zerocopy::IntoBytes;
 
 const HEARTBEAT: usize = 0;
@@ -38,8 +38,6 @@ const CATCH_UP: usize = 1;
 const SETTLE: usize = 2;
 const REQUEST: usize = 7;
 
-/// How often a learner asks for a leader's word while it has none: that may have been lost.
-const ASK_INTERVAL: Nanos = 200 * MS;
 /// How often a learner asks what the acceptors keep, before it begins without a majority of the
 /// answers: see [`LearnedLog::try_settle`]. The leader hands each request on to another acceptor.
 const SETTLE_REQUESTS: u32 = 10;
@@ -48,6 +46,9 @@ const SETTLE_INTERVAL: Nanos = 50 * MS;
 pub struct Learner {
     setup: Setup,
     identity: IdentityCheck,
+    attendance: Attendance,
+    /// It copies the log for a backup, which may ask replicas for a state.
+    is_copying: bool,
     learned: LearnedLog,
     catch_up: CatchUpTimer,
     reader: ReadReporter,
@@ -93,6 +94,8 @@ impl Learner {
     pub fn new(setup: Setup, format: ValueFormat, from: Option<Position>) -> Learner {
         Learner {
             identity: IdentityCheck::new(&setup),
+            attendance: Attendance::new(&setup, 0),
+            is_copying: false,
             learned: LearnedLog::new(&setup, format, from),
             catch_up: CatchUpTimer::for_window(&setup),
             reader: ReadReporter::default(),
@@ -113,7 +116,11 @@ impl Learner {
 
     /// For a backup: delivers the batches of the kept log, see [`Learner::take_batches`].
     pub fn copying(setup: Setup) -> Learner {
-        Learner { learned: LearnedLog::copying(&setup), ..Learner::new(setup, ValueFormat::Value, None) }
+        Learner {
+            learned: LearnedLog::copying(&setup),
+            is_copying: true,
+            ..Learner::new(setup, ValueFormat::Value, None)
+        }
     }
 
     /// The batches that the last turn delivered, with their instances. Call it after every turn.
@@ -327,23 +334,23 @@ impl Learner {
             None => records(&window.missing::<RANGES_MAX>(until)),
         };
         if !missing.is_empty() {
-            // To the learners' group: the proposers listen there, and the other learners need not
-            // ask as well.
             out.repeats += 1;
             let body = CatchUp { have_until: self.delivered_until().into() };
-            out.send(To::Group(Role::Learner), &body, &[missing.as_bytes()]);
+            out.send(To::Group(Role::Proposer), &body, &[missing.as_bytes()]);
         }
     }
 }
 
 impl Process for Learner {
     fn start(&mut self, now: Nanos, out: &mut Outbox) {
-        self.identity.hello(flags::ASK, out);
-        out.arm(HEARTBEAT, now + self.setup.heartbeat.min(ASK_INTERVAL));
+        out.set_log_id(self.log_id()); // it may have run under another id
+        self.attendance.start(now, &mut self.identity, out);
+        self.asks = true;
         out.arm(SETTLE, now);
     }
 
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        self.attendance.hears_hello(from, packet);
         if !self.identity.admit(now, from, packet, out) || !self.belongs(now, packet, out) {
             return;
         }
@@ -365,6 +372,7 @@ impl Process for Learner {
                 }
                 if ballot >= self.reader.ballot() {
                     self.end.hears_leader(body);
+                    self.attendance.hears_leader(now, packet.sender);
                 }
             }
             Body::JoinAnswer(body, _) if packet.header.log.get() != 0 => {
@@ -375,9 +383,8 @@ impl Process for Learner {
             Body::Repair(body, _) if packet.has(flags::DECIDED) => {
                 self.catch_up.repaired(body.instance.get());
             }
-            Body::CatchUp(body, ranges) => {
-                let end = RangeRecord::all(ranges).last().map_or(0, |range| range.until);
-                self.catch_up.overheard(now, body.have_until.get(), end);
+            Body::Admission(body) if self.attendance.hears_verdict(now, packet.sender, body, out) => {
+                self.attend(now, out)
             }
             Body::Pressure(body) => self.controls.hears(self.log_id(), body.wanted.get()),
             // While a release is in flight no position counts, and nobody could save beyond that.
@@ -412,27 +419,21 @@ impl Process for Learner {
             if self.log_id() != 0 {
                 self.requests += 1;
                 let first = records(&[Range::new(0, 1)]);
-                out.send(To::Group(Role::Learner), &CatchUp { have_until: 0.into() }, &[first.as_bytes()]);
+                out.send(To::Group(Role::Proposer), &CatchUp { have_until: 0.into() }, &[first.as_bytes()]);
             }
             out.arm(SETTLE, now + SETTLE_INTERVAL);
         }
         if timer == HEARTBEAT {
-            let heartbeat = self.setup.heartbeat;
-            let (flags, wait) = if self.end.told().is_none() {
-                (flags::ASK, heartbeat.min(ASK_INTERVAL))
-            } else {
-                (0, heartbeat)
-            };
-            self.identity.hello(flags, out);
-            self.reader.asked();
-            out.arm(HEARTBEAT, now + wait);
+            self.attend(now, out);
         }
     }
 
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
         if core::mem::take(&mut self.asks) {
-            self.timer(now, HEARTBEAT, out);
+            self.attendance.hurry(now);
+            self.attend(now, out);
         }
+        self.attendance.turn(self.question(), out);
         let is_full =
             |learned: &LearnedLog, out: &mut Outbox| out.output().is_full() || learned.values().0.is_full();
         let stops = |learned: &LearnedLog, out: &mut Outbox| {
@@ -451,7 +452,7 @@ impl Process for Learner {
         }
         // This protects a running replica also where the log records no saved positions.
         let saved = self.controls.saved_until(self.log_id()).unwrap_or(u64::MAX);
-        self.reader.turn(self.delivered_until().min(saved), out);
+        self.report(now, self.delivered_until().min(saved), out);
         self.controls.turn(now, REQUEST, &self.learned, out);
         self.ask_for_missing(now, out);
         if let Some(link) = &mut self.link {
@@ -470,13 +471,25 @@ impl Process for Learner {
         let learned = self.learned.in_successor(&setup);
         let (is_paused, omitted_log) = (self.is_paused, self.omitted_log);
         let controls = self.controls.in_successor(setup.me.id);
+        let attendance = Attendance::new(&setup, self.attendance.traits);
         *self = Learner {
+            attendance,
             controls,
             learned,
             is_paused,
             omitted_log,
             ..Learner::new(setup, ValueFormat::Value, None)
         };
+    }
+
+    fn may_change_id(&self) -> bool {
+        self.attendance.traits & wire::traits::AUTO != 0
+    }
+
+    fn change_id(&mut self, setup: Setup) {
+        self.identity = IdentityCheck::new(&setup);
+        self.attendance = Attendance::new(&setup, self.attendance.traits);
+        self.setup = setup;
     }
 
     fn send_buffer(&self) -> &[u8] {

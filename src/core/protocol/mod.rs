@@ -16,6 +16,7 @@
 //! 4. Each [`learner`] counts the votes, and prints the values once a majority has accepted them.
 
 pub mod acceptor;
+mod attendance;
 pub mod catch_up;
 pub mod client;
 pub mod election;
@@ -40,7 +41,7 @@ pub use outbox::{Outbox, To};
 use alloc::vec::Vec;
 
 use crate::journal::OldBatches;
-use crate::limits::{CACHE, CHECKPOINT_INTERVAL, PIPELINE};
+use crate::limits::{CACHE, CHECKPOINT_INTERVAL, GUESTS_MAX, PIPELINE};
 use core::net::SocketAddr;
 use wire::{Layout, Packet, ProcessId, ProcessStatus, Role};
 
@@ -97,6 +98,19 @@ pub trait Process {
     }
     /// Goes on in that cluster, where this process has a new start.
     fn go_over(&mut self, _setup: Setup) {}
+    /// A proposer: the protocol level of its log.
+    fn log_level(&self) -> u8 {
+        wire::level::BASE
+    }
+
+    /// After [`Stop::SameId`]: whether its id was drawn, and another one would do as well.
+    fn may_change_id(&self) -> bool {
+        false
+    }
+
+    /// Goes on under the id in this setup, as a new start.
+    fn change_id(&mut self, _setup: Setup) {}
+
     /// Fills in what the role knows about itself.
     fn status(&self, _now: Nanos, _status: &mut ProcessStatus) {}
     /// Sends watchers what the status has no field for.
@@ -163,6 +177,11 @@ impl LogSizes {
     /// How far beyond its frontier a proposer or a learner keeps batches.
     pub fn reach(&self) -> u64 {
         2 * self.pipeline
+    }
+
+    /// How many clients and learners a cluster serves: [`GUESTS_MAX`], or fewer in the simulator.
+    pub fn guests(&self) -> usize {
+        (GUESTS_MAX * self.pipeline as usize / PIPELINE as usize).max(128)
     }
 
     /// Instances that a proposer remembers, decided or not.

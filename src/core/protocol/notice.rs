@@ -15,6 +15,8 @@ pub enum Stop {
     Moved,
     /// Another process with the same role and id was here first.
     SameId { at: SocketAddr },
+    /// A new client or learner: the cluster has this many already.
+    Full { limit: u16 },
     /// A client: a later start of the same id has replaced the session.
     Superseded,
     /// A client: the session broke a limit.
@@ -206,11 +208,17 @@ impl fmt::Display for Stop {
             Stop::Moved => f.write_str("the order goes on in another cluster"),
             Stop::SameId { at } => write!(
                 f,
-                "another process with this role and id runs at {at}: give this one another id, or stop the other"
+                "another process with this role and id runs at {at}: give this one another id, or stop the other. \
+                 With the id `auto`, a client or learner takes a free one"
+            ),
+            Stop::Full { limit } => write!(
+                f,
+                "the cluster has {limit} clients and learners already, which is its limit; stop some, or let threads \
+                 share one. Those that have crashed count for 15 s more"
             ),
             Stop::Superseded => f.write_str(
                 "a newer client with this id has taken over, and the remaining values of this one are not submitted; \
-                 give each client an id of its own",
+                 give each client an id of its own, or `auto`",
             ),
             Stop::Ended => f.write_str(
                 "the proposers ended this session: a value is longer than 1 MiB, too many clients are sending long \

@@ -68,6 +68,12 @@ pub struct Outbox {
     pub round_trips: RoundTrips,
     /// Whether the role's slots are longer than its full packets, see [`Outbox::send_in_place`].
     pub has_gaps: bool,
+    /// Whether any group is a unicast group.
+    pub is_unicast: bool,
+    /// What a client or learner says about itself, see [`wire::traits`].
+    pub traits: u8,
+    /// It is quiet, and a leader that it hears has admitted it. So it hears the other servers rarely.
+    pub is_settled: bool,
     /// When each timer of the role is due, if it is armed.
     timers: [Option<Nanos>; TIMERS],
     output: LineOutput,
@@ -97,6 +103,9 @@ impl Outbox {
             elsewhere: 0,
             round_trips: RoundTrips::default(),
             has_gaps: false,
+            is_unicast: false,
+            traits: 0,
+            is_settled: false,
             timers: [None; TIMERS],
             output: LineOutput::default(),
             notices: heapless::Vec::new(),
@@ -204,11 +213,21 @@ impl Outbox {
         self.packets.push(Queued { to, at: at as u32, length: packet.len() as u16, held: true });
     }
 
-    /// Tells the group of this role that the process ends, so that nobody waits for it. It does so
-    /// twice, since nobody answers.
+    /// The plain hello of this process.
+    pub fn greeting(&self) -> Hello {
+        Hello::with_traits(self.level, self.traits)
+    }
+
+    /// The group of all servers that must know this client or learner. Proposers listen to either.
+    pub fn servers(&self) -> Role {
+        if self.me.role == Role::Learner && self.is_unicast { Role::Acceptor } else { Role::Proposer }
+    }
+
+    /// Says that the process ends, so that nobody waits for it. It does so twice, since nobody answers.
     pub fn farewell(&mut self) {
+        let group = if self.me.role.is_guest() { self.servers() } else { self.me.role };
         for _ in 0..2 {
-            self.send(To::Group(self.me.role), &Hello::farewell(self.me), &[]);
+            self.send(To::Group(group), &Hello::farewell(self.me), &[]);
         }
     }
 

@@ -9,17 +9,24 @@
 //! without an answer for half the suspicion time. Learners wait longer, since they elect nobody. While a
 //! sender is heard it is asked again and again. So nobody can keep a process alive for long with packets
 //! that this one has missed. The clocks of the hosts do not matter.
+//!
+//! Clients and learners, the *guests*, may be thousands. Three rules keep their cost constant:
+//!
+//! - Packets that only say that a guest or its server still runs bring a new question every
+//!   [`IDLE_RENEWAL`]. Any packet that carries work brings one as soon as between servers.
+//! - A server challenges new guests at a bounded rate, and ignores the others until they come again.
+//! - All guests of a group hear a question that goes through it. So such detours share one budget.
 
 use alloc::boxed::Box;
 
 use super::rto::NEAR;
-use super::senders::places;
+use super::senders::{places, table_len};
 use super::{Nanos, Outbox, TIMERS, To};
-use crate::limits::{MS, SENDERS};
+use crate::limits::{GUEST_PERIOD, MS, US};
 use crate::pure_std::DefaultHasher;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
-use wire::{Body, Hello, Packet, ProcessId, Refusal, Role, flags};
+use wire::{Body, Hello, Packet, ProcessId, Refusal, Role, flags, traits};
 
 /// A number is asked for this long, and its answer counts at most twice as long.
 const NUMBER_TIME: Nanos = 500 * MS;
@@ -38,6 +45,12 @@ const REPEATS_OF_KNOWN: u32 = 20;
 const WAITING: usize = 16;
 /// A far proposer or acceptor is asked this often in a row, to measure the round trip.
 const SAMPLES: u8 = 3;
+/// How old an answer may get while only routine packets come.
+pub const IDLE_RENEWAL: Nanos = 2 * GUEST_PERIOD;
+/// A server challenges 2,000 new guests a second. The replies to a burst fit the smallest default buffer.
+const NEWCOMERS: Budget = Budget { cost: 500 * US, burst: 64, spent_until: 0 };
+/// A group carries 100 questions and answers a second, for those whose direct path is blocked.
+const DETOURS: Budget = Budget { cost: 10 * MS, burst: 128, spent_until: 0 };
 /// The timer that [`Presence::ask_all`] arms. No role uses it.
 pub const TIMER: usize = TIMERS - 1;
 
@@ -48,8 +61,13 @@ pub struct Presence {
     secret: u64,
     /// A sender is asked again when its answer is as old as this. It then has as long to answer.
     patience: Nanos,
-    /// Observers get packets, so they must answer, too.
-    asks_observers: bool,
+    /// The first pause before a question is repeated. Guests differ in it, so that they fall out of step.
+    again: Nanos,
+    is_unicast: bool,
+    /// The [`traits`] of this process, if it is a guest.
+    pub traits: u8,
+    newcomers: Budget,
+    detours: Budget,
     /// At the places that [`places`] names.
     known: Box<[Option<KnownStart>]>,
     /// The place of the last packet's sender, which often sends the next one, too.
@@ -61,6 +79,25 @@ pub struct Presence {
     due: Nanos,
     /// The round trip that the latest answer has measured, and to whom.
     pub sample: Option<(ProcessId, Nanos)>,
+}
+
+/// A token bucket.
+struct Budget {
+    cost: Nanos,
+    burst: u64,
+    /// When it is full again.
+    spent_until: Nanos,
+}
+
+impl Budget {
+    fn try_spend(&mut self, now: Nanos) -> bool {
+        let until = self.spent_until.max(now) + self.cost;
+        let has_room = until <= now + self.burst * self.cost;
+        if has_room {
+            self.spent_until = until;
+        }
+        has_room
+    }
 }
 
 /// A start of a process.
@@ -87,8 +124,8 @@ struct Asked {
 
 impl Asked {
     /// When the next one is due.
-    fn next(&self) -> Nanos {
-        self.times.checked_sub(1).map_or(0, |doublings| self.last + (AGAIN << doublings.min(DOUBLINGS)))
+    fn next(&self, again: Nanos) -> Nanos {
+        self.times.checked_sub(1).map_or(0, |doublings| self.last + (again << doublings.min(DOUBLINGS)))
     }
 }
 
@@ -129,8 +166,12 @@ impl Presence {
             me,
             secret,
             patience: if me.role == Role::Learner { 2 * suspect } else { suspect / 2 },
-            asks_observers: false,
-            known: (0..SENDERS).map(|_| None).collect(),
+            again: AGAIN + if me.role.is_guest() { secret % (AGAIN / 4) } else { 0 },
+            is_unicast: false,
+            traits: 0,
+            newcomers: NEWCOMERS,
+            detours: DETOURS,
+            known: (0..table_len(me.role)).map(|_| None).collect(),
             last: 0,
             packets: 0,
             waiting: heapless::Vec::new(),
@@ -139,10 +180,23 @@ impl Presence {
         }
     }
 
-    /// Asks observers from now on. In a unicast group they get copies of packets: see
-    /// the roster.
-    pub fn ask_observers(&mut self) {
-        self.asks_observers = true;
+    /// Says that some group is a unicast group. Observers get copies of its packets, so they must answer,
+    /// too. A detour through it takes the same path as a direct packet.
+    pub fn use_unicast(&mut self) {
+        self.is_unicast = true;
+    }
+
+    /// Takes note of a packet that came through a multicast group. Returns whether it is of another
+    /// learner, with which this one has nothing to do.
+    #[inline]
+    pub fn overhears(&mut self, now: Nanos, packet: &Packet<'_>) -> bool {
+        if self.me.role.is_guest() && matches!(packet.body, Body::Hello(hello, ..) if hello.asked().is_some())
+        {
+            self.detours.try_spend(now);
+        }
+        packet.sender.role == Role::Learner
+            && self.traits & traits::PLAIN != 0
+            && packet.sender.id != self.me.id
     }
 
     /// The place of a start.
@@ -151,7 +205,7 @@ impl Presence {
         let is = |at: &usize| {
             self.known[*at].as_ref().is_some_and(|known| (known.sender, known.cluster) == (sender, cluster))
         };
-        Some(self.last).filter(is).or_else(|| places(sender.role, sender.id).find(is))
+        Some(self.last).filter(is).or_else(|| places(sender.role, sender.id, self.known.len()).find(is))
     }
 
     /// Gives a start the place of one that has not answered, or of the one that was silent for longest.
@@ -159,7 +213,8 @@ impl Presence {
         let worth = |at: &usize| {
             self.known[*at].as_ref().map_or((false, 0), |known| (known.answer.is_some(), known.heard))
         };
-        let at = places(sender.role, sender.id).min_by_key(worth).expect("a set has places");
+        let at =
+            places(sender.role, sender.id, self.known.len()).min_by_key(worth).expect("a set has places");
         self.known[at] = Some(KnownStart {
             sender,
             cluster,
@@ -186,7 +241,7 @@ impl Presence {
             // Only people look at it. Those who look have a guard of their own.
             Body::ProcessStatus(_) => self.me.role != Role::Observer,
             // No role acts on its packets, except that it answers questions.
-            _ if role == Role::Observer => !self.asks_observers,
+            _ if role == Role::Observer => !self.is_unicast,
             // Clients do not need each other.
             _ => (role, self.me.role) == (Role::Client, Role::Client),
         }
@@ -247,7 +302,8 @@ impl Presence {
         let asked = known.asked[usize::from(!is_known)];
         let believed =
             answers || is_known && (asked.first == 0 || now.saturating_sub(asked.first) < self.patience);
-        if !believed || known.answer.is_some_and(|answer| now - answer.at >= self.patience) {
+        let age = known.answer.map_or(0, |answer| now - answer.at);
+        if !believed || age >= self.patience && (age >= IDLE_RENEWAL || !self.is_routine(packet)) {
             self.ask(now, at, from, !is_known);
         }
         if is_timely {
@@ -261,6 +317,18 @@ impl Presence {
         }
         (known.heard, self.last) = (self.packets, at);
         Ok(())
+    }
+
+    /// Whether the packet only shows that a guest, or the server of a quiet guest, still runs.
+    fn is_routine(&self, packet: &Packet<'_>) -> bool {
+        let is_quiet = self.traits & traits::QUIET != 0;
+        match packet.body {
+            Body::Hello(..) => is_quiet || packet.sender.role.is_guest(),
+            Body::Report(_) => packet.sender.role.is_guest(),
+            Body::Watermark(_) | Body::JoinAnswer(..) | Body::Retention(_) | Body::Pressure(_) => is_quiet,
+            Body::Admission(_) | Body::Ack(_, []) | Body::Phase2b(_, _, []) => is_quiet,
+            _ => false,
+        }
     }
 
     #[cold]
@@ -294,7 +362,10 @@ impl Presence {
         let known = self.known[at].as_mut().expect("the caller has found it");
         let asked = &mut known.asked[usize::from(elsewhere)];
         let waits = |waiting: &PendingStart| (waiting.at, waiting.from) == (at, from);
-        if now < asked.next() || self.waiting.iter().any(waits) {
+        if now < asked.next(self.again) || self.waiting.iter().any(waits) {
+            return;
+        }
+        if known.sender.role.is_guest() && known.answer.is_none() && !self.newcomers.try_spend(now) {
             return;
         }
         if asked.first == 0 {
@@ -303,7 +374,12 @@ impl Presence {
         let repeats = if elsewhere { REPEATS } else { REPEATS_OF_KNOWN };
         let until = repeats.max(asked.times + 1);
         if self.waiting.is_full() {
-            self.waiting.remove(0); // or recordings of a crowd would keep others from being asked
+            // Otherwise a crowd, or recordings of one, would keep others from being asked.
+            let is_guest = |waiting: &PendingStart| {
+                self.known[waiting.at].as_ref().is_some_and(|known| known.sender.role.is_guest())
+            };
+            let oldest = self.waiting.iter().position(is_guest);
+            self.waiting.remove(oldest.unwrap_or(0));
         }
         let pushed = self.waiting.push(PendingStart { at, from, elsewhere, until });
         assert!(pushed.is_ok(), "there was room");
@@ -322,7 +398,7 @@ impl Presence {
         while let Some(waiting) = self.waiting.get(at).copied() {
             let known = self.known[waiting.at].as_mut().expect("whoever waits has a place");
             let asked = &mut known.asked[usize::from(waiting.elsewhere)];
-            if question.is_none() && asked.times < waiting.until && now >= asked.next() {
+            if question.is_none() && asked.times < waiting.until && now >= asked.next(self.again) {
                 question = Some((known.sender, waiting.from, asked.times));
                 if asked.times == 0 {
                     known.timed = Some(now);
@@ -333,11 +409,13 @@ impl Presence {
                 self.waiting.remove(at);
                 continue;
             }
-            self.due = self.due.min(asked.next());
+            self.due = self.due.min(asked.next(self.again));
             at += 1;
         }
         let (sender, from, times) = question?;
-        let through_group = times % 2 == 1;
+        let wakes_guests = sender.role.is_guest() || self.me.role.is_guest();
+        let through_group =
+            times % 2 == 1 && (!wakes_guests || !self.is_unicast && self.detours.try_spend(now));
         let to = if through_group { To::Group(sender.role.group()) } else { To::Peer(from) };
         // An observer of a multicast group reads nothing else.
         let by_group = through_group || self.me.role == Role::Observer;
@@ -386,7 +464,7 @@ mod tests {
     fn whoever_does_not_answer_is_asked_where_packets_can_go() {
         for role in Role::ALL {
             let mut presence = Presence::new(setup(Role::Acceptor, 1, 9).me, 1_000, 7);
-            presence.ask_observers();
+            presence.is_unicast = role == Role::Observer;
             let sender = ProcessId { role, id: 2, incarnation: 5 };
             let hello = TestPacket::new(sender, Stamp::default(), &Hello { answered: 0.into() }, &[]);
             let refused = presence.hear(0, address(role, 2), &hello.parse());

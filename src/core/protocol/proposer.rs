@@ -8,6 +8,7 @@
 //! - [`leader`]: takes values through phase 2. `resend` and `repair` send again what others miss.
 //! - [`controls`], [`levels`], [`retention`]: raise the level, and record what replicas have saved.
 //! - [`forwarding`]: sends clients on after a migration.
+//! - `guests`: gives each id to one client or learner.
 //! - [`fitness`]: judges whether this proposer had better leave the lead to another one. `heartbeat` tells it.
 //!
 //! A proposer always has the state of all these files. Its [`Stage`] tells what it is at present.
@@ -19,6 +20,7 @@ mod controls;
 mod fitness;
 mod follower;
 mod forwarding;
+mod guests;
 mod heartbeat;
 mod leader;
 mod levels;
@@ -47,6 +49,7 @@ use core::mem::discriminant;
 use core::net::SocketAddr;
 use fitness::Fitness;
 use follower::Follower;
+use guests::GuestList;
 use leader::Leader;
 use levels::PeerLevels;
 use repair::Repairs;
@@ -87,6 +90,7 @@ pub struct Proposer {
     candidate: CampaignState,
     leader: Leader,
     levels: PeerLevels,
+    guests: GuestList,
     pressures: Pressures,
     /// The cluster exists to continue another one, so no client may be the first to use its log.
     pub continues: bool,
@@ -120,6 +124,7 @@ impl Proposer {
             candidate: CampaignState::new(!setup.seed),
             leader: Leader::new(&setup, &acceptors),
             levels: PeerLevels::default(),
+            guests: GuestList::new(&setup),
             pressures: Pressures::default(),
             continues: false,
             moved: None,
@@ -322,7 +327,13 @@ impl Process for Proposer {
 
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
         if !self.identity.admit(now, from, packet, out) {
+            self.hears_holder(now, from, packet, out);
             return self.introduce(now, from, packet, out);
+        }
+        if let Body::Hello(hello, ..) = packet.body
+            && packet.sender.role.is_guest()
+        {
+            self.hears_guest(now, from, packet.sender, hello, out);
         }
         if !self.belongs(now, packet, out) {
             return;
@@ -378,7 +389,8 @@ impl Process for Proposer {
             Body::CatchUp(body, ranges) => {
                 let end = RangeRecord::all(ranges).last().map_or(0, |range| range.until);
                 self.catch_up.overheard(now, body.have_until.get(), end);
-                if packet.sender.role == Role::Learner && !self.is_outdated(packet.sender) {
+                let is_awaited = !self.is_outdated(packet.sender) && !self.guests.is_passive(packet.sender);
+                if packet.sender.role == Role::Learner && is_awaited {
                     self.follower.askers.asks(now, packet.sender, body.have_until.get());
                 }
                 self.repair(now, from, packet, out);
@@ -435,6 +447,7 @@ impl Process for Proposer {
                 if self.leads() && self.proposals.holds_clients {
                     self.tell_retention(Role::Client, out);
                 }
+                self.guests.forget_silent(now);
                 self.leader.controls.expiry_due = true;
                 self.follower.reader.asked();
                 out.arm(HEARTBEAT, now + self.setup.heartbeat);
@@ -533,6 +546,10 @@ impl Process for Proposer {
             status.in_flight = u32::try_from(in_flight).unwrap_or(u32::MAX).into();
             status.credit = u32::try_from(self.leader.flow.open()).unwrap_or(u32::MAX).into();
         }
+    }
+
+    fn log_level(&self) -> u8 {
+        self.proposals.sessions().level
     }
 
     fn send_details(&self, out: &mut Outbox) {

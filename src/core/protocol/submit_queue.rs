@@ -22,6 +22,9 @@ const CLIENTS_LEAST: usize = 16;
 /// A client that was silent for this long has no share in the credit any more: 1 s.
 const ACTIVE: Nanos = 1_000_000_000;
 
+/// How often a client is told directly which session is the latest, before its group is.
+const DIRECT_ANSWERS: usize = 3;
+
 /// A client's session as the leader serves it.
 struct ClientSession {
     client: u16,
@@ -73,7 +76,12 @@ pub struct SubmitQueue {
     due: Vec<u16>,
     /// Whose entries are drained first.
     first: usize,
-    turned_away: heapless::Vec<(u16, u64, SessionStatus), 16>,
+    turned_away: heapless::Vec<(u16, u64, SessionStatus, SocketAddr), 64>,
+    /// Where the latest of those were sent. A rival with the same id must not take an answer for its own, so
+    /// it goes to all clients only after several direct ones were in vain.
+    told: heapless::HistoryBuf<SocketAddr, 32>,
+    /// So many clients listen that each gets its acks alone.
+    pub is_crowded: bool,
     /// How many clients were heard lately, and when they are counted again.
     active: (u64, Nanos),
 }
@@ -93,6 +101,8 @@ impl SubmitQueue {
             due: Vec::with_capacity(clients),
             first: 0,
             turned_away: heapless::Vec::new(),
+            told: heapless::HistoryBuf::new(),
+            is_crowded: false,
             active: (1, 0),
         }
     }
@@ -120,11 +130,12 @@ impl SubmitQueue {
     ) {
         let applied = *log.session(entry.client);
         if entry.incarnation < applied.incarnation {
-            let _ = self.turned_away.push((entry.client, applied.incarnation, SessionStatus::Superseded));
+            let _ =
+                self.turned_away.push((entry.client, applied.incarnation, SessionStatus::Superseded, from));
             return;
         }
         if entry.incarnation == applied.incarnation && applied.ended {
-            let _ = self.turned_away.push((entry.client, applied.incarnation, SessionStatus::Ended));
+            let _ = self.turned_away.push((entry.client, applied.incarnation, SessionStatus::Ended, from));
             return;
         }
         let decided = if entry.incarnation == applied.incarnation { applied.next } else { 0 };
@@ -156,10 +167,10 @@ impl SubmitQueue {
 
     /// A client asks for the latest session of its id. If there is no room for the answer, it asks
     /// again.
-    pub fn tell_latest(&mut self, client: u16, sessions: &Sessions) {
+    pub fn tell_latest(&mut self, client: u16, from: SocketAddr, sessions: &Sessions) {
         let served = self.clients.get(usize::from(self.index[usize::from(client)]));
         let latest = sessions.get(client).incarnation.max(served.map_or(0, |session| session.incarnation));
-        let _ = self.turned_away.push((client, latest, SessionStatus::Superseded));
+        let _ = self.turned_away.push((client, latest, SessionStatus::Superseded, from));
     }
 
     /// Moves entries that waited into the log, as far as they are in order and there is room.
@@ -222,21 +233,27 @@ impl SubmitQueue {
         let layout = out.layout();
         let room = layout.room_behind(size_of::<Ack>()) - 20; // the header of IPv6 is that much longer
         let per_packet = records.capacity().min(room / size_of::<AckRecord>());
-        let mut add = |record: AckRecord, out: &mut Outbox| {
+        let mut add = |record: AckRecord, alone: Option<SocketAddr>, out: &mut Outbox| {
+            if let Some(to) = alone {
+                return out.send_flagged(To::Peer(to), flags::LEADING, &body, &[record.as_bytes()]);
+            }
             let _ = records.push(record);
             if records.len() == per_packet {
                 out.send_flagged(To::Group(Role::Client), flags::LEADING, &body, &[records.as_bytes()]);
                 records.clear();
             }
         };
-        for &(client, incarnation, status) in &self.turned_away {
+        for &(client, incarnation, status, from) in &self.turned_away {
             let mut record = AckRecord::new_zeroed();
             (record.client, record.incarnation, record.status) =
                 (client.into(), incarnation.into(), status as u8);
             if status == SessionStatus::Superseded {
                 record.beyond = sessions.input_note(client);
             }
-            add(record, out);
+            let is_direct =
+                self.is_crowded || self.told.iter().filter(|told| **told == from).count() < DIRECT_ANSWERS;
+            self.told.write(from);
+            add(record, is_direct.then_some(from), out);
         }
         for &at in &self.due {
             let session = &mut self.clients[usize::from(at)];
@@ -246,7 +263,7 @@ impl SubmitQueue {
             let mut record = sessions.ack(session.client, session.incarnation);
             record.credit = session.credit.into();
             session.received(&mut record);
-            add(record, out);
+            add(record, self.is_crowded.then_some(session.at), out);
         }
         if !records.is_empty() {
             let to = self.only_due(now).map_or(To::Group(Role::Client), To::Peer);

@@ -45,7 +45,9 @@ impl ChosenControls {
     /// # Errors
     /// When the log's level does not allow it.
     pub fn sent(&mut self, packet: &Packet<'_>) -> Checked {
-        let needed = level::of_packet(packet);
+        // An admission goes only to a process that has greeted with its level.
+        let needed =
+            if matches!(packet.body, Body::Admission(_)) { level::BASE } else { level::of_packet(packet) };
         if needed == level::BASE {
             return Ok(());
         }

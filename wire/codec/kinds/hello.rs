@@ -16,13 +16,14 @@ body! {
         names_log: false,
         topic: Topic::Liveness,
     }
-    /// A process sends it to the group of its own role, at its start and with every heartbeat. A
+    /// A server or a replica sends it to the group of its own role, at its start and with every
+    /// heartbeat. Clients and learners send it to the servers, and rarely to their own group. A
     /// process that hears a later start under its own id answers and names that start. The later
     /// process then ends. The answer must name it, because a delayed packet of a dead predecessor
     /// must not end its successor.
     ///
     /// With the flag ASK, a hello to the acceptors' group asks for their votes at once. A learner
-    /// or proposer that sends ASK to its own group asks the leader for the watermark.
+    /// that sends ASK to the proposers asks the leader for the watermark.
     ///
     /// With the flag ASK and a number it asks one process whether it runs now. That process sends
     /// the number back without the flag. A recording cannot, so the answer proves that its sender
@@ -31,13 +32,27 @@ body! {
         /// The incarnation of the later start that this packet answers; the sender's own
         /// incarnation if the sender is about to end; the number of a question (role, id, 39 random
         /// bits, and 1 to be answered through the group); or, below 16, the highest protocol level of
-        /// the sender. Level 1 is written as 0, and programs of that level ignore the others.
+        /// the sender. Level 1 is written as 0, and programs of that level ignore the others. From level 3
+        /// on, the byte above the level holds the traits of a client or learner.
         pub answered: U64 as Hex,
     }
 }
 
 /// A greeting can name the protocol levels below this one.
 const LEVELS: u8 = 16;
+
+/// What a client or learner says about itself in a greeting. Programs below level 3 take such a
+/// greeting for a sign of life without a level.
+pub mod traits {
+    /// It needs no other client or learner, unlike a replica or a backup.
+    pub const PLAIN: u8 = 1;
+    /// It greets rarely, and needs few heartbeats.
+    pub const QUIET: u8 = 2;
+    /// Nobody should wait for it.
+    pub const PASSIVE: u8 = 4;
+    /// It has drawn its id, and draws another one if that is taken.
+    pub const AUTO: u8 = 8;
+}
 
 impl Hello {
     pub(crate) fn parse(bytes: &[u8]) -> Result<(&Hello, &[u8]), Refusal> {
@@ -51,12 +66,23 @@ impl Hello {
         Hello { answered: if level == level::BASE { 0 } else { u64::from(level) }.into() }
     }
 
+    /// The greeting of a client or learner with these [`traits`], if its level has any.
+    pub fn with_traits(level: u8, traits: u8) -> Hello {
+        match level < level::MEMBERS {
+            true => Hello::greeting(level),
+            false => Hello { answered: u64::from(u16::from_be_bytes([traits, level])).into() },
+        }
+    }
+
     /// The highest protocol level of the sender, if this is a [greeting](Hello::greeting).
     pub fn level(&self) -> Option<u8> {
-        u8::try_from(self.answered.get())
-            .ok()
-            .filter(|level| *level < LEVELS)
-            .map(|level| level.max(level::BASE))
+        let [traits, level] = u16::try_from(self.answered.get()).ok()?.to_be_bytes();
+        (level < LEVELS && (traits == 0 || level >= level::MEMBERS)).then_some(level.max(level::BASE))
+    }
+
+    /// The [`traits`] in a greeting.
+    pub fn traits(&self) -> u8 {
+        self.level().map_or(0, |_| (self.answered.get() >> 8) as u8)
     }
 
     /// The last packet of a process, so that nobody waits for it any more.
@@ -98,6 +124,7 @@ impl Hello {
         match (self.answered.get(), self.asked()) {
             (0, _) => {}
             _ if self.ends(sender) => f.write_str(" for the last time")?,
+            (both, _) if self.traits() != 0 => write!(f, " level {} traits {:b}", both as u8, self.traits())?,
             (level, _) if self.level().is_some() => write!(f, " level {level}")?,
             (_, Some(asked)) if asked == (sender.role, sender.id) => f.write_str(", which runs now")?,
             (_, Some((role, id))) => write!(f, " to {role} {id}: does it run now?")?,

@@ -138,6 +138,13 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             },
             &[b"disk full"],
         ),
+        encoded(learner, 0, &Hello::with_traits(3, crate::traits::PLAIN | crate::traits::PASSIVE), &[]),
+        encoded(
+            proposer,
+            0,
+            &Admission::new(learner, crate::IdVerdict::Taken, ([10, 0, 0, 9], 8000).into(), 4096),
+            &[],
+        ),
         encoded(acceptor, 0, &Hello::greeting(2), &[]),
         encoded(learner, 0, &Invite { successor: 7.into() }, &[b"continues yes"]),
         encoded(acceptor, 0, &Members { holds_until: 9.into(), ..Members::new_zeroed() }, &[&one_member()]),

@@ -308,7 +308,7 @@ fn keys_are_replaced_one_after_the_other_and_nothing_is_accepted_again() {
 fn recordings_of_a_crowd_push_out_nobody_who_has_answered() {
     let (mut here, mut speaker) = (Receiver::new(), Sender::new(Role::Acceptor, 2, 9));
     here.meets(&mut speaker);
-    for id in 0..3 * SENDERS as u16 {
+    for id in 0..3 * crate::limits::SENDERS as u16 {
         assert!(unanswered(here.hears(&Sender::new(Role::Client, id, 1).speaks())));
     }
     assert_eq!(here.hears(&speaker.speaks()), Ok(()));

@@ -5,10 +5,10 @@
 //! hosts either. So silent members get only a trickle. Under load the roster also probes its quiet
 //! listeners, and drops a dead one before the kernel can have forgotten its link address.
 
-use super::Roster;
-use crate::limits::{MS, PACKET_COST};
+use super::{Roster, of_role};
+use crate::limits::{CROWD, MS, PACKET_COST};
 use crate::protocol::{Nanos, Outbox, To};
-use wire::{Hello, flags};
+use wire::{Role, traits};
 
 /// A silent member gets a byte of a group's traffic in this time, which is 4 kB/s as the kernel
 /// counts them, and bursts of 12 kB.
@@ -20,6 +20,8 @@ const PROBE_INTERVAL: Nanos = 100 * MS;
 const QUIET: Nanos = 500 * MS;
 const DEAD: Nanos = 2_000 * MS;
 const PROBES_MIN: u32 = 8;
+/// How many quiet guests are probed at once. In a crowd each may be silent for longer, so that all get a turn.
+const GUEST_PROBES: u64 = 64;
 /// How often silent members are greeted in place of the traffic that they do not get.
 const GREETING_INTERVAL: Nanos = 500 * MS;
 
@@ -58,27 +60,37 @@ impl Roster {
     }
 
     fn probe(&mut self, now: Nanos, group: usize, out: &mut Outbox) {
-        let silent = &self.listeners[group][self.present[group]..];
+        let silent = self.lists[group][0].silent();
         if now >= self.trickles[group].greet_at {
             self.trickles[group].greet_at = now + GREETING_INTERVAL;
             for address in silent {
-                out.send(To::Peer(*address), &Hello::greeting(out.level), &[]);
+                out.send(To::Peer(*address), &out.greeting(), &[]);
             }
         }
         let (before, is_unicast) = (self.heard.len(), self.multicast[group].is_none());
+        // Quiet guests get little while the cluster is idle, and clients in a crowd never get much.
+        let is_spared = now >= self.beats.active + QUIET
+            || Role::GROUPS[group] == Role::Client && of_role(&self.heard, Role::Client).len() > CROWD;
+        let mut budget = if is_spared { 0 } else { GUEST_PROBES };
+        let guest_silence = QUIET.max(2 * before as u64 * PROBE_INTERVAL / GUEST_PROBES);
         self.heard.retain_mut(|known| {
             if !is_unicast
                 || now < known.at + QUIET
-                || !super::listens(known.sender.role, wire::Role::GROUPS[group])
+                || !super::listens(known.sender.role, Role::GROUPS[group])
             {
                 return true;
+            }
+            if known.is(traits::QUIET) {
+                if budget == 0 || now < known.at + guest_silence {
+                    return true;
+                }
+                budget -= 1;
             }
             if known.probes.first <= known.at {
                 known.probes = Probes { first: now, count: 0 };
             }
             known.probes.count += 1;
-            let question = Hello::question(known.sender.role, known.sender.id, 0, false);
-            out.send_flagged(To::Peer(known.address), flags::ASK, &question, &[]);
+            super::probe(known.sender.role, known.sender.id, known.address, out);
             known.probes.count <= PROBES_MIN || now < known.probes.first + DEAD
         });
         if self.heard.len() < before {

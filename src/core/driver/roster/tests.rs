@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::limits::MS;
-use wire::{Layout, Stamp};
+use wire::{Layout, Listener, Stamp};
+use zerocopy::IntoBytes;
 
 const LAYOUT: Layout = Layout { packet: 1472, cluster: 5, trailer: 0 };
 const S: Nanos = 1_000 * MS;
@@ -45,7 +46,7 @@ impl Roster {
         let length = wire::encode(&mut buffer, LAYOUT, leader, stamp, &relay, &[listener.as_bytes()]);
         let packet = Packet::parse(&buffer[..length]).expect("it was just made");
         self.hears(0, address("10.0.0.1:6000"), &packet, &mut out);
-        !out.is_empty()
+        out.queued(&[]).any(|(_, bytes)| bytes[KIND_AT] == Kind::Relay as u8)
     }
 
     fn hears_of(&mut self, now: Nanos, from: &str, sender: ProcessId) {
@@ -104,13 +105,13 @@ fn a_listed_process_that_speaks_from_elsewhere_gets_its_copies_there() {
 }
 
 #[test]
-fn a_learner_says_to_all_who_are_listed_that_it_is_there() {
-    let mut learner = roster(Role::Learner, 1);
-    let mut out = Outbox::new(LAYOUT, learner.me);
-    learner.turn(0, &mut out);
+fn an_observer_says_to_all_who_are_listed_that_it_is_there() {
+    let mut observer = roster(Role::Observer, 1);
+    let mut out = Outbox::new(LAYOUT, observer.me);
+    observer.turn(0, &mut out);
     assert_eq!(out.queued(&[]).map(|(to, _)| to).collect::<Vec<_>>(), [To::Group(Role::Acceptor)]);
-    assert_eq!(learner.gets(Role::Acceptor).len(), 5);
-    assert_eq!(learner.next, Some(2 * S));
+    assert_eq!(observer.gets(Role::Acceptor).len(), 5);
+    assert_eq!(observer.next, Some(2 * S));
 }
 
 #[test]
@@ -153,6 +154,7 @@ fn of_two_processes_with_one_id_the_earlier_one_hears_where_the_other_is() {
     }
     let told: Vec<_> = out
         .queued(&[])
+        .filter(|(_, bytes)| bytes[KIND_AT] != Kind::Hello as u8)
         .map(|(to, bytes)| match Packet::parse(bytes).expect("it was just made").body {
             Body::Roster(_, [one]) => (to, one.at()),
             other => panic!("{other:?}"),

@@ -59,6 +59,7 @@ impl Client {
             self.direct_failures = 0;
             self.timer_set &= self.knows_latest; // it can be asked at once
         }
+        self.attendance.hears_leader(now, packet.sender);
         self.direct = Some(from);
         let mine = records.iter().find(|record| record.client.get() == self.setup.me.id);
         let Some(record) = mine else { return };
@@ -66,6 +67,9 @@ impl Client {
         // The answer to the client's question. The status only means that there was a session
         // before.
         if !self.knows_latest && record.status() == Some(SessionStatus::Superseded) {
+            if !self.takes_id(now, from, record.incarnation.get(), out) {
+                return;
+            }
             (self.knows_latest, self.timer_set) = (true, false);
             if record.incarnation.get() > self.session {
                 match above(record.incarnation.get(), self.session) {

@@ -48,8 +48,11 @@ impl Client {
         }
         let pieces = self.room.div_ceil(setup.fill().entry_room() - 2 * END - self.resumption.reserved());
         let entries = (self.closed_until - self.decided_until) as usize * pieces;
-        let mut next = Client::with_window(setup, entries + 1);
-        if self.knows_latest {
+        let mut next = Client::with_window(setup.clone(), entries + 1);
+        if self.id().is_none() {
+            next.attendance.traits = self.attendance.traits;
+            next.begin_as(setup);
+        } else if self.knows_latest {
             (next.session, next.knows_latest) = (self.session, true);
         }
         let number = self.decided_until;

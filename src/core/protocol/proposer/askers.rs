@@ -15,6 +15,11 @@ const SERVED: Nanos = 1_000 * MS;
 /// Somebody asks in vain only after at least this long.
 const PATIENCE_MIN: Nanos = 2 * SERVED;
 
+/// When more than this many ask at once, they may wait only for each other. Another leader would not help.
+const CROWD_MIN: u32 = 64;
+/// So the leader counts as faulty only if none of the watched ones has got anything for so many timeouts.
+const CROWD_PATIENCE: u64 = 5;
+
 /// A client that submits an entry, or a learner that lacks an instance.
 #[derive(Clone, Copy, Debug)]
 struct Asker {
@@ -48,23 +53,49 @@ pub(super) enum Service {
 pub(super) struct Askers {
     patience: Nanos,
     askers: heapless::Vec<Asker, ASKERS_MAX>,
+    /// A bit for the low byte of each id that has asked since that time.
+    seen: ([u128; 2], Nanos),
+    /// When a crowd was seen last, and when it began or a watched asker last got something.
+    crowd: Option<(Nanos, Nanos)>,
 }
 
 impl Askers {
     pub(super) fn new(suspect: Nanos) -> Askers {
-        Askers { patience: suspect.max(PATIENCE_MIN), askers: heapless::Vec::new() }
+        Askers {
+            patience: suspect.max(PATIENCE_MIN),
+            askers: heapless::Vec::new(),
+            seen: ([0; 2], 0),
+            crowd: None,
+        }
     }
 
     /// Somebody asks for the entry or instance with this number.
     pub(super) fn asks(&mut self, now: Nanos, who: ProcessId, number: u64) {
         let (role, id) = (who.role, who.id);
+        self.seen.0[usize::from(id >> 7 & 1)] |= 1 << (id & 127);
         let new = Asker { role, id, number, since: now, asked: now, hopeless: false };
         match self.askers.iter_mut().find(|asker| (asker.role, asker.id) == (role, id)) {
             Some(asker) if asker.is_served(now) => *asker = new,
             Some(asker) if number <= asker.number => asker.asked = now,
-            Some(_) => {}
+            Some(_) => self.note_progress(now),
             None => _ = self.askers.push(new), // when full: it is watched once another one is served
         }
+    }
+
+    fn note_progress(&mut self, now: Nanos) {
+        self.crowd = self.crowd.map(|(seen, _)| (seen, now));
+    }
+
+    /// Whether a crowd explains why some wait.
+    fn is_excused(&mut self, now: Nanos) -> bool {
+        if self.seen.0.iter().map(|bits| bits.count_ones()).sum::<u32>() > CROWD_MIN {
+            self.crowd = Some((now, self.crowd.map_or(now, |(_, progress)| progress)));
+        }
+        if now >= self.seen.1 + SERVED {
+            self.seen = ([0; 2], now);
+        }
+        self.crowd.take_if(|(seen, _)| now >= *seen + self.patience);
+        self.crowd.is_some_and(|(_, progress)| now < progress + CROWD_PATIENCE * self.patience)
     }
 
     /// Another leader gets as much time as the one before it.
@@ -75,7 +106,13 @@ impl Askers {
     /// Judges the leader, which may be this process.
     pub(super) fn look(&mut self, now: Nanos, leads: bool) -> Service {
         let patience = self.patience;
+        if self.askers.iter().any(|asker| asker.is_served(now)) {
+            self.note_progress(now);
+        }
         self.askers.retain(|asker| !asker.is_served(now));
+        if self.is_excused(now) {
+            self.begin(now);
+        }
         let mut worst = Service::Good;
         for asker in &mut self.askers {
             let waits = now.saturating_sub(asker.since);

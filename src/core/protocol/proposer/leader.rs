@@ -128,6 +128,9 @@ impl Proposer {
         if !migrates && self.tell_successor(To::Peer(from), client, out) {
             return;
         }
+        if body.entry(client, piece).is_none() && !self.holds_id(now, from, packet.sender, out) {
+            return;
+        }
         if !self.proposals.holds_clients {
             self.follower.askers.asks(now, packet.sender, body.number());
         }
@@ -148,7 +151,7 @@ impl Proposer {
             return; // the client asks again, and then the log may have begun
         }
         let Some(entry) = body.entry(client, piece) else {
-            return self.leader.queue.tell_latest(client, self.proposals.sessions());
+            return self.leader.queue.tell_latest(client, from, self.proposals.sessions());
         };
         if entry.incarnation == CHECKPOINT {
             return; // only leaders write these

@@ -56,6 +56,11 @@ impl PeerLevels {
         self.older.iter().any(|older| older.process == sender && older.level < level)
     }
 
+    /// Whether a proposer or acceptor below the highest level greeted after `since`.
+    pub fn has_older_server(&self, since: Nanos) -> bool {
+        self.older.iter().any(|older| !older.process.role.is_guest() && older.greeted >= since)
+    }
+
     /// Whether the last greeting of the acceptor with this index had at least this level.
     pub fn supports(&self, acceptor: usize, level: u8) -> bool {
         self.acceptors[acceptor] >= level

@@ -22,6 +22,9 @@ const HANDED_TIMES: u32 = 3;
 /// The leader serves the asker's next requests, too, for this long.
 pub(super) const KEPT: Nanos = 1_000 * MS;
 
+/// In a crowd, the second request for an instance within this time has it sent to all learners.
+const COMMON: Nanos = 5 * MS;
+
 /// The role and id of a process that asks.
 type AskerId = (Role, u16);
 
@@ -56,6 +59,8 @@ pub(super) struct Repairs {
     handed: heapless::Vec<Handed, HANDED_MAX>,
     /// Which acceptor is asked next.
     source: usize,
+    /// The instances that single learners of a crowd have got last, and when.
+    singles: heapless::HistoryBuf<(u64, Nanos), 64>,
 }
 
 impl Repairs {
@@ -90,6 +95,15 @@ impl Repairs {
         now < handed.kept_until
     }
 
+    /// Whether another learner has just missed this instance too, so that probably many have.
+    fn is_missed_by_many(&mut self, now: Nanos, instance: u64) -> bool {
+        let is_common = self.singles.iter().any(|(missed, at)| *missed == instance && now < at + COMMON);
+        if !is_common {
+            self.singles.write((instance, now));
+        }
+        is_common
+    }
+
     /// Remembers that a request was handed on.
     fn hand_on(&mut self, asker: AskerId, first: u64) {
         if let Some(handed) = self.handed.iter_mut().find(|handed| handed.asker == asker) {
@@ -120,7 +134,7 @@ impl Repairs {
 impl Proposer {
     /// Somebody misses decided instances.
     pub(super) fn repair(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
-        let Body::CatchUp(_, ranges) = packet.body else { return };
+        let Body::CatchUp(body, ranges) = packet.body else { return };
         // A rewind may not end before an acceptor has got an older instance from another one.
         if self.stage() != Stage::Leading && !self.is_between_spans() {
             return;
@@ -135,7 +149,14 @@ impl Proposer {
         let Some(first) = RangeRecord::all(ranges).next().map(|range| range.first) else { return };
         let keeps = self.repairs.keeps(now, asker, first);
         let stored_until = if keeps { 0 } else { self.stored_until(now, packet) };
-        let shares = asker.0 == Role::Learner && !self.leader.flow.has_left(asker);
+        // A repair for a whole crowd pays only with multicast, and not for what a newcomer lacks.
+        let is_crowded = self.guests.is_crowded();
+        let shares = asker.0 == Role::Learner
+            && !self.leader.flow.has_left(asker)
+            && match is_crowded {
+                true => !out.is_unicast && body.have_until.get() > 0,
+                false => !self.guests.is_passive(packet.sender),
+            };
         // A learner that gets instance 0 begins there. If this process went on from a checkpoint, the
         // acceptors may have trimmed what it skipped, so they must tell where the log begins.
         let is_held = |instance| self.proposals.repair(instance).is_some();
@@ -155,7 +176,7 @@ impl Proposer {
                 };
                 // Other learners may miss the same instance, and all of them listen to their group.
                 // A process that is far behind, or does not keep up, is served alone.
-                let shared = near && shares;
+                let shared = near && shares && (!is_crowded || self.repairs.is_missed_by_many(now, instance));
                 let recently = now.saturating_sub(self.leader.sendings.get(instance).at) < MS;
                 if self.repairs.sent >= REPAIR_BURST || out.room() < 128 || shared && recently {
                     continue;
@@ -164,7 +185,9 @@ impl Proposer {
                 repair.send(if shared { To::Group(Role::Learner) } else { To::Peer(from) }, out);
                 self.repairs.sent += 1;
                 out.repeats += 1;
-                self.leader.sendings.mark(instance, now, sequence);
+                if shared || !is_crowded {
+                    self.leader.sendings.mark(instance, now, sequence);
+                }
             }
         }
         if let Some(missing) = elsewhere.ranges().first() {

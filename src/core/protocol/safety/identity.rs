@@ -16,6 +16,9 @@ pub struct IdentityCheck {
     rounds: RoundLimit,
     quiet_until: Nanos,
     quiet_for: Nanos,
+    /// Whether it ends a later start of its id. A new client or learner waits for the leader's verdict,
+    /// because the clock of the holder's host may be ahead.
+    pub defends_id: bool,
 }
 
 /// How long another configuration is not reported again: at first, and at last.
@@ -35,17 +38,18 @@ impl IdentityCheck {
             longest: setup.layout.packet,
             quiet_until: 0,
             quiet_for: QUIET.start,
+            defends_id: true,
         }
     }
 
     /// Tells the group of this role that the process is there.
     pub fn hello(&self, flags: u8, out: &mut Outbox) {
-        out.send_flagged(To::Group(self.me.role), flags, &Hello::greeting(out.level), &[]);
+        out.send_flagged(To::Group(self.me.role), flags, &out.greeting(), &[]);
     }
 
     /// Tells one process that this one is there.
     pub fn answer(&self, to: SocketAddr, out: &mut Outbox) {
-        out.send(To::Peer(to), &Hello::greeting(out.level), &[]);
+        out.send(To::Peer(to), &out.greeting(), &[]);
     }
 
     /// Whether the role should look at the packet.
@@ -89,12 +93,14 @@ impl IdentityCheck {
             return true;
         }
         if let Body::Hello(hello, ..) = packet.body {
-            if sender.incarnation > self.me.incarnation {
+            if sender.incarnation > self.me.incarnation && self.defends_id {
                 // The answer names that start, so that no other one ends.
                 out.send(To::Peer(from), &Hello { answered: sender.incarnation.into() }, &[]);
             } else if hello.answered.get() == self.me.incarnation && sender.incarnation < self.me.incarnation
             {
                 out.stop(Stop::SameId { at: from });
+            } else if sender.incarnation < self.me.incarnation && hello.level().is_some() {
+                self.answer(from, out); // the earlier start may have no other way to hear this one
             }
         }
         false

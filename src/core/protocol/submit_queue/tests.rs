@@ -313,7 +313,7 @@ fn who_asks_for_the_latest_session_is_told_of_one_that_is_served_and_not_decided
             bench.comes(1, incarnation, &[0]);
             bench.acks();
         }
-        bench.submit_queue.tell_latest(1, &bench.log.sessions);
+        bench.submit_queue.tell_latest(1, ([127, 0, 0, 1], 1).into(), &bench.log.sessions);
         let acks = bench.acks();
         assert_eq!((acks[0].status(), acks[0].incarnation.get()), (Some(SessionStatus::Superseded), latest));
     }

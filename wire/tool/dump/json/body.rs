@@ -116,6 +116,11 @@ pub fn tell(object: &mut Object, packet: &Packet) {
                 object.quoted("fingerprint", format_args!("{:08x}", one.fingerprint.get()));
             });
         }
+        Body::Admission(body) => {
+            fields(object, declared, bytes, &["verdict", "address", "port"]);
+            object.quoted("verdict", body.verdict().map_or("", |verdict| verdict.name()));
+            object.quoted("holder", body.holder());
+        }
         Body::Tally(body, others) => {
             object.text("host", body.host());
             fields(object, declared, bytes, &["host", "clients", "proposers", "acceptors", "learners"]);

@@ -1,0 +1,89 @@
+//! Writes down who listens to which unicast group.
+
+use super::{Roster, RosterEntry, listens, of_role, place};
+use crate::driver::ListedMember;
+use crate::node::{are_siblings, sharing_role};
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+use wire::{Listener, Role, traits};
+
+/// Acceptors come first, since everybody waits for them.
+const ORDER: [Role; 5] = [Role::Acceptor, Role::Learner, Role::Proposer, Role::Client, Role::Observer];
+
+/// Listeners of one group.
+pub struct GroupList {
+    all: Vec<SocketAddr>,
+    /// How many get proposals and votes through a sibling. They come first.
+    sharers: usize,
+    /// How many are heard. The silent members follow them.
+    present: usize,
+}
+
+impl GroupList {
+    pub fn with_capacity(most: usize) -> GroupList {
+        GroupList { all: Vec::with_capacity(most), sharers: 0, present: 0 }
+    }
+
+    /// `is_shared`: without those whose siblings get the packet. `is_shut`: without the silent ones.
+    #[inline]
+    pub fn addresses(&self, is_shared: bool, is_shut: bool) -> &[SocketAddr] {
+        &self.all
+            [if is_shared { self.sharers } else { 0 }..if is_shut { self.present } else { self.all.len() }]
+    }
+
+    pub fn silent(&self) -> &[SocketAddr] {
+        &self.all[self.present..]
+    }
+}
+
+impl Roster {
+    pub(super) fn list(&mut self) {
+        let (me, heard) = (self.me, &self.heard[..]);
+        let own = self.is_hosted.then_some(me);
+        let is_silent = |member: &&ListedMember| {
+            (member.role, member.id) != (me.role, me.id) && place(heard, member.role, member.id).is_err()
+        };
+        for (group, [full, attentive]) in Role::GROUPS.into_iter().zip(&mut self.lists) {
+            if self.multicast[group as usize - 1].is_some() {
+                continue;
+            }
+            let roles = ORDER.into_iter().filter(move |role| listens(*role, group));
+            let remote = roles.clone().flat_map(|role| of_role(heard, role));
+            let remote = remote.filter(move |known| !own.is_some_and(|own| are_siblings(own, known.sender)));
+            let hosts = sharing_role(group).map_or(&[][..], |role| of_role(heard, role));
+            let shares = move |known: &&RosterEntry| hosts.iter().any(|host| shares_with(known, host));
+            full.all.clear();
+            attentive.all.clear();
+            for is_sharer in [true, false] {
+                (full.sharers, attentive.sharers) = (full.all.len(), attentive.all.len());
+                for known in remote.clone().filter(|known| shares(known) == is_sharer) {
+                    full.all.push(known.address);
+                    attentive.all.extend((!known.is(traits::QUIET)).then_some(known.address));
+                }
+            }
+            for list in [&mut *full, attentive] {
+                list.present = list.all.len();
+                for role in roles.clone() {
+                    let silent = self.listed.iter().filter(|member| member.role == role).filter(is_silent);
+                    list.all.extend(silent.flat_map(|member| &member.addresses));
+                }
+            }
+            if let Some(relays) = self.relays.as_mut().filter(|_| group == Role::Acceptor) {
+                let those = |are_passive: bool| {
+                    let alike = remote.clone().filter(move |known| known.is(traits::PASSIVE) == are_passive);
+                    alike
+                        .filter(move |known| !shares(known))
+                        .map(|known| Listener::new(known.sender, known.address))
+                };
+                relays.arrange(those(false), those(true), full.all.len() - full.sharers);
+            }
+        }
+    }
+}
+
+/// Whether `host` is another role of the same node.
+fn shares_with(known: &RosterEntry, host: &RosterEntry) -> bool {
+    are_siblings(host.sender, known.sender)
+        && host.sender.role != known.sender.role
+        && host.address.ip() == known.address.ip()
+}

@@ -1,0 +1,64 @@
+//! How a client makes sure that its id is its own, before it replaces the latest session.
+
+use super::super::attendance::Attendance;
+use super::super::safety::identity::IdentityCheck;
+use super::super::{Nanos, Outbox, Setup, Stop};
+use super::{Client, HEARTBEAT, SETTLE, SETTLE_TIME};
+use core::net::SocketAddr;
+use wire::{Admission, traits};
+
+/// The session of a client that has drawn its id ends with these bits. Any other session shows that
+/// somebody has chosen the id, and may count on its values, as `--resume` does.
+const AUTO_MARK: u64 = 0x3ff;
+
+impl Client {
+    /// For a client whose id was drawn from [`AUTO_IDS`](crate::limits::AUTO_IDS).
+    pub fn auto(setup: Setup) -> Client {
+        let mut client = Client::new(setup.clone());
+        client.attendance.traits |= traits::AUTO;
+        client.begin_as(setup);
+        client
+    }
+
+    /// Its id, once it has that for good.
+    pub fn id(&self) -> Option<u16> {
+        (self.settled || !self.is_auto()).then_some(self.setup.me.id)
+    }
+
+    pub(super) fn is_auto(&self) -> bool {
+        self.attendance.traits & traits::AUTO != 0
+    }
+
+    /// Starts over under a drawn id. It keeps the values that it was offered, and has sent none of them.
+    pub(super) fn begin_as(&mut self, setup: Setup) {
+        self.identity = IdentityCheck::new(&setup);
+        self.attendance = Attendance::new(&setup, self.attendance.traits);
+        self.session = setup.me.incarnation | AUTO_MARK;
+        (self.knows_latest, self.timer_set, self.leader, self.log_id) = (false, false, None, 0);
+        self.rto.progress();
+        self.setup = setup;
+    }
+
+    pub(super) fn attend(&mut self, now: Nanos, out: &mut Outbox) {
+        let next = self.attendance.tick(now, 0, &mut self.identity, out);
+        out.arm(HEARTBEAT, next);
+    }
+
+    /// The leader at this address has named the latest session of the id. Returns whether to go on.
+    pub(super) fn takes_id(&mut self, now: Nanos, leader: SocketAddr, latest: u64, out: &mut Outbox) -> bool {
+        if self.attendance.is_pending {
+            return false; // the answer was for the holder
+        }
+        let is_reusable = latest == 0 || latest & AUTO_MARK == AUTO_MARK && latest < self.session;
+        if self.is_auto() && !self.settled && !is_reusable {
+            out.stop(Stop::SameId { at: leader });
+            return false;
+        }
+        // The leader may be too new or too old to know the holder. Where that is cheap, the holder is asked too.
+        self.attendance.note_service();
+        self.attend(now, out);
+        let is_crowded = self.attendance.has_term(Admission::CROWDED);
+        out.arm(SETTLE, if is_crowded { now } else { now + SETTLE_TIME });
+        true
+    }
+}

@@ -1,0 +1,61 @@
+//! What a learner tells the servers about itself: its traits, and how far it has read.
+
+use super::super::{Nanos, Outbox};
+use super::{HEARTBEAT, Learner};
+use wire::{Admission, flags, traits};
+
+impl Learner {
+    /// Makes it a learner that nobody waits for. It sends no reports, so it holds back neither the
+    /// leader nor trimming, and it passes no proposals on.
+    #[must_use]
+    pub fn passive(mut self, is_passive: bool) -> Learner {
+        self.set_trait(traits::PASSIVE, is_passive);
+        self
+    }
+
+    /// Says whether its id was drawn from [`AUTO_IDS`](crate::limits::AUTO_IDS).
+    #[must_use]
+    pub fn auto(mut self, is_auto: bool) -> Learner {
+        self.set_trait(traits::AUTO, is_auto);
+        self
+    }
+
+    pub fn is_passive(&self) -> bool {
+        self.attendance.traits & traits::PASSIVE != 0
+    }
+
+    fn set_trait(&mut self, bit: u8, is_set: bool) {
+        self.attendance.traits = self.attendance.traits & !bit | if is_set { bit } else { 0 };
+    }
+
+    /// The flag of its greetings. It asks until a leader has said how far the log goes.
+    #[inline]
+    pub(super) fn question(&self) -> u8 {
+        if self.end.told().is_none() { flags::ASK } else { 0 }
+    }
+
+    /// Greets the servers if that is due.
+    pub(super) fn attend(&mut self, now: Nanos, out: &mut Outbox) {
+        let is_plain = self.link.is_none() && self.controls.saved.is_none() && !self.is_copying;
+        // Only the acceptors' heartbeats can tell that its start position lies in the future.
+        let awaits_start = self.has_read_to_end() && !self.learned.has_arrived();
+        self.set_trait(traits::PLAIN, is_plain);
+        self.set_trait(traits::QUIET, is_plain && !awaits_start);
+        let next = self.attendance.tick(now, self.question(), &mut self.identity, out);
+        self.reader.asked();
+        out.arm(HEARTBEAT, next);
+    }
+
+    /// Tells the leader how far it has read, and which instances it needs no more.
+    #[inline]
+    pub(super) fn report(&mut self, now: Nanos, needed_from: u64, out: &mut Outbox) {
+        let is_plain = self.attendance.traits & traits::PLAIN != 0;
+        if self.is_passive() || is_plain && self.attendance.has_term(Admission::UNWATCHED) {
+            return;
+        }
+        if is_plain {
+            self.reader.skip_repetition(now, needed_from);
+        }
+        self.reader.turn(needed_from, out);
+    }
+}

@@ -1,0 +1,252 @@
+//! Which client or learner holds which id.
+//!
+//! Every proposer keeps the list, and the leader tells a guest its verdict. An id belongs to the first
+//! start that the proposer hears, whatever the clocks of the hosts say. A rival gets it only after the
+//! holder has left, or has not answered for [`PATIENCE`]. Until then the leader does not tell a rival
+//! client the latest session, so that client cannot replace it.
+//!
+//! Safety does not depend on the list: the session table orders the starts of a client.
+
+use super::super::outbox::{Outbox, To};
+use super::super::random::Random;
+use super::super::{Nanos, Setup};
+use super::Proposer;
+use crate::limits::{ACCEPTORS_MAX, CROWD, GUEST_LEASE, MS, PATIENCE};
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+use wire::{Admission, Body, Hello, IdVerdict, MIGRATION, Packet, ProcessId, flags, level, traits};
+
+/// How often a holder is asked at least before it counts as dead, even if this process has paused.
+const QUESTIONS_MIN: u32 = 4;
+/// A contest is over when no rival has spoken for this long.
+const CONTEST_LIFE: Nanos = 1_000 * MS;
+/// Of two starts that come within this time, the earlier one gets an id that nobody has granted yet.
+const TIE: Nanos = 100 * MS;
+
+pub(super) struct GuestList {
+    /// Ascending by role and id.
+    holders: Vec<Holder>,
+    limit: usize,
+    lease: Nanos,
+    random: Random,
+}
+
+struct Holder {
+    start: ProcessId,
+    address: SocketAddr,
+    traits: u8,
+    heard: Nanos,
+    /// Until then an earlier start may take its place.
+    tied_until: Nanos,
+    contest: Option<Contest>,
+}
+
+/// The questions that a holder has not answered.
+struct Contest {
+    /// It ran before the first question left, so an answer proves that both ran at once.
+    rival: Greeter,
+    question: u64,
+    since: Nanos,
+    asked: Nanos,
+    times: u32,
+}
+
+/// The sender of a greeting, or of a question for the latest session.
+#[derive(Clone, Copy)]
+struct Greeter {
+    start: ProcessId,
+    address: SocketAddr,
+    /// `None`: it may be of a release that cannot read a verdict.
+    traits: Option<u8>,
+}
+
+impl GuestList {
+    /// Allocates everything it will ever use.
+    pub fn new(setup: &Setup) -> GuestList {
+        let limit = setup.sizes.guests();
+        GuestList {
+            holders: Vec::with_capacity(limit + 2 * (ACCEPTORS_MAX + 1)),
+            limit,
+            lease: GUEST_LEASE.max(3 * setup.heartbeat),
+            random: Random::new(setup.seed.rotate_left(32)),
+        }
+    }
+
+    /// Whether a packet to all clients or all learners wakes too many in vain.
+    pub fn is_crowded(&self) -> bool {
+        self.holders.len() > CROWD
+    }
+
+    pub fn is_passive(&self, guest: ProcessId) -> bool {
+        self.place(guest).is_ok_and(|at| self.holders[at].traits & traits::PASSIVE != 0)
+    }
+
+    pub fn forget_silent(&mut self, now: Nanos) {
+        self.holders.retain(|holder| now < holder.heard + self.lease);
+    }
+
+    fn place(&self, guest: ProcessId) -> Result<usize, usize> {
+        self.holders
+            .binary_search_by_key(&(guest.role, guest.id), |holder| (holder.start.role, holder.start.id))
+    }
+
+    /// The place of the holder, if it is this start.
+    fn place_of_start(&self, guest: ProcessId) -> Option<usize> {
+        self.place(guest).ok().filter(|at| self.holders[*at].start == guest)
+    }
+
+    /// Returns the verdict, and where the holder of the id is. `is_reserved`: the limit does not apply.
+    fn claim(
+        &mut self,
+        now: Nanos,
+        guest: Greeter,
+        is_reserved: bool,
+        out: &mut Outbox,
+    ) -> (IdVerdict, SocketAddr) {
+        let Greeter { start, address, .. } = guest;
+        let traits = guest.traits.unwrap_or(0);
+        let new = Holder { start, address, traits, heard: now, tied_until: now + TIE, contest: None };
+        let holder = match self.place(start) {
+            Ok(at) => &mut self.holders[at],
+            Err(at) if self.holders.len() < self.limit || is_reserved => {
+                self.holders.insert(at, new);
+                return (IdVerdict::Granted, address);
+            }
+            Err(_) => return (IdVerdict::Full, address),
+        };
+        if holder.start == start {
+            (holder.address, holder.heard) = (address, now);
+            holder.traits = guest.traits.unwrap_or(holder.traits);
+            return (IdVerdict::Granted, address);
+        }
+        // Another id is as good for this one, so it spares even a holder that only pauses.
+        if traits & traits::AUTO != 0 {
+            return (IdVerdict::Taken, holder.address);
+        }
+        holder.contest.take_if(|contest| now >= contest.asked + CONTEST_LIFE);
+        let is_silent = |contest: &Contest| now >= contest.since + PATIENCE && contest.times >= QUESTIONS_MIN;
+        let wins_tie = now < holder.tied_until && start.incarnation < holder.start.incarnation;
+        if holder.address == address || wins_tie || holder.contest.as_ref().is_some_and(is_silent) {
+            *holder = new;
+            return (IdVerdict::Granted, address);
+        }
+        let question = Hello::question(start.role, start.id, self.random.draw(), false).answered.get();
+        let contest = holder.contest.get_or_insert(Contest {
+            rival: guest,
+            question,
+            since: now,
+            asked: now,
+            times: 0,
+        });
+        if contest.rival.start == start {
+            contest.rival.traits = guest.traits.or(contest.rival.traits);
+        }
+        (contest.asked, contest.times) = (now, contest.times + 1);
+        // Twice, because a holder that loses them all is ousted.
+        for _ in 0..2 {
+            out.send_flagged(
+                To::Peer(holder.address),
+                flags::ASK,
+                &Hello { answered: contest.question.into() },
+                &[],
+            );
+        }
+        (IdVerdict::Pending, holder.address)
+    }
+
+    /// Takes the answer to a question. Returns the rival that it defeats.
+    fn answered(&mut self, now: Nanos, guest: ProcessId, hello: &Hello) -> Option<Greeter> {
+        let at = self.place_of_start(guest)?;
+        let holder = &mut self.holders[at];
+        holder.heard = now;
+        holder
+            .contest
+            .take_if(|contest| contest.question == hello.answered.get())
+            .map(|contest| contest.rival)
+    }
+}
+
+impl Proposer {
+    /// Takes a hello that the identity check has kept from the role. It may be a holder's answer.
+    pub(super) fn hears_holder(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        packet: &Packet<'_>,
+        out: &mut Outbox,
+    ) {
+        if let Body::Hello(hello, ..) = packet.body
+            && !packet.has(flags::ASK)
+            && let Some(rival) = self.guests.answered(now, packet.sender, hello)
+        {
+            self.tell_verdict(now, rival, (IdVerdict::Taken, from), out);
+        }
+    }
+
+    /// A client or learner greets, or says farewell.
+    pub(super) fn hears_guest(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        start: ProcessId,
+        hello: &Hello,
+        out: &mut Outbox,
+    ) {
+        if hello.ends(start) {
+            if let Some(at) = self.guests.place_of_start(start) {
+                self.guests.holders.remove(at);
+            }
+        } else if let Some(level) = hello.level() {
+            let traits = (level >= level::MEMBERS).then_some(hello.traits());
+            let guest = Greeter { start, address: from, traits };
+            let verdict = self.claim_id(now, guest, out);
+            self.tell_verdict(now, guest, verdict, out);
+        }
+    }
+
+    /// Whether a client that asks for the latest session of its id holds that id.
+    pub(super) fn holds_id(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        start: ProcessId,
+        out: &mut Outbox,
+    ) -> bool {
+        self.claim_id(now, Greeter { start, address: from, traits: None }, out).0 == IdVerdict::Granted
+    }
+
+    fn claim_id(&mut self, now: Nanos, guest: Greeter, out: &mut Outbox) -> (IdVerdict, SocketAddr) {
+        // A full cluster must still take the replicas of its nodes, and a migration.
+        let is_reserved = guest.start.id == MIGRATION || self.acceptors.set.index(guest.start.id).is_some();
+        let verdict = self.guests.claim(now, guest, is_reserved, out);
+        if let Some(at) = self.guests.place_of_start(guest.start).filter(|_| self.leads()) {
+            self.guests.holders[at].tied_until = 0;
+        }
+        self.leader.queue.is_crowded = self.guests.is_crowded();
+        verdict
+    }
+
+    fn tell_verdict(
+        &self,
+        now: Nanos,
+        guest: Greeter,
+        (verdict, holder): (IdVerdict, SocketAddr),
+        out: &mut Outbox,
+    ) {
+        let Some(traits) = guest.traits.filter(|_| out.level >= level::MEMBERS) else { return };
+        if !self.leads() {
+            // A quiet guest gets nothing else from here, and would look for this proposer elsewhere.
+            if out.is_unicast && traits & traits::QUIET != 0 {
+                self.identity.answer(guest.address, out);
+            }
+            return;
+        }
+        let term = |term, holds| if holds { term } else { 0 };
+        let terms = term(Admission::CROWDED, self.guests.is_crowded())
+            | term(Admission::MIXED, self.levels.has_older_server(now.saturating_sub(self.guests.lease)))
+            | term(Admission::UNWATCHED, !self.leader.flow.has_room_for(guest.start));
+        let body =
+            Admission { terms, ..Admission::new(guest.start, verdict, holder, self.guests.limit as u16) };
+        out.send(To::Peer(guest.address), &body, &[]);
+    }
+}
