@@ -31,6 +31,7 @@ mod hub;
 mod learner;
 mod node;
 mod replica;
+mod signal;
 #[doc(hidden)]
 pub mod state;
 mod sync;

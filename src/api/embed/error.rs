@@ -4,7 +4,7 @@ use super::{Position, Ticket};
 use paxos_core::limits::CALL_QUEUE;
 use paxos_core::protocol::Stop;
 use paxos_core::replica::calls::{NoReply, Refusal};
-use paxos_core::replica::service::{NEEDS_RECORDS, Unsupported};
+use paxos_core::replica::service::{Callback, NEEDS_RECORDS, Unsupported};
 use paxos_engine::reactor::{End, ReactorError, StartError};
 use std::path::Path;
 use std::{fmt, io};
@@ -176,8 +176,16 @@ impl Failure {
         Failure::new(FailureKind::System, format!("the system fails: {error}"))
     }
 
-    pub(super) fn of_command(position: Position) -> Failure {
-        let sentence = format!("the state machine could not apply a command, at position {position}");
+    pub(super) fn of_callback(callback: &Callback, position: Position) -> Failure {
+        let what = match callback {
+            Callback::Apply => "could not apply a command".into(),
+            Callback::Timer(key) => {
+                format!("failed in `on_timer` for the timer \"{}\"", key[..key.len().min(100)].escape_ascii())
+            }
+            Callback::Upgrade => "failed in `on_upgrade`".into(),
+            Callback::StoreRecord => "failed in `store_record`".into(),
+        };
+        let sentence = format!("the state machine {what}, at position {position}");
         Failure { position: Some(position), ..Failure::new(FailureKind::StateMachine, sentence) }
     }
 

@@ -11,6 +11,7 @@ mod lease;
 
 pub use guests::{ClientEnd, ClientSlot, LearnerSlot, TurnHook};
 
+use super::node::NodeSignals;
 use super::{Error, Failure, FailureKind, lock, spawn};
 use lease::Lease;
 use paxos_engine::poller::{Events, Poller};
@@ -42,6 +43,7 @@ pub struct Hub {
     /// The client has much room, or has ended. Whoever was woken for each packet that is decided
     /// could submit little before it had to wait again.
     pub has_room: Condvar,
+    pub signals: NodeSignals,
 }
 
 pub struct HubState {
@@ -110,6 +112,7 @@ impl HubOwner {
             lease: Lease::default(),
             decided: Condvar::new(),
             has_room: Condvar::new(),
+            signals: NodeSignals::default(),
         });
         HubOwner { hub, thread_id: None, thread: Mutex::default() }
     }
@@ -318,6 +321,7 @@ impl Hub {
             slot.end(failure.clone());
         }
         state.reactor = Err(failure.clone());
+        self.signals.ended(&mut state.wakers);
         self.end_client(state, failure);
         self.lease.end();
         self.wake();

@@ -1,5 +1,9 @@
 //! A member of the cluster inside a program.
 
+mod waits;
+
+pub(super) use waits::NodeSignals;
+
 use super::fork::ProcessBound;
 use super::hub::HubOwner;
 use super::learner::Subscription;

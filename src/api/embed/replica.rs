@@ -16,6 +16,7 @@ mod request;
 mod saver;
 mod shared;
 mod status;
+mod waits;
 mod worker;
 
 pub use group::Replies;
@@ -23,6 +24,7 @@ pub use group::Replies;
 pub(crate) use machine::Hosted;
 pub use machine::{Snapshot, StateMachine};
 pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};
+pub(super) use pending::sleep;
 pub use pending::{PendingCall, PendingCalls};
 pub use request::request_id;
 pub use status::ReplicaStatus;

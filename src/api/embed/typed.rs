@@ -16,6 +16,7 @@ use super::{Position, Timers};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// A replicated state, and what commands do to it. Snapshots and digests follow from its type.
@@ -32,6 +33,12 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     /// What they get back.
     type Reply: Serialize + DeserializeOwned;
 
+    /// Lets several services share one order. Commands are addressed to this name, so no other typed
+    /// service applies them. See [`StateMachine::service_name`](crate::StateMachine::service_name).
+    const NAME: Option<&'static str> = None;
+    /// The versions that this code can apply. Behave as before, and reject new commands, until
+    /// [`Context::version`] says otherwise. [`Replica::upgrade`](crate::Replica::upgrade) switches.
+    const VERSIONS: RangeInclusive<u32> = 1..=1;
     /// Turns on the cluster time and the timers of [`Context`].
     const HAS_TIMERS: bool = false;
     /// See [`StateMachine::is_nonblocking`](crate::StateMachine::is_nonblocking).
@@ -52,6 +59,9 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
 
     /// A timer has fired, at the same place in the order on every replica.
     fn on_timer(&mut self, _key: &str, _context: &mut Context<'_, Self>) {}
+
+    /// The service switches to this version, and may convert its state. [`Context::version`] is the former one.
+    fn on_upgrade(&mut self, _version: u32, _context: &mut Context<'_, Self>) {}
 }
 
 /// Why a service refuses a command. Make one from a string: `Err("the seat is taken".into())`.
@@ -63,13 +73,19 @@ pub struct Rejection(String);
 pub struct Context<'a, S> {
     timers: &'a mut Timers,
     position: Option<Position>,
+    version: u32,
     service: PhantomData<fn(&S)>,
 }
 
 impl<S: Service> Context<'_, S> {
-    /// The place of the command in the order. A timer has none.
+    /// The place of the command in the order. A timer or an upgrade has none.
     pub fn position(&self) -> Option<Position> {
         self.position
+    }
+
+    /// The active one of [`Service::VERSIONS`].
+    pub fn version(&self) -> u32 {
+        self.version
     }
 
     /// The cluster time since the Unix epoch. See [`Timers::now`].

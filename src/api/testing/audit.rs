@@ -3,10 +3,11 @@
 use crate::embed::{Hosted, StateMachine, Typed, typed};
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::Service;
-use paxos_core::replica::envelope::Envelope;
+use paxos_core::replica::envelope::{Change, Context, Envelope};
 use paxos_sim::service::DIFFERENCE;
 use std::any::Any;
 use std::rc::Rc;
+use wire::ServiceName;
 
 /// A snapshot is restored after every so many values.
 const STRIDE: usize = 31;
@@ -33,6 +34,8 @@ pub trait Specimen {
     fn restore(&mut self, image: &Image) -> std::io::Result<()>;
     fn digest(&self) -> Option<u64>;
     fn machine(&self) -> &dyn Any;
+    /// Its name, and the highest version that it can apply.
+    fn identity(&self) -> (ServiceName, u32);
 }
 
 pub struct Image {
@@ -54,12 +57,20 @@ pub fn downcast<M: 'static>(machine: &dyn Any) -> Option<&M> {
 impl Audit {
     /// Panics with the first finding, as the state machine itself may.
     pub fn run(&self, order: &Order) {
-        let replies = self.check_invariants(order, "");
-        self.check_restores(order, &replies);
+        self.check_restores(order, &self.check_invariants(order, ""));
+        let (name, highest) = (self.current)().identity();
+        if highest > 1 {
+            let upgraded = with_upgrade(order, order.len() / 2, name, highest);
+            self.check_restores(&upgraded, &self.check_invariants(&upgraded, ""));
+        }
         for from in (0..order.len()).step_by(order.len().div_ceil(TIMELESS).max(1)) {
-            self.check_invariants(&timeless(&order[from..]), " in a new cluster whose time is still zero,");
+            self.check_invariants(
+                &timeless(&order[from..], name, highest),
+                " in a new cluster whose time is still zero,",
+            );
         }
         if let Some(previous) = &self.previous {
+            let order = &without_upgrades(order, previous().identity().1);
             compare(order, ("the previous version", previous), ("the new version", &self.current));
             compare(order, ("the new version", &self.current), ("the previous version", previous));
         }
@@ -151,9 +162,38 @@ fn restore(order: &Order, at: usize, (who, factory): (&str, &Factory), image: &I
 }
 
 /// The first commands as a plain client submits them, before any replica has read the clocks.
-fn timeless(order: &Order) -> Vec<(ValueOrigin, Vec<u8>)> {
+fn timeless(order: &Order, service: ServiceName, version: u32) -> Vec<(ValueOrigin, Vec<u8>)> {
     let plain = |(origin, value): &(ValueOrigin, Vec<u8>)| Some((*origin, command(origin, value)?.to_vec()));
-    order.iter().filter_map(plain).take(TIMELESS).collect()
+    let commands: Vec<_> = order.iter().filter_map(plain).take(TIMELESS).collect();
+    if version > 1 { with_upgrade(&commands, 0, service, version) } else { commands }
+}
+
+/// Switches the service to this version before the value at this index.
+fn with_upgrade(order: &Order, at: usize, service: ServiceName, version: u32) -> Vec<(ValueOrigin, Vec<u8>)> {
+    let mut order = order.to_vec();
+    if let Some(&(origin, _)) = order.get(at) {
+        let context =
+            Some(Context { change: Some(Change::Upgrade { service, version }), ..Context::default() });
+        let tick = Envelope { tick: Some(0), context, ..Envelope::default() };
+        order.insert(at, (origin, tick.seal(origin.session, origin.sequence)));
+    }
+    order
+}
+
+/// Keeps the service from switching past this version.
+fn without_upgrades(order: &Order, highest: u32) -> Vec<(ValueOrigin, Vec<u8>)> {
+    let mut order = order.to_vec();
+    for (origin, value) in &mut order {
+        if let Some(mut envelope) = Envelope::open(origin.session, origin.sequence, value)
+            && let Some(Context { change, .. }) = &mut envelope.context
+            && change
+                .take_if(|change| matches!(change, Change::Upgrade { version, .. } if *version > highest))
+                .is_some()
+        {
+            *value = envelope.seal(origin.session, origin.sequence);
+        }
+    }
+    order
 }
 
 fn command<'a>(origin: &ValueOrigin, value: &'a [u8]) -> Option<&'a [u8]> {
@@ -181,7 +221,9 @@ fn report(order: &Order, at: usize, finding: &str) -> ! {
 impl<M: StateMachine> Specimen for Service<Hosted<M>> {
     fn apply(&mut self, origin: &ValueOrigin, value: &[u8]) -> Vec<u8> {
         let mut reply = Vec::new();
-        let _ = Service::apply(self, origin, value, &mut reply); // the simulator has judged the verdicts
+        let verdict =
+            Service::apply(self, origin, value, &mut reply).unwrap_or_else(|error| panic!("{error}"));
+        let _ = verdict; // the simulator has judged it
         reply
     }
 
@@ -203,5 +245,10 @@ impl<M: StateMachine> Specimen for Service<Hosted<M>> {
 
     fn machine(&self) -> &dyn Any {
         &self.machine.0
+    }
+
+    fn identity(&self) -> (ServiceName, u32) {
+        let name = self.machine.0.service_name().and_then(|name| name.parse().ok());
+        (name.unwrap_or_default(), *self.machine.0.service_versions().end())
     }
 }

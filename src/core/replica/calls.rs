@@ -296,6 +296,11 @@ impl Calls {
         !self.answers.is_empty()
     }
 
+    /// How many calls are not submitted yet.
+    pub fn queue_length(&self) -> usize {
+        self.queued.len()
+    }
+
     /// Whether no call or read waits for the cluster.
     #[inline]
     pub fn is_idle(&self) -> bool {

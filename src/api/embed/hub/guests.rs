@@ -173,6 +173,7 @@ impl Hub {
             }
         }
         let Ok(reactor) = &mut state.reactor else { return };
+        self.signals.turned(reactor.is_leader(), &mut state.wakers);
         if let Some((slot, client)) = state.client.as_mut().zip(reactor.client()) {
             let progress = (client.moves(), client.decided_until()); // a migration renumbers the entries
             let is_news = std::mem::replace(&mut slot.told, progress) != progress;

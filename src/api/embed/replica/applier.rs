@@ -7,8 +7,8 @@
 use super::callers::CallerState;
 use super::machine::MachineState;
 use super::shared::Shared;
-use super::{StateMachine, advice};
-use crate::embed::{Failure, FailureKind};
+use super::{StateMachine, advice, callback};
+use crate::embed::Failure;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::value_list::{ValueCursor, ValueOrigin};
@@ -19,8 +19,6 @@ use std::mem;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
-
-pub const PANICKED: &str = "the state machine failed in `snapshot`, `position` or `digest`";
 
 /// After applying this many bytes the reactor lets the replica's thread see whether a save is due.
 const UNWATCHED_MAX: usize = 4 << 20;
@@ -89,6 +87,7 @@ impl Applier {
         self.report(&mut callers.calls);
         let is_tick_sooner =
             callers.calls.brief(now, briefing, &session).is_some_and(|due| due < self.wakes_at);
+        shared.signals.published(&briefing.status, wakers);
         if let Some(client) = reactor.client() {
             callers.calls.advance(&session, client);
         }
@@ -111,7 +110,11 @@ impl Applier {
     /// Publishes the status, and what callers need to submit. Returns when a timer needs a tick.
     pub fn publish<M>(&mut self, shared: &Shared<M>, learner: &mut Learner) -> Option<Nanos> {
         let (now, briefing) = self.brief(shared, learner);
-        shared.callers.lock().calls.brief(now, briefing, learner.session(self.id))
+        let due = shared.callers.lock().calls.brief(now, briefing, learner.session(self.id));
+        let mut wakers = Vec::new();
+        shared.signals.published(&briefing.status, &mut wakers);
+        wakers.into_iter().for_each(Waker::wake);
+        due
     }
 
     fn brief<M>(&mut self, shared: &Shared<M>, learner: &mut Learner) -> (Nanos, Briefing) {
@@ -171,7 +174,7 @@ impl Applier {
             let verdict = panic::catch_unwind(AssertUnwindSafe(|| {
                 state.service.apply(&origin, bytes, &mut self.reply)
             }))
-            .map_err(|_| Failure::of_command(origin.position))?
+            .map_err(|_| Failure::of_callback(state.service.callback(), origin.position))?
             .map_err(Failure::unsupported)?;
             self.core.applied(origin.position, bytes.len());
             self.unwatched += bytes.len() + size_of::<ValueOrigin>();
@@ -182,8 +185,7 @@ impl Applier {
                 }
             }
             if self.core.wants_digest() {
-                let digest = panic::catch_unwind(AssertUnwindSafe(|| state.machine().digest()));
-                self.core.digested(digest.map_err(|_| Failure::new(FailureKind::StateMachine, PANICKED))?);
+                self.core.digested(callback::run("digest", || state.machine().digest())?);
             }
         }
         self.measurement = (commands > 0).then(|| (commands, shared.clock.now() - begun));

@@ -191,7 +191,7 @@ impl fmt::Debug for PendingCalls {
 }
 
 /// Parks this thread until `poll` is ready, or for `timeout`.
-fn sleep<T>(timeout: Duration, poll: impl Fn(&Waker) -> Poll<T>) -> Option<T> {
+pub fn sleep<T>(timeout: Duration, poll: impl Fn(&Waker) -> Poll<T>) -> Option<T> {
     let (waker, begun) = (Waker::from(Arc::new(Unparker(thread::current()))), Instant::now());
     loop {
         match (poll(&waker), timeout.saturating_sub(begun.elapsed())) {

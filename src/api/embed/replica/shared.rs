@@ -7,6 +7,7 @@ use super::StateMachine;
 use super::applier::Applier;
 use super::callers::Callers;
 use super::machine::MachineLock;
+use super::waits::ReplicaSignals;
 use super::worker::{Event, Mailbox};
 use crate::embed::hub::{LearnerSlot, TurnHook};
 use crate::embed::transfer::SharedSecrets;
@@ -31,6 +32,7 @@ pub struct Shared<M> {
     /// Why the last save failed, if it did.
     pub save_error: Mutex<Option<Error>>,
     pub mailbox: Mailbox,
+    pub signals: ReplicaSignals,
     /// Those of state transfers.
     pub secrets: SharedSecrets,
 }
@@ -55,6 +57,7 @@ impl<M> Shared<M> {
     /// Ends the replica for all callers. The first failure counts.
     pub fn fail(&self, failure: Failure) {
         self.callers.fail(self.failure.get_or_init(|| failure).clone().into_error());
+        self.signals.ended();
     }
 }
 

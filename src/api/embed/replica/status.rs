@@ -31,6 +31,8 @@ pub struct ReplicaStatus {
     pub version: u32,
     /// How far cluster time runs ahead of the acceptors' clocks, because those have stepped back.
     pub clock_offset: Duration,
+    /// How many calls wait here and are not submitted yet. It grows in an overload, and without a majority.
+    pub queued: usize,
 }
 
 impl ReplicaStatus {
@@ -53,6 +55,7 @@ impl ReplicaStatus {
             lacks_time: status.lacks_time,
             version: status.version,
             clock_offset: Duration::from_nanos(status.clock_offset),
+            queued: shared.map_or(0, |shared| shared.callers.lock().calls.queue_length()),
         }
     }
 }

@@ -1,12 +1,13 @@
 //! The replica's thread. It runs the learner, applies commands, and performs the core's actions.
 
-use super::applier::{Applier, PANICKED};
+use super::applier::Applier;
 use super::callers::Callers;
 use super::machine::{Hosted, MachineLock, MachineState};
 use super::peers::Peers;
 use super::saver::Saver;
 use super::shared::Shared;
-use super::{Snapshot, StateMachine, advice};
+use super::waits::ReplicaSignals;
+use super::{Snapshot, StateMachine, advice, callback};
 use crate::embed::hub::HubOwner;
 use crate::embed::learner::Subscription;
 use crate::embed::transfer::Download;
@@ -98,7 +99,9 @@ impl<M: StateMachine> Worker<M> {
         let (sender, events) = mpsc::channel();
         let (mailbox, is_nonblocking) =
             (Mailbox { events: sender, poller: Arc::default() }, machine.is_nonblocking());
-        let mut service = Service::new(Hosted(machine)).map_err(Failure::unsupported)?;
+        callback::run("position", || machine.position())?; // first, so that the next line has one suspect
+        let service = callback::run("load_records", || Service::new(Hosted(machine)))?;
+        let mut service = service.map_err(Failure::unsupported)?;
         let (saver, stored) = Saver::open(directory, &mut service, mailbox.clone())?;
         let core = Replica::new(stored, service.needs(), config.0.keep);
         Client::refuse_reserved(id)?;
@@ -115,6 +118,7 @@ impl<M: StateMachine> Worker<M> {
                 is_closing: false.into(),
                 save_error: Mutex::default(),
                 mailbox,
+                signals: ReplicaSignals::default(),
                 secrets: Arc::clone(&peers.secrets),
             }),
             client: Arc::new(client),
@@ -176,7 +180,7 @@ impl<M: StateMachine> Worker<M> {
                     }
                     Action::Capture { with_snapshot } => self.capture(core, with_snapshot),
                     Action::Digest => {
-                        let digest = self.inspect(core, |state| state.machine().digest());
+                        let digest = self.inspect(core, "digest", |state| state.machine().digest());
                         core.digested(digest.flatten());
                     }
                     Action::Quarantine { last, differs_after } => self.quarantine(core, last, differs_after),
@@ -278,7 +282,8 @@ impl<M: StateMachine> Worker<M> {
             }
             Event::Asked(peer) => {
                 if let Some(position) = core.offer()
-                    && let Some(Some(snapshot)) = self.inspect(core, |state| state.machine().snapshot())
+                    && let Some(Some(snapshot)) =
+                        self.inspect(core, "snapshot", |state| state.machine().snapshot())
                 {
                     let bookkeeping = self.shared.machine.lock().service.offered_bookkeeping(core.level());
                     let _ = peer.send((SnapshotHead { position, bookkeeping }, snapshot)); // its thread waits for nothing else
@@ -303,20 +308,18 @@ impl<M: StateMachine> Worker<M> {
                 }
             }
             Event::RestorePanicked => {
-                self.fail(
-                    core,
-                    Failure::new(FailureKind::StateMachine, "the state machine panicked in `restore`"),
-                );
+                self.fail(core, callback::failed("restore"));
             }
         }
         Ok(())
     }
 
     fn capture(&mut self, core: &mut Replica, with_snapshot: bool) {
-        let look = |state: &mut MachineState<M>| {
-            (with_snapshot.then(|| state.machine().snapshot()).flatten(), state.machine().position())
+        let take = |state: &mut MachineState<M>| with_snapshot.then(|| state.machine().snapshot()).flatten();
+        let Some(snapshot) = self.inspect(core, "snapshot", take) else { return };
+        let Some(committed) = self.inspect(core, "position", |state| state.machine().position()) else {
+            return;
         };
-        let Some((snapshot, committed)) = self.inspect(core, look) else { return };
         let plan =
             core.captured(self.shared.clock.now(), Capture { has_snapshot: snapshot.is_some(), committed });
         let was_volatile = std::mem::replace(&mut self.is_volatile, plan == Err(NoSave::Unsupported));
@@ -343,21 +346,26 @@ impl<M: StateMachine> Worker<M> {
         log::error!(target: "paxos", "replica {} stops answering: {failure}", self.id);
         self.shared.fail(failure);
         if let Some((head, state)) =
-            self.inspect(core, |state| (state.head(last), state.machine().snapshot()))
+            self.inspect(core, "snapshot", |state| (state.head(last), state.machine().snapshot()))
         {
             self.saver.set_aside(head, state);
         }
     }
 
     /// Asks the state machine something. A panic ends the replica.
-    fn inspect<T>(&self, core: &mut Replica, look: impl FnOnce(&mut MachineState<M>) -> T) -> Option<T> {
-        let result = panic::catch_unwind(AssertUnwindSafe(|| look(&mut self.shared.machine.lock())));
-        if result.is_err() {
-            self.note_save(core, Some(PANICKED.into()));
+    fn inspect<T>(
+        &self,
+        core: &mut Replica,
+        name: &str,
+        look: impl FnOnce(&mut MachineState<M>) -> T,
+    ) -> Option<T> {
+        let result = callback::run(name, || look(&mut self.shared.machine.lock()));
+        let end = |failure: Failure| {
+            self.note_save(core, Some(failure.to_string()));
             core.abandon();
-            self.fail(core, Failure::new(FailureKind::StateMachine, PANICKED));
-        }
-        result.ok()
+            self.fail(core, failure);
+        };
+        result.map_err(end).ok()
     }
 
     /// Logs each new reason why saves fail, and their recovery.

@@ -95,14 +95,22 @@ impl<S> fmt::Debug for PendingReply<S> {
 
 #[inline]
 pub fn encode<S: Service>(command: &S::Command) -> Result<Vec<u8>, CallError> {
-    json::encode(command, Form::Exact).map_err(|error| {
+    let encoded = match S::NAME {
+        Some(name) => json::encode(&(name, command), Form::Exact),
+        None => json::encode(command, Form::Exact),
+    };
+    encoded.map_err(|error| {
         CallError::NotSubmitted(Error::Malformed(format!("the command cannot be encoded: {error}")))
     })
 }
 
 #[inline]
 pub fn decode_command<S: Service>(bytes: &[u8]) -> serde_json::Result<S::Command> {
-    serde_json::from_slice(bytes)
+    let Some(own) = S::NAME else { return serde_json::from_slice(bytes) };
+    match serde_json::from_slice::<(&str, S::Command)>(bytes)? {
+        (name, command) if name == own => Ok(command),
+        _ => Err(serde::de::Error::custom("it is addressed to another service")),
+    }
 }
 
 #[inline]

@@ -3,11 +3,11 @@
 use super::calls::decode_command;
 use super::json::{self, Form};
 use super::{Context, Rejection, Service};
-use crate::embed::{Snapshot, StateMachine, Timers, Value};
+use crate::embed::{Position, Snapshot, StateMachine, Timers, Value};
 use sha2::{Digest, Sha256};
 use std::io::{self, Read};
 use std::marker::PhantomData;
-use std::ops::Deref;
+use std::ops::{Deref, RangeInclusive};
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -26,6 +26,7 @@ const DIGEST_BUDGET: usize = 256 << 10;
 pub struct Typed<S> {
     state: S,
     timers: Timers,
+    version: u32,
     /// That of the last command.
     instance: u64,
     /// The length of the state's JSON at the last digest or restore.
@@ -35,12 +36,26 @@ pub struct Typed<S> {
 impl<S: Service> Typed<S> {
     /// `state` is the state before the first command, and must be the same on every replica.
     pub fn new(state: S) -> Typed<S> {
-        Typed { state, timers: Timers::default(), instance: 0, size: AtomicUsize::new(0) }
+        Typed {
+            state,
+            timers: Timers::default(),
+            version: *S::VERSIONS.start(),
+            instance: 0,
+            size: AtomicUsize::new(0),
+        }
     }
 
     /// Lets a read see the cluster time and the timers.
     pub fn cluster_timers(&self) -> &Timers {
         &self.timers
+    }
+
+    #[inline]
+    fn split(&mut self, position: Option<Position>) -> (&mut S, Context<'_, S>) {
+        (
+            &mut self.state,
+            Context { timers: &mut self.timers, position, version: self.version, service: PhantomData },
+        )
     }
 
     /// Picks one instance in 2^n for a large state. Replicas that differ in n share the rarer picks.
@@ -54,9 +69,8 @@ impl<S: Service> StateMachine for Typed<S> {
     #[inline]
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
         self.instance = command.position.instance;
-        let position = Some(command.position);
-        let context = &mut Context { timers: &mut self.timers, position, service: PhantomData };
-        match decode_command::<S>(command.bytes).map(|command| self.state.apply(command, context)) {
+        let (state, mut context) = self.split(Some(command.position));
+        match decode_command::<S>(command.bytes).map(|command| state.apply(command, &mut context)) {
             Ok(Ok(answer)) => {
                 reply.reserve(64);
                 reply.extend_from_slice(OK);
@@ -77,8 +91,25 @@ impl<S: Service> StateMachine for Typed<S> {
     }
 
     fn on_timer(&mut self, key: &[u8]) {
-        let context = &mut Context { timers: &mut self.timers, position: None, service: PhantomData };
-        self.state.on_timer(&String::from_utf8_lossy(key), context);
+        let (state, mut context) = self.split(None);
+        state.on_timer(&String::from_utf8_lossy(key), &mut context);
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        S::NAME
+    }
+
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        S::VERSIONS
+    }
+
+    fn set_service_version(&mut self, version: u32) {
+        self.version = version;
+    }
+
+    fn on_upgrade(&mut self, version: u32) {
+        let (state, mut context) = self.split(None);
+        state.on_upgrade(version, &mut context);
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
@@ -106,7 +137,8 @@ impl<S: Service> StateMachine for Typed<S> {
 
     /// A state that cannot be encoded has no digest. Its next save reports why.
     fn digest(&self) -> Option<u64> {
-        if !S::HAS_DIGEST || !self.is_sampled() {
+        // Until the upgrade, peers may run a release whose state has other fields.
+        if !S::HAS_DIGEST || self.version < *S::VERSIONS.end() || !self.is_sampled() {
             return None;
         }
         let bytes = json::encode(&self.state, Form::Comparable).ok()?;

@@ -1,0 +1,66 @@
+//! Wakes the threads and tasks that wait for a condition. Raising a signal that nobody awaits costs one load.
+
+use super::lock;
+use super::replica::sleep;
+use std::collections::BTreeMap;
+use std::future;
+use std::sync::Mutex;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::task::{Poll, Waker};
+use std::time::Duration;
+
+#[derive(Default)]
+pub struct Signal {
+    is_awaited: AtomicBool,
+    next_id: AtomicU64,
+    wakers: Mutex<BTreeMap<u64, Waker>>,
+}
+
+/// Removes its waker when it is dropped, so that waits which time out leave nothing behind.
+struct Listener<'a> {
+    signal: &'a Signal,
+    id: u64,
+}
+
+impl Signal {
+    /// Call this after the change is visible, and run `wakers` once no lock is held.
+    #[inline]
+    pub fn raise(&self, wakers: &mut Vec<Waker>) {
+        if self.is_awaited.load(SeqCst) {
+            let mut waiting = lock(&self.wakers);
+            self.is_awaited.store(false, SeqCst);
+            wakers.extend(std::mem::take(&mut *waiting).into_values());
+        }
+    }
+
+    /// Runs `check` now and after each signal, until it returns something or the time is up.
+    pub fn wait<T>(&self, timeout: Duration, check: impl Fn() -> Option<T>) -> Option<T> {
+        let listener = self.listen();
+        sleep(timeout, |waker| listener.poll(waker, &check))
+    }
+
+    pub async fn wait_async<T>(&self, check: impl Fn() -> Option<T>) -> T {
+        let listener = self.listen();
+        future::poll_fn(move |context| listener.poll(context.waker(), &check)).await
+    }
+
+    fn listen(&self) -> Listener<'_> {
+        Listener { signal: self, id: self.next_id.fetch_add(1, Relaxed) }
+    }
+}
+
+impl Listener<'_> {
+    /// Registers before it checks, so that no signal falls between the two.
+    fn poll<T>(&self, waker: &Waker, check: &impl Fn() -> Option<T>) -> Poll<T> {
+        let _earlier = lock(&self.signal.wakers).insert(self.id, waker.clone());
+        self.signal.is_awaited.store(true, SeqCst);
+        check().map_or(Poll::Pending, Poll::Ready)
+    }
+}
+
+impl Drop for Listener<'_> {
+    fn drop(&mut self) {
+        let _waker = lock(&self.signal.wakers).remove(&self.id);
+    }
+}
