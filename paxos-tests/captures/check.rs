@@ -147,8 +147,11 @@ fn a_planted_bug_that_shows_on_the_wire_is_found_there() {
             }
         };
         paxos_core::planted::plant(paxos::planted::Bug::named(name).expect("it is one of them"));
-        let mut explorer =
-            Explorer::new(paxos_sim::Scope { has_nodes: Some(false), has_replicas: Some(false) });
+        let mut explorer = Explorer::new(paxos_sim::Scope {
+            has_nodes: Some(false),
+            has_replicas: Some(false),
+            is_life_cycle: false,
+        });
         let found = seeds(SEEDS).find_map(|seed| {
             let watch = Watch { unchecked: true, ..Watch::default() };
             // A leader that learns of an instance far ahead proposes all before it: long runs do not end.

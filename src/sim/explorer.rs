@@ -79,6 +79,7 @@ impl Explorer {
             world.run(&script)?;
             loop {
                 if world.counts().events < LATEST
+                    && !self.scope.is_life_cycle // a branch would draw other episodes
                     && adversary.may_turn()
                     && self.reached.insert(world.state())
                 {

@@ -34,6 +34,8 @@ pub enum Rule {
     Retention = 12,
     /// "Healthy" and "ready" are true, and the advice of a finding heals the cluster.
     Health = 15,
+    /// A backup that verifies can be restored, and a procedure that was killed can be run again.
+    Procedures = 16,
 }
 
 impl Rule {
@@ -49,6 +51,7 @@ impl Rule {
             Rule::Acknowledged => "acknowledged is delivered",
             Rule::Bounds => "everything is bounded",
             Rule::Bytes => "bytes parse or are refused",
+            Rule::Procedures => "backups restore",
             Rule::Health => "health is observed",
             Rule::Retention => "the log is kept as promised",
             Rule::Repeatable => "the same seed, the same run",

@@ -26,6 +26,8 @@ pub struct Layout {
 pub struct Scope {
     pub has_nodes: Option<bool>,
     pub has_replicas: Option<bool>,
+    /// Each run is a sequence of backups, restores and recoveries of a service.
+    pub is_life_cycle: bool,
 }
 
 /// Each layout, with its share of the seeds in percent.
@@ -56,6 +58,7 @@ impl Scope {
         let allows = |layout: Layout| {
             self.has_nodes.is_none_or(|wanted| wanted == layout.has_nodes())
                 && self.has_replicas.is_none_or(|wanted| wanted == layout.has_replicas)
+                && (layout.has_replicas || !self.is_life_cycle)
         };
         SHARES[chance.weighted(&SHARES.map(|(layout, share)| share * u64::from(allows(layout))))].0
     }

@@ -63,6 +63,10 @@ impl World {
             Sentence::ClocksJump(time) => self.epoch += time,
             Sentence::RecoverFrom(id) => self.recover_from(*id)?,
             Sentence::BackUp => self.back_up()?,
+            Sentence::BeginBackup => self.begin_backup()?,
+            Sentence::KillBackup => self.kill_backup()?,
+            Sentence::StickReplica => self.backups.has_stuck_replica = true,
+            Sentence::BackUpDisk(id) => self.back_up_disk(*id)?,
             Sentence::Restore => self.restore()?,
             Sentence::Start { one: (role, id), another } => {
                 if !another && self.is_running(*role, Some(*id)) {

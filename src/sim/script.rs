@@ -58,6 +58,8 @@
 //! program of learner 1 takes 50ms                            (to consume what a node's or a replica's learner delivers)
 //! clock of acceptor 2 is 3600s fast                          clock of acceptor 2 is 5s slow       clocks jump 60s
 //! back up                       restore                      recover from acceptor 2  (the last two stop everybody)
+//! a backup begins               the backup is killed         the next backup meets a stuck replica
+//! back up the disk of acceptor 2                             (stops that acceptor)
 //! expect replicas answer within 9s                           expect replicas rest within 9s
 //! judge the verdicts            follow the advice            (of `status` and `ready`; both end all but the lasting faults)
 //! expect status finds no-leader                              expect status finds no problem
@@ -396,6 +398,10 @@ pub enum Sentence {
     ClocksJump(Nanos),
     RecoverFrom(u16),
     BackUp,
+    BeginBackup,
+    KillBackup,
+    StickReplica,
+    BackUpDisk(u16),
     Restore,
     Examine(Examination),
     Heal,

@@ -1,5 +1,6 @@
 //! One world: processes, the network between them, and the checker that watches both.
 
+mod backup;
 mod carry;
 mod environment;
 mod habits;
@@ -15,6 +16,7 @@ mod service;
 mod starts;
 mod storage;
 mod time;
+mod tool_disks;
 mod turn;
 
 pub(crate) use programs::save;
@@ -32,13 +34,13 @@ use super::script::{Crash, Input, One};
 use super::story::Story;
 use super::stream::Stream;
 use super::trace::Trace;
+use backup::Backups;
 use carry::Old;
 use habits::Recurring;
 use health::HealthState;
 use migration::Migration;
 use paxos_core::limits::MS;
 use paxos_core::protocol::{LogSizes, Nanos, Stop};
-use procedures::Backup;
 use service::Service;
 use std::collections::BTreeMap;
 use storage::Storage;
@@ -152,7 +154,7 @@ pub struct World {
     pub(super) wrong_clocks: BTreeMap<u16, i64>,
     pub(super) service: Service,
     health: HealthState,
-    backup: Option<Backup>,
+    pub(super) backups: Backups,
     /// Who crashes in the course of its next turn that does something.
     pub(super) doomed: Vec<Crash>,
     /// The order is on its way to another cluster.
@@ -226,7 +228,7 @@ impl World {
             wrong_clocks: BTreeMap::new(),
             service: Service::default(),
             health: HealthState::default(),
-            backup: None,
+            backups: Backups::default(),
             doomed: Vec::new(),
             migration: None,
             newcomers: Vec::new(),

@@ -51,6 +51,9 @@ pub struct SimArgs {
     /// Draw only clusters with nodes: pending writes, slow applications, and crashes of whole nodes
     #[arg(long, conflicts_with = "script")]
     nodes: bool,
+    /// Draw only life cycles of a service: backups, restores and recoveries, killed at random steps
+    #[arg(long, conflicts_with_all = ["script", "roles"])]
+    life_cycles: bool,
     /// Draw only clusters of separate roles, without replicas
     #[arg(long, conflicts_with_all = ["script", "service", "nodes"])]
     roles: bool,
@@ -59,12 +62,21 @@ pub struct SimArgs {
 impl SimArgs {
     fn scope(&self) -> Scope {
         let wanted = |is_asked: bool| (is_asked || self.roles).then_some(is_asked);
-        Scope { has_nodes: wanted(self.nodes), has_replicas: wanted(self.service) }
+        Scope {
+            has_nodes: wanted(self.nodes),
+            has_replicas: wanted(self.service),
+            is_life_cycle: self.life_cycles,
+        }
     }
 
     /// The options that a replay must repeat, because they change what a seed draws.
     fn scope_options(&self) -> String {
-        let options = [(self.roles, " --roles"), (self.nodes, " --nodes"), (self.service, " --service")];
+        let options = [
+            (self.roles, " --roles"),
+            (self.nodes, " --nodes"),
+            (self.service, " --service"),
+            (self.life_cycles, " --life-cycles"),
+        ];
         options.into_iter().filter_map(|(is_given, option)| is_given.then_some(option)).collect()
     }
 }

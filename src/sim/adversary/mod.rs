@@ -13,6 +13,7 @@ mod cluster;
 mod drills;
 mod examination;
 mod faults;
+mod life_cycle;
 mod openings;
 mod service;
 mod siege;
@@ -55,7 +56,8 @@ enum Episode {
     Settle,
     /// The log is recovered from the only acceptor that is left.
     Disaster,
-    Backup,
+    BackupBegins,
+    BackupEnds,
     Restore,
     /// The wall clocks jump ahead.
     TimeJump,
@@ -95,6 +97,9 @@ impl Adversary {
     pub fn new(mut chance: Chance, scope: Scope) -> Adversary {
         use Area::{CatchUp, Disks, Leaders, Memory, Network, Service, Sessions};
         let layout = scope.draw(&mut chance);
+        if scope.is_life_cycle {
+            return Adversary::of_life_cycle(chance, layout);
+        }
         // The bounds of drills are those of separate roles.
         let focus = match layout {
             Layout::PLAIN if chance.percent(30) => None,
@@ -166,7 +171,9 @@ impl Adversary {
             episodes.push(Episode::LastPowerCut);
             match chance.below(8) {
                 0 => episodes.extend([after, Episode::Disaster]),
-                1 => episodes.extend([after, Episode::Restore, before, Episode::Backup]),
+                1 => episodes.extend(
+                    [after].into_iter().chain(life_cycle::backup_and_restore(&mut chance).into_iter().rev()),
+                ),
                 2 => episodes.extend([
                     Episode::Settle,
                     Episode::Replacement,
@@ -243,7 +250,8 @@ impl Adversary {
                 Episode::End => self.end(world),
                 Episode::Settle => self.settle(world),
                 Episode::Disaster => self.survive_disaster(world),
-                Episode::Backup => self.back_up(world),
+                Episode::BackupBegins => self.begin_backup(world),
+                Episode::BackupEnds => self.finish_backup(world),
                 Episode::Restore => self.restore(world),
                 Episode::TimeJump => self.let_time_pass(),
                 Episode::Migration => self.cluster_moves(world),

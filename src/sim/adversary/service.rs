@@ -1,6 +1,6 @@
 //! Episodes in the life of a replicated service.
 
-use super::{Adversary, Episode};
+use super::Adversary;
 use crate::world::World;
 
 impl Adversary {
@@ -26,43 +26,6 @@ impl Adversary {
         (0..times).for_each(|_| self.say(format!("clocks jump {seconds}s")));
         self.wait_out(1_100); // replicas read the clocks once a second
         self.say("replicas get 10 calls");
-    }
-
-    /// One acceptor survives, and it is behind. So is one replica. The states of the others may be lost.
-    pub(super) fn survive_disaster(&mut self, world: &World) {
-        self.recover(world);
-        let (survivor, witness) = (self.acceptor(), self.chance.between(1, self.cluster.learners + 1));
-        self.say(format!("end replica {witness}"));
-        self.wait_out(1_000);
-        // An acceptor writes down a decision with its next vote.
-        for _ in 0..2 {
-            self.next_client("1 value");
-            self.say("expect clients done within 60s");
-            self.say("expect everybody caught up within 60s");
-        }
-        self.say("replicas get 2 calls and reads");
-        self.say(format!("cut the power of acceptor {survivor}"));
-        self.say("replicas get 10 calls and reads");
-        self.say(format!("recover from acceptor {survivor}"));
-        self.fork();
-    }
-
-    pub(super) fn back_up(&mut self, world: &World) {
-        self.recover(world);
-        self.say("back up");
-    }
-
-    pub(super) fn restore(&mut self, world: &World) {
-        self.everybody_returns(world);
-        self.say("restore");
-        self.fork();
-    }
-
-    /// Only the faults that the model of the service can judge go on.
-    fn fork(&mut self) {
-        self.cluster.is_forked = true;
-        self.keep_service_faults();
-        self.episodes.push(Episode::Settle);
     }
 
     /// After a last power cut all replicas come back with the whole state, and then rest.

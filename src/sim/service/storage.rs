@@ -30,6 +30,17 @@ impl ReplicaDisk {
         self.load(&mut SnapshotStore::new(self.directory.copy())).1.state
     }
 
+    /// The states from which a replica could continue, the newest first.
+    pub fn states(&self) -> Vec<State> {
+        let (mut store, mut older) = (SnapshotStore::new(self.directory.copy()), None);
+        let newest = self.load(&mut store).1.state;
+        let loaded = store.load_older(|bookkeeping, from| {
+            Image::read(bookkeeping, from).map(|read| older = Some(read.state))
+        });
+        loaded.expect("the directory is readable");
+        [newest].into_iter().chain(older).collect()
+    }
+
     pub fn load(&self, store: &mut SnapshotStore<SimulatedDirectory>) -> (StoredState, Image) {
         let mut image = self.database.clone().unwrap_or_default();
         let stored = store.load(image.state.last, |bookkeeping, from| {

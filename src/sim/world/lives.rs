@@ -165,7 +165,7 @@ impl World {
         self.may_have_begun(Some(role));
         // Who founded another log while nothing had been chosen anywhere has yet to join this one.
         let (own, current) = (acceptor.log_id(), self.checker.current().id);
-        let elsewhere = current != 0 && own != current;
+        let elsewhere = current != 0 && own != current && !self.checker.is_suspended();
         let whole = acceptor.is_member() && acceptor.blind_until() == 0 && !elsewhere;
         let lost = self.lacks_memory(role.me.id, acceptor.is_member(), whole);
         self.budget.set(at, lost)
@@ -199,9 +199,7 @@ impl World {
                     hold!(false, Acknowledged, "the client of replica {} ends: {stop:?}", who.id)
                 }
                 Program::Consumer => self.service.consumer_stop = Some(stop),
-                Program::Backup => {
-                    hold!(matches!(stop, Stop::Trimmed { .. }), TotalOrder, "the backup ends: {stop:?}")
-                }
+                Program::Backup => self.copier_stopped(stop)?,
             }
             self.ended.push(Ended { who, stop });
             self.kill(start, name, false)?;

@@ -1,150 +1,179 @@
-//! What an operator does with `paxos recover`, `backup` and `restore`.
+//! `paxos recover` and `paxos restore`. Both are killed at random steps, and then run again.
 //!
 //! A recovered or restored log begins with instances that nobody has proposed in it, so packets cannot
 //! show what it has chosen. From then on only the model of the service judges the run.
 
 use super::World;
+use super::tool_disks::{Inspected, SharedDisk};
 use crate::budget::Budget;
 use crate::check::Checked;
 use crate::disk::Disk;
 use crate::failure::{Failure, hold};
-use crate::network::Who;
-use crate::process::{Actor, Program};
-use crate::script::Requests;
-use crate::service::subject::Image;
-use paxos_core::journal::Journal;
-use paxos_core::limits::{BACKUP_ATTEMPTS, MS};
-use paxos_core::node::HostedRole;
-use paxos_core::protocol::Nanos;
-use paxos_core::protocol::learner::Learner;
+use crate::service::directory::SimulatedDirectory;
+use crate::service::model::State;
+use crate::service::subject::Live;
+use paxos_core::journal::{Journal, Owner};
+use paxos_core::procedures::recover::{RecoverError, Survey};
+use paxos_core::procedures::restore::{
+    BackupSource, RestoreError, RestoreOptions, RestoreTarget, restore, verify,
+};
+use paxos_core::procedures::stopped::StoppedLog;
 use paxos_core::protocol::safety::memory::Memory;
-use paxos_core::protocol::safety::recovery::{Founding, Recovery, Restoration};
-use paxos_core::protocol::safety::succession::Fork;
-use paxos_core::protocol::safety::value_list::Position;
-use paxos_core::replica::store::SnapshotStore;
-use wire::{Batch, ProcessId, Role};
+use paxos_core::protocol::safety::recovery::{Founding, NoRecovery};
+use paxos_core::replica::store::{Directory, SnapshotStore};
+use std::io::{self, Cursor};
+use wire::{Layout, TRAILER_LEN};
 
-/// The id of the learner that copies the log, and how long it may take.
-const COPIER: u16 = 60;
-const COPY_TIME: Nanos = 60_000 * MS;
+const MARKER: &str = "unfinished-restore";
+/// How often a command is killed at most.
+const KILLS_MAX: u64 = 3;
 
-pub(super) struct Backup {
-    cluster: u32,
-    packet_length: usize,
-    log_id: u32,
-    batches: Vec<(u64, Vec<u8>)>,
-    state: Option<(Position, Image)>,
+pub(super) struct StoredBackup {
+    pub cluster: u32,
+    pub packet_length: usize,
+    pub bytes: Vec<u8>,
+    pub state: Option<State>,
+}
+
+impl BackupSource for StoredBackup {
+    type Reader = Cursor<Vec<u8>>;
+
+    fn open(&mut self, _: &'static str) -> io::Result<Cursor<Vec<u8>>> {
+        Ok(Cursor::new(self.bytes.clone()))
+    }
+}
+
+/// The directories of a restore.
+struct Target {
+    owner: Owner,
+    epoch: u64,
+    disk: SharedDisk,
+    /// Holds the marker.
+    data: SimulatedDirectory,
+    state: SimulatedDirectory,
 }
 
 impl World {
     /// Everything loses power. The log goes on from the disk of one acceptor, and the others are replaced.
+    /// So are the disks of all replicas but one, if the state can survive that.
     pub(crate) fn recover_from(&mut self, survivor: u16) -> Checked {
         self.stop_everything()?;
-        let (mut journal, memory) = self.open_disk(survivor)?;
-        let recovery = Recovery::plan(&memory, &mut journal);
-        let Ok(recovery) = recovery else {
+        let owner = Owner { cluster: self.cluster, acceptor: survivor };
+        let disk = self.storage.shelved(survivor)?;
+        let promised = StoppedLog::open(Inspected(disk), owner).and_then(|mut log| log.survey());
+        let Ok(Survey { recovery, .. }) = promised else {
             return Err(Failure::Script(format!("acceptor {survivor} has no log")));
         };
-        recovery.commit(&mut journal, self.founding(), &[]).expect("there is room");
-        self.fork("recovered", (survivor, journal), recovery.shared_until());
+        let disk = SharedDisk::new(disk.clone());
+        disk.0.borrow_mut().full = false;
+        for kills in (0..=self.chance.below(KILLS_MAX)).rev() {
+            disk.0.borrow_mut().fails_after = (kills > 0).then(|| self.chance.below(4));
+            let mut memory = Memory::default();
+            let opened = Journal::open(disk.clone(), owner, self.chance.draw(), &mut memory);
+            let done = opened.map_err(RecoverError::Open).and_then(|(mut journal, _)| {
+                let survey = Survey::of(&memory, &mut journal)?;
+                assert_eq!(survey.recovery.remains, recovery.remains, "the dry run has told otherwise");
+                survey.commit(&mut journal, self.founding()).map_err(|error| RecoverError::Open(error.into()))
+            });
+            match done {
+                Ok(()) | Err(RecoverError::Nothing(NoRecovery::Done { .. })) => break,
+                Err(error) => hold!(kills > 0, Procedures, "the recovery fails: {error:?}"),
+            }
+            self.count("recovery killed");
+            disk.kill(&mut self.chance);
+        }
+        let gone = self.service.model.count_before(self.cluster, recovery.first);
+        self.fork("recovered", (survivor, disk), recovery.shared_until());
+        let host = if self.is_replica(survivor) { survivor } else { 1 };
+        if self.fitting_state(host, gone).is_some() && !self.chance.once_in(3) {
+            self.count("one state survives");
+            self.lose_other_states(host);
+        } else if gone > 0 && (1..=self.service.replicas).all(|id| self.fitting_state(id, gone).is_none()) {
+            self.supply_state(host);
+        }
         Ok(())
     }
 
-    /// Copies the log, and the state of the first replica that offers one, while calls go on.
-    pub(crate) fn back_up(&mut self) -> Checked {
-        for _ in 0..BACKUP_ATTEMPTS {
-            self.backup = self.try_backup()?;
-            self.crash(Who { role: Role::Learner, id: Some(COPIER) }, false)?;
-            if self.backup.is_some() {
-                return Ok(());
-            }
-            self.count("backup overtaken");
-        }
-        Err(Failure::Unmet {
-            expectation: "a backup".into(),
-            text: "trimming overtakes every attempt".into(),
-        })
-    }
-
-    /// `None`: the acceptors have trimmed what was to be copied next.
-    fn try_backup(&mut self) -> Result<Option<Backup>, Failure> {
-        let (start, visible) = (self.spawn(COPIER, &[Role::Learner])?, self.service.model.visible);
-        self.service.copied.clear();
-        self.with_process(start, |world, process| {
-            let copier = |setup| HostedRole::Learner(Some(Box::new(Learner::copying(setup))));
-            world.add_role(start, process, (Role::Learner, COPIER), copier).program = Program::Backup;
-            Ok(())
-        })?;
-        self.wake(start, self.now);
-        let Some((_, commands)) = self.copy_log(0)? else { return Ok(None) };
-        hold!(commands >= visible, Acknowledged, "the backup lacks acknowledged commands");
-        let to = Who { role: Role::Learner, id: None };
-        self.send_requests(Requests { to, count: 3, calls_percent: 60 })?;
-        let state = self.replica_hosts(to).into_iter().find_map(|start| self.replica_mut(start)?.offer());
-        let copied = self.copy_log(state.as_ref().map_or(0, |(_, image)| image.state.count))?;
-        Ok(copied.map(|(log_id, _)| Backup {
-            cluster: self.cluster,
-            packet_length: self.conditions.packet_length,
-            log_id,
-            batches: core::mem::take(&mut self.service.copied),
-            state,
-        }))
-    }
-
-    /// Waits until the copy is whole, and holds at least this many commands. Returns the id of the log
-    /// and the number of commands, unless the copier has ended.
-    fn copy_log(&mut self, commands: usize) -> Result<Option<(u32, usize)>, Failure> {
-        let copied = |world: &World| {
-            let role = world.alive().find(|role| role.program == Program::Backup)?;
-            let Actor::Learner(copier) = role.actor else { return None };
-            let count = world.service.model.count_before(world.cluster, copier.delivered_until());
-            Some((copier.has_copied_all() && count >= commands).then_some((copier.log_id(), count)))
-        };
-        if self.until(self.now + COPY_TIME, |world| copied(world) != Some(None))? {
-            return Ok(copied(self).flatten());
-        }
-        Err(Failure::Unmet { expectation: "a backup".into(), text: self.standing().join("\n  ") })
-    }
-
     /// Everything loses power, and the last backup takes the place of all acceptors and of the first
-    /// replica. The other replicas keep their disks, which may be ahead of it.
+    /// replica. The other replicas lose their disks too, or keep them although they may be ahead.
     pub(crate) fn restore(&mut self) -> Checked {
-        let Some(backup) = self.backup.take() else {
+        let Some(mut backup) = self.backups.stored.take() else {
             return Err(Failure::Script("there is no backup".into()));
         };
         self.stop_everything()?;
         (self.cluster, self.conditions.packet_length) = (backup.cluster, backup.packet_length);
-        self.storage.replace();
-        let (mut journal, _) = self.open_disk(1)?;
-        let first = backup.batches.first().map_or(0, |(instance, _)| *instance);
-        let until = first + backup.batches.len() as u64;
-        let mut restoration = Restoration::new(first..until, self.founding());
-        for (_, batch) in &backup.batches {
-            restoration
-                .push(&mut journal, Batch::parse(batch).expect("it is a copy"))
-                .expect("there is room");
+        self.replace_replica_disk(1);
+        let id = self.chance.pick(&self.acceptors);
+        let mut target = Target {
+            owner: Owner { cluster: self.cluster, acceptor: id },
+            epoch: self.chance.draw(),
+            disk: SharedDisk::new(Disk::new(self.storage.segment_len)),
+            data: SimulatedDirectory::default(),
+            state: self.service.disk(1).directory.clone(),
+        };
+        let trailer = if self.opener.is_some() { TRAILER_LEN } else { 0 };
+        let batch_room = Layout { packet: backup.packet_length, cluster: self.cluster, trailer }.batch_room();
+        let options =
+            RestoreOptions { states: vec![None], log_only: false, batch_room, founding: self.founding() };
+        for kills in (0..=self.chance.below(KILLS_MAX)).rev() {
+            target.doom(self, kills > 0);
+            match restore(&mut backup, &mut target, &options) {
+                // An attempt was killed after it had removed the marker, so its acceptor may start.
+                Ok(_) | Err(RestoreError::NotEmpty) => break,
+                Err(error) => {
+                    hold!(kills > 0, Procedures, "a backup that verifies does not restore: {error:?}")
+                }
+            }
+            self.count("restore killed");
+            target.disk.kill(&mut self.chance);
+            if self.chance.once_in(2) {
+                target.data.lose_power(&mut self.chance);
+                target.state.lose_power(&mut self.chance);
+            }
         }
-        restoration.finish(&mut journal, Fork::new(backup.log_id, until), &[]).expect("there is room");
-        if let Some((position, image)) = backup.state {
-            self.replace_replica_disk(1);
-            let disk = self.service.disk(1);
-            let mut store = SnapshotStore::new(disk.directory.clone());
-            store.install(image.head(position), |to| image.write(to)).expect("the directory is empty");
-            disk.promised = image.state.count;
+        target.doom(self, false);
+        target.disk.0.borrow_mut().lose_power(&mut self.chance);
+        target.state.lose_power(&mut self.chance);
+        self.service.disk(1).promised = backup.state.map_or(0, |state| state.count);
+        let verified = verify(&mut backup).expect("it did before");
+        self.fork("restored", (id, target.disk), verified.contents.decided_until);
+        if !self.chance.once_in(3) {
+            self.lose_other_states(1);
         }
-        self.fork("restored", (1, journal), until);
         Ok(())
+    }
+
+    /// The newest state on a replica's disk that the log continues, which has trimmed `gone` commands.
+    pub(super) fn fitting_state(&self, id: u16, gone: usize) -> Option<State> {
+        let fits = |state: &State| state.count >= gone.max(1) && !self.service.model.is_lost(state);
+        self.service.disks[&id].states().into_iter().take(1).find(fits)
+    }
+
+    fn lose_other_states(&mut self, survivor: u16) {
+        (1..=self.service.replicas).filter(|id| *id != survivor).for_each(|id| self.replace_replica_disk(id));
+    }
+
+    /// With a log of a few KiB, every snapshot may be ahead of it or behind it. Only a backup helps then.
+    fn supply_state(&mut self, id: u16) {
+        self.count("no state fits");
+        self.replace_replica_disk(id);
+        let model = &self.service.model;
+        let (mut live, state) = (Live::new(model), model.state_after(model.len()));
+        (0..state.count).for_each(|at| model.reapply(&mut live, at, "a replay"));
+        let (image, disk) = (live.image(state), self.service.disk(id));
+        let head = image.head(state.last.expect("commands are trimmed"));
+        SnapshotStore::new(disk.directory.clone())
+            .install(head, |to| image.write(to))
+            .expect("the directory is empty");
+        disk.promised = state.count;
     }
 
     fn stop_everything(&mut self) -> Checked {
         if self.migration.is_some() || !self.storage.durable || self.service.replicas == 0 {
             return Err(Failure::Script("that needs durable acceptors, replicas, and no migration".into()));
         }
+        self.backups = Default::default();
         (0..self.processes.len()).try_for_each(|start| self.bury(start, true))
-    }
-
-    fn open_disk(&mut self, id: u16) -> Result<(Journal<Disk>, Memory), Failure> {
-        self.open(ProcessId { role: Role::Acceptor, id, incarnation: 0 }, self.cluster)
     }
 
     fn founding(&mut self) -> Founding {
@@ -152,14 +181,55 @@ impl World {
     }
 
     /// A new log takes over the instances below `shared_until`. Only this acceptor has it so far.
-    fn fork(&mut self, event: &'static str, (id, journal): (u16, Journal<Disk>), shared_until: u64) {
+    fn fork(&mut self, event: &'static str, (id, disk): (u16, SharedDisk), shared_until: u64) {
         let kept = self.service.model.count_before(self.cluster, shared_until);
         self.note(event, format_args!("{kept} commands, below instance {shared_until}"));
         self.service.model.fork(kept);
         self.service.trimmed = (self.cluster, 0);
-        self.backup = None;
-        self.storage.keep_only(id, journal.into_medium());
+        self.storage.keep_only(id, disk.0.borrow().clone());
         self.budget = Budget::new(self.acceptors.len(), false);
         self.checker.suspend();
+    }
+}
+
+impl Target {
+    /// Makes one of the next steps fail, or none.
+    fn doom(&self, world: &mut World, is_doomed: bool) {
+        let (part, steps) = (world.chance.below(3), world.chance.below(8));
+        let steps = |own| Some(steps).filter(|_| is_doomed && part == own);
+        self.disk.0.borrow_mut().fails_after = steps(0);
+        self.data.fail_after(steps(1).map(|steps| steps / 2));
+        self.state.fail_after(steps(2));
+    }
+}
+
+impl RestoreTarget for Target {
+    type Medium = SharedDisk;
+    type Directory = SimulatedDirectory;
+
+    fn is_in_use(&mut self) -> io::Result<bool> {
+        Ok(!self.disk.0.borrow().is_empty() && self.data.open(MARKER).is_err())
+    }
+
+    fn mark(&mut self) -> io::Result<()> {
+        self.data.create(MARKER).and_then(|_| self.data.sync())
+    }
+
+    fn new_journal(&mut self) -> io::Result<Journal<SharedDisk>> {
+        self.disk.0.replace_with(|old| {
+            let mut empty = old.replaced();
+            empty.fails_after = old.fails_after;
+            empty
+        });
+        let opened = Journal::open(self.disk.clone(), self.owner, self.epoch, &mut Memory::default());
+        opened.map(|(journal, _)| journal).map_err(|error| io::Error::other(error.to_string()))
+    }
+
+    fn state_directory(&mut self, _: usize) -> io::Result<SimulatedDirectory> {
+        Ok(self.state.clone())
+    }
+
+    fn unmark(&mut self) -> io::Result<()> {
+        self.data.remove(MARKER).and_then(|()| self.data.sync())
     }
 }

@@ -39,10 +39,7 @@ impl World {
             Program::Replica => self.run_replica(start, process),
             Program::Consumer => self.consume(process),
             Program::Backup => {
-                let batches = learner_of(&mut process.node).take_batches();
-                self.service
-                    .copied
-                    .extend(batches.map(|(instance, batch)| (instance, batch.as_bytes().into())));
+                self.run_backup(process);
                 Ok(())
             }
         }

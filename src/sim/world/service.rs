@@ -37,8 +37,6 @@ pub(crate) struct Service {
     pub consumer_stop: Option<Stop>,
     /// The latest cluster that has trimmed, and the most that one of its acceptors has.
     pub trimmed: (u32, u64),
-    /// The batches that a running backup has copied, by instance.
-    pub copied: Vec<(u64, Vec<u8>)>,
 }
 
 impl Default for Service {
@@ -53,7 +51,6 @@ impl Default for Service {
             consumer: State::default(),
             consumer_stop: None,
             trimmed: (0, 0),
-            copied: Vec::new(),
         }
     }
 }

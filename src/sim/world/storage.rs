@@ -50,6 +50,13 @@ impl Storage {
         *self = Storage { durable, segment_len, has_large_sectors, remembers, slow, ..Storage::default() };
     }
 
+    /// The disk of an acceptor that is down.
+    pub fn shelved(&mut self, id: u16) -> Result<&mut Disk, Failure> {
+        self.disks
+            .get_mut(&id)
+            .ok_or_else(|| Failure::Script(format!("acceptor {id} has no disk, or it runs")))
+    }
+
     /// Only one acceptor keeps a disk, which a tool has rewritten.
     pub fn keep_only(&mut self, id: u16, disk: Disk) {
         self.replace();

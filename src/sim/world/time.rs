@@ -33,6 +33,7 @@ impl World {
             // Looking whether it is enough costs more than most events.
             if self.now >= checked {
                 checked = self.now + MS;
+                self.advance_backup()?;
                 self.advance_migration()?;
                 if enough(self) {
                     return Ok(true);

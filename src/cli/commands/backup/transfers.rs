@@ -5,7 +5,7 @@ use paxos_core::procedures::backup::contents::{pack_state, service_of};
 use paxos_core::procedures::backup::file::FRAME;
 use paxos_core::procedures::backup::{TransferEvent, TransferId};
 use paxos_engine::conf::Conf;
-use polling::Poller;
+use paxos_engine::poller::Poller;
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::net::SocketAddr;
