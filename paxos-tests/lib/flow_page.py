@@ -34,7 +34,8 @@ def check(holds, what):
 
 
 class Browser:
-    def __init__(self, program, home):
+    def __init__(self, program, home, host=None, within=()):
+        """The browser can reach only `host`. `within` is a command that runs it, such as nsenter."""
         read_here, write_there = os.pipe()
         read_there, write_here = os.pipe()
 
@@ -46,10 +47,11 @@ class Browser:
         flags = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run"]
         flags += ["--remote-debugging-pipe", f"--user-data-dir={home}", f"--window-size={SIZE[0]},{SIZE[1]}"]
         # Whatever it wants to tell its makers, it cannot.
-        flags += ["--disable-background-networking", "--disable-component-update", "--host-resolver-rules=MAP * ~NOTFOUND"]
+        rules = "MAP * ~NOTFOUND" + (f", EXCLUDE {host}" if host else "")
+        flags += ["--disable-background-networking", "--disable-component-update", f"--host-resolver-rules={rules}"]
         self.log = open(Path(home) / "log", "w")
         self.process = subprocess.Popen(
-            [program, *flags, "about:blank"], preexec_fn=give_pipes, close_fds=False, stdout=self.log, stderr=self.log
+            [*within, program, *flags, "about:blank"], preexec_fn=give_pipes, close_fds=False, stdout=self.log, stderr=self.log
         )
         os.close(read_there)
         os.close(write_there)

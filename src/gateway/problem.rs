@@ -71,6 +71,10 @@ impl Problem {
         matches!(self.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE)
     }
 
+    pub(crate) fn is_outcome_unknown(&self) -> bool {
+        self.status == StatusCode::GATEWAY_TIMEOUT
+    }
+
     pub(crate) fn to_json(&self) -> Value {
         let Problem { status, code, detail, expected } = self;
         let title = status.canonical_reason();

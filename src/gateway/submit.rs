@@ -179,22 +179,33 @@ impl Submitters {
         let Ok(mut slot) = timeout_at(deadline, slot.lock()).await else {
             return Err(Problem::unavailable("an earlier request of this producer is still in progress"));
         };
-        // After a failure or a lost connection the session is dropped. Only a new one can tell what is decided.
-        let session = match slot.take().filter(|(session, _)| session.is_open()) {
-            Some((session, _)) if session.next_sequence() == sequence => session,
-            // Another gateway may have taken the id unnoticed, so this session's count may be stale.
-            stale => {
-                drop(stale);
-                Session::open(&self.feed, Some(producer), deadline).await?
+        // After a failure or a lost connection the session is dropped, because only a new one can tell what is
+        // decided. So is one with another count: a different gateway may have taken the id unnoticed.
+        let mut kept = slot.take().map(|(session, _)| session);
+        kept.take_if(|session| !session.is_open() || session.next_sequence() != sequence);
+        let mut doubt = None;
+        loop {
+            let session = match kept.take() {
+                Some(session) => session,
+                None => Session::open(&self.feed, Some(producer), deadline)
+                    .await
+                    .map_err(|problem| doubt.take().unwrap_or(problem))?,
+            };
+            let next = session.next_sequence();
+            let Some(duplicates) = next.checked_sub(sequence) else { return Err(Problem::gap(next)) };
+            let (decided, new) = values.split_at(duplicates.min(values.len() as u64) as usize);
+            let mut positions = session.find_decided(sequence, decided)?;
+            match session.submit(new, deadline).await {
+                Ok(new) => positions.extend(new.into_iter().map(Some)),
+                Err(problem) if !session.is_open() && Instant::now() < deadline => {
+                    doubt = doubt.or(Some(problem).filter(Problem::is_outcome_unknown));
+                    continue;
+                }
+                Err(problem) => return Err(doubt.unwrap_or(problem)),
             }
-        };
-        let next = session.next_sequence();
-        let Some(duplicates) = next.checked_sub(sequence) else { return Err(Problem::gap(next)) };
-        let (decided, new) = values.split_at(duplicates.min(values.len() as u64) as usize);
-        let mut positions = session.find_decided(sequence, decided)?;
-        positions.extend(session.submit(new, deadline).await?.into_iter().map(Some));
-        *slot = Some((session, Instant::now()));
-        Ok((positions, decided.len()))
+            *slot = Some((session, Instant::now()));
+            return Ok((positions, decided.len()));
+        }
     }
 }
 

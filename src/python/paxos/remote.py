@@ -159,7 +159,7 @@ class Remote:
                     return connection, response, b""
                 reply = response.read()
                 if response.status == 200:
-                    self._idle.kept = (os.getpid(), gateway, time.monotonic(), connection)
+                    self._idle.kept = _IdleConnection(connection, gateway)
                     return connection, response, reply
                 problem = _problem(response, reply)
                 is_passing = response.status in (408, 429, 502, 503, 504)
@@ -185,11 +185,9 @@ class Remote:
 
     def _connect(self, gateway: SplitResult, timeout: float) -> http.client.HTTPConnection:
         connection: http.client.HTTPConnection
-        if kept := self._idle.__dict__.pop("kept", None):
-            process, url, used, connection = kept
-            if (process, url) == (os.getpid(), gateway) and connection.sock and time.monotonic() - used < _REUSE:
-                return connection
-            connection.close()
+        kept: _IdleConnection | None = self._idle.__dict__.pop("kept", None)
+        if kept and (reused := kept.take(gateway)):
+            return reused
         if gateway.scheme == "https":
             connection = http.client.HTTPSConnection(gateway.netloc, timeout=timeout, context=self._tls)
         else:
@@ -223,6 +221,22 @@ class Producer:
             self._in_doubt = []
             self.sequence += len(values)
             return list(answer["positions"])
+
+
+class _IdleConnection:
+    """A connection that one thread keeps for its next request."""
+
+    def __init__(self, connection: http.client.HTTPConnection, gateway: SplitResult) -> None:
+        self._connections = [connection]
+        self._owner, self._since = (os.getpid(), gateway), time.monotonic()
+
+    def take(self, gateway: SplitResult) -> http.client.HTTPConnection | None:
+        is_fresh = self._connections[0].sock and time.monotonic() - self._since < _REUSE
+        return self._connections.pop() if is_fresh and self._owner == (os.getpid(), gateway) else None
+
+    def __del__(self) -> None:
+        for connection in self._connections:
+            connection.close()
 
 
 def _problem(response: http.client.HTTPResponse, body: bytes) -> dict[str, Any]:

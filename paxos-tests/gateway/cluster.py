@@ -1,0 +1,139 @@
+"""Nodes with gateways on loopback, and plain HTTP requests to them."""
+
+import http.client
+import importlib.util
+import itertools
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from flow_page import Browser
+
+PAXOS = os.environ["PAXOS_BIN"]
+ROOT = Path(__file__).resolve().parents[2]
+LONG = 60
+ports = itertools.count(21000, 20)
+
+# The remote client must work without the rest of its package.
+spec = importlib.util.spec_from_file_location("remote", ROOT / "src/python/paxos/remote.py")
+remote = sys.modules["remote"] = importlib.util.module_from_spec(spec)
+spec.loader.exec_module(remote)
+
+
+def until(what, condition, seconds=LONG):
+    deadline = time.monotonic() + seconds
+    while not (result := condition()):
+        assert time.monotonic() < deadline, f"this did not happen: {what}"
+        time.sleep(0.05)
+    return result
+
+
+class Response:
+    def __init__(self, response):
+        self.status, self.headers, self.body = response.status, response.headers, response.read()
+
+    def json(self):
+        return json.loads(self.body)
+
+    def lines(self):
+        return [json.loads(line) for line in self.body.split(b"\n") if line]
+
+    def refusal(self):
+        assert self.headers["Content-Type"] == "application/problem+json", self.body
+        assert self.json()["status"] == self.status
+        return self.status, self.json()["code"]
+
+
+def request(port, path, body=None, headers=(), method=None):
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=LONG)
+    try:
+        connection.request(method or ("GET" if body is None else "POST"), path, body, dict(headers))
+        return Response(connection.getresponse())
+    finally:
+        connection.close()
+
+
+def is_ready(port):
+    try:
+        return request(port, "/v1/ready").status == 200
+    except OSError:
+        return False
+
+
+class Cluster:
+    def __init__(self, nodes, settings="", options=()):
+        self.options = options
+        self.path = Path(tempfile.mkdtemp(prefix="paxos-gateway."))
+        self.first = next(ports)
+        self.processes = {}
+        self.run("init", *(f"127.0.0.1:{self.first + 2 * id}" for id in range(nodes)))
+        conf = self.path / "paxos.conf"
+        replaced = {line.split()[0] for line in settings.splitlines()} | {"status"}
+        kept = [line for line in conf.read_text().splitlines() if (line.split() or [""])[0] not in replaced]
+        conf.write_text("\n".join([*kept, "status 200ms", settings, ""]))
+        self.ids = list(range(1, nodes + 1))
+        for id in self.ids:
+            self.start(id)
+        for id in self.ids:
+            until(f"node {id} is ready", lambda id=id: is_ready(self.port(id)))
+
+    def port(self, id):
+        return self.first + id
+
+    def urls(self):
+        return [f"http://127.0.0.1:{self.port(id)}" for id in self.ids]
+
+    def spawn(self, name, *command):
+        with open(self.path / f"{name}.log", "ab") as log:
+            self.processes[name] = subprocess.Popen(command, cwd=self.path, stdout=log, stderr=log)
+        return self.processes[name]
+
+    def start(self, id):
+        address = f"127.0.0.1:{self.port(id)}"
+        self.spawn(id, PAXOS, "node", str(id), "paxos.conf", "--http", address, *self.options)
+
+    def gateway(self, id, *options, host="127.0.0.1"):
+        self.spawn(id, PAXOS, "gateway", "paxos.conf", "--http", f"{host}:{self.port(id)}", *options)
+        return self.port(id)
+
+    def kill(self, name, how=signal.SIGKILL):
+        process = self.processes.pop(name)
+        process.send_signal(how)
+        return process.wait(LONG)
+
+    def run(self, *arguments, input=None, status=0):
+        command = [PAXOS, *arguments]
+        done = subprocess.run(command, cwd=self.path, input=input, capture_output=True, timeout=LONG)
+        assert done.returncode == status, done.stderr.decode()
+        return done
+
+    def order(self):
+        """What `paxos learner` prints."""
+        return self.run("learner", "900", "paxos.conf", "--format", "json", "--until-now").stdout
+
+    def leader(self):
+        def ask():
+            running = [id for id in self.ids if id in self.processes and is_ready(self.port(id))]
+            return running and request(self.port(running[0]), "/v1/status").json()["leader"]
+
+        return int(until("somebody leads", ask)[1:])
+
+    def browser(self, host, within=()):
+        (self.path / "browser").mkdir()
+        return Browser("chromium", self.path / "browser", host, within)
+
+    def close(self):
+        for name in list(self.processes):
+            self.kill(name)
+        if results := os.environ.get("RESULTS"):
+            kept = Path(results) / str(self.first)
+            kept.mkdir(parents=True, exist_ok=True)
+            for file in [*self.path.glob("*.log"), *self.path.glob("*.png")]:
+                shutil.copy(file, kept)
+        shutil.rmtree(self.path)

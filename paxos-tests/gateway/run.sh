@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# run.sh TEST...: tests the gateway with real processes. A TEST is a module in this directory, or one of its tests, such as
+# test_requests.Producers. PAXOS_BIN names the program. The page's screenshots go to RESULTS, if that is set.
+# ci: plain test_requests test_page
+# long: plain long_clients long_limits
+set -euo pipefail
+here=$(dirname "$(readlink -f "$0")")
+# shellcheck source-path=SCRIPTDIR source=../lib/run.sh
+. "$here/../lib/run.sh"
+(($#)) || die "usage: run.sh TEST..."
+PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"
+export PAXOS_BIN GATEWAY_TOOLS=$suite/../target/gateway
+if [[ -z ${PAXOS_TESTS_OUTSIDE-} && " $* " == *" long_limits"* ]]; then # where pip has a network
+    "$GATEWAY_TOOLS/bin/pip" --version &>/dev/null || python3 -m venv --clear "$GATEWAY_TOOLS"
+    "$GATEWAY_TOOLS/bin/pip" install --quiet --disable-pip-version-check 'schemathesis>=4,<5'
+fi
+required=1 enter_private_net
+# Syncs would be most of the time on a disk.
+if mount -t tmpfs -o size=4g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
+cd "$here"
+# The PID namespace ends every process that a failed test leaves behind.
+PYTHONPATH=$suite/lib exec unshare --pid --fork --kill-child --mount-proc python3 -B -m unittest -v "$@"
