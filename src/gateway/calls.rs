@@ -7,9 +7,9 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
-use paxos_broadcast::{Error, Replica, RequestId, StateMachine};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use paxos_broadcast::{Error, Replica, RequestId, StateMachine, Typed};
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 use std::panic::{self, AssertUnwindSafe};
 use std::pin::Pin;
@@ -42,13 +42,49 @@ pub struct Calls<M> {
 /// The same without the type of the state machine.
 pub struct Service(Box<dyn AnyCalls>);
 
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Refusal {
+    Rejected(String),
+    Malformed(String),
+    Unencodable(String),
+}
+
 trait AnyCalls: Send + Sync {
     fn command(&self, body: Vec<u8>, id: Option<RequestId>) -> (&'static str, PendingAnswer);
     fn query(&self, body: Vec<u8>) -> (&'static str, PendingAnswer);
     fn readiness(&self) -> Result<(), Problem>;
 }
 
+impl<S: paxos_broadcast::Service> Calls<Typed<S>> {
+    /// A request's body is the command as JSON, and so is the reply. A rejection gets the status 422.
+    pub fn json(replica: impl Into<Arc<Replica<Typed<S>>>>) -> Calls<Typed<S>> {
+        Calls {
+            content_type: JSON,
+            to_command: check::<S::Command>,
+            to_body: open_reply,
+            ..Calls::bytes(replica)
+        }
+    }
+}
+
 impl<M: StateMachine> Calls<M> {
+    /// Like [`Calls::json`], for a typed service in another language. `answer` replies as its commands do.
+    #[doc(hidden)]
+    pub fn foreign_json(
+        replica: Arc<Replica<M>>,
+        answer: impl Fn(&M, &[u8]) -> Answer + Send + Sync + 'static,
+    ) -> Calls<M> {
+        let look: Look<M> = Arc::new(move |state, query| open_reply(answer(state, query)?));
+        Calls {
+            replica,
+            content_type: JSON,
+            to_command: check::<IgnoredAny>,
+            to_body: open_reply,
+            queries: Some((JSON, look)),
+        }
+    }
+
     /// A request's body is the command, and the reply is the response's body.
     pub fn bytes(replica: impl Into<Arc<Replica<M>>>) -> Calls<M> {
         Calls { replica: replica.into(), content_type: BYTES, to_command: Ok, to_body: Ok, queries: None }
@@ -139,6 +175,27 @@ impl Service {
     }
 }
 
+/// Keeps what is no command out of the log. The bytes stay as they are, so that a retry has the same ones.
+fn check<C: DeserializeOwned>(body: Vec<u8>) -> Answer {
+    serde_json::from_slice::<C>(&body).map_err(|error| undecodable("command", &error))?;
+    Ok(body)
+}
+
+/// Takes the reply of a typed service out of its envelope.
+fn open_reply(reply: Vec<u8>) -> Answer {
+    if let Some(content) = reply.strip_prefix(br#"{"ok":"#).and_then(|rest| rest.strip_suffix(b"}")) {
+        return Ok([content, b"\n"].concat());
+    }
+    Err(match serde_json::from_slice(&reply) {
+        Ok(Refusal::Rejected(reason)) => Problem::rejected(reason),
+        Ok(Refusal::Malformed(reason)) => Problem::malformed(reason),
+        Ok(Refusal::Unencodable(reason)) => {
+            Problem::internal(format!("the service has run, but JSON cannot hold its reply: {reason}"))
+        }
+        Err(_) => Problem::internal("the service has run, but its reply is not that of a typed service"),
+    })
+}
+
 fn undecodable(what: &str, error: &serde_json::Error) -> Problem {
     Problem::malformed(format!("the body is no {what} of this service: {error}"))
 }
@@ -175,5 +232,5 @@ fn request_id(key: &[u8]) -> Result<RequestId, Problem> {
             "an Idempotency-Key has 1 to {KEY_MAX} bytes, as a UUID does"
         )));
     }
-    String::from_utf8_lossy(key).parse().map_err(Problem::malformed)
+    Ok(RequestId::from_key(key))
 }
