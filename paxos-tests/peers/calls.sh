@@ -1,17 +1,22 @@
 #!/usr/bin/env bash
-# calls.sh [--tune | --check] [OPTION...]: builds the benchmark in calls/, and runs it in a network of its own.
+# calls.sh [--tune | --default-profile | --check] [OPTION...]: builds the benchmark in calls/, and runs it in a network of its own.
 # It compares replicated calls with OmniPaxos and openraft: see calls/README.md, and --help for the options.
 #   --tune   builds without link-time optimization, so that a change to the library takes seconds
+#   --default-profile  builds ours with Cargo's default release profile, and the peers as usual
 #   --check  lints the benchmark, and runs each part for a moment
 # long: plain --check
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
 
-crate=$suite/peers/calls profile=release is_check=''
+crate=$suite/peers/calls profile=release is_check='' ours=()
 case ${1-} in
 --tune)
     profile=tune
+    shift
+    ;;
+--default-profile)
+    ours=(--ours "$crate/target/default-release/member-ours")
     shift
     ;;
 --check)
@@ -28,9 +33,10 @@ if [[ -z ${CALLS_ARE_BUILT-} ]]; then
         cargo clippy "${package[@]}" --workspace -- -D warnings
     fi
     cargo build "${package[@]}" --profile "$profile"
+    if ((${#ours[@]})); then cargo build "${package[@]}" --profile default-release -p member-ours; fi
     # For the separate roles that streaming is compared with.
     if [[ -z ${PAXOS_BIN-} && $profile == release ]]; then "$suite/../scripts/start.sh" rebuild; fi
     export CALLS_ARE_BUILT=1
 fi
 enter_private_net
-exec "$crate/target/$profile/calls" --paxos "$paxos" "$@"
+exec "$crate/target/$profile/calls" --paxos "$paxos" "${ours[@]}" "$@"

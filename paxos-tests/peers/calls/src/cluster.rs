@@ -6,6 +6,7 @@ use member::{IDS, Job, Report, Request, Setup, Shape, Status};
 use serde::de::DeserializeOwned;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -16,11 +17,17 @@ use tempfile::TempDir;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const TRIES: usize = 5;
+/// The packets never leave the run's own network, so the key need not be secret.
+const KEY: &[u8] = b"1 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\n";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum System {
     Multicast,
     Unicast,
+    /// Unicast with a key, as `paxos init` sets it up
+    Keyed,
+    /// Multicast, with `call_many`
+    CallMany,
     Omnipaxos,
     Openraft,
 }
@@ -56,6 +63,9 @@ pub struct Site {
     /// The program `paxos`, for the separate roles that streaming is compared with
     #[arg(long, env = "PAXOS_BIN")]
     pub paxos: Option<PathBuf>,
+    /// Another build of `member-ours`, to measure against the same peers
+    #[arg(long, value_name = "PROGRAM")]
+    ours: Option<PathBuf>,
     /// A line for our configuration, such as 'mtu 9000'
     #[arg(long, value_name = "LINE")]
     set: Vec<String>,
@@ -91,23 +101,28 @@ struct Process {
 
 impl System {
     pub fn is_ours(self) -> bool {
-        matches!(self, System::Multicast | System::Unicast)
+        !matches!(self, System::Omnipaxos | System::Openraft)
     }
 
     pub fn name(self) -> &'static str {
         match self {
             System::Multicast => "ours, multicast",
             System::Unicast => "ours, unicast",
+            System::Keyed => "ours, unicast with a key",
+            System::CallMany => "ours, call_many",
             System::Omnipaxos => "OmniPaxos",
             System::Openraft => "openraft",
         }
     }
 
-    fn program(self) -> Result<PathBuf> {
+    fn program(self, site: &Site) -> Result<PathBuf> {
+        if let Some(program) = site.ours.clone().filter(|_| self.is_ours()) {
+            return Ok(program);
+        }
         let name = match self {
-            System::Multicast | System::Unicast => "member-ours",
             System::Omnipaxos => "member-omnipaxos",
             System::Openraft => "member-openraft",
+            _ => "member-ours",
         };
         Ok(env::current_exe()?.with_file_name(name))
     }
@@ -122,14 +137,23 @@ impl Cluster {
             .with_context(|| format!("cannot write to {}", site.data.display()))?;
         let (path, conf) = (directory.path().to_owned(), directory.path().join("paxos.conf"));
         fs::write(&conf, configuration(site, system, storage, port))?;
+        if system == System::Keyed {
+            File::options()
+                .create_new(true)
+                .write(true)
+                .mode(0o600)
+                .open(path.join("key"))?
+                .write_all(KEY)?;
+        }
         let member = |id: u16, job: Job| {
             let setup =
                 Setup { id, job, directory: path.clone(), is_durable: storage == Storage::Durable, port };
-            let mut command = Command::new(system.program()?);
+            let mut command = Command::new(system.program(site)?);
             command.envs(site.counts_memory.then_some(("MIMALLOC_ALLOW_THP", "0")));
             Process::start(command.arg(serde_json::to_string(&setup)?), &path)
         };
         let job = match layout {
+            Layout::Replicas if system == System::CallMany => Job::BatchingReplica,
             Layout::Replicas => Job::Replica,
             Layout::StreamingNodes => Job::StreamingNode,
             Layout::SeparateRoles => Job::Learner,
@@ -258,10 +282,10 @@ impl Cluster {
     }
 }
 
-/// The settings of `paxos init`, without a key because the peers have none, and with a short log.
+/// The settings of `paxos init`, with a short log. The peers have no key, so only [`System::Keyed`] has one.
 fn configuration(site: &Site, system: System, storage: Storage, port: u16) -> String {
     let listed = |first: u16| IDS.map(|id| format!("{id}=127.0.0.1:{}", first + id)).join(" ");
-    let groups = if system == System::Unicast {
+    let groups = if matches!(system, System::Unicast | System::Keyed) {
         format!(
             "clients unicast\nlearners unicast\nacceptors unicast {}\nproposers unicast {}",
             listed(port),
@@ -272,7 +296,8 @@ fn configuration(site: &Site, system: System, storage: Storage, port: u16) -> St
         roles.map(|(role, port)| format!("{role} 239.0.0.1 {port}\n")).collect()
     };
     let data = if storage == Storage::Durable { "data data-%i" } else { "data none" };
-    let defaults = ["cluster calls", "heartbeat 100ms", "suspect 500ms", "keep 64MiB", data];
+    let key = if system == System::Keyed { "key key" } else { "key none" };
+    let defaults = ["cluster calls", "heartbeat 100ms", "suspect 500ms", "keep 64MiB", data, key];
     let is_set = |line: &str| site.set.iter().any(|set| set.split(' ').next() == line.split(' ').next());
     let lines = defaults.into_iter().filter(|line| !is_set(line)).chain(site.set.iter().map(String::as_str));
     lines.fold(groups, |text, line| format!("{text}\n{line}"))

@@ -1,4 +1,4 @@
-//! `calls`: compares replicated calls of this library, OmniPaxos and openraft. `run.sh` builds and
+//! `calls`: compares replicated calls of this library, OmniPaxos and openraft. `calls.sh` builds and
 //! starts it, and README.md has the method.
 
 mod cluster;
@@ -26,8 +26,12 @@ struct Options {
     /// What to measure
     #[arg(long, value_delimiter = ',', default_value = "calls,floor,streaming,slow-disk,idle")]
     only: Vec<Part>,
-    /// Ours with multicast or unicast, and the peers
-    #[arg(long, value_delimiter = ',', default_value = "multicast,unicast,omnipaxos,openraft")]
+    /// Ours in its variants, and the peers
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "multicast,unicast,keyed,call-many,omnipaxos,openraft"
+    )]
     systems: Vec<System>,
     /// Durable systems sync before they vote
     #[arg(long, value_delimiter = ',', default_value = "volatile,durable")]
@@ -79,6 +83,11 @@ impl Options {
 
     fn ours(&self) -> impl Iterator<Item = System> {
         self.systems.iter().copied().filter(|system| system.is_ours())
+    }
+
+    /// Those that differ in more than the way in which they make calls.
+    fn transports(&self) -> impl Iterator<Item = System> {
+        self.ours().filter(|system| matches!(system, System::Multicast | System::Unicast))
     }
 
     fn rows(&self, storage: Storage) -> Vec<Row> {
@@ -145,7 +154,7 @@ fn floor(options: &Options, samples: &mut Samples) -> Result<()> {
 }
 
 fn streaming(options: &Options, round: usize, samples: &mut Samples) -> Result<()> {
-    for system in options.ours() {
+    for system in options.transports() {
         for &storage in &options.storage {
             let start = |layout: Layout| Cluster::start(&options.site, system, storage, layout);
             let mut clusters =
@@ -163,7 +172,7 @@ fn streaming(options: &Options, round: usize, samples: &mut Samples) -> Result<(
 }
 
 fn slow_disk(options: &Options, samples: &mut Samples) -> Result<()> {
-    for system in options.ours() {
+    for system in options.transports() {
         Cluster::start(&options.site, system, Storage::Durable, Layout::Replicas)?.explain(|cluster| {
             cluster.warm_up(options.warm_up())?;
             for &size in &options.sizes {
@@ -183,7 +192,7 @@ fn slow_disk(options: &Options, samples: &mut Samples) -> Result<()> {
 fn idle(options: &Options, has_default_timing: bool, samples: &mut Samples) -> Result<()> {
     let site = options.site.for_idling(has_default_timing);
     let start = |system: System| Cluster::start(&site, system, Storage::Durable, Layout::Replicas);
-    let mut clusters: Vec<Cluster> = options.ours().map(start).collect::<Result<_>>()?;
+    let mut clusters: Vec<Cluster> = options.transports().map(start).collect::<Result<_>>()?;
     for cluster in &mut clusters {
         let shape = Shape { in_flight: 1, size: 64, time: Duration::from_millis(10) };
         cluster.explain(|cluster| cluster.warm_up(shape))?;

@@ -93,6 +93,8 @@ fn colour(system: System) -> RGBColor {
     match system {
         System::Multicast => RGBColor(0, 114, 178),
         System::Unicast => RGBColor(86, 180, 233),
+        System::Keyed => RGBColor(204, 121, 167),
+        System::CallMany => RGBColor(0, 0, 0),
         System::Omnipaxos => RGBColor(213, 94, 0),
         System::Openraft => RGBColor(0, 158, 115),
     }

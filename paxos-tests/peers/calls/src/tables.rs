@@ -22,13 +22,26 @@ pub fn print(options: &Options, samples: &Samples) {
     for (title, figure) in figures {
         let mut table = Table::new(title, options.systems.iter().map(|system| system.name().into()));
         for row in options.storage.iter().flat_map(|storage| options.rows(*storage)) {
-            let Row { storage, size, place, in_flight } = row;
-            let label = format!("{}, {size} B, {in_flight} at the {}", name(storage), name(place));
-            table.row(&label, options.systems.iter().map(|system| text(samples.get(figure(*system, row)))));
+            table.row(
+                &label(row),
+                options.systems.iter().map(|system| text(samples.get(figure(*system, row)))),
+            );
         }
+    }
+    let mut table = Table::new("rate / OmniPaxos's", options.ours().map(|system| system.name().into()));
+    for row in options.storage.iter().flat_map(|storage| options.rows(*storage)) {
+        let rate = |system| samples.get(Figure::Rate(system, row));
+        table.row(
+            &label(row),
+            options.ours().map(|system| Some(rate(system)?.over(&rate(System::Omnipaxos)?).to_string())),
+        );
     }
     baselines(&mut Comparison::new("other figures", options), samples);
     goals(&mut Comparison::new("goal (misses in bold)", options), samples);
+}
+
+fn label(Row { storage, size, place, in_flight }: Row) -> String {
+    format!("{}, {size} B, {in_flight} at the {}", name(storage), name(place))
 }
 
 pub fn name(value: impl std::fmt::Debug) -> String {

@@ -35,6 +35,8 @@ pub struct Setup {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Job {
     Replica,
+    /// A replica that starts its calls with `call_many`.
+    BatchingReplica,
     /// A node with a learner, and a client when it is asked to stream.
     StreamingNode,
     Learner,

@@ -14,6 +14,7 @@ use std::{env, io, process, thread};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
+const BATCH: usize = 1024;
 
 struct Service(Machine);
 
@@ -65,12 +66,14 @@ fn main() -> Result<()> {
     log::set_max_level(log::LevelFilter::Warn);
     let Setup { id, job, directory, .. } = Setup::from_argument()?;
     let config = Config::load(directory.join("paxos.conf"))?;
-    let is_node = matches!(job, Job::Replica | Job::StreamingNode);
+    let is_node = matches!(job, Job::Replica | Job::BatchingReplica | Job::StreamingNode);
     let node = is_node.then(|| Node::open(&config, id, directory.join(format!("data-{id}")))).transpose()?;
     let (mut replica, mut client) = (None, None);
     let learned = Arc::new(Mutex::new(Machine::default()));
     match (job, &node) {
-        (Job::Replica, Some(node)) => replica = Some(node.replica(Service(Machine::default()))?),
+        (Job::Replica | Job::BatchingReplica, Some(node)) => {
+            replica = Some(node.replica(Service(Machine::default()))?)
+        }
         (_, Some(node)) => {
             client = Some(node.client()?);
             learn(node.learner(Position::START)?, Arc::clone(&learned));
@@ -87,7 +90,10 @@ fn main() -> Result<()> {
                 };
                 member::answer(Status { leads: node.as_ref().is_some_and(Node::is_leader), machine })?;
             }
-            Request::Call(shape) => member::answer(call(replica.as_ref().context("no replica")?, shape)?)?,
+            Request::Call(shape) => {
+                let call = if matches!(job, Job::BatchingReplica) { call_many } else { call };
+                member::answer(call(replica.as_ref().context("no replica")?, shape)?)?;
+            }
             Request::Stream { size, time } => {
                 member::answer(stream(client.as_ref().context("no client")?, size, time)?)?;
             }
@@ -112,6 +118,22 @@ fn call(replica: &Replica<Service>, shape: Shape) -> Result<Report> {
         }
     })?;
     load.report().context("calls are left")
+}
+
+/// The same loop, which starts up to [`BATCH`] calls at once.
+fn call_many(replica: &Replica<Service>, shape: Shape) -> Result<Report> {
+    let (mut load, mut batches, mut commands) = (Load::new(shape), VecDeque::new(), Vec::new());
+    loop {
+        commands.clear();
+        while let Some(command) = load.start() {
+            commands.extend_from_slice(command);
+        }
+        for batch in commands.chunks(BATCH * shape.size) {
+            batches.push_back(replica.call_many_async(batch.chunks(shape.size)));
+        }
+        let Some(oldest) = batches.pop_front() else { return load.report().context("calls are left") };
+        oldest.wait(TIMEOUT).iter().try_for_each(|reply| load.complete(decode(reply?)?))?;
+    }
 }
 
 fn stream(client: &Client, size: usize, time: Duration) -> Result<u64> {
