@@ -146,6 +146,16 @@ static void a_service_has_all_of_it(paxos_node *node) {
     for (int i = 0; i < CALLS; i++) sem_wait(&p.done);
     assert(p.last == 1 + CALLS);
 
+    paxos_command commands[] = {{"x", 1}, {"x", 1}, {NULL, 1}};
+    paxos_answer answers[3];
+    assert(paxos_call_many(replica, commands, 3, LONG, answers) == PAXOS_INVALID);
+    OK(paxos_call_many(replica, commands, 2, LONG, answers));
+    for (int i = 0; i < 2; i++) {
+        uint64_t expected = 2 + CALLS + i;
+        assert(answers[i].result == PAXOS_OK && memcmp(answers[i].reply.bytes, &expected, 8) == 0);
+        paxos_free(answers[i].reply);
+    }
+
     a_child_refuses_what_it_inherits(node, replica);
     UNTIL(call(replica, NULL, "x") && local(replica).now > 0 && digests > 0);
     uint64_t count = call(replica, NULL, "timer");
@@ -191,6 +201,9 @@ static void closing_completes_pending_calls(void) {
     paxos_replica *replica = paxos_replica_open_service("silent.conf", 2, "alone", &service);
     progress p = {0};
     sem_init(&p.done, 0, 0);
+    paxos_answer answer;
+    assert(paxos_call_many(replica, &(paxos_command){"x", 1}, 1, 0, &answer) == PAXOS_TIMED_OUT);
+    assert(answer.result == PAXOS_TIMED_OUT && answer.outcome == PAXOS_OUTCOME_NOT_SUBMITTED && !answer.reply.bytes);
     OK(paxos_call_async(replica, NULL, "x", 1, done, &p));
     paxos_replica_close(replica);
     assert(sem_trywait(&p.done) == 0 && p.result == PAXOS_ENDED);

@@ -1,7 +1,7 @@
 //! Commands and their replies.
 
 use crate::machine::Machine;
-use crate::outcome::{Fault, guard};
+use crate::outcome::{Fault, PAXOS_OK, guard, paxos_error_outcome};
 use crate::replica::paxos_replica;
 use crate::{arg, bytes, out, patience};
 use paxos::{PendingCall, Replica, RequestId};
@@ -17,6 +17,26 @@ pub struct paxos_bytes {
     pub bytes: *mut u8,
     /// How many there are.
     pub length: usize,
+}
+
+/// One command of `paxos_call_many`.
+#[repr(C)]
+pub struct paxos_command {
+    /// Its first byte.
+    pub bytes: *const c_void,
+    /// How many there are.
+    pub length: usize,
+}
+
+/// What became of one command of `paxos_call_many`.
+#[repr(C)]
+pub struct paxos_answer {
+    /// What `paxos_call` would have returned.
+    pub result: c_int,
+    /// After an error, a `PAXOS_OUTCOME_` number. Otherwise 0.
+    pub outcome: c_int,
+    /// All zero after an error.
+    pub reply: paxos_bytes,
 }
 
 /// Makes a command take effect once, however often it is submitted, and at whichever replica.
@@ -68,11 +88,51 @@ pub unsafe extern "C" fn paxos_call_once(
             Some(id) => replica.call_once(id, command, patience(timeout_ms)),
             None => replica.try_call(command, patience(timeout_ms)),
         };
-        let answer =
-            Box::leak(answer.map_err(|error| Fault::of_call(error, replica.failure()))?.into_boxed_slice());
-        reply.write(paxos_bytes { bytes: answer.as_mut_ptr(), length: answer.len() });
+        reply.write(give_away(answer.map_err(|error| Fault::of_call(error, replica.failure()))?.into()));
         Ok(())
     })
+}
+
+/// Submits `count` commands in this order, and waits for all their replies. It is no transaction.
+///
+/// It returns the error of the first command that has no reply. Unless that is `PAXOS_INVALID`, it has filled all
+/// `count` answers, and each tells what became of its command. Free each reply with `paxos_free`.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_call_many(
+    replica: *const paxos_replica,
+    commands: *const paxos_command,
+    count: usize,
+    timeout_ms: i64,
+    answers: *mut paxos_answer,
+) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let replica = unsafe { &arg(replica, "replica")?.0 };
+        if count > 0 && (commands.is_null() || answers.is_null()) {
+            return Err(Fault::null(if commands.is_null() { "commands" } else { "answers" }));
+        }
+        // SAFETY: the caller passes `count` commands.
+        let commands = (0..count).map(|index| unsafe {
+            let paxos_command { bytes: first, length } = commands.add(index).read();
+            bytes(first, length)
+                .map_err(|_| Fault::invalid(&format!("command {index} has a wrong pointer or length")))
+        });
+        let replies = replica.call_many(commands.collect::<Result<Vec<_>, _>>()?, patience(timeout_ms));
+        let fault = |error| Fault::of_call(error, replica.failure());
+        for (index, answer) in replies.iter().enumerate() {
+            let mut reply = paxos_bytes { bytes: std::ptr::null_mut(), length: 0 };
+            let result = guard(|| answer.map(|bytes| reply = give_away(bytes.into())).map_err(fault));
+            let outcome = if result == PAXOS_OK { 0 } else { paxos_error_outcome() };
+            // SAFETY: the caller passes room for `count` answers.
+            unsafe { answers.add(index).write(paxos_answer { result, outcome, reply }) };
+        }
+        replies.iter().try_for_each(|answer| answer.map(drop)).map_err(fault)
+    })
+}
+
+fn give_away(reply: Box<[u8]>) -> paxos_bytes {
+    let reply = Box::leak(reply);
+    paxos_bytes { bytes: reply.as_mut_ptr(), length: reply.len() }
 }
 
 /// Frees a reply. One that is all zero is ignored.

@@ -165,6 +165,24 @@ typedef struct paxos_bytes {
   size_t length;
 } paxos_bytes;
 
+// One command of `paxos_call_many`.
+typedef struct paxos_command {
+  // Its first byte.
+  const void *bytes;
+  // How many there are.
+  size_t length;
+} paxos_command;
+
+// What became of one command of `paxos_call_many`.
+typedef struct paxos_answer {
+  // What `paxos_call` would have returned.
+  int result;
+  // After an error, a `PAXOS_OUTCOME_` number. Otherwise 0.
+  int outcome;
+  // All zero after an error.
+  struct paxos_bytes reply;
+} paxos_answer;
+
 // The place of a value in the order, the same for all learners.
 typedef struct paxos_position {
   // The log that the acceptors keep; 0: any.
@@ -277,6 +295,16 @@ int paxos_call_once(const struct paxos_replica *replica,
                     size_t length,
                     int64_t timeout_ms,
                     struct paxos_bytes *reply);
+
+// Submits `count` commands in this order, and waits for all their replies. It is no transaction.
+//
+// It returns the error of the first command that has no reply. Unless that is `PAXOS_INVALID`, it has filled all
+// `count` answers, and each tells what became of its command. Free each reply with `paxos_free`.
+int paxos_call_many(const struct paxos_replica *replica,
+                    const struct paxos_command *commands,
+                    size_t count,
+                    int64_t timeout_ms,
+                    struct paxos_answer *answers);
 
 // Frees a reply. One that is all zero is ignored.
 void paxos_free(struct paxos_bytes reply);

@@ -1,5 +1,7 @@
 //! The replica. Whatever can wait returns a [`Pending`].
 
+mod many;
+
 use crate::config::Config;
 use crate::fault::Fault;
 use crate::gate;
@@ -9,7 +11,7 @@ use crate::process::Local;
 use crate::value;
 use paxos::{CallError, Failure, PendingCall, RequestId};
 use pyo3::prelude::*;
-use pyo3::types::PyDict;
+use pyo3::types::{PyBytes, PyDict};
 use std::mem::ManuallyDrop;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::PathBuf;
@@ -66,6 +68,10 @@ impl Replica {
             None => replica.call_async(command),
         };
         Ok(Pending::new(Call { call, replica, goes_on }))
+    }
+
+    fn call_many(&self, commands: Vec<Bound<'_, PyBytes>>) -> Result<(Pending, many::Results), Fault> {
+        Ok(many::start(self.share().map_err(Fault::not_submitted)?, &commands))
     }
 
     /// Is done when the state holds all that any replica had replied before. With a token, the replica's

@@ -48,6 +48,8 @@ class Error(Exception):
     """Set if the client, learner, replica or node has ended."""
     position: Position | None = None
     """The command for which apply() has raised, or after which the digests differed."""
+    results: list[bytes | Error] | None = None
+    """Set by Replica.call_many(): the reply or the error of each command."""
 
 
 class TimedOut(Error, TimeoutError):

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import copy
 import itertools
 import math
 import os
 import threading
 import time
 import warnings
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from . import _lifetime, _logging, _native
@@ -92,6 +93,29 @@ class Replica(_lifetime.Handle):
             pending.withdraw()
             raise
         return self._explained(pending.result)
+
+    def call_many(self, commands: Iterable[Buffer], timeout: float | None = None) -> list[bytes]:
+        """Submits the commands in this order, and returns their replies. It is no transaction. If one fails,
+        the error's `results` tell what became of each."""
+        deadline = deadline_after(timeout)
+        self._refuse_reentry(Outcome.NOT_SUBMITTED)
+        pending, results = self._inner.call_many([to_bytes(command) for command in commands])
+        try:
+            wait(pending, deadline)
+        finally:
+            pending.withdraw()
+        return self._explained(_replies, results)
+
+    async def acall_many(self, commands: Iterable[Buffer], timeout: float | None = None) -> list[bytes]:
+        """The same for asyncio. Cancelling it withdraws the commands that are still queued."""
+        deadline = deadline_after(timeout)
+        self._refuse_reentry(Outcome.NOT_SUBMITTED)
+        pending, results = self._inner.call_many([to_bytes(command) for command in commands])
+        try:
+            await wait_async(pending, deadline)
+        finally:
+            pending.withdraw()
+        return self._explained(_replies, results)
 
     def start_call(self, command: Buffer, *, request_id: RequestId | None = None) -> Call:
         """Queues a command and returns at once. Commands keep their order. The call goes on even if nobody
@@ -259,6 +283,18 @@ class Replica(_lifetime.Handle):
         # This thread may hold a lock that the last snapshot needs, so the wait is short.
         if pending is not None and not _native.is_in_callback() and not self._adapter.is_held_here():
             wait(pending, deadline_after(1))
+
+
+def _replies(native: _native.Results) -> list[bytes]:
+    results, is_complete = native.take()
+    if is_complete:
+        return results
+    error = copy.copy(next(result for result in results if isinstance(result, Error)))
+    # Its outcome must hold for the whole batch, or a retry could apply the other commands twice.
+    if any(getattr(result, "outcome", None) is not error.outcome for result in results):
+        error.outcome = Outcome.UNKNOWN
+    error.results = results
+    raise error
 
 
 class Call:

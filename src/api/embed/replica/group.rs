@@ -1,6 +1,6 @@
 //! Where consecutive calls find their answers.
 //!
-//! A group costs three allocations, however many calls it has. A waker may call the library, and so may
+//! A group costs four allocations, however many calls it has. A waker may call the library, and so may
 //! its destructor. So nothing here runs or drops one under the lock.
 
 use super::callers::Callers;
@@ -27,13 +27,21 @@ pub struct Group {
 pub struct Replies {
     slots: Vec<Slot>,
     bytes: Vec<u8>,
+    errors: Vec<CallError>,
+    /// By the index of the slot that each waits for.
+    wakers: Vec<(usize, Waker)>,
 }
 
+#[derive(Clone, Copy)]
 enum Slot {
-    Waiting(Option<Waker>),
+    Waiting,
     /// Where the reply is among the bytes.
-    Replied(Range<usize>),
-    Failed(Box<CallError>),
+    Replied {
+        start: usize,
+        end: usize,
+    },
+    /// The index of the error.
+    Failed(usize),
 }
 
 impl Replies {
@@ -60,10 +68,29 @@ impl Replies {
 
     #[inline]
     fn read(&self, slot: &Slot) -> Result<&[u8], CallError> {
-        match slot {
-            Slot::Replied(place) => Ok(&self.bytes[place.clone()]),
-            Slot::Failed(error) => Err(CallError::clone(error)),
-            Slot::Waiting(_) => unreachable!("only answered calls are read"),
+        match *slot {
+            Slot::Replied { start, end } => Ok(&self.bytes[start..end]),
+            Slot::Failed(index) => Err(self.errors[index].clone()),
+            Slot::Waiting => unreachable!("only answered calls are read"),
+        }
+    }
+
+    /// Keeps a waker for this slot, and returns the one that it replaces.
+    fn register(&mut self, slot: usize, waker: &Waker) -> Option<Waker> {
+        match self.wakers.binary_search_by_key(&slot, |(slot, _)| *slot) {
+            Ok(at) if self.wakers[at].1.will_wake(waker) => {}
+            Ok(at) => return Some(mem::replace(&mut self.wakers[at].1, waker.clone())),
+            Err(at) => self.wakers.insert(at, (slot, waker.clone())),
+        }
+        None
+    }
+
+    /// Moves the wakers of these slots to the host's list.
+    fn take_wakers(&mut self, slots: Range<usize>, wakers: &mut Vec<Waker>) {
+        for (_, waker) in self.wakers.extract_if(.., |(slot, _)| slots.contains(slot)) {
+            if wakers.last().is_none_or(|last| !last.will_wake(&waker)) {
+                wakers.push(waker);
+            }
         }
     }
 }
@@ -76,8 +103,8 @@ impl fmt::Debug for Replies {
 
 impl Group {
     pub fn new(callers: Weak<Callers>, calls: Range<CallId>) -> Group {
-        let slots = calls.clone().map(|_| Slot::Waiting(None)).collect();
-        let replies = Mutex::new(Replies { slots, bytes: Vec::new() });
+        let slots = vec![Slot::Waiting; (calls.end - calls.start) as usize];
+        let replies = Mutex::new(Replies { slots, ..Replies::default() });
         Group { first: calls.start, callers, origin: Origin::here(), replies }
     }
 
@@ -91,28 +118,31 @@ impl Group {
 
     /// Stores the replies to these calls. Returns how many bytes the group holds now.
     pub fn reply(&self, calls: Range<CallId>, replies: ReplySlice<'_>, wakers: &mut Vec<Waker>) -> usize {
-        let Replies { slots, bytes } = &mut *lock(&self.replies);
-        let (offset, mut start) = (bytes.len(), bytes.len());
-        let Some(slots) = slots.get_mut(self.indices(calls)) else { return 0 }; // the caller has left
-        bytes.extend_from_slice(replies.bytes());
+        let (own, indices) = (&mut *lock(&self.replies), self.indices(calls));
+        let (offset, mut start) = (own.bytes.len(), own.bytes.len());
+        let Some(slots) = own.slots.get_mut(indices.clone()) else { return 0 }; // the caller has left
         for (slot, end) in slots.iter_mut().zip(replies.ends()) {
-            slot.answer(Slot::Replied(mem::replace(&mut start, offset + end)..offset + end), wakers);
+            *slot = Slot::Replied { start: mem::replace(&mut start, offset + end), end: offset + end };
         }
-        bytes.len()
+        own.bytes.extend_from_slice(replies.bytes());
+        own.take_wakers(indices, wakers);
+        own.bytes.len()
     }
 
     /// Fails those of these calls that have no answer yet.
     pub fn fail(&self, calls: Range<CallId>, error: impl Fn(CallId) -> CallError, wakers: &mut Vec<Waker>) {
-        let slots = &mut lock(&self.replies).slots;
-        for (slot, id) in slots.iter_mut().skip(self.indices(calls.clone()).start).zip(calls) {
+        let (own, indices) = (&mut *lock(&self.replies), self.indices(calls.clone()));
+        for (slot, id) in own.slots.iter_mut().skip(indices.start).zip(calls) {
             if slot.is_waiting() {
-                slot.answer(Slot::Failed(Box::new(error(id))), wakers);
+                *slot = Slot::Failed(own.errors.len());
+                own.errors.push(error(id));
             }
         }
+        own.take_wakers(indices, wakers);
     }
 
     /// Returns the answer to one call. Until there is one, the group keeps the waker.
-    #[inline]
+    #[inline(always)] // so that the large result is built in its final place
     pub fn poll<T>(
         &self,
         id: CallId,
@@ -123,7 +153,7 @@ impl Group {
         if !replies.slots[index].is_waiting() {
             return Poll::Ready(replies.read(&replies.slots[index]).map(convert));
         }
-        let _former = waker.and_then(|waker| replies.slots[index].register(waker));
+        let _former = waker.and_then(|waker| replies.register(index, waker));
         drop(replies);
         Poll::Pending
     }
@@ -132,10 +162,10 @@ impl Group {
     pub fn poll_all(&self, waker: Option<&Waker>) -> Poll<Replies> {
         let mut replies = lock(&self.replies);
         // Answers mostly come in order, so the caller wakes once.
-        let Some(last) = replies.slots.iter_mut().rfind(|slot| slot.is_waiting()) else {
+        let Some(last) = replies.slots.iter().rposition(Slot::is_waiting) else {
             return Poll::Ready(mem::take(&mut *replies));
         };
-        let _former = waker.and_then(|waker| last.register(waker));
+        let _former = waker.and_then(|waker| replies.register(last, waker));
         drop(replies);
         Poll::Pending
     }
@@ -148,24 +178,6 @@ impl Group {
 impl Slot {
     #[inline]
     fn is_waiting(&self) -> bool {
-        matches!(self, Slot::Waiting(_))
-    }
-
-    fn answer(&mut self, answer: Slot, wakers: &mut Vec<Waker>) {
-        if let Slot::Waiting(Some(waker)) = mem::replace(self, answer)
-            && wakers.last().is_none_or(|last| !last.will_wake(&waker))
-        {
-            wakers.push(waker);
-        }
-    }
-
-    /// Returns the waker that this one replaces.
-    fn register(&mut self, waker: &Waker) -> Option<Waker> {
-        match self {
-            Slot::Waiting(kept) if kept.as_ref().is_none_or(|kept| !kept.will_wake(waker)) => {
-                kept.replace(waker.clone())
-            }
-            _ => None,
-        }
+        matches!(self, Slot::Waiting)
     }
 }
