@@ -1,3 +1,3 @@
-#!/usr/bin/env bash
+#!/bin/sh
 # acceptor.sh ID CONF [OPTION...]; see start.sh, found through any chain of links to this file.
-exec "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/start.sh" acceptor "$@"
+exec "$(dirname "$(readlink -f "$0")")/start.sh" acceptor "$@"

@@ -1,3 +1,3 @@
-#!/usr/bin/env bash
+#!/bin/sh
 # client.sh ID CONF [OPTION...]; see start.sh, found through any chain of links to this file.
-exec "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/start.sh" client "$@"
+exec "$(dirname "$(readlink -f "$0")")/start.sh" client "$@"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The common part of the run scripts, all.sh and scripts/demo.sh. Sourced, never run.
+# The common part of the run scripts and all.sh. Sourced, never run.
 #
 # A run script sets `usage`, calls `begin`, starts processes, awaits conditions and calls `finish`:
 # every process is known by a name (acceptor1, learner2), is a process group of its own, and is ended by its number.
