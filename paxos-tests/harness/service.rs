@@ -1,6 +1,7 @@
 //! The service under test: a few registers, numbered sequences, and a digest of all commands.
 //!
-//! Each replica answers lines on a Unix socket: `call COMMAND`, `read` and `read_local`.
+//! Each replica answers lines on a Unix socket: `call COMMAND`, `read` and `read_local`. With `fail` or
+//! `hang` a later `apply` does that.
 
 use crate::cluster::Cluster;
 use crate::process::{TIMEOUT, wait_for};
@@ -10,10 +11,13 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, RwLock};
 
 pub const KEYS: usize = 4;
+
+static FAILS: AtomicBool = AtomicBool::new(false);
 
 #[track_caller]
 pub fn number<T: std::str::FromStr>(word: &str) -> T {
@@ -60,6 +64,9 @@ impl State {
 
 impl StateMachine for State {
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
+        if FAILS.load(SeqCst) {
+            std::panic::resume_unwind(Box::new("it was told to fail")); // which bypasses the panic hook
+        }
         write!(reply, "{}", self.execute(str::from_utf8(command.bytes).unwrap())).unwrap();
     }
 
@@ -156,6 +163,16 @@ fn answer(replica: &Replica<State>, request: &str) -> String {
     let result = match request {
         "read" => replica.read(TIMEOUT, State::encode),
         "read_local" => replica.read_local(State::encode),
+        "fail" => {
+            FAILS.store(true, SeqCst);
+            Ok(request.into())
+        }
+        // A read keeps the state. An `apply` that hangs in the reactor would stop the whole node instead.
+        "hang" => replica.read_local(|_| {
+            loop {
+                std::thread::park()
+            }
+        }),
         call => {
             let command = call.strip_prefix("call ").expect("a known request");
             replica.call(command.as_bytes(), TIMEOUT).map(|reply| String::from_utf8(reply).unwrap())
@@ -188,6 +205,11 @@ impl Connection {
 
     pub fn read_local(&mut self) -> Option<State> {
         self.ask("read_local\n").map(|reply| State::decode(&reply).unwrap())
+    }
+
+    /// `how` is `fail` or `hang`.
+    pub fn sabotage(&mut self, how: &str) -> Option<()> {
+        self.0.get_mut().write_all(format!("{how}\n").as_bytes()).ok()
     }
 
     fn ask(&mut self, request: &str) -> Option<String> {

@@ -19,7 +19,7 @@ fn follows_the_life_of_an_acceptor(cluster: &Cluster) {
     let [mut first] = cluster.acceptors([1]);
     is_not_ready(cluster, "not a member");
     let mut waiting = [1, 2, 3].map(ready);
-    let _others = cluster.acceptors([2, 3]);
+    let others = cluster.acceptors([2, 3]);
     waiting.iter_mut().for_each(|probe| drop(probe.succeeds()));
 
     let proposer = cluster.proposers([1]);
@@ -32,6 +32,15 @@ fn follows_the_life_of_an_acceptor(cluster: &Cluster) {
     is_not_ready(cluster, "lost data");
     let _proposer = cluster.proposers([1]);
     ready(1).succeeds();
+    cluster.role("ready", 1, &["--spare", "--wait", "50s"]).succeeds();
+
+    let [mut second, mut third] = others;
+    third.kill();
+    ready(1).succeeds();
+    let refusal = cluster.role("ready", 1, &["--spare", "--wait", "300ms"]).ends();
+    assert_eq!(refusal.code, Some(1), "{}", refusal.stderr);
+    second.kill();
+    is_not_ready(cluster, "check");
 }
 
 #[test]

@@ -326,6 +326,14 @@ impl Replica {
         }
     }
 
+    /// The peer serves enough others at present. That is no reason to give up.
+    pub fn peer_is_busy(&mut self) {
+        self.transfer_failed(false);
+        if let Some(search) = &mut self.search {
+            search.met_busy_peer();
+        }
+    }
+
     pub fn transfer_failed(&mut self, has_timed_out: bool) {
         match self.phase {
             Phase::Fetching => {}

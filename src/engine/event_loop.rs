@@ -5,6 +5,7 @@ use crate::clock::{self, Clock};
 use crate::net::batch::BatchReceiver;
 use crate::poller::{Events, Poller};
 use crate::reactor::StartError;
+use crate::status::pulse::PulseSlot;
 use crate::supervisor::Supervisor;
 use crate::trace::PacketTrace;
 use paxos_core::protocol::Nanos;
@@ -45,6 +46,7 @@ pub struct EventLoop {
     pub supervisor: Option<Supervisor>,
     pub receiver: BatchReceiver,
     pub trace: Option<PacketTrace>,
+    pub pulse: PulseSlot,
     /// Holds a copy of a packet for the trace, because decryption is in place.
     pub scratch: Vec<u8>,
 }
@@ -72,6 +74,7 @@ impl EventLoop {
             supervisor,
             receiver: BatchReceiver::new(),
             trace: None,
+            pulse: PulseSlot::default(),
             scratch: Vec::with_capacity(wire::PACKET_MAX),
         })
     }

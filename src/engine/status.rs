@@ -12,6 +12,7 @@ use crate::conf::Conf;
 use hdrhistogram::Histogram;
 use paxos_core::limits::SYNC_US_MAX;
 use paxos_core::protocol::Nanos;
+use pulse::PulseSlot;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -40,6 +41,10 @@ pub struct Reporter {
     /// The directory of its log.
     disk: Option<File>,
     page: u64,
+    /// Only the roles that speak for a replica have it.
+    pub pulse: Option<PulseSlot>,
+    /// The protocol level of the log, as the node's proposer knows it.
+    pub log_level: u8,
 }
 
 impl Reporter {
@@ -66,6 +71,8 @@ impl Reporter {
             statm: File::open("/proc/self/statm").ok(),
             gauge: (role == Role::Acceptor && disk.is_none()).then(MemoryGauge::open),
             disk: disk.and_then(|directory| File::open(directory).ok()),
+            pulse: None,
+            log_level: 0,
             page: rustix::param::page_size() as u64,
         }
     }

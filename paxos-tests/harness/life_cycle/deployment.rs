@@ -152,6 +152,29 @@ impl Deployment {
         self.rearrange(&[], nodes, |_, process| drop(process));
     }
 
+    /// Kills the whole process of this member, if it runs, and starts nothing in its place.
+    pub fn crash(&mut self, member: Member) -> Option<Roles> {
+        let roles = self.running.keys().find(|roles| roles.0.contains(&member))?.clone();
+        self.running.remove(&roles).map(|_| roles)
+    }
+
+    /// Starts a process that has crashed, and does not wait for it.
+    pub fn revive(&mut self, roles: &Roles) {
+        let process = self.spawn(roles);
+        self.running.insert(roles.clone(), process);
+    }
+
+    pub fn signal(&mut self, member: Member, signal: Signal) {
+        self.running
+            .iter_mut()
+            .filter(|(roles, _)| roles.0.contains(&member))
+            .for_each(|(_, process)| process.signal(signal));
+    }
+
+    pub fn share_a_process(&self, one: Member, other: Member) -> bool {
+        self.running.keys().any(|roles| roles.0.contains(&one) && roles.0.contains(&other))
+    }
+
     /// Shuts processes down in an orderly way.
     pub fn stop(&mut self, nodes: &[Member]) {
         self.rearrange(&[], nodes, shut_down);

@@ -4,6 +4,7 @@
 //! the time of the backup. The seed determines the operations, but not the timing of the processes.
 
 mod deployment;
+mod health;
 
 use crate::layout::Member::{self, Acceptor, Replica};
 use crate::layout::{Layout, Roles};
@@ -18,7 +19,7 @@ use std::time::Duration;
 
 type Step = (&'static str, fn(&mut Sequence));
 
-const STEPS: [Step; 12] = [
+const STEPS: [Step; 13] = [
     ("write", Sequence::write),
     ("read", Sequence::compare),
     ("trim", Sequence::trim),
@@ -31,6 +32,7 @@ const STEPS: [Step; 12] = [
     ("recover", Sequence::recover),
     ("back up, or restore", Sequence::back_up_or_restore),
     ("upgrade", Sequence::upgrade),
+    ("follow the advice", Sequence::examine),
 ];
 const LENGTH: usize = 6;
 /// Bytes of a value that is there to fill the log.
@@ -74,7 +76,7 @@ impl Batch {
 
 fn run(seed: u64, layout: Layout) {
     let mut sequence = Sequence::new(seed, layout);
-    // Any twelve seeds in a row take every step. Most faults show only once the log is trimmed.
+    // Any thirteen seeds in a row take every step. Most faults show only once the log is trimmed.
     let mut steps = vec![STEPS[seed as usize % STEPS.len()]];
     steps.extend((1..LENGTH).map(|_| STEPS[sequence.random.usize(..STEPS.len())]));
     if sequence.random.bool() {
@@ -299,15 +301,19 @@ impl Sequence {
     fn recover(&mut self) {
         self.leave_old_release();
         self.compare();
-        wait_for("all acceptors to hold every decision", || {
-            let decided = self.cluster.of_acceptors("decided_until");
-            decided.iter().all(|until| *until == decided[0]).then_some(())
-        });
+        self.await_equal_acceptors();
         let survivor = self.random.u16(1..=3);
         self.cluster.kill(&everything());
         self.cluster.lose_disks(&[Acceptor(survivor % 3 + 1), Acceptor((survivor + 1) % 3 + 1)]);
         process::run(&format!("paxos recover {survivor} {} --yes", self.cluster.conf()));
         self.cluster.start(&everything());
+    }
+
+    fn await_equal_acceptors(&mut self) {
+        wait_for("all acceptors to hold every decision", || {
+            let decided = self.cluster.of_acceptors("decided_until");
+            decided.iter().all(|until| *until == decided[0]).then_some(())
+        });
     }
 
     fn back_up_or_restore(&mut self) {

@@ -59,6 +59,11 @@ impl PeerSearch {
         self.timeout = (2 * self.timeout).min(SILENCE_MAX);
     }
 
+    /// A peer has a state, and will have time for this replica. So the pauses until now do not count.
+    pub fn met_busy_peer(&mut self) {
+        (self.paused, self.pause) = (0, self.pause.max(PAUSE_MIN));
+    }
+
     pub fn is_exhausted(&self) -> bool {
         self.paused >= if self.cause.is_some() { SEARCH_TIME } else { SHORT_SEARCH_TIME }
     }
@@ -84,6 +89,17 @@ mod tests {
                 }
             }
             assert_eq!((asked, now), (peers.repeat(12), SEARCH_TIME + 24 * attempt));
+        }
+    }
+
+    #[test]
+    fn a_search_lasts_while_a_peer_is_busy() {
+        let (mut search, peers) = (PeerSearch::new(Stop::Done), [SocketAddr::from(([127, 0, 0, 1], 1))]);
+        for now in (0..5 * SEARCH_TIME).step_by(50 * MS as usize) {
+            match search.next(now, &peers) {
+                Some(_) => search.met_busy_peer(),
+                None => assert!(!search.is_exhausted()),
+            }
         }
     }
 }

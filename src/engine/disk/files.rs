@@ -608,4 +608,36 @@ mod tests {
         let error = Files::open(Path::new("/proc/nothing"), LENGTH, "acceptor 1").unwrap_err().to_string();
         assert!(error.starts_with("cannot make this directory"), "{error}");
     }
+
+    #[test]
+    fn a_shortage_of_descriptors_is_like_a_full_disk_and_passes() {
+        // The limit concerns the whole process, so the test runs itself in one of its own.
+        if std::env::var_os("PAXOS_FEW_DESCRIPTORS").is_none() {
+            let script = r#"ulimit -n 64 && PAXOS_FEW_DESCRIPTORS=1 exec "$0" a_shortage_of_descriptors"#;
+            let run = std::process::Command::new("sh")
+                .args(["-c", script])
+                .arg(std::env::current_exe().unwrap())
+                .output();
+            return assert!(run.as_ref().unwrap().status.success(), "{run:?}");
+        }
+        let directory = tempdir().unwrap();
+        let files = Files::open(directory.path(), 16 * LENGTH, "acceptor 1").unwrap();
+        let (mut journal, _) = Journal::open(files, OWNER, 9, &mut Promises::default()).unwrap();
+        assert!(journal.medium.create(2).unwrap());
+        let (mut taken, mut round) = (Vec::new(), 0);
+        while journal.room() > 0 {
+            taken.extend(std::iter::from_fn(|| File::open("/dev/null").ok()));
+            round += 1;
+            promise(&mut journal, round);
+            assert!(round < 100_000, "it always has room");
+        }
+        assert!(round > 16 * LENGTH / SECTOR as u64, "it has used the segment that was open already");
+        drop(taken);
+        let end = Instant::now() + Duration::from_secs(60);
+        while journal.room() == 0 {
+            assert!(Instant::now() < end, "it stays full");
+            std::thread::sleep(Duration::from_millis(10));
+        }
+        (1..=50).for_each(|more| promise(&mut journal, round + more));
+    }
 }

@@ -140,7 +140,11 @@ impl ClusterRuntime {
             shares_groups: role != Role::Client && self.node.has(Role::Proposer),
             first_key: self.first_key + index(role) * role_sockets::KEYS,
         };
-        let (sockets, driver, setup) = RoleSockets::open(event_loop, plan)?;
+        let (mut sockets, driver, setup) = RoleSockets::open(event_loop, plan)?;
+        // A node's proposer outlives its replica. Without a node only the client has another thread.
+        if role == Role::Proposer || role == Role::Client && !self.node.has(Role::Proposer) {
+            sockets.reporter.pulse = Some(event_loop.pulse.clone());
+        }
         self.io.sockets[index(role)] = Some(sockets);
         self.advanced.1 = event_loop.clock.now();
         let address = setup.address;
@@ -257,6 +261,8 @@ impl ClusterRuntime {
                 driver_mut(&mut self.node, sockets).roster().next.is_some_and(|next| next <= now);
             if sockets.reporter.is_due(now) || has_resolved {
                 self.node.request_turn(sockets.me.role);
+                sockets.reporter.log_level =
+                    self.node.proposer().map_or(0, |proposer| proposer.proposals().sessions().level);
             }
         }
         if has_reopened {

@@ -5,11 +5,13 @@ use super::cluster::index;
 use super::{End, Reactor, ReactorError, StartError, successor_of};
 use crate::conf::Conf;
 use crate::stats::Stats;
+use crate::status::pulse::SharedPulse;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::client::Client;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::{Nanos, Setup, Stop};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use wire::Role;
 
 /// A client or learner that has ended without being asked to.
@@ -27,6 +29,11 @@ pub struct LearnerIdentity<'a> {
 }
 
 impl Reactor {
+    /// See [`crate::status::pulse::PulseSlot::attach`].
+    pub fn attach_pulse(&self, pulse: &Arc<SharedPulse>) {
+        self.event_loop.pulse.attach(pulse);
+    }
+
     /// Starts what `make` returns as the node's client or learner, in the cluster of `conf`.
     pub fn add(
         &mut self,

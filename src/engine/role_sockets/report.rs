@@ -47,6 +47,9 @@ impl RoleSockets {
         status.mark(state, true);
         out.send(To::Group(Role::Proposer), &status, &[]);
         role.send_details(out); // second, because watchers ignore the details of a process that is new to them
+        if let Some(pulse) = &self.reporter.pulse {
+            pulse.send(self.reporter.log_level, out);
+        }
         if let Some(key_file) = &self.key_file {
             key_file.tell_watchers(out);
         }

@@ -46,7 +46,7 @@ impl PulseSlot {
     }
 
     /// See [`Pulse::send`].
-    pub fn send(&self, level: u8, out: &mut Outbox) {
+    pub(crate) fn send(&self, level: u8, out: &mut Outbox) {
         if let Some(shared) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
             shared.lock().send(shared.clock.now(), level, out);
         }

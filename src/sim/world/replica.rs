@@ -398,6 +398,7 @@ impl World {
                 let event = if bytes.is_some() { "saved" } else { "save failed" };
                 self.note(event, (replica.id, image.state.count, position));
             }
+            Job::Fetch(Some(_)) if self.chance.once_in(10) => replica.core.peer_is_busy(),
             Job::Fetch(None) => replica.core.transfer_failed(self.chance.once_in(4)),
             Job::Fetch(Some((position, image))) => {
                 if replica.core.offered(position, &image.bookkeeping) == Ok(true) {

@@ -6,13 +6,17 @@ use super::worker::{Event, Mailbox};
 use crate::embed::learner::Subscription;
 use crate::embed::transfer::{self, Download, Secrets, Server, SharedSecrets, Uploads};
 use crate::embed::{Config, Failure, FailureKind, lock, spawn};
+use paxos_engine::status::pulse::SharedPulse;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+/// How often to try a port that another program has.
+const RETRY: Duration = Duration::from_secs(1);
 
 pub struct Peers {
     mailbox: Mailbox,
@@ -22,6 +26,9 @@ pub struct Peers {
     uploads: Uploads,
     /// The incarnation and the address of the learner for which the server listens.
     serves: Option<(u64, SocketAddr)>,
+    /// When to try again to listen there.
+    retry_at: Option<Instant>,
+    pulse: Arc<SharedPulse>,
     /// The peer that was asked last.
     asked: Option<SocketAddr>,
     /// The connection to it. Shutting it down ends the transfer's thread.
@@ -32,13 +39,15 @@ pub struct Peers {
 }
 
 impl Peers {
-    pub fn new(config: &Config, mailbox: Mailbox) -> Result<Peers, Failure> {
+    pub fn new(config: &Config, mailbox: Mailbox, pulse: Arc<SharedPulse>) -> Result<Peers, Failure> {
         Ok(Peers {
             mailbox,
             secrets: Arc::new(Mutex::new(secrets(config)?)),
             server: None,
             uploads: Uploads::default(),
             serves: None,
+            retry_at: None,
+            pulse,
             asked: None,
             connection: None,
             restoring: None,
@@ -52,6 +61,9 @@ impl Peers {
         let Some(address) = learner.address() else { return Ok(()) };
         let serves = (learner.incarnation(), address);
         if self.serves.replace(serves) == Some(serves) {
+            if self.retry_at.is_some_and(|at| Instant::now() >= at) {
+                self.listen(address);
+            }
             return Ok(());
         }
         self.server = None;
@@ -61,21 +73,32 @@ impl Peers {
                 log::error!(target: "paxos", "{failure}; state transfers keep the keys from before")
             }
         }
+        self.listen(address);
+        Ok(())
+    }
+
+    fn listen(&mut self, address: SocketAddr) {
         let mailbox = self.mailbox.clone();
         let snapshot = move || {
             let (asker, answer) = mpsc::channel();
             mailbox.send(Event::Asked(asker));
             answer.recv().ok()
         };
-        match TcpListener::bind(address)
-            .and_then(|listener| Server::start(listener, Arc::clone(&self.secrets), &self.uploads, snapshot))
-        {
-            Ok(server) => self.server = Some(server),
-            Err(error) => {
-                log::warn!(target: "paxos", "{address}: {error}: no other replica can get this one's state")
-            }
+        let started = TcpListener::bind(address)
+            .and_then(|listener| Server::start(listener, Arc::clone(&self.secrets), &self.uploads, snapshot));
+        let error = started.as_ref().err().map(|error| {
+            format!("cannot listen on TCP port {} of {}: {error}", address.port(), address.ip())
+        });
+        (self.server, self.retry_at) = (started.ok(), error.is_some().then(|| Instant::now() + RETRY));
+        let earlier = std::mem::replace(&mut self.pulse.lock().transfer_error, error.clone());
+        match error {
+            _ if error == earlier => {}
+            Some(error) => log::warn!(
+                target: "paxos",
+                "{error}. New replicas and backups get no state from this replica until that port is free; trying again"
+            ),
+            None => log::info!(target: "paxos", "this replica now hands out its state at {address}"),
         }
-        Ok(())
     }
 
     /// [`Event::Offered`] or [`Event::Transferred`] follows.
@@ -132,6 +155,7 @@ impl Peers {
             }
             // Replicas of other services are no cause for alarm.
             Err(error) if error.kind() == ErrorKind::InvalidInput => (log::Level::Info, error.to_string()),
+            Err(error) if error.kind() == ErrorKind::ResourceBusy => (log::Level::Info, error.to_string()),
             Err(error) => (log::Level::Warn, error.to_string()),
         };
         if result.is_err() && self.refusals.get(&peer) != Some(&reason) {

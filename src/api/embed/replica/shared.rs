@@ -11,10 +11,11 @@ use super::waits::ReplicaSignals;
 use super::worker::{Event, Mailbox};
 use crate::embed::hub::{LearnerSlot, TurnHook};
 use crate::embed::transfer::SharedSecrets;
-use crate::embed::{Error, Failure};
+use crate::embed::{Error, Failure, FailureKind};
 use paxos_core::protocol::Nanos;
 use paxos_engine::clock::Clock;
 use paxos_engine::reactor::Reactor;
+use paxos_engine::status::pulse::SharedPulse;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -32,6 +33,8 @@ pub struct Shared<M> {
     /// Why the last save failed, if it did.
     pub save_error: Mutex<Option<Error>>,
     pub mailbox: Mailbox,
+    /// Tells other threads whether the replica's thread still takes turns.
+    pub pulse: Arc<SharedPulse>,
     pub signals: ReplicaSignals,
     /// Those of state transfers.
     pub secrets: SharedSecrets,
@@ -56,6 +59,7 @@ impl<M> Shared<M> {
 
     /// Ends the replica for all callers. The first failure counts.
     pub fn fail(&self, failure: Failure) {
+        end_pulse(&self.pulse, &failure);
         self.callers.fail(self.failure.get_or_init(|| failure).clone().into_error());
         self.signals.ended();
     }
@@ -82,5 +86,15 @@ impl<M: StateMachine> TurnHook for Shared<M> {
         if has_offered {
             reactor.request_turn(Role::Client);
         }
+    }
+}
+
+/// Tells watchers why the replica has ended. The first reason counts.
+pub fn end_pulse(pulse: &SharedPulse, failure: &Failure) {
+    let mut pulse = pulse.lock();
+    match failure.kind() {
+        _ if pulse.has_ended() => {}
+        FailureKind::Closed => pulse.is_closed = true,
+        _ => pulse.failure = Some(failure.to_string()),
     }
 }

@@ -4,6 +4,7 @@ use super::Agreement;
 use super::shared::Shared;
 use crate::embed::{Error, FailureKind, Position, lock};
 use std::time::Duration;
+use wire::ReplicaCondition;
 
 /// How a replica fares. `paxos status`, `paxos top` and the exporter show the same.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +13,12 @@ pub struct ReplicaStatus {
     /// It has caught up since its start, answers calls, and hears a leader and a majority of the
     /// acceptors. Use this for a load balancer's health check.
     pub is_ready: bool,
+    /// Its state machine has not returned for 5 s. It is not ready then, and the fields below are as old.
+    pub is_stuck: bool,
+    /// Why it has ended, if it has.
+    pub failure: Option<String>,
+    /// Why it cannot hand its state to new replicas and backups, if it cannot. It keeps trying.
+    pub transfer_error: Option<String>,
     /// The last command that it has applied.
     pub applied: Option<Position>,
     /// The last command that is known to be durable here.
@@ -40,8 +47,13 @@ impl ReplicaStatus {
     pub(super) fn of<M>(shared: Option<&Shared<M>>) -> ReplicaStatus {
         let status = shared.map(|shared| shared.callers.lock().calls.status()).unwrap_or_default();
         let failure = shared.and_then(|shared| shared.failure.get()).map(|failure| failure.kind());
+        let is_stuck = failure.is_none()
+            && shared.is_some_and(|shared| shared.pulse.condition() == ReplicaCondition::Stuck);
         ReplicaStatus {
-            is_ready: status.is_ready && failure.is_none(),
+            is_ready: status.is_ready && failure.is_none() && !is_stuck,
+            is_stuck,
+            failure: shared.and_then(|shared| shared.failure.get()).map(ToString::to_string),
+            transfer_error: shared.and_then(|shared| shared.pulse.lock().transfer_error.clone()),
             applied: status.applied,
             saved: status.saved,
             lag: status.lag,

@@ -5,10 +5,10 @@ use super::callers::Callers;
 use super::machine::{Hosted, MachineLock, MachineState};
 use super::peers::Peers;
 use super::saver::Saver;
-use super::shared::Shared;
+use super::shared::{Shared, end_pulse};
 use super::waits::ReplicaSignals;
 use super::{Snapshot, StateMachine, advice, callback};
-use crate::embed::hub::HubOwner;
+use crate::embed::hub::{Hub, HubOwner};
 use crate::embed::learner::Subscription;
 use crate::embed::transfer::Download;
 use crate::embed::{Client, Config, Error, Failure, FailureKind, Position, lock};
@@ -16,13 +16,16 @@ use paxos_core::protocol::safety::sessions::Session;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Action, Capture, NoSave, Replica, Service, UpgradeRefusal};
 use paxos_engine::clock::{self, Clock};
+use paxos_engine::status::pulse::SharedPulse;
 use polling::Poller;
 use std::io::{self, ErrorKind};
 use std::net::TcpStream;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::thread;
 use std::time::{Duration, Instant};
 
 /// The longest time between two turns.
@@ -96,6 +99,24 @@ impl<M: StateMachine> Worker<M> {
         directory: &Path,
         machine: M,
     ) -> Result<(Worker<M>, Subscription), Failure> {
+        let pulse = SharedPulse::start();
+        // A node is not ready while its replica loads a snapshot.
+        node.into_iter().for_each(|node| attach(&pulse, node));
+        // The program may change its working directory.
+        let opened = Worker::load(node, &Config(config.0.anchored()), (id, directory), machine, &pulse);
+        opened.inspect_err(|failure| match failure.kind() {
+            FailureKind::DuplicateId => end_pulse(&pulse, &Failure::closed()), // the node has other guests
+            _ => end_pulse(&pulse, failure),
+        })
+    }
+
+    fn load(
+        node: Option<&Arc<HubOwner>>,
+        config: &Config,
+        (id, directory): (u16, &Path),
+        machine: M,
+        pulse: &Arc<SharedPulse>,
+    ) -> Result<(Worker<M>, Subscription), Failure> {
         let (sender, events) = mpsc::channel();
         let (mailbox, is_nonblocking) =
             (Mailbox { events: sender, poller: Arc::default() }, machine.is_nonblocking());
@@ -106,7 +127,8 @@ impl<M: StateMachine> Worker<M> {
         let core = Replica::new(stored, service.needs(), config.0.keep);
         Client::refuse_reserved(id)?;
         let client = node.map_or_else(|| Client::alone(config, id), |hub| Client::join(hub, config))?;
-        let peers = Peers::new(config, mailbox.clone())?;
+        attach(pulse, client.hub());
+        let peers = Peers::new(config, mailbox.clone(), Arc::clone(pulse))?;
         let hub = node.filter(|_| is_nonblocking).map_or_else(Weak::new, |node| Arc::downgrade(node.hub()));
         let worker = Worker {
             shared: Arc::new(Shared {
@@ -118,6 +140,7 @@ impl<M: StateMachine> Worker<M> {
                 is_closing: false.into(),
                 save_error: Mutex::default(),
                 mailbox,
+                pulse: Arc::clone(pulse),
                 signals: ReplicaSignals::default(),
                 secrets: Arc::clone(&peers.secrets),
             }),
@@ -165,6 +188,7 @@ impl<M: StateMachine> Worker<M> {
                 self.fail(core, failure);
             }
             core.observe(learner.role());
+            shared.pulse.beat(core.level());
             while let Some(event) = event.take().or_else(|| self.events.try_recv().ok()) {
                 self.handle(core, &mut learner, event)?;
             }
@@ -176,7 +200,7 @@ impl<M: StateMachine> Worker<M> {
                     Action::Reopen(from) => {
                         let config = learner.config();
                         drop(learner); // first, because a firewall may admit only its port
-                        learner = self.open_learner(&config, from)?;
+                        learner = self.reopen_learner(&config, from)?;
                     }
                     Action::Capture { with_snapshot } => self.capture(core, with_snapshot),
                     Action::Digest => {
@@ -210,6 +234,22 @@ impl<M: StateMachine> Worker<M> {
         learner.role().demand_whole_order();
         *lock(&self.shared.mailbox.poller) = Arc::downgrade(learner.poller());
         Ok(learner)
+    }
+
+    /// Waits while the program has used up its descriptors.
+    fn reopen_learner(&self, config: &Config, from: Position) -> Result<Subscription, Failure> {
+        // Sockets and the key file fail in different ways, and only the sentence keeps the system's error.
+        let shortages =
+            [libc::EMFILE, libc::ENFILE].map(|code| io::Error::from_raw_os_error(code).to_string());
+        let is_shortage = |failure: &Failure| shortages.iter().any(|text| failure.to_string().contains(text));
+        loop {
+            match self.open_learner(config, from) {
+                Err(failure) if is_shortage(&failure) && !self.shared.is_closing.load(Relaxed) => {
+                    thread::sleep(TICK)
+                }
+                opened => return opened,
+            }
+        }
     }
 
     /// Notices that the learner has stopped, or has another address.
@@ -304,6 +344,7 @@ impl<M: StateMachine> Worker<M> {
                         core.restored();
                         core.set_needs(self.shared.machine.lock().service.needs());
                     }
+                    Err(error) if error.kind() == ErrorKind::ResourceBusy => core.peer_is_busy(),
                     Err(error) => core.transfer_failed(error.kind() == ErrorKind::TimedOut),
                 }
             }
@@ -388,5 +429,12 @@ impl<M: StateMachine> Worker<M> {
         }
         self.shared.fail(failure);
         core.close();
+    }
+}
+
+/// Has the reactor of this hub report on the replica, unless it has ended.
+fn attach(pulse: &Arc<SharedPulse>, hub: &Hub) {
+    if let Ok(reactor) = &hub.lock().reactor {
+        reactor.attach_pulse(pulse);
     }
 }
