@@ -112,6 +112,7 @@ impl<'a> Process<'a> {
                 founds: 0,
                 lives: shape.ids().iter().map(|_| Start::life(1)).collect(),
                 helped: shape.ids().iter().map(|_| Start::life(1)).collect(),
+                members: None,
             };
             let mut memory = Memory::default();
             if let Some(frame) = process.out.journal() {

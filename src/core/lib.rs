@@ -15,6 +15,7 @@ pub mod driver;
 pub mod health;
 pub mod journal;
 pub mod limits;
+pub mod members;
 pub mod node;
 pub mod procedures;
 pub mod protocol;

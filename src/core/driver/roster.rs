@@ -160,6 +160,13 @@ impl Roster {
                 .any(|member| (member.role, member.id) == name && !member.addresses.contains(&from))
     }
 
+    /// The cluster has these members from now on. Their indexes are new, too.
+    pub fn relist(&mut self, members: Vec<ListedMember>) {
+        self.listed = members;
+        self.list();
+        self.next = self.next.map(|_| 0);
+    }
+
     /// The member with this index has these addresses now.
     pub fn resolved(&mut self, member: usize, addresses: &[SocketAddr]) {
         let known = &mut self.listed[member];

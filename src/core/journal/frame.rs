@@ -161,6 +161,7 @@ impl Frame {
 
     pub fn standing(&mut self, standing: &LogMembership) {
         self.summary.take(&LogRecord::Membership(standing.clone()));
+        self.features.level_3 |= standing.members.is_some();
         self.push(RecordKind::Membership, 0, 0, Ballot::ZERO, &standing.body());
     }
 

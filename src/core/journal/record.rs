@@ -3,7 +3,7 @@
 use super::LogPosition;
 use super::index::IndexBlock;
 use core::fmt;
-use wire::{Ballot, BallotField, Batch, LIVES_MAX, Life};
+use wire::{Ballot, BallotField, Batch, LIST_MAX, LIVES_MAX, Life, MemberList};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -82,6 +82,8 @@ pub struct LogMembership {
     /// For each acceptor the latest life that began without memory and that this one helped. 0:
     /// none.
     pub helped: heapless::Vec<u64, LIVES_MAX>,
+    /// The member list, whose voters the lives belong to. `None`: the cluster has its founders.
+    pub members: Option<MemberList>,
 }
 
 /// A checkpoint that the log holds.
@@ -123,7 +125,8 @@ impl LogCheckpoint {
     }
 }
 
-/// The body of a record with a [`LogMembership`]. The lives follow, then as many helped lives.
+/// The body of a record with a [`LogMembership`]. The lives follow, then as many helped lives, and
+/// from format 10 on the member list.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
 #[repr(C)]
 pub(super) struct MembershipBody {
@@ -171,7 +174,9 @@ impl LogRecord<'_> {
 
 impl LogMembership {
     /// Writes the body of a record.
-    pub(super) fn body(&self) -> heapless::Vec<u8, { size_of::<MembershipBody>() + LIVES_MAX * 16 }> {
+    pub(super) fn body(
+        &self,
+    ) -> heapless::Vec<u8, { size_of::<MembershipBody>() + LIVES_MAX * 16 + LIST_MAX }> {
         assert_eq!(self.lives.len(), self.helped.len(), "of each acceptor one of each");
         let fixed = MembershipBody {
             life: self.life.into(),
@@ -185,14 +190,15 @@ impl LogMembership {
         for life in self.lives.iter().chain(&self.helped) {
             body.extend(life.to_be_bytes());
         }
+        body.extend(self.members.iter().flat_map(|list| list.to_bytes().expect("it was read from bytes")));
         body
     }
 
     fn parse(body: &[u8]) -> Option<LogMembership> {
         let (fixed, lives) = MembershipBody::ref_from_prefix(body).ok()?;
-        let lives = <[U64]>::ref_from_bytes(lives).ok()?;
         let count = usize::from(fixed.lives.get());
-        if lives.len() != 2 * count || count > LIVES_MAX {
+        let (lives, list) = <[U64]>::ref_from_prefix_with_elems(lives, 2 * count).ok()?;
+        if count > LIVES_MAX {
             return None;
         }
         let (lives, helped) = lives.split_at(count);
@@ -203,6 +209,7 @@ impl LogMembership {
             founds: fixed.founds.get(),
             lives: lives.iter().map(|life| life.get()).collect(),
             helped: helped.iter().map(|life| life.get()).collect(),
+            members: if list.is_empty() { None } else { Some(MemberList::parse(list)?) },
         })
     }
 }
@@ -319,7 +326,7 @@ impl fmt::Display for LogRecord<'_> {
                 if standing.founds != 0 {
                     write!(f, " founds {:08x}", standing.founds)?;
                 }
-                Ok(())
+                standing.members.iter().try_for_each(|list| write!(f, " {list}"))
             }
         }
     }

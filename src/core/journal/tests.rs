@@ -72,6 +72,7 @@ fn standing() -> LogMembership {
         founds: 6,
         lives,
         helped: [1, 0, 2].into_iter().collect(),
+        members: None,
     }
 }
 

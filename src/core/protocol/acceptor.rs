@@ -10,6 +10,7 @@
 
 mod contacts;
 mod history;
+mod members;
 mod promise_budget;
 mod vote_timing;
 
@@ -29,6 +30,7 @@ use contacts::Contacts;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
 use history::History;
+use members::MemberReports;
 use promise_budget::PromiseBudget;
 use vote_timing::VoteTiming;
 use wire::status::state;
@@ -91,6 +93,7 @@ pub struct Acceptor {
     /// It has had no space since its last heartbeat.
     stays_full: bool,
     promise_budget: PromiseBudget,
+    reports: MemberReports,
     /// It was not blind when it was last looked at.
     sees: bool,
 }
@@ -125,6 +128,7 @@ impl Acceptor {
             refused: None,
             stays_full: false,
             promise_budget,
+            reports: MemberReports::default(),
             sees: true,
             setup,
         }
@@ -132,6 +136,11 @@ impl Acceptor {
 
     /// Whether it may promise and vote.
     pub fn is_member(&self) -> bool {
+        self.has_log() && self.state.membership().is_voter()
+    }
+
+    /// Whether it keeps a log, as a member or as a newcomer that copies it.
+    fn has_log(&self) -> bool {
         self.state.membership().is_member()
     }
 
@@ -308,6 +317,7 @@ impl Process for Acceptor {
     }
 
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        Acceptor::tell_settings(from, packet, out);
         if !self.identity.admit(now, from, packet, out) || !self.settled {
             return;
         }
@@ -315,6 +325,9 @@ impl Process for Acceptor {
             self.contacts.hears_acceptor(now, packet.sender.id, &self.setup);
         }
         self.state.set_time(now);
+        if let Body::Members(..) = packet.body {
+            return self.hears_members(now, from, packet, out);
+        }
         let (passes, change) = self.state.admit(now, from, packet, out);
         self.changed(now, change, out);
         if !passes {
@@ -374,6 +387,7 @@ impl Process for Acceptor {
             Body::Hello(hello, ..) if packet.has(flags::ASK) => match packet.sender.role {
                 Role::Acceptor => self.announce_due = true,
                 role => {
+                    self.reports.is_due |= role == Role::Proposer;
                     self.vote_timing.due = true;
                     if role == Role::Proposer && hello.level() > Some(level::BASE) {
                         self.identity.answer(from, out); // only a greeting names the protocol level
@@ -393,7 +407,7 @@ impl Process for Acceptor {
                 let change = self.state.start(now, out);
                 self.changed(now, change, out);
                 // Trim before anything else is written: there may be space for nothing else.
-                if self.frame_room == 0 && self.is_member() {
+                if self.frame_room == 0 && self.has_log() {
                     self.stays_full = true;
                     self.state.review_space(true, out);
                 }
@@ -402,7 +416,8 @@ impl Process for Acceptor {
                 self.identity.hello(0, out);
                 (self.vote_timing.due, self.announce_due) = (true, true);
                 self.asked_how_far = false;
-                if self.is_member() {
+                self.repeat_report();
+                if self.has_log() {
                     self.state.review_space(self.stays_full, out);
                 }
                 self.stays_full = self.refused.is_some() || self.frame_room == 0;
@@ -410,7 +425,7 @@ impl Process for Acceptor {
                 self.changed(now, change, out);
                 out.arm(HEARTBEAT, now + self.setup.heartbeat);
             }
-            JOIN if !self.is_member() => out.arm(JOIN, self.state.ask_again(now)),
+            JOIN if !self.has_log() => out.arm(JOIN, self.state.ask_again(now)),
             VOTE => self.vote_timing.timer_set = false,
             SCRUB => self.scrub(now, out),
             CONFIRM => {
@@ -430,11 +445,11 @@ impl Process for Acceptor {
         if !self.settled {
             return;
         }
-        if !self.is_member() {
+        if !self.has_log() {
             let change = self.state.seek_membership(now, out);
             self.changed(now, change, out);
             if change != MembershipChange::Member {
-                return;
+                return self.review_members(now, out);
             }
         }
         self.vote_if_due(now, out);
@@ -455,6 +470,7 @@ impl Process for Acceptor {
         if self.state.write_progress(out) || has_advanced && out.is_durable() {
             out.arm(CONFIRM, now + CONFIRM_AFTER);
         }
+        self.review_members(now, out);
     }
 
     fn journal_space(&mut self, room: u64, volume: u64) {
@@ -518,6 +534,7 @@ impl Hash for Acceptor {
             refused: _,
             stays_full: _,
             promise_budget: _,
+            reports: _,
             sees: _,
         } = self;
         (state, vote_timing.due, settled, refusal_due, announce_due).hash(hasher);

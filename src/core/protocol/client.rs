@@ -410,6 +410,7 @@ impl Process for Client {
             {
                 self.attend(now, out);
             }
+            out.hear_members(packet);
             self.acked(now, from, packet, out);
             self.hears_successor(packet, out);
             if let wire::Body::Retention(body) = packet.body {

@@ -13,7 +13,7 @@ use super::Nanos;
 use super::notice::Notice;
 use super::outbox::Outbox;
 use crate::limits::PEERS_MAX;
-use wire::{Ballot, Body, Packet, ProcessId, flags};
+use wire::{Ballot, Body, MemberList, Packet, ProcessId, flags};
 
 /// A time to wait that doubles with every failure, and starts over after a long time without one.
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,6 +59,8 @@ struct Peer {
 
 pub struct Election {
     id: u16,
+    /// The id that counts as the lowest, by the member list.
+    preferred: Option<u16>,
     suspect: Nanos,
     peers: heapless::Vec<Peer, PEERS_MAX>,
     /// When this process started.
@@ -86,6 +88,7 @@ impl Election {
     pub fn new(id: u16, suspect: Nanos) -> Election {
         Election {
             id,
+            preferred: None,
             suspect,
             peers: heapless::Vec::new(),
             born: 0,
@@ -177,7 +180,7 @@ impl Election {
             self.passed = 0; // the vacancy is over
         }
         let trusted = !peer.distrust.waits(now) && now.saturating_sub(peer.since) >= self.suspect;
-        let better = id < self.id && !peer.unfit && peer.ready;
+        let better = order(self.preferred, id) < order(self.preferred, self.id) && !peer.unfit && peer.ready;
         // A heartbeat names the highest ballot that its sender has heard of, perhaps not its own.
         let of_sender =
             |ballot: Ballot| (ballot.proposer(), ballot.incarnation()) == (id, packet.sender.incarnation);
@@ -262,6 +265,20 @@ impl Election {
         }
     }
 
+    /// Only the voters of this list lead, and its leader goes first.
+    pub fn follow_members(&mut self, list: &MemberList) {
+        self.preferred = list.leader;
+        self.peers.iter_mut().filter(|peer| !list.votes(peer.id)).for_each(|peer| peer.unfit = true);
+        if !list.votes(self.leader.proposer()) {
+            (self.led_until, self.may_lead) = (None, false);
+        }
+    }
+
+    /// Whether the proposer with this id runs.
+    pub fn knows(&self, id: u16) -> bool {
+        self.peers.iter().any(|peer| peer.id == id && !peer.gone)
+    }
+
     /// Whether another proposer leads, as far as is known.
     pub fn is_led(&self) -> bool {
         self.led_until.is_some()
@@ -328,14 +345,15 @@ impl Election {
     }
 
     /// The lowest rank goes first. A proposer that has just started may be gone again in a moment.
-    fn rank(&self, now: Nanos, peer: &Peer) -> (bool, bool, bool, u16) {
+    fn rank(&self, now: Nanos, peer: &Peer) -> (bool, bool, bool, (bool, u16)) {
         let new = now.saturating_sub(peer.since) < self.suspect;
-        (peer.unfit || peer.distrust.waits(now), new, !peer.ready, peer.id)
+        (peer.unfit || peer.distrust.waits(now), new, !peer.ready, order(self.preferred, peer.id))
     }
 
     /// Whether this proposer should lead: nobody else does, and no live proposer is better.
     pub fn should_lead(&self, now: Nanos, unfit: bool, ready: bool) -> bool {
-        let own = (unfit, now.saturating_sub(self.born) < self.suspect, !ready, self.id);
+        let own =
+            (unfit, now.saturating_sub(self.born) < self.suspect, !ready, order(self.preferred, self.id));
         let mut others = self.peers.iter().filter(|peer| !peer.gone);
         // Catching up takes a while, so two candidates that must both do so would only depose each other.
         let goes_first = |peer: &Peer| {
@@ -356,6 +374,10 @@ impl Election {
     pub fn alone(&self) -> bool {
         self.peers.iter().all(|peer| peer.gone)
     }
+}
+
+fn order(preferred: Option<u16>, id: u16) -> (bool, u16) {
+    (preferred != Some(id), id)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 mod attending;
 mod log_end;
+mod members;
 mod replica_link;
 
 pub use replica_link::ReplicaLink;
@@ -71,6 +72,9 @@ pub struct Learner {
     peers: heapless::Vec<SocketAddr, PEERS>,
     /// `None`: it feeds no replica.
     link: Option<Box<ReplicaLink>>,
+    /// A change of members, and when it may ask the leader next.
+    command: Option<(Box<crate::members::MemberCommand>, Nanos)>,
+    asks_members_at: Nanos,
 }
 
 /// How many other learners one remembers.
@@ -110,6 +114,8 @@ impl Learner {
             is_paused: false,
             peers: heapless::Vec::new(),
             link: None,
+            command: None,
+            asks_members_at: 0,
             setup,
         }
     }
@@ -354,6 +360,9 @@ impl Process for Learner {
         if !self.identity.admit(now, from, packet, out) || !self.belongs(now, packet, out) {
             return;
         }
+        if !self.follows_members(now, packet, out) {
+            return;
+        }
         if packet.sender.role == Role::Learner {
             self.hears_peer(from);
         }
@@ -454,6 +463,7 @@ impl Process for Learner {
         let saved = self.controls.saved_until(self.log_id()).unwrap_or(u64::MAX);
         self.report(now, self.delivered_until().min(saved), out);
         self.controls.turn(now, REQUEST, &self.learned, out);
+        self.advance_command(now, out);
         self.ask_for_missing(now, out);
         if let Some(link) = &mut self.link {
             link.turn(now, self.learned.sessions().level >= level::CONTROLS, out);

@@ -33,6 +33,8 @@ pub enum Stop {
     Missed { own: u32 },
     /// A learner: its start position is lost, foreign or in the future.
     Misplaced { position: Position, place: Place },
+    /// An acceptor: the member list no longer has its node.
+    Removed,
     /// This start has sent as many packets as it can number.
     Numbers,
     /// The acceptors began a new log, and this process belongs to the former one.
@@ -111,6 +113,8 @@ pub enum Notice {
     Moved { log_id: u32 },
     /// A learner has started in a log that continues this one, whose values it does not deliver.
     EarlierValues { log_id: u32 },
+    /// The member list has no node with the id of this acceptor, which has no log.
+    Unlisted,
     /// The acceptors have replaced a log that had moved to another cluster by an empty one.
     MoveForgotten,
 }
@@ -126,6 +130,8 @@ pub enum MembershipOrigin {
     Remembered { complete_until: u64, blind_until: u64 },
     /// A later start without its memory never voted, so its memory counts again.
     Resumed,
+    /// The member list gives it a seat in this epoch.
+    Seated { epoch: u16, votes: bool },
 }
 
 impl Notice {
@@ -147,6 +153,7 @@ impl Notice {
             | Notice::SessionEnded { .. }
             | Notice::AwaitsSave
             | Notice::MoveForgotten
+            | Notice::Unlisted
             | Notice::EarlierValues { .. }
             | Notice::StillBlank { .. } => true,
             // The others remember what its disk does not. The disk may not be mounted.
@@ -229,6 +236,10 @@ impl fmt::Display for Stop {
                 "the acceptors keep the log from instance {kept_from} on, and this learner needs it from instance \
                  {next} on. A larger `keep` in the configuration gives slow learners more time. If a gap is \
                  acceptable, `--from oldest` prints what is left"
+            ),
+            Stop::Removed => f.write_str(
+                "this node was removed from the cluster, or replaced by another host. To use this host again, move \
+                 its data directory aside and run `paxos member add`",
             ),
             Stop::Numbers => f.write_str("this process has used up its 2^48 packet numbers; restart it"),
             Stop::OtherLog { own, new } => write!(
@@ -340,6 +351,8 @@ impl fmt::Display for Notice {
                 write!(f, "member of log {log_id:08x} in life {}: ", Life(life))?;
                 match how {
                     MembershipOrigin::Founded => f.write_str("the log is new"),
+                    MembershipOrigin::Seated { epoch, votes: true } => write!(f, "voting in epoch {epoch}"),
+                    MembershipOrigin::Seated { .. } => f.write_str("copying the log, and voting once it has caught up"),
                     MembershipOrigin::Resumed => {
                         f.write_str("its memory counts, for the start in between never voted")
                     }
@@ -365,6 +378,7 @@ impl fmt::Display for Notice {
                 f,
                 "the order has migrated here: its earlier values are only in the old cluster, in log {log_id:08x}"
             ),
+            Notice::Unlisted => f.write_str("the cluster has no node with this id: waiting for `paxos member add`"),
             Notice::MoveForgotten => f.write_str(
                 "the acceptors have forgotten the move to another cluster: still sending clients there. Stop this \
                  cluster, or restart all its proposers to begin a separate order",

@@ -46,6 +46,11 @@ pub struct Outbox {
     pub level: u8,
     /// The host's wall clock when `now` was 0, in nanoseconds since 1970. Acceptors tell it to replicas.
     pub epoch: Nanos,
+    /// The newest member list that the role knows. The engine finds the others by it.
+    pub members: Option<wire::MemberList>,
+    pub has_new_members: bool,
+    /// What an acceptor tells a new node of the configuration. The engine keeps it up to date.
+    pub settings: alloc::string::String,
     /// What seals the packets. `None`: they are not sealed.
     sealer: Option<Sealer>,
     /// The log that every packet names.
@@ -91,6 +96,9 @@ impl Outbox {
             me,
             level: wire::level::HIGHEST,
             epoch: (me.incarnation >> 22).saturating_mul(MS),
+            members: None,
+            has_new_members: false,
+            settings: Default::default(),
             sealer: None,
             log_id: 0,
             sequence: 0,

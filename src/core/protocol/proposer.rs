@@ -24,6 +24,7 @@ mod guests;
 mod heartbeat;
 mod leader;
 mod levels;
+mod members;
 mod repair;
 mod resend;
 mod retention;
@@ -52,6 +53,7 @@ use follower::Follower;
 use guests::GuestList;
 use leader::Leader;
 use levels::PeerLevels;
+use members::MemberWatch;
 use repair::Repairs;
 use retention::Pressures;
 use wire::status::state;
@@ -92,6 +94,7 @@ pub struct Proposer {
     levels: PeerLevels,
     guests: GuestList,
     pressures: Pressures,
+    members: MemberWatch,
     /// The cluster exists to continue another one, so no client may be the first to use its log.
     pub continues: bool,
     /// The end of a former log that has moved to another cluster.
@@ -126,6 +129,7 @@ impl Proposer {
             levels: PeerLevels::default(),
             guests: GuestList::new(&setup),
             pressures: Pressures::default(),
+            members: MemberWatch::default(),
             continues: false,
             moved: None,
             told_ready: (true, 0),
@@ -191,7 +195,7 @@ impl Proposer {
     }
 
     fn should_lead(&self, now: Nanos) -> bool {
-        self.election.should_lead(now, self.fitness.unfit, self.is_ready())
+        self.may_lead() && self.election.should_lead(now, self.fitness.unfit, self.is_ready())
     }
 
     /// Whether a majority of the acceptors was heard within this time.
@@ -326,6 +330,7 @@ impl Process for Proposer {
     }
 
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        self.introduce_members(from, packet, out);
         if !self.identity.admit(now, from, packet, out) {
             self.hears_holder(now, from, packet, out);
             return self.introduce(now, from, packet, out);
@@ -335,7 +340,7 @@ impl Process for Proposer {
         {
             self.hears_guest(now, from, packet.sender, hello, out);
         }
-        if !self.belongs(now, packet, out) {
+        if !self.belongs(now, packet, out) || !self.follows_members(now, from, packet, out) {
             return;
         }
         if let Body::Hello(hello, ..) = packet.body
@@ -407,6 +412,8 @@ impl Process for Proposer {
             Body::Request(_, batch) => {
                 if let Some(control) = batch.control() {
                     self.requested(now, packet.sender.id, control, out);
+                } else if let Some(list) = batch.members() {
+                    self.members_requested(now, from, list, out);
                 }
             }
             Body::Pressure(body) => self.hears_pressure(now, packet.sender.id, body, out),
@@ -442,6 +449,7 @@ impl Process for Proposer {
                         self.announce(now, To::Group(Role::Client), flags::LEADING, out);
                     }
                 }
+                self.tell_members(To::Group(Role::Proposer), 0, out);
                 self.update_backpressure(now, out);
                 self.tell_retention(Role::Acceptor, out);
                 if self.leads() && self.proposals.holds_clients {
@@ -455,6 +463,7 @@ impl Process for Proposer {
             LOOK => {
                 self.judge_others(now, out);
                 self.judge_self(now, out);
+                self.look_after_newcomers(out);
                 if self.leads() && self.proposals.holds_clients {
                     self.tell_retention(Role::Learner, out); // replicas may not hear the acceptors
                 }
@@ -486,6 +495,7 @@ impl Process for Proposer {
             out.stop(Stop::Conflict { instance });
             return;
         }
+        self.learn_members(now, out);
         self.tell_ready(now, out);
         if self.stage() == Stage::Following && now >= self.candidate.starts_at && self.should_lead(now) {
             self.campaign_if_heard(now, out);
@@ -554,6 +564,7 @@ impl Process for Proposer {
 
     fn send_details(&self, out: &mut Outbox) {
         self.tell_retention(Role::Proposer, out);
+        self.tell_members(To::Group(Role::Proposer), 0, out);
     }
 
     fn address_changed(&mut self, address: SocketAddr) {

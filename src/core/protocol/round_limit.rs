@@ -3,7 +3,7 @@
 //! Rounds rise by one per campaign, so a round far above all others was made up. If everybody
 //! believed it, a few packets could use up all rounds, and no leader would ever be elected again.
 //! But a process may have missed how others came to believe a high round. So each packet that it
-//! ignores lets it believe a higher one. Whoever wants to use up the rounds has to send some 2^24
+//! ignores lets it believe a higher one. Whoever wants to use up the rounds has to send some 600
 //! packets either way, and a process that was left behind catches up after as many packets as it
 //! took to leave it behind.
 
@@ -22,17 +22,19 @@ pub struct RoundLimit {
 impl RoundLimit {
     /// For a process that remembers this ballot.
     pub fn new(known: Ballot) -> RoundLimit {
-        RoundLimit { highest: known.round(), ignored: 0 }
+        RoundLimit { highest: known.round() % Ballot::EPOCH_ROUNDS, ignored: 0 }
     }
 
     /// Whether an honest proposer could have come to the ballot that this packet names.
     pub fn believes(&mut self, packet: &Packet<'_>) -> bool {
-        let round = ballot(packet).round();
+        // Each role checks the epoch, because only a member list makes one believable.
+        let whole = ballot(packet).round();
+        let round = whole % Ballot::EPOCH_ROUNDS;
         if round <= self.highest {
             return true;
         }
         let believed =
-            round < Ballot::ROUND_MAX && round <= self.highest.saturating_add(LEAP * (1 + self.ignored));
+            whole < Ballot::ROUND_MAX && round <= self.highest.saturating_add(LEAP * (1 + self.ignored));
         if believed {
             (self.highest, self.ignored) = (round, 0);
         } else {
@@ -43,7 +45,8 @@ impl RoundLimit {
 }
 
 /// The highest ballot that a packet names.
-fn ballot(packet: &Packet<'_>) -> Ballot {
+#[inline]
+pub(super) fn ballot(packet: &Packet<'_>) -> Ballot {
     match packet.body {
         Body::Phase1a(body) => body.ballot.get(),
         Body::Phase1b(body, ..) => body.ballot.get(),

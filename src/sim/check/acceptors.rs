@@ -60,7 +60,9 @@ impl VotingRecord {
                 evidence.allows_resuming(who, life)?;
                 hold!(former >= self.life, Memory, "{who} trusts its memory, but was a member without it");
             }
-            MembershipOrigin::Founded | MembershipOrigin::Remembered { .. } => {}
+            MembershipOrigin::Founded
+            | MembershipOrigin::Remembered { .. }
+            | MembershipOrigin::Seated { .. } => {}
         }
         if life > self.life && how != MembershipOrigin::Resumed {
             self.remembers_since = life;

@@ -159,6 +159,7 @@ impl Rig {
                     lives: (0..u64::from(choice) % 16).collect(),
                     helped: (0..u64::from(choice) % 16).collect(),
                     founds: 0,
+                    members: None,
                 }),
                 3 => entry.accepted(number, ballot, choice & 8 == 0, Batch::NOOP),
                 _ => {

@@ -27,7 +27,15 @@ type Bench = Driver<Acceptor>;
 /// A member of the log [`LOG`].
 fn standing() -> LogMembership {
     let lives: heapless::Vec<u64, _> = [9, 8, 8].into_iter().collect();
-    LogMembership { life: 9, log: LOG, blind_until: 0, founds: 0, helped: lives.clone(), lives }
+    LogMembership {
+        life: 9,
+        log: LOG,
+        blind_until: 0,
+        founds: 0,
+        helped: lives.clone(),
+        lives,
+        members: None,
+    }
 }
 
 impl Bench {

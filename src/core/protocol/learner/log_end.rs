@@ -36,6 +36,11 @@ impl LogEnd {
         self.told.map(|(_, end)| end)
     }
 
+    /// Another epoch begins.
+    pub fn change_set(&mut self, voters: Acceptors) {
+        (self.acceptors, self.tops) = (voters, [u64::MAX; ACCEPTORS_MAX]);
+    }
+
     pub fn ask_again(&mut self) {
         self.told = None;
     }

@@ -60,6 +60,15 @@ impl AcceptorWatch {
         leader
     }
 
+    /// Another epoch begins. Those that stay have been heard.
+    pub fn change_set(&mut self, set: Acceptors) {
+        let mut next = AcceptorWatch { asked: self.asked, ..AcceptorWatch::new(set, self.suspect) };
+        for (heard, id) in next.heard.iter_mut().zip(next.set.ids()) {
+            *heard = self.set.index(*id).and_then(|at| self.heard[at]);
+        }
+        *self = next;
+    }
+
     /// An acceptor without memory says that it is there.
     pub fn hears_blank(&mut self, now: Nanos, id: u16) {
         if let Some(acceptor) = self.set.index(id) {

@@ -47,7 +47,7 @@ impl Proposer {
         let is_sound = match control {
             Control::Raise { level } => self.may_raise(now, level),
             Control::Saved { replica, until } | Control::ServiceSaved { replica, until, .. } => {
-                replica == learner && until <= self.decided_until()
+                replica == learner && until <= self.decided_until() && !self.is_departing(now, replica)
             }
             Control::Release { .. } | Control::ServiceRelease { .. } => true,
             _ => false,
@@ -67,6 +67,7 @@ impl Proposer {
 
     /// Proposes the next control entry, if one is due.
     pub(super) fn propose_control(&mut self, now: Nanos, out: &Outbox) {
+        self.lead_members(now);
         if self.frontier() < self.leader.controls.proposed_until || !self.proposals.takes_control() {
             return;
         }

@@ -84,7 +84,10 @@ impl Proposer {
     /// Judges the other proposers, and the leader.
     pub(super) fn judge_others(&mut self, now: Nanos, out: &mut Outbox) {
         let follows = self.stage() == Stage::Following;
-        let waits = follows && self.hears_majority(now, self.setup.suspect) && !self.should_lead(now);
+        let waits = follows
+            && self.may_lead()
+            && self.hears_majority(now, self.setup.suspect)
+            && !self.should_lead(now);
         if self.election.look(now, waits, out) {
             self.heartbeat(To::Group(Role::Proposer), flags::ASK, out);
         }
@@ -105,7 +108,10 @@ impl Proposer {
 
     /// The leader of this ballot, or of a lower one, offers this proposer the lead.
     pub(super) fn offered(&mut self, now: Nanos, ballot: Ballot, out: &mut Outbox) {
-        let able = !self.fitness.unfit && self.is_ready() && self.hears_majority(now, self.setup.suspect);
+        let able = self.may_lead()
+            && !self.fitness.unfit
+            && self.is_ready()
+            && self.hears_majority(now, self.setup.suspect);
         let free = self.stage() == Stage::Following && now >= self.candidate.starts_at;
         if able && free && ballot >= self.highest() {
             self.campaign(now, out);

@@ -11,7 +11,7 @@ impl Proposer {
         let mut flags = ask;
 
         flags |= if self.stage() == Stage::Leading || self.is_between_spans() { flags::LEADING } else { 0 };
-        flags |= if self.fitness.unfit { flags::UNFIT } else { 0 };
+        flags |= if self.fitness.unfit || !self.may_lead() { flags::UNFIT } else { 0 };
         flags |= if self.is_ready() { flags::READY } else { 0 };
         let body = Heartbeat { ballot: self.highest().into(), decided_until: self.decided_until().into() };
         out.send_flagged(to, flags, &body, &[]);

@@ -77,7 +77,7 @@ impl AcceptorState {
         let mut membership = Membership::new(setup, &summary.membership.clone().unwrap_or_default());
         membership.blinded(memory.blind_until());
         let mut state = AcceptorState {
-            promised: summary.promised,
+            promised: summary.promised.max(Ballot::floor(membership.epoch())),
             fenced: false,
             votes: RangeSet::default(),
             watermark: 0,
@@ -236,6 +236,21 @@ impl AcceptorState {
         self.fenced = true;
     }
 
+    /// Takes part in a later epoch from now on, whose lowest ballot this is. The caller has it remembered.
+    pub(super) fn begin_epoch(&mut self, floor: Ballot) {
+        (self.promised, self.fenced) = (floor, !floor.is_zero());
+        self.forget_votes(false);
+    }
+
+    /// Every instance below is stored and known decided, also after a restart. 0 while it is blank.
+    pub fn holds_until(&self) -> u64 {
+        match self.journal_volume {
+            _ if !self.membership.is_member() => 0,
+            Some(_) => self.written_until.min(self.complete),
+            None => self.complete,
+        }
+    }
+
     /// Forgets that it has voted: it is no member any more. `everything`: also what it accepted.
     pub(super) fn forget_votes(&mut self, everything: bool) {
         self.votes.clear();
@@ -251,7 +266,7 @@ impl AcceptorState {
     /// A 1a came [Lamport01 §2.2, phase 1 (b)]. Promises its ballot if that is allowed, and tells
     /// `to` what was accepted from this instance on. Returns whether it did.
     pub fn prepare(&mut self, ballot: Ballot, first: u64, to: To, out: &mut Outbox) -> bool {
-        if ballot < self.promised {
+        if ballot < self.promised || !self.membership.is_voter() {
             return false;
         }
         self.promise(ballot, out);
@@ -387,6 +402,9 @@ impl AcceptorState {
 
     /// Votes: tells what it accepted in the promised ballot.
     pub fn vote(&self, to: To, heard_until: u64, room: Room, out: &mut Outbox) {
+        if !self.membership.is_voter() {
+            return;
+        }
         let lives = self.membership.lives().records();
         let body = Phase2b {
             life: self.membership.life().into(),
@@ -403,7 +421,7 @@ impl AcceptorState {
 
     /// Tells a proposer that its ballot is refused, unless it has been promised since.
     pub fn refuse(&self, to: SocketAddr, refused: Ballot, out: &mut Outbox) {
-        if refused < self.promised {
+        if refused < self.promised && self.membership.is_voter() {
             let body = Nack { refused: refused.into(), promised: self.promised.into() };
             out.send_flagged(To::Peer(to), self.fence_flag(), &body, &[]);
         }
@@ -436,8 +454,10 @@ impl AcceptorState {
     pub fn write_progress(&mut self, out: &mut Outbox) -> bool {
         // Once the acceptor sees again, the journal must say so. Otherwise the acceptor is blind
         // after its next start, and too few may see when another one loses its memory.
-        let until = self.membership.blind_until();
-        let sees = self.written_until < until && until <= self.complete;
+        // The next epoch waits for the same word about the end of this one.
+        let passes = |until: u64| self.written_until < until && until <= self.complete;
+        let sees = passes(self.membership.blind_until())
+            || self.membership.list().and_then(|list| list.ends).is_some_and(passes);
         let Some(journal) = out.journal() else { return false };
         // All of that was made durable in an earlier turn. Of what is known to be decided, something
         // may be missing because of damage.

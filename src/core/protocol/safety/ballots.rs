@@ -50,7 +50,7 @@ impl Ballots {
     /// Begins a campaign in a ballot above all that were heard of. `None` when no round is left.
     pub fn campaign(&mut self) -> Option<Ballot> {
         let round = self.highest.round() + 1;
-        if round > Ballot::ROUND_MAX {
+        if round > Ballot::ROUND_MAX || round.is_multiple_of(Ballot::EPOCH_ROUNDS) {
             return None;
         }
         self.own = Ballot::new(round, self.me.id, self.me.incarnation);
@@ -83,6 +83,14 @@ impl Ballots {
     /// Whether this proposer may learn what was decided in `ballot`.
     pub fn may_learn(&self, ballot: Ballot) -> bool {
         self.stage == Stage::Following || ballot <= self.own
+    }
+
+    /// The next ballots belong to this epoch. The count of rounds goes on, so none is used twice.
+    pub(super) fn enter(&mut self, epoch: u16) {
+        if self.highest.epoch() != epoch {
+            let round = self.highest.round() % Ballot::EPOCH_ROUNDS;
+            self.highest = Ballot::new(Ballot::floor(epoch).round() + round, 0, 0);
+        }
     }
 
     pub(super) fn prepares(&mut self) {

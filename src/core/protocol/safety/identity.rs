@@ -19,6 +19,9 @@ pub struct IdentityCheck {
     /// Whether it ends a later start of its id. A new client or learner waits for the leader's verdict,
     /// because the clock of the holder's host may be ahead.
     pub defends_id: bool,
+    suspect: Nanos,
+    /// When an earlier start of its id first objected, and when it last did.
+    objections: Option<(Nanos, Nanos)>,
 }
 
 /// How long another configuration is not reported again: at first, and at last.
@@ -39,6 +42,8 @@ impl IdentityCheck {
             quiet_until: 0,
             quiet_for: QUIET.start,
             defends_id: true,
+            suspect: setup.suspect,
+            objections: None,
         }
     }
 
@@ -50,6 +55,18 @@ impl IdentityCheck {
     /// Tells one process that this one is there.
     pub fn answer(&self, to: SocketAddr, out: &mut Outbox) {
         out.send(To::Peer(to), &out.greeting(), &[]);
+    }
+
+    /// An earlier start of this id runs. If the member list has given the id to a new node, that may be the
+    /// replaced one. It ends by itself once it hears the list, so only lasting objections count.
+    fn give_way(&mut self, now: Nanos, at: SocketAddr, out: &mut Outbox) {
+        let node = out.members.as_ref().and_then(|list| list.node(self.me.id));
+        let recent = self.objections.filter(|(_, last)| now < last + 2 * self.suspect);
+        let since = recent.map_or(now, |(first, _)| first);
+        self.objections = Some((since, now));
+        if node.is_none_or(|node| node.since == 0) || now >= since + 2 * self.suspect {
+            out.stop(Stop::SameId { at });
+        }
     }
 
     /// Whether the role should look at the packet.
@@ -98,7 +115,7 @@ impl IdentityCheck {
                 out.send(To::Peer(from), &Hello { answered: sender.incarnation.into() }, &[]);
             } else if hello.answered.get() == self.me.incarnation && sender.incarnation < self.me.incarnation
             {
-                out.stop(Stop::SameId { at: from });
+                self.give_way(now, from, out);
             } else if sender.incarnation < self.me.incarnation && hello.level().is_some() {
                 self.answer(from, out); // the earlier start may have no other way to hear this one
             }

@@ -10,7 +10,7 @@ use super::lineage::{Ancestor, Extent};
 use super::log_follower::{LogFollower, PacketAdmission};
 use super::log_state::LogState;
 use super::output::LineOutput;
-use super::quorum::Acceptors;
+use super::quorum::{Acceptors, VoteTally};
 use super::sessions::{Session, Sessions};
 use super::succession::LogPhase;
 use super::value_list::{HEAD, Position, ValueList};
@@ -19,11 +19,14 @@ use crate::limits::ACCEPTORS_MAX;
 use crate::protocol::{Nanos, Outbox, Setup};
 use core::ops::Range;
 use start::Start;
-use wire::{Batch, Body, Checkpoint, Packet, flags};
+use wire::{Batch, Body, Checkpoint, MemberList, Packet, flags};
 
 pub struct LearnedLog {
     log: LogFollower,
+    /// Those of the newest epoch that it knows, and of the first.
     acceptors: Acceptors,
+    founders: Acceptors,
+    members: Option<MemberList>,
     window: InstanceWindow,
     deliver: Deliver,
     digest: Digest,
@@ -62,6 +65,8 @@ impl LearnedLog {
             window: InstanceWindow::new(&acceptors, setup.sizes.reach() as usize, setup.sizes.reach(), space),
             deliver: Deliver::new(format, from.unwrap_or_default(), space.batch),
             digest: Digest::new(setup.sizes.interval),
+            founders: acceptors.clone(),
+            members: None,
             acceptors,
             from: from.map(|from| from.instance),
             settled: from.is_some(),
@@ -152,11 +157,33 @@ impl LearnedLog {
         }
         if admission == PacketAdmission::Restart {
             self.rewind();
+            (self.acceptors, self.members) = (self.founders.clone(), None);
             self.window.clear(&self.acceptors);
             (self.too_late, self.oldest, self.kept_from) = (None, None, [0; ACCEPTORS_MAX]);
             self.told.fill(false);
         }
         admission
+    }
+
+    /// The newest list that it has heard. It may be far ahead of what is delivered.
+    pub fn members(&self) -> Option<&MemberList> {
+        self.members.as_ref()
+    }
+
+    #[inline]
+    pub fn epoch(&self) -> u16 {
+        self.acceptors.epoch()
+    }
+
+    /// Takes a newer list of this log. Returns its voters if it begins another epoch.
+    pub fn adopt(&mut self, list: MemberList) -> Option<Acceptors> {
+        let voters = (list.epoch != self.epoch()).then(|| Acceptors::of(&list));
+        if let Some(voters) = &voters {
+            (self.acceptors, self.window.tally) = (voters.clone(), VoteTally::new(voters));
+            (self.told, self.kept_from) = ([false; ACCEPTORS_MAX], [0; ACCEPTORS_MAX]);
+        }
+        self.members = Some(list);
+        voters
     }
 
     /// Takes what a packet says of the log: a proposal, votes, a watermark, or a decided batch.

@@ -15,7 +15,7 @@ use crate::limits::ACCEPTORS_MAX;
 use crate::protocol::Nanos;
 use crate::protocol::notice::{Notice, Stop};
 use crate::protocol::outbox::Outbox;
-use wire::{Packet, Role};
+use wire::{MemberList, Packet, Role};
 
 /// Whether a packet may pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,6 +87,9 @@ impl LogFollower {
         has_delivered: bool,
         out: &mut Outbox,
     ) -> PacketAdmission {
+        if out.hear_members(packet) {
+            out.members.iter().for_each(|list| self.follow_members(list));
+        }
         let own = self.log_id;
         match self.judge(now, packet) {
             LogRelation::Followed => {
@@ -108,6 +111,15 @@ impl LogFollower {
                 PacketAdmission::Restart
             }
         }
+    }
+
+    /// The voters of this list tell from now on which log the cluster has.
+    pub fn follow_members(&mut self, list: &MemberList) {
+        let (voters, mut latest) = (Acceptors::of(list), [LatestPacket::default(); ACCEPTORS_MAX]);
+        for (packet, id) in latest.iter_mut().zip(voters.ids()) {
+            *packet = self.acceptors.index(*id).map_or(*packet, |at| self.latest[at]);
+        }
+        (self.acceptors, self.latest) = (voters, latest);
     }
 
     /// Compares the log in a packet's header.

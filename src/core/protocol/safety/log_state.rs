@@ -11,7 +11,7 @@ use super::saved::SavedPositions;
 use super::sessions::{self, EntryVerdict, Session, Sessions};
 use super::succession::{self, LogPhase, PositionRecord};
 use super::value_list::Position;
-use wire::{Batch, Entry, level};
+use wire::{Batch, Entry, MemberList, level};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -122,6 +122,11 @@ impl LogState {
                 bytes.extend_from_slice(&session.input_digest.to_be_bytes());
             }
         }
+        if self.sessions.level >= level::MEMBERS {
+            let list = self.sessions.members.as_ref().and_then(MemberList::to_bytes).unwrap_or_default();
+            bytes.extend_from_slice(&(list.len() as u16).to_be_bytes());
+            bytes.extend_from_slice(&list);
+        }
     }
 
     /// Reads a copy. `None` when it is none.
@@ -168,6 +173,12 @@ impl LogState {
                     .resume(client, Session { input_digest: digest.get(), ..*state.sessions.get(client) });
                 rest = after;
             }
+        }
+        if state.sessions.level >= level::MEMBERS {
+            let (length, after) = U16::ref_from_prefix(rest).ok()?;
+            let (list, after) = after.split_at_checked(length.get().into())?;
+            state.sessions.members = if list.is_empty() { None } else { Some(MemberList::parse(list)?) };
+            rest = after;
         }
         rest.is_empty().then_some(state)
     }

@@ -60,6 +60,7 @@ mod founding;
 mod helping;
 mod joining;
 mod packets;
+mod seating;
 mod witnesses;
 
 pub use packets::MembershipChange;
@@ -69,7 +70,7 @@ use crate::journal::LogMembership;
 use crate::limits::{ACCEPTORS_MAX, MS};
 use crate::protocol::random::Random;
 use crate::protocol::{Nanos, Setup};
-use wire::{Ballot, Packet};
+use wire::{Ballot, MemberList, Packet};
 use witnesses::Confirmation;
 
 /// How many bits of a life are random. The others order lives in time.
@@ -129,7 +130,14 @@ pub enum NewMember {
 
 #[derive(Hash)]
 pub struct Membership {
+    /// The voters of its epoch. If it is none of them, only itself.
     acceptors: Acceptors,
+    is_voter: bool,
+    list: Option<MemberList>,
+    /// The cluster has a list, so it needs no new log.
+    expects_list: bool,
+    /// Bit i: the i-th voter after the seal holds all of this epoch.
+    holders: u16,
     /// The place of this acceptor among them.
     at: usize,
     id: u16,
@@ -183,11 +191,10 @@ pub struct Membership {
 
 impl Membership {
     /// For an acceptor that remembers this record. The record of a blank acceptor names no log.
-    ///
-    /// # Panics
-    /// When this process is none of the acceptors: the command line checks that.
     pub fn new(setup: &Setup, standing: &LogMembership) -> Membership {
-        let acceptors = Acceptors::new(&setup.acceptors);
+        let own_set = Membership::own_set(setup, standing.members.as_ref());
+        let (is_voter, acceptors) =
+            (own_set.is_some(), own_set.unwrap_or_else(|| Acceptors::new(&[setup.me.id])));
         let at = acceptors.index(setup.me.id).expect("an acceptor is one of the acceptors");
         let mut known = Lives::new(&acceptors);
         known.learn_all(standing.lives.iter().copied());
@@ -199,6 +206,10 @@ impl Membership {
         let life = if blank { setup.me.incarnation } else { standing.life };
         known.learn(at, life);
         Membership {
+            is_voter,
+            list: standing.members.clone(),
+            expects_list: standing.members.is_some(),
+            holders: 0,
             at,
             id: setup.me.id,
             random: Random::new(setup.seed ^ 0x5265_6A6F_696E),
@@ -233,7 +244,7 @@ impl Membership {
         }
     }
 
-    /// Whether this acceptor may promise and vote.
+    /// Whether this acceptor may promise and vote, as far as its memory goes. See also [`Membership::is_voter`].
     pub fn is_member(&self) -> bool {
         self.log_id != 0
     }
@@ -282,6 +293,7 @@ impl Membership {
             founds: 0,
             lives: self.lives.all().iter().copied().collect(),
             helped: self.helped[..self.acceptors.len()].iter().copied().collect(),
+            members: self.list.clone(),
         }
     }
 

@@ -17,6 +17,7 @@
 //! | [`copy`] | how batches are copied |
 //! | [`deliver`] | which lines the decided entries make |
 //! | [`digest`] | how two processes compare what they know decided |
+//! | [`epochs`] | how the voters change inside one log |
 //! | [`identity`] | whose packets count: those of the same configuration |
 //! | [`learned_log`] | what a learner delivers, and in which order |
 //! | [`lineage`] | which logs a log continues, and where that puts a position |
@@ -64,6 +65,7 @@ pub mod continuity;
 pub mod copy;
 pub mod deliver;
 pub mod digest;
+pub mod epochs;
 pub mod identity;
 pub mod learned_log;
 pub mod lineage;

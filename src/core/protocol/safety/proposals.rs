@@ -12,6 +12,7 @@
 mod checkpoints;
 mod controls;
 mod entries;
+mod members;
 
 use super::ballots::{Ballots, Stage};
 use super::batch_copy::BatchCopy;
@@ -26,7 +27,7 @@ use super::succession::LogPhase;
 use super::window::{InstanceWindow, SlotLayout, VoteNews};
 use crate::protocol::Setup;
 use core::net::SocketAddr;
-use wire::{BATCH_AT, Ballot, Batch, Body, Entry, Packet, Phase2a, RANGES_MAX, Range, Watermark};
+use wire::{BATCH_AT, Ballot, Batch, Body, Entry, MemberList, Packet, Phase2a, RANGES_MAX, Range, Watermark};
 
 /// Where submitted entries go.
 pub trait EntryLog {
@@ -89,6 +90,7 @@ pub struct Proposals {
     /// The checkpoint that this proposer reads, because it lacks too much of the log. Until then its
     /// window holds the instances with the pieces, and it must not lead.
     reader: Option<CheckpointReader>,
+    members: Option<MemberList>,
     /// The log is at its bound, and takes no entries of clients until a replica saves.
     pub holds_clients: bool,
 }
@@ -127,6 +129,7 @@ impl Proposals {
             served_until: 0,
             writer,
             reader: None,
+            members: None,
             holds_clients: false,
         }
     }
@@ -136,6 +139,7 @@ impl Proposals {
     pub fn in_another_log(&self, setup: &Setup) -> Proposals {
         let mut ballots = self.ballots.clone();
         ballots.step_down();
+        ballots.enter(0);
         Proposals::with(ballots, setup)
     }
 
@@ -287,6 +291,7 @@ impl Proposals {
 
     /// Begins a campaign in a new ballot. `None` when no round is left.
     pub fn campaign(&mut self) -> Option<Ballot> {
+        self.ballots.enter(self.epoch());
         let ballot = self.ballots.campaign()?;
         self.open = false;
         (self.recover_until, self.served_until) = (0, 0);
@@ -311,6 +316,9 @@ impl Proposals {
     /// An acceptor has promised, and tells what it accepted.
     pub fn promise(&mut self, acceptor: usize, address: SocketAddr, packet: &Packet<'_>) -> PromiseNews {
         let Body::Phase1b(body, told, runs) = packet.body else { return PromiseNews::Enough };
+        if body.ballot.get().epoch() != self.epoch() {
+            return PromiseNews::Enough;
+        }
         if !self.window.tally.live(acceptor, body.life.get(), lives(told)) {
             return PromiseNews::LifeOver;
         }
@@ -354,6 +362,7 @@ impl Proposals {
         }
         let frontier = self.window.frontier();
         let Some((complete, _)) = self.phase1.complete_until() else { return Preparation::Waits };
+        let complete = complete.max(self.epoch_start()); // earlier epochs are decided
         self.window.heard(complete);
         if complete > frontier {
             return Preparation::Waits; // learn first
@@ -364,7 +373,7 @@ impl Proposals {
         if !self.has_quorum() {
             return Preparation::Waits;
         }
-        if self.served_until < self.window.history() {
+        if self.served_until.max(self.epoch_start()) < self.window.history() {
             if !may_rewind {
                 return Preparation::Waits;
             }
@@ -390,7 +399,8 @@ impl Proposals {
     /// The span is known: proposes again what was accepted, and no-ops where nothing was
     /// [Lamport01 §3].
     fn lead(&mut self) -> Preparation {
-        let (frontier, end, ballot) = (self.window.frontier(), self.phase1.end(), self.ballot());
+        let (frontier, end, ballot) =
+            (self.window.frontier(), self.phase1.end().min(self.epoch_end()), self.ballot());
         for instance in frontier..end {
             let found = !self.phase1.best(instance).is_zero() || self.window.decided(instance).is_some();
             if !found && instance < self.applied {
@@ -403,7 +413,7 @@ impl Proposals {
             }
         }
         (self.proposed_until, self.open) = (end.max(frontier), false);
-        self.recover_until = self.phase1.top().max(frontier);
+        self.recover_until = self.phase1.top().min(self.epoch_end()).max(frontier);
         self.ballots.leads();
         Preparation::Leads
     }
@@ -426,7 +436,7 @@ impl Proposals {
         if !self.takes_new() || until > self.window.frontier() + self.pipeline {
             return;
         }
-        while self.proposed_until < until {
+        while self.proposed_until < until && self.may_open(self.proposed_until) {
             if !core::mem::replace(&mut self.open, true) {
                 self.window.open(self.proposed_until, self.ballots.own());
             }

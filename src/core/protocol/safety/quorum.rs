@@ -8,22 +8,37 @@ use alloc::boxed::Box;
 use alloc::vec;
 
 use crate::limits::{ACCEPTORS_MAX, VOTES_CROWDED};
-use wire::{Ballot, RANGES_MAX, Range};
+use wire::{Ballot, MemberList, RANGES_MAX, Range};
 use zerocopy::byteorder::big_endian::U64;
 
-/// The fixed set of acceptors.
-#[derive(Clone, Debug, Hash)]
+/// The acceptors that vote in one [epoch](super::epochs).
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Acceptors {
     ids: heapless::Vec<u16, ACCEPTORS_MAX>,
+    epoch: u16,
 }
 
 impl Acceptors {
+    /// Those of the first epoch.
+    ///
     /// # Panics
     /// When there are none, more than [`ACCEPTORS_MAX`], or they do not ascend: the configuration
     /// checks that.
     pub fn new(ids: &[u16]) -> Acceptors {
         assert!(!ids.is_empty() && ids.is_sorted_by(|a, b| a < b));
-        Acceptors { ids: heapless::Vec::from_slice(ids).expect("no more acceptors than the maximum") }
+        Acceptors {
+            ids: heapless::Vec::from_slice(ids).expect("no more acceptors than the maximum"),
+            epoch: 0,
+        }
+    }
+
+    /// The voters of a list.
+    pub fn of(list: &MemberList) -> Acceptors {
+        Acceptors { ids: list.voters().map(|node| node.id).collect(), epoch: list.epoch }
+    }
+
+    pub fn epoch(&self) -> u16 {
+        self.epoch
     }
 
     pub fn len(&self) -> usize {
@@ -139,6 +154,7 @@ impl LatestVotes {
 
 /// The latest votes of every acceptor.
 pub struct VoteTally {
+    epoch: u16,
     majority: usize,
     votes: Box<[LatestVotes]>,
     lives: Lives,
@@ -150,11 +166,17 @@ pub struct VoteTally {
 impl VoteTally {
     pub fn new(acceptors: &Acceptors) -> VoteTally {
         VoteTally {
+            epoch: acceptors.epoch(),
             majority: acceptors.majority(),
             votes: vec![LatestVotes::default(); acceptors.len()].into_boxed_slice(),
             lives: Lives::new(acceptors),
             chosen: (Ballot::ZERO, Range::default()),
         }
+    }
+
+    /// Only ballots of this epoch may be counted.
+    pub fn epoch(&self) -> u16 {
+        self.epoch
     }
 
     pub fn lives(&self) -> &Lives {

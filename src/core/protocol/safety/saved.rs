@@ -111,6 +111,14 @@ impl SavedPositions {
         self.records.insert(at, (record, owner)).expect("room was made");
     }
 
+    /// Forgets the position of a replica whose node leaves the cluster, unless its service has no other.
+    pub(super) fn retire(&mut self, replica: u16) {
+        let at = self.records.iter().position(|(record, _)| record.replica == replica);
+        if let Some(at) = at.filter(|at| self.of(self.records[*at].1.service).count() > 1) {
+            self.records.remove(at);
+        }
+    }
+
     /// Forgets the positions of a service.
     pub(super) fn release(&mut self, service: ServiceName) {
         self.records.retain(|(_, owner)| owner.service != service);

@@ -14,7 +14,7 @@ use super::succession::LogPhase;
 use super::value_list::Position;
 use crate::limits::{PARTIAL_MAX, SESSIONS, STATE_MAX, VALUE_MAX};
 use core::cmp::Ordering;
-use wire::{AckRecord, Batch, Control, Entry, MIGRATION, SessionStatus, Successor, level};
+use wire::{AckRecord, Batch, Control, Entry, MIGRATION, MemberList, SessionStatus, Successor, level};
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromBytes, FromZeros, IntoBytes};
 
@@ -96,6 +96,8 @@ pub struct Sessions {
     /// Behind the last value of the log that goes on here, if one does.
     pub origin: Option<Position>,
     pub lineage: Lineage,
+    /// The last member list that was decided. `None`: the log has its founders.
+    pub members: Option<MemberList>,
 }
 
 impl Default for Sessions {
@@ -110,6 +112,7 @@ impl Default for Sessions {
             end: Position::START,
             origin: None,
             lineage: Lineage::default(),
+            members: None,
         }
     }
 }
@@ -174,6 +177,7 @@ impl Sessions {
             ..sessions
         };
 
+        self.members = None;
         self.resume(MIGRATION, own);
     }
 
@@ -229,8 +233,10 @@ impl Sessions {
     /// not end in it, see [`entries`].
     pub fn apply(&mut self, entry: &Entry<'_>, tail: usize) -> EntryVerdict {
         if entry.incarnation == 0 {
-            return Control::of(entry)
-                .map_or(EntryVerdict::Checkpoint, |control| self.apply_control(control));
+            return match Control::of(entry) {
+                Some(control) => self.apply_control(control),
+                None => self.apply_members(entry),
+            };
         }
         let migrates = entry.is_migration();
         let is_open = matches!(self.phase, LogPhase::Open);

@@ -145,6 +145,7 @@ pub fn apply(
     unfinished: &mut UnfinishedValues,
 ) {
     if let Some(ancestor) = Fork::ancestor(entry) {
+        sessions.members = None;
         return sessions.lineage.push(ancestor);
     }
     if matches!(verdict, EntryVerdict::Deliver { fresh: true } | EntryVerdict::Breaks) {

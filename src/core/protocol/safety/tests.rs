@@ -70,8 +70,15 @@ struct World {
 impl World {
     fn new(seed: u64) -> World {
         let lives: heapless::Vec<u64, _> = (0..ACCEPTORS).map(|_| 1).collect();
-        let standing =
-            LogMembership { life: 1, log: 7, blind_until: 0, founds: 0, helped: lives.clone(), lives };
+        let standing = LogMembership {
+            life: 1,
+            log: 7,
+            blind_until: 0,
+            founds: 0,
+            helped: lives.clone(),
+            lives,
+            members: None,
+        };
         let acceptor = |id| {
             let (setup, mut memory) = (setup(Role::Acceptor, id, 1), Memory::default());
             memory.recall(LogRecord::Membership(standing.clone()));

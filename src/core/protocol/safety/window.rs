@@ -256,6 +256,9 @@ impl InstanceWindow {
     /// over do not count.
     pub fn vote(&mut self, acceptor: usize, packet: &Packet<'_>) -> VoteNews {
         let Body::Phase2b(body, told, ranges) = packet.body else { return VoteNews::Old };
+        if body.ballot.get().epoch() != self.tally.epoch() {
+            return VoteNews::Old; // another set counts it, and the lives are those of that set
+        }
         if !self.tally.live(acceptor, body.life.get(), lives(told)) {
             return VoteNews::LifeOver;
         }

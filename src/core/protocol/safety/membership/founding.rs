@@ -43,7 +43,11 @@ impl Membership {
         if self.founds != 0 {
             return count >= self.acceptors.majority() && waited >= MOMENT;
         }
-        if self.home != 0 || self.memory.is_some() || blanks().any(|(_, blank)| holds(&blank)) {
+        if self.expects_list
+            || self.home != 0
+            || self.memory.is_some()
+            || blanks().any(|(_, blank)| holds(&blank))
+        {
             return false;
         }
         // The lowest of them founds it. The next one does if that one seems to be deaf.

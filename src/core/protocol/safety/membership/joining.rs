@@ -102,7 +102,7 @@ impl Membership {
     }
 
     /// The log of which it holds something, or which it is to found with what it holds.
-    fn holds(&self) -> u32 {
+    pub(super) fn holds(&self) -> u32 {
         let remembered = self.memory.map_or(0, |(log_id, _)| log_id);
         [self.home, self.founds, remembered].into_iter().find(|log_id| *log_id != 0).unwrap_or(0)
     }

@@ -5,6 +5,7 @@ use crate::protocol::Nanos;
 use crate::protocol::notice::{MembershipOrigin, Notice, Stop};
 use crate::protocol::outbox::{Outbox, To};
 use crate::protocol::safety::acceptor_state::AcceptorState;
+use crate::protocol::safety::epochs::epoch_of;
 use core::net::SocketAddr;
 use wire::{Ballot, Body, ExpiredLife, Hello, Join, JoinAnswer, Packet, Role, flags};
 use zerocopy::IntoBytes;
@@ -34,6 +35,7 @@ struct Question<'a> {
 impl AcceptorState {
     /// The acceptor begins to work, with the memory that it has.
     pub fn start(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
+        self.membership.list().iter().for_each(|list| _ = out.follow_members(list));
         if self.membership.is_member() && self.membership.is_over() {
             self.become_blank(now, true, out)
         } else if self.membership.is_member() {
@@ -46,7 +48,7 @@ impl AcceptorState {
 
     /// Is blank from now on. With `remembers` it has forgotten nothing, but others say that its
     /// life is over.
-    fn become_blank(&mut self, now: Nanos, remembers: bool, out: &mut Outbox) -> MembershipChange {
+    pub(super) fn become_blank(&mut self, now: Nanos, remembers: bool, out: &mut Outbox) -> MembershipChange {
         let home = if self.store().top() > 0 { self.membership.log_id() } else { 0 };
         let promised = self.promised();
         self.membership.begin(now, promised, home, remembers);
@@ -56,7 +58,7 @@ impl AcceptorState {
         MembershipChange::Blank
     }
 
-    fn become_member(&mut self, how: MembershipOrigin, out: &mut Outbox) -> MembershipChange {
+    pub(super) fn become_member(&mut self, how: MembershipOrigin, out: &mut Outbox) -> MembershipChange {
         let (log_id, life) = (self.membership.log_id(), self.membership.life());
         out.set_log_id(log_id);
         if !matches!(how, MembershipOrigin::Remembered { .. }) {
@@ -67,8 +69,11 @@ impl AcceptorState {
     }
 
     /// Writes into the journal what must be remembered of the membership.
-    fn remember(&self, out: &mut Outbox) {
+    pub(super) fn remember(&self, out: &mut Outbox) {
         if let Some(journal) = out.journal() {
+            if self.membership.epoch() > 0 {
+                journal.promised(self.promised());
+            }
             journal.standing(&self.membership.standing());
         }
     }
@@ -83,7 +88,10 @@ impl AcceptorState {
         out: &mut Outbox,
     ) -> (bool, MembershipChange) {
         let log_id = packet.header.log.get();
-        if packet.sender.role != Role::Acceptor {
+        if self.membership.is_of_other_set(packet) || epoch_of(packet) > self.membership.epoch() {
+            return (false, MembershipChange::None);
+        }
+        if packet.sender.role != Role::Acceptor || !self.membership.is_voter() {
             if self.membership.is_member() {
                 let own = log_id == self.membership.log_id() || log_id == 0 && !packet.kind.info().names_log;
                 return (own, MembershipChange::None);
@@ -191,7 +199,7 @@ impl AcceptorState {
         }
         if join.remembers.get() > 0 || question.finds_out {
             let joiner = join.life.get().max(self.membership.lives().of(at));
-            return self.answer(question, joiner, Ballot::ZERO, flags::ASK, out);
+            return self.answer(question, joiner, Ballot::floor(self.membership.epoch()), flags::ASK, out);
         }
         let Some((joiner, ballot, new)) = self.membership.help(at, join, self.promised()) else { return };
         if new {
@@ -215,6 +223,9 @@ impl AcceptorState {
 
     /// Tells the other acceptors of its life and its promise.
     pub fn announce(&self, out: &mut Outbox) {
+        if !self.membership.is_voter() {
+            return;
+        }
         let body = self.introduction(self.promised());
         out.send(To::Group(Role::Acceptor), &body, &[self.membership.lives().records().as_bytes()]);
     }
@@ -234,11 +245,18 @@ impl AcceptorState {
 
     /// A proposer says which life of an acceptor is the latest.
     pub fn life_over(&mut self, now: Nanos, over: &ExpiredLife, out: &mut Outbox) -> MembershipChange {
-        if self.membership.over(over) { self.become_blank(now, true, out) } else { MembershipChange::None }
+        if self.membership.is_voter() && self.membership.over(over) {
+            self.become_blank(now, true, out)
+        } else {
+            MembershipChange::None
+        }
     }
 
     /// The end of a turn in which it is blank: founds a log, or asks for help.
     pub fn seek_membership(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
+        if !self.membership.is_voter() {
+            return MembershipChange::None; // it waits for the list
+        }
         if self.membership.found(now, self.complete_until(), out) {
             return self.become_member(MembershipOrigin::Founded, out);
         }
@@ -256,7 +274,7 @@ impl AcceptorState {
 
     /// Whether a member must begin anew, or stop, because too few others are in its log.
     pub fn look_around(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
-        if !self.membership.is_member() {
+        if !self.membership.is_member() || !self.membership.is_voter() {
             return MembershipChange::None;
         }
         if self.store().top() == 0 && self.membership.stranded(now) {

@@ -27,7 +27,15 @@ fn packet<B: FixedBody>((id, incarnation, log): (u16, u64, u32), body: &B, tail:
 /// A member of [`LOG`] that knows life 9 of each.
 fn standing(acceptors: u16) -> LogMembership {
     let lives: heapless::Vec<u64, _> = (0..acceptors).map(|_| 9).collect();
-    LogMembership { life: 9, log: LOG, blind_until: 0, founds: 0, helped: lives.clone(), lives }
+    LogMembership {
+        life: 9,
+        log: LOG,
+        blind_until: 0,
+        founds: 0,
+        helped: lives.clone(),
+        lives,
+        members: None,
+    }
 }
 
 impl Bench {

@@ -34,7 +34,7 @@ impl Membership {
             return None;
         }
         self.lives.learn(at, life);
-        Some(Witness::new(life, own, log_id))
+        Some(Witness { epoch: self.epoch().into(), ..Witness::new(life, own, log_id) })
     }
 
     /// The lives that a [`Witness`] tells of.

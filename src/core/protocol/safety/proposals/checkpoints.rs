@@ -72,7 +72,8 @@ impl Proposals {
     /// Proposes the next piece. Returns `false` if none is left, or if there is no room for it.
     fn write_piece(&mut self, needed_from: u64) -> bool {
         let ballot = self.ballot();
-        let full = self.proposed_until - self.window.frontier() >= self.pipeline / 2;
+        let full = self.proposed_until - self.window.frontier() >= self.pipeline / 2
+            || !self.may_open(self.proposed_until + u64::from(self.open));
         if !self.writer.writes(ballot) || !self.takes_new() || full {
             return false;
         }

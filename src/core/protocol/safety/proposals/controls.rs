@@ -6,8 +6,7 @@ use wire::{Control, Retention, level};
 impl Proposals {
     /// Whether there is a free instance for a control entry.
     pub fn takes_control(&self) -> bool {
-        self.takes_new()
-            && self.proposed_until + u64::from(self.open) < self.window.frontier() + self.pipeline
+        self.takes_new() && self.may_open(self.proposed_until + u64::from(self.open))
     }
 
     /// Proposes a control entry in a batch of its own.

@@ -18,7 +18,7 @@ impl EntryLog for Proposals {
         let (header, tail) = (EntryHeader::of(&entry), tail(&entry));
         for _ in 0..2 {
             if !self.open {
-                if self.proposed_until - self.window.frontier() >= self.pipeline {
+                if !self.may_open(self.proposed_until) {
                     return false;
                 }
                 self.window.open(self.proposed_until, self.ballots.own());

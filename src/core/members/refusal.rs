@@ -1,0 +1,105 @@
+//! Why the members do not change.
+
+use core::fmt;
+
+/// Why a command or the leader refuses a change. The members are as before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeRefusal {
+    Level,
+    Moved,
+    /// Too few of the remaining voters answer. This is one of the others.
+    NoMajority {
+        silent: u16,
+    },
+    LastState {
+        id: u16,
+    },
+    /// An acceptor or a proposer runs without the other.
+    NoNode {
+        id: u16,
+    },
+    Silent {
+        id: u16,
+    },
+    Unknown {
+        id: u16,
+    },
+    NoVoter {
+        id: u16,
+    },
+    LastVoter,
+    IdTaken {
+        id: u16,
+    },
+    PortTaken {
+        id: u16,
+    },
+    TooMany,
+}
+
+impl ChangeRefusal {
+    /// The cause and the culprit of a [`wire::Members`]. Only a leader's refusals have a cause.
+    pub(crate) fn to_wire(self) -> (u8, u16) {
+        match self {
+            ChangeRefusal::Level => (1, 0),
+            ChangeRefusal::Moved => (2, 0),
+            ChangeRefusal::NoMajority { silent } => (3, silent),
+            ChangeRefusal::LastState { id } => (4, id),
+            ChangeRefusal::NoNode { id } => (5, id),
+            ChangeRefusal::Silent { id } => (6, id),
+            _ => (0, 0),
+        }
+    }
+
+    pub(super) fn from_wire(cause: u8, id: u16) -> Option<ChangeRefusal> {
+        use ChangeRefusal::{LastState, Level, Moved, NoMajority, NoNode, Silent};
+        let all = [Level, Moved, NoMajority { silent: id }, LastState { id }, NoNode { id }, Silent { id }];
+        all.into_iter().find(|refusal| refusal.to_wire().0 == cause)
+    }
+}
+
+impl fmt::Display for ChangeRefusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ChangeRefusal::Level => f.write_str(
+                "members change only at protocol level 3; restart every process with this release, and run \
+                 `paxos upgrade`",
+            ),
+            ChangeRefusal::Moved => f.write_str(
+                "the order has moved to another cluster, or has not arrived here yet; finish `paxos migrate`, and \
+                 use the new file",
+            ),
+            ChangeRefusal::NoMajority { silent } => write!(
+                f,
+                "no majority of the remaining nodes would run, because node {silent} does not answer or has no log \
+                 on a disk; start it, or remove or replace it first"
+            ),
+            ChangeRefusal::LastState { id } => write!(
+                f,
+                "node {id} has the only saved state of a service; start a replica on another node and let it save, \
+                 or run `paxos release` if the service is retired"
+            ),
+            ChangeRefusal::NoNode { id } => write!(
+                f,
+                "members change only in a cluster of nodes, and id {id} runs as a separate role; run `paxos node \
+                 {id}` in its place"
+            ),
+            ChangeRefusal::Silent { id } => write!(f, "node {id} does not answer; start it first"),
+            ChangeRefusal::Unknown { id } => write!(f, "there is no node {id}; `paxos member list` shows the ids"),
+            ChangeRefusal::NoVoter { id } => write!(f, "node {id} is still joining, and cannot lead before it votes"),
+            ChangeRefusal::LastVoter => f.write_str("that is the only node that votes; add another one first"),
+            ChangeRefusal::IdTaken { id } => {
+                write!(f, "node {id} runs on another host; choose another id, or use `paxos member replace`")
+            }
+            ChangeRefusal::PortTaken { id } => {
+                write!(f, "node {id} uses these ports of that host; name others, as HOST:PORT")
+            }
+            ChangeRefusal::TooMany => f.write_str(
+                "the member list has no room for that: it takes 15 nodes, and 1,024 bytes with their host names; \
+                 remove a node, or use a shorter name",
+            ),
+        }
+    }
+}
+
+impl core::error::Error for ChangeRefusal {}

@@ -1,0 +1,37 @@
+//! The member list by which a role finds the others.
+
+use crate::protocol::Outbox;
+use wire::{Body, MemberList, Packet};
+
+impl Outbox {
+    /// The process finds the others by this list from now on, if it is news. Returns whether it is.
+    pub fn follow_members(&mut self, list: &MemberList) -> bool {
+        let is_news = self.is_news((list.log, list.version));
+        if is_news {
+            (self.members, self.has_new_members) = (Some(list.clone()), true);
+        }
+        is_news
+    }
+
+    /// The same for the list in a packet, if it has one.
+    #[inline]
+    pub fn hear_members(&mut self, packet: &Packet<'_>) -> bool {
+        let Body::Members(_, bytes) = packet.body else { return false };
+        MemberList::identify(bytes).is_some_and(|name| self.is_news(name))
+            && MemberList::parse(bytes).is_some_and(|list| self.follow_members(&list))
+    }
+
+    /// That list, if it is one of this log and newer than `known`.
+    pub fn newer_members(&self, log_id: u32, known: Option<&MemberList>) -> Option<MemberList> {
+        let version = known.map_or(0, |known| known.version);
+        self.members.as_ref().filter(|list| list.log == log_id && list.version > version).cloned()
+    }
+
+    /// A process that has no list of its own log takes any. Its log may have been recovered since.
+    fn is_news(&self, (log_id, version): (u32, u32)) -> bool {
+        self.members.as_ref().is_none_or(|known| match known.log == log_id {
+            true => known.version < version,
+            false => known.log != self.log_id(),
+        })
+    }
+}

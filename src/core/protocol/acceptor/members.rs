@@ -1,0 +1,84 @@
+//! When an acceptor tells the member list, and how much of the log it holds.
+
+use super::super::notice::Notice;
+use super::super::outbox::{Outbox, To};
+use super::{Acceptor, Nanos};
+use core::net::SocketAddr;
+use wire::{Body, Packet, Role, flags};
+
+#[derive(Default)]
+pub(super) struct MemberReports {
+    pub is_due: bool,
+    /// The version in the last report, and whether the acceptor held the whole of a sealed epoch then.
+    told: (u32, bool),
+    has_warned: bool,
+}
+
+impl Acceptor {
+    /// The configuration lists other nodes than the founders. So a start without memory must not found a log.
+    pub fn expect_list(&mut self) {
+        self.state.expect_list();
+    }
+
+    pub(super) fn hears_members(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        packet: &Packet<'_>,
+        out: &mut Outbox,
+    ) {
+        match self.state.hears_members(now, &self.setup, packet, out) {
+            Some(change) => self.changed(now, change, out),
+            None if self.state.store().top() == 0
+                && !core::mem::replace(&mut self.reports.has_warned, true) =>
+            {
+                out.notice(Notice::Unlisted);
+            }
+            None => {}
+        }
+        self.vote_timing.set_ballot(self.state.promised());
+        if packet.has(flags::ASK) {
+            self.state.tell_members(To::Peer(from), out);
+        }
+    }
+
+    /// With each heartbeat. Proposers pass a list on, so an acceptor repeats it only while something is under way.
+    pub(super) fn repeat_report(&mut self) {
+        let list = self.state.membership().list();
+        self.reports.is_due |= !self.has_log()
+            || list.is_some_and(|list| list.ends.is_some() || list.voters().count() < list.nodes.len());
+    }
+
+    /// Answers `paxos node --join`, which does not know the cluster's id yet.
+    #[inline]
+    pub(super) fn tell_settings(from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        if let Body::Settings(question, padding) = packet.body
+            && packet.has(flags::ASK)
+            && (1..=padding.len()).contains(&out.settings.len())
+        {
+            let settings = out.settings.clone();
+            out.send(To::Peer(from), question, &[settings.as_bytes()]);
+        }
+    }
+
+    /// The end of a turn, after the progress is in the frame.
+    pub(super) fn review_members(&mut self, now: Nanos, out: &mut Outbox) {
+        let Some(list) = self.state.membership().list() else { return };
+        if list.ends.is_some() {
+            let epoch = list.epoch;
+            let change = self.state.pass_seal(now, &self.setup, out);
+            self.changed(now, change, out);
+            if self.state.membership().epoch() != epoch {
+                self.vote_timing.set_ballot(self.state.promised());
+                out.again();
+            }
+        }
+        let Some(list) = self.state.membership().list() else { return };
+        let news = (list.version, list.ends.is_some_and(|ends| self.state.holds_until() >= ends));
+        if core::mem::take(&mut self.reports.is_due)
+            | (core::mem::replace(&mut self.reports.told, news) != news)
+        {
+            self.state.tell_members(To::Group(Role::Acceptor), out);
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! How a learner follows the member list, and carries a command that changes it.
+
+use super::super::outbox::{Outbox, To};
+use super::super::safety::epochs::epoch_of;
+use super::{Learner, Nanos};
+use crate::limits::MS;
+use crate::members::{ClusterView, MemberCommand};
+use wire::{Body, MemberList, Packet, Request, Role};
+
+const TIMER: usize = 6;
+/// How often a command repeats its request, and a learner asks for a list that it has missed.
+const REPEAT: Nanos = 25 * MS;
+
+impl Learner {
+    /// The newest member list that it has heard. `None`: the cluster may still have its founders.
+    pub fn members(&self) -> Option<&MemberList> {
+        self.learned.members()
+    }
+
+    /// Carries out this command from the next turn on.
+    pub fn begin_command(&mut self, command: MemberCommand) {
+        self.command = Some((command.into(), 0));
+    }
+
+    pub fn command(&self) -> Option<&MemberCommand> {
+        self.command.as_ref().map(|(command, _)| &**command)
+    }
+
+    /// Takes the list in a packet. Returns whether the packet is of an epoch that it knows.
+    #[inline]
+    pub(super) fn follows_members(&mut self, now: Nanos, packet: &Packet<'_>, out: &Outbox) -> bool {
+        let epoch = epoch_of(packet);
+        // The list may have come before this learner knew its log.
+        if (epoch > self.learned.epoch() || matches!(packet.body, Body::Members(..)))
+            && let Some(list) = out.newer_members(self.log_id(), self.members())
+            && let Some(voters) = self.learned.adopt(list)
+        {
+            //LINK            self.link.iter_mut().for_each(|link| link.change_set(&voters));
+            self.end.change_set(voters);
+        }
+        if let (Body::Members(body, _), Some((command, _))) = (packet.body, &mut self.command) {
+            command.hears(body);
+        }
+        let is_known = epoch <= self.learned.epoch();
+        if !is_known && now >= self.asks_members_at {
+            (self.asks, self.asks_members_at) = (true, now + REPEAT); // proposers answer with the list
+        }
+        is_known
+    }
+
+    /// Lets the command take its next step.
+    pub(super) fn advance_command(&mut self, now: Nanos, out: &mut Outbox) {
+        if self.command.is_none() || !self.has_read_to_end() || !self.learned.has_arrived() {
+            return;
+        }
+        let Some((command, next_at)) = &mut self.command else { return };
+        let view = ClusterView {
+            log_id: self.learned.log_id(),
+            sessions: self.learned.sessions(),
+            decided_until: self.learned.delivered_until(),
+            heard: self.learned.members(),
+            leader: self.reader.ballot(),
+        };
+        let Some(batch) = command.step(&view) else { return };
+        if now >= *next_at {
+            *next_at = now + REPEAT;
+            out.send(
+                To::Group(Role::Proposer),
+                &Request { applied_until: view.decided_until.into() },
+                &[&batch],
+            );
+        }
+        out.arm(TIMER, *next_at);
+    }
+}

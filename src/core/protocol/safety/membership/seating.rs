@@ -1,0 +1,169 @@
+//! How an acceptor follows the member list: it copies the log, enters an epoch, or leaves the cluster. See
+//! [`super::super::epochs`] for why that is safe.
+
+use super::super::acceptor_state::AcceptorState;
+use super::super::epochs::epoch_of;
+use super::super::quorum::Acceptors;
+use super::{Membership, MembershipChange};
+use crate::journal::LogMembership;
+use crate::protocol::{MembershipOrigin, Nanos, Outbox, Setup, Stop, To};
+use wire::{Ballot, Body, MemberList, Members, Packet, Role, flags};
+use zerocopy::{FromZeros, IntoBytes};
+
+impl Membership {
+    /// The set in which this acceptor votes. `None`: it is no voter, or does not know the list yet.
+    pub(super) fn own_set(setup: &Setup, list: Option<&MemberList>) -> Option<Acceptors> {
+        let set = list.map_or_else(|| Acceptors::new(&setup.acceptors), Acceptors::of);
+        set.index(setup.me.id).map(|_| set)
+    }
+
+    /// The newest list that it knows, and that has it.
+    pub fn list(&self) -> Option<&MemberList> {
+        self.list.as_ref()
+    }
+
+    pub fn epoch(&self) -> u16 {
+        self.list.as_ref().map_or(0, |list| list.epoch)
+    }
+
+    /// Whether it belongs to the voters of its epoch. Any other acceptor only copies the log.
+    pub fn is_voter(&self) -> bool {
+        self.is_voter
+    }
+
+    /// The log whose lists count. `None`: it has nothing to lose, and takes the list of any log.
+    fn bound_log(&self) -> Option<u32> {
+        [self.log_id, self.holds()].into_iter().find(|log_id| *log_id != 0)
+    }
+
+    /// Whether this list has this very node. Without a memory it may be any node with its id.
+    fn is_listed_in(&self, list: &MemberList) -> bool {
+        let since = self.list.as_ref().and_then(|own| own.node(self.id)).map_or(0, |node| node.since);
+        list.node(self.id).is_some_and(|node| node.since == since || self.bound_log().is_none())
+    }
+
+    /// Whether a packet is about lives in another set than its own, which would name other acceptors.
+    pub(super) fn is_of_other_set(&self, packet: &Packet<'_>) -> bool {
+        let log_id = packet.header.log.get();
+        let is_elsewhere =
+            !self.is_member() && self.list.as_ref().is_some_and(|list| ![0, list.log].contains(&log_id));
+        match packet.body {
+            Body::Join(_) | Body::JoinAnswer(..) | Body::Witness(..) => {
+                epoch_of(packet) != self.epoch() || is_elsewhere
+            }
+            Body::NewLog(..) => is_elsewhere,
+            _ => false,
+        }
+    }
+
+    /// The acceptor with this id has the same list as this one, and holds the log below this instance.
+    fn note_holder(&mut self, id: u16, holds_until: u64) {
+        if let Some(list) =
+            self.list.as_ref().filter(|list| list.ends.is_some_and(|ends| holds_until >= ends))
+            && let Some(at) = list.next_voters().position(|node| node.id == id)
+        {
+            self.holders |= 1 << at;
+        }
+    }
+}
+
+impl AcceptorState {
+    /// The configuration lists other nodes than the founders, so the cluster has a log already.
+    pub fn expect_list(&mut self) {
+        self.membership.expects_list = true;
+    }
+
+    /// Somebody tells the member list. Returns `None` if that list has no place for this acceptor.
+    pub fn hears_members(
+        &mut self,
+        now: Nanos,
+        setup: &Setup,
+        packet: &Packet<'_>,
+        out: &mut Outbox,
+    ) -> Option<MembershipChange> {
+        let mut change = MembershipChange::None;
+        let Body::Members(body, bytes) = packet.body else { return Some(change) };
+        let Some((log_id, version)) = MemberList::identify(bytes) else { return Some(change) };
+        let bound_log = self.membership.bound_log();
+        let is_news = bound_log.is_none_or(|bound| bound == log_id)
+            && self.membership.list().is_none_or(|own| own.log != log_id || own.version < version);
+        if is_news && let Some(list) = MemberList::parse(bytes) {
+            self.expect_list();
+            if !self.membership.is_listed_in(&list) {
+                // The old epoch may need its votes until the new one has decided something.
+                if bound_log.is_some() && body.holds_until.get() > list.begins {
+                    out.stop(Stop::Removed);
+                }
+                return None;
+            }
+            change = self.adopt(now, setup, list, out);
+        }
+        let is_same = self.membership.list().is_some_and(|own| (own.log, own.version) == (log_id, version));
+        if is_same && packet.sender.role == Role::Acceptor {
+            self.hears_complete(body.holds_until.get());
+            self.membership.note_holder(packet.sender.id, body.holds_until.get());
+        }
+        Some(change)
+    }
+
+    /// Enters the next epoch if a majority of its voters holds this one.
+    pub fn pass_seal(&mut self, now: Nanos, setup: &Setup, out: &mut Outbox) -> MembershipChange {
+        self.membership.note_holder(setup.me.id, self.holds_until());
+        let is_held = |list: &&MemberList| {
+            2 * self.membership.holders.count_ones() as usize > list.next_voters().count()
+        };
+        match self.membership.list().filter(is_held).and_then(MemberList::successor) {
+            Some(next) if self.membership.is_listed_in(&next) => self.adopt(now, setup, next, out),
+            _ => MembershipChange::None,
+        }
+    }
+
+    /// Tells its list, and how much of the log it holds.
+    pub fn tell_members(&self, to: To, out: &mut Outbox) {
+        let Some(list) = self.membership.list().and_then(MemberList::to_bytes) else { return };
+        let life = if self.membership.is_member() { self.membership.life() } else { 0 };
+        let body = Members {
+            life: life.into(),
+            holds_until: self.holds_until().into(),
+            kept_from: self.store().kept_from().into(),
+            ..Members::new_zeroed()
+        };
+        out.send_flagged(to, if out.is_durable() { flags::DURABLE } else { 0 }, &body, &[list.as_bytes()]);
+    }
+
+    /// Takes a newer list that has this acceptor.
+    fn adopt(&mut self, now: Nanos, setup: &Setup, list: MemberList, out: &mut Outbox) -> MembershipChange {
+        out.follow_members(&list);
+        let (old, set) = (&mut self.membership, Membership::own_set(setup, Some(&list)));
+        let keeps_seat = match &set {
+            Some(set) => old.is_voter && old.acceptors == *set,
+            None => !old.is_voter && old.is_member() && old.epoch() == list.epoch,
+        };
+        if keeps_seat {
+            (old.list, old.holders) = (Some(list), 0);
+            if old.remembered().is_some() {
+                self.remember(out);
+            }
+            return MembershipChange::None;
+        }
+        let named = list.node(old.id).map_or(0, |node| node.life);
+        let remembered = old.remembered().map(|(_, life)| life);
+        let is_named = remembered == Some(named);
+        let life = if is_named { named } else { old.life.max(named) };
+        let lives = match set {
+            Some(_) => list.voters().map(|node| node.life).collect(),
+            None => [life].into_iter().collect::<heapless::Vec<_, _>>(),
+        };
+        let (epoch, blind_until, random) = (list.epoch, old.blind_until.max(list.begins), old.random.clone());
+        let helped = lives.clone();
+        let standing =
+            LogMembership { life, log: list.log, blind_until, founds: 0, helped, lives, members: Some(list) };
+        self.membership = Membership { random, ..Membership::new(setup, &standing) };
+        self.begin_epoch(Ballot::floor(epoch));
+        if is_named || set.is_none() {
+            self.become_member(MembershipOrigin::Seated { epoch, votes: set.is_some() }, out)
+        } else {
+            self.become_blank(now, false, out)
+        }
+    }
+}
