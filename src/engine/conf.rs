@@ -16,6 +16,7 @@ mod diagnostics;
 mod file;
 mod group;
 mod key;
+pub mod members;
 mod parse;
 mod successor;
 #[cfg(test)]
@@ -35,8 +36,8 @@ pub use group::{Group, Member, UnicastGroup};
 pub use key::{ConfKey, KEYS};
 pub use paxos_core::limits::ACCEPTORS_MAX;
 pub use value::{
-    TRACE_SNAP, duration_text, heartbeat, literal_path, rate, reserve, size_text, suspect, trace_size,
-    trace_snap, wait,
+    TRACE_SNAP, duration_text, heartbeat, interface, literal_path, rate, reserve, size_text, suspect,
+    trace_size, trace_snap, wait,
 };
 pub use wire::syntax::conf::InterfaceSelector;
 use wire::{Layout, Role, TRAILER_LEN};
@@ -107,6 +108,8 @@ pub struct Conf {
     pub cluster: Option<String>,
     /// Whether the cluster takes no values until a migration has moved an order into it.
     pub continues: bool,
+    /// The acceptors with which the cluster began, once its members have changed. Otherwise empty.
+    pub founders: Vec<u16>,
     /// The keys that the file has. `acceptors` is among them if the file lists the ids.
     written: Vec<&'static str>,
 }
@@ -159,6 +162,7 @@ impl Conf {
             encrypt: false,
             cluster: None,
             continues: false,
+            founders: Vec::new(),
             written: Vec::new(),
         }
     }
@@ -174,7 +178,7 @@ impl Conf {
         let [clients, proposers, acceptors, learners] = self.groups.each_ref().map(|group| {
             group.multicast().map_or("unicast".into(), |group| format!("{} {}", group.ip(), group.port()))
         });
-        let (ids, mtu) = (self.acceptor_ids_text(), self.mtu);
+        let (ids, mtu) = (self.founder_ids().iter().map(|id| format!(" {id}")).collect::<String>(), self.mtu);
         let name = self.cluster.as_ref().map_or(String::new(), |name| format!("cluster {name}\n"));
         let sealed = if self.key.is_some() { "sealed\n" } else { "" };
         format!(
@@ -323,6 +327,7 @@ impl fmt::Display for Conf {
                 // Older releases must be able to read the output.
                 "cluster" => self.cluster.is_some(),
                 "continues" => self.continues,
+                "founders" => false,
                 "interface" | "ttl" => !self.is_unicast(),
                 _ => true,
             }

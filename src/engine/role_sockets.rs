@@ -107,6 +107,15 @@ impl RoleSockets {
         if self.me.role == Role::Acceptor {
             driver.out.epoch = self.clock.epoch();
         }
+        if std::mem::take(&mut driver.out.has_new_members)
+            && let Some(list) = driver.out.members.clone()
+        {
+            self.endpoints.follow_members(&list, driver.roster_mut());
+            if self.me.role == Role::Acceptor {
+                driver.out.settings =
+                    self.conf.shared_text(&list, self.me.id, paxos_core::members::SETTINGS_MAX);
+            }
+        }
         self.endpoints.resolve(now, driver.roster_mut());
         if !self.endpoints.are_outdated(now) {
             return Ok(None);

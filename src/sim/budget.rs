@@ -16,6 +16,8 @@ pub struct Budget {
     /// A script says that it stays within the budget.
     pub promised: bool,
     exceeded: bool,
+    /// The members change, so the set is not the one that counts. The adversary keeps a budget of its own.
+    pub is_paused: bool,
     /// How often one that was lost is so no more.
     pub regained: u64,
 }
@@ -41,6 +43,11 @@ impl Budget {
         self.lost[acceptor]
     }
 
+    /// There are so many acceptors from now on. The last ones come or go.
+    pub fn resize(&mut self, acceptors: usize) {
+        self.lost.resize(acceptors, true);
+    }
+
     /// Something was accepted.
     pub fn begin(&mut self) {
         self.begun = true;
@@ -54,7 +61,7 @@ impl Budget {
         self.regained += u64::from(self.begun && self.lost[acceptor] && !lost);
         self.lost[acceptor] = lost;
         let count = self.lost.iter().filter(|lost| **lost).count();
-        self.exceeded |= self.begun && 2 * count >= self.lost.len();
+        self.exceeded |= self.begun && !self.is_paused && 2 * count >= self.lost.len();
         if self.promised && self.exceeded {
             let all = self.lost.len();
             return Err(Failure::Script(format!("{count} of {all} acceptors are lost at once")));

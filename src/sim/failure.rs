@@ -36,6 +36,8 @@ pub enum Rule {
     Health = 15,
     /// A backup that verifies can be restored, and a procedure that was killed can be run again.
     Procedures = 16,
+    /// No quorum mixes two sets of acceptors.
+    Epochs = 21,
 }
 
 impl Rule {
@@ -52,6 +54,7 @@ impl Rule {
             Rule::Bounds => "everything is bounded",
             Rule::Bytes => "bytes parse or are refused",
             Rule::Procedures => "backups restore",
+            Rule::Epochs => "no quorum mixes two sets",
             Rule::Health => "health is observed",
             Rule::Retention => "the log is kept as promised",
             Rule::Repeatable => "the same seed, the same run",

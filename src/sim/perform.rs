@@ -122,6 +122,8 @@ impl World {
             Sentence::FarAbove => self.campaign_far_above(),
             Sentence::Migrate => self.migrate()?,
             Sentence::NoMulticast => self.leave_multicast()?,
+            Sentence::Members(step) => self.change_members(*step)?,
+            Sentence::Named => self.conditions.is_named = true,
             Sentence::Sealed => self.use_key()?,
             Sentence::BeginCounting => self.baseline = *self.counts(),
             Sentence::WaitLimit(events) => self.wait_limit = *events,
@@ -217,6 +219,13 @@ impl World {
 
                 return if count <= most { Ok(()) } else { Err(unmet(format!("there were {count}"))) };
             }
+            Expectation::MembersChanged { within } => {
+                self.until(now + within, |world| !world.is_changing_members())?
+            }
+            Expectation::ChangeRefused { within } => {
+                self.until(now + within, |world| world.members.refusal.is_some())?
+            }
+            Expectation::Voters { count, within } => self.await_voters(count.into(), now + within)?,
             Expectation::NothingDelivered => self.frontier() == 0,
             Expectation::Delivered { values, within } => {
                 self.until(now + within, |world| world.lines() >= values)?

@@ -131,6 +131,8 @@ pub enum Program {
     /// It stores its position with its state, and resumes from there.
     Consumer,
     Backup,
+    /// It carries a change of members.
+    Operator,
 }
 
 /// What a learner prints, and how.

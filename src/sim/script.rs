@@ -64,6 +64,10 @@
 //! judge the verdicts            follow the advice            (of `status` and `ready`; both end all but the lasting faults)
 //! expect status finds no-leader                              expect status finds no problem
 //! expect node 2 ready           expect node 2 not ready      replica 2 fails
+//! node 4 is added               node 2 is replaced           node 1 is removed     node 3 takes the lead
+//! node 4 joins                  the member command is killed (it starts again)     the member command gives up
+//! expect the members changed within 9s                       expect the change refused within 9s
+//! expect 5 voters within 9s     the cluster has a name       (without multicast, before anybody starts)
 //! heal                          calm
 //! wait 2s                       after 20ms crash proposer 1  wait for 1b at most 30us   (until one is sent)
 //! expect all delivered within 20s        expect nothing delivered        expect 50 delivered within 3s
@@ -203,6 +207,19 @@ pub struct Requests {
     pub calls_percent: u64,
 }
 
+/// What an operator does about the members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberStep {
+    Add(u16),
+    Replace(u16),
+    Remove(u16),
+    Lead(u16),
+    /// A new host starts with this id.
+    Join(u16),
+    Interrupt,
+    GiveUp,
+}
+
 /// What a script can set a bound on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Counter {
@@ -269,6 +286,18 @@ pub enum Expectation {
         within: Nanos,
     },
     Moved {
+        within: Nanos,
+    },
+    /// The command has succeeded.
+    MembersChanged {
+        within: Nanos,
+    },
+    ChangeRefused {
+        within: Nanos,
+    },
+    /// So many nodes vote with their whole memory, and no other one runs.
+    Voters {
+        count: u16,
         within: Nanos,
     },
     /// Each replica that runs answers a new read, and a learner that stores its position catches up.
@@ -404,6 +433,8 @@ pub enum Sentence {
     BackUpDisk(u16),
     Restore,
     Examine(Examination),
+    Members(MemberStep),
+    Named,
     Heal,
     Calm,
 }

@@ -7,6 +7,7 @@ mod habits;
 mod health;
 mod judge;
 mod lives;
+mod members;
 mod migration;
 mod procedures;
 mod programs;
@@ -104,6 +105,7 @@ pub(super) struct Conditions {
     pub sizes: LogSizes,
     /// Everybody gets a copy of what is sent to its groups.
     pub unicast: bool,
+    pub is_named: bool,
     /// The roles with one of these ids share a process.
     pub nodes: Vec<u16>,
     pub view: LearnerView,
@@ -155,6 +157,7 @@ pub struct World {
     pub(super) service: Service,
     health: HealthState,
     pub(super) backups: Backups,
+    pub(super) members: members::Reshuffle,
     /// Who crashes in the course of its next turn that does something.
     pub(super) doomed: Vec<Crash>,
     /// The order is on its way to another cluster.
@@ -210,6 +213,7 @@ impl World {
                 suspect: 5_000 * MS,
                 sizes: LogSizes::default(),
                 unicast: false,
+                is_named: false,
                 nodes: Vec::new(),
                 level: Some(wire::level::HIGHEST),
                 oldest_level: wire::level::HIGHEST,
@@ -229,6 +233,7 @@ impl World {
             service: Service::default(),
             health: HealthState::default(),
             backups: Backups::default(),
+            members: Default::default(),
             doomed: Vec::new(),
             migration: None,
             newcomers: Vec::new(),

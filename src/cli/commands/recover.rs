@@ -63,7 +63,7 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
         (Ok(survey), Some(mut journal)) => {
             let (report, founding) = (report(&acceptor, &survey)?, acceptor.founding());
             let failed = |error| format!("{}: {error}", acceptor.directory.display());
-            survey.commit(&mut journal, founding).map_err(failed)?;
+            survey.commit(&mut journal, founding.clone()).map_err(failed)?;
             format!(
                 "{report}\nDone. {}Below instance {} the order is what it was, and positions stay valid.\n",
                 next_steps(id, founding.log_id, false),

@@ -65,7 +65,8 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     let spool = directory.ancestors().find(|path| path.is_dir()).unwrap_or(&directory);
     let mut file = BackupFile::open(&args.file, spool).map_err(file_error(&args.file))?;
     let (batch_room, founding) = (conf.layout().batch_room(), acceptor.founding());
-    let options = RestoreOptions { states: services, log_only: args.log_only, batch_room, founding };
+    let options =
+        RestoreOptions { states: services, log_only: args.log_only, batch_room, founding: founding.clone() };
     let owner = args.owner.or_else(|| FileOwner::guess(&directory, &conf));
     let mut target = Target { acceptor, states, owner, marker: None };
     let backup =

@@ -72,6 +72,11 @@ impl GroupReceiver {
         let failed = |error: std::io::Error| format!("the proposers' group cannot be read: {error}");
         let now = self.clock.now();
         self.endpoints.changed();
+        if std::mem::take(&mut self.outbox.has_new_members)
+            && let Some(list) = &self.outbox.members
+        {
+            self.endpoints.follow_members(list, &mut self.roster);
+        }
         self.endpoints.resolve(now, &mut self.roster);
         if self.endpoints.are_outdated(now) {
             self.endpoints.reopen(now);
@@ -113,6 +118,9 @@ impl GroupReceiver {
                 }
                 if let Ok(packet) = &packet {
                     self.roster.hears(at, from, packet, &mut self.outbox);
+                    if packet.header.cluster.get() == self.outbox.layout().cluster {
+                        self.outbox.hear_members(packet);
+                    }
                     if let Body::Hello(hello, ..) = packet.body
                         && packet.has(flags::ASK)
                         && hello.asked() == Some((self.me.role, self.me.id))

@@ -4,6 +4,7 @@
 //! that may both be right. A process lags behind what another one had *before* it reported, and
 //! digests of the log are compared at equal instances only.
 
+mod members;
 mod queries;
 mod recovery;
 #[cfg(test)]
@@ -71,6 +72,10 @@ pub struct ClusterView {
     /// The names of hosts, where they are known.
     pub hosts: BTreeMap<IpAddr, String>,
     pub since: Nanos,
+    /// The newest member list. Its voters have replaced the acceptors of `conf`.
+    pub members: Option<wire::MemberList>,
+    /// The ids of the nodes that have left, and when.
+    departed: Vec<(u16, Nanos)>,
     observed: BTreeMap<ProcessKey, ObservedProcess>,
     /// By the id of the replica.
     pulses: BTreeMap<u16, ObservedPulse>,
@@ -105,6 +110,8 @@ impl ClusterView {
             conf,
             hosts: BTreeMap::new(),
             since: now,
+            members: None,
+            departed: Vec::new(),
             observed: BTreeMap::new(),
             pulses: BTreeMap::new(),
             ticked: 0,
@@ -137,6 +144,10 @@ impl ClusterView {
             return strangers::note(&mut self.strangers, now, from, reason);
         }
         self.packets += 1;
+        self.hears_members(now, &packet);
+        if self.is_departing(now, packet.sender.id) {
+            return;
+        }
         let log = packet.header.log.get();
         if let Body::Retention(new) = packet.body
             && self.retention.is_none_or(|(of, old)| of != log || old.as_of <= new.as_of)

@@ -7,6 +7,7 @@ mod acceptors;
 mod keys;
 mod leaders;
 mod levels;
+mod members;
 mod moves;
 mod network;
 mod order;
@@ -75,6 +76,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("disk-slow", Warning),
     ("drops-past", Warning),
     ("filling", Warning),
+    ("joining", Warning),
     ("keys-differ", Warning),
     ("moved", Warning),
     ("no-cluster-time", Warning),
@@ -98,6 +100,7 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.nobody();
     } else {
         judge.majority();
+        judge.members();
         judge.recovery();
         judge.leaders();
         judge.deaf();

@@ -115,7 +115,7 @@ pub fn restore(
     }
     backup.log.sessions.phase = LogPhase::Open;
     let mut journal = target.new_journal().map_err(RestoreError::Data)?;
-    backup.write_log(source, &mut journal, options.founding, &placed)?;
+    backup.write_log(source, &mut journal, options.founding.clone(), &placed)?;
     drop(journal);
     target.unmark().map_err(RestoreError::Data)?;
     Ok(backup)

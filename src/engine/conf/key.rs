@@ -30,7 +30,7 @@ pub(super) enum ValueReader {
 }
 
 /// All keys, in the order in which a configuration is printed. The first four are the groups.
-pub static KEYS: [ConfKey; 20] = [
+pub static KEYS: [ConfKey; 21] = [
     ConfKey {
         name: "clients",
         form: "ADDRESS PORT|unicast [PORT]",
@@ -205,6 +205,18 @@ pub static KEYS: [ConfKey; 20] = [
                   the running nodes that it lists join it by themselves.",
         read: Word(|conf, word| value::yes_or_no(word).map(|continues| conf.continues = continues)),
         text: |conf| if conf.continues { "yes" } else { "no" }.into(),
+    },
+    ConfKey {
+        name: "founders",
+        form: "ID,...|none",
+        example: "1,2,3",
+        meaning: "The acceptors with which the cluster began. paxos-member(1) writes this line, so that the cluster keeps \
+                  its id while its members change. Nodes never begin a new log with such a file.",
+        read: Word(|conf, word| value::founders(word).map(|founders| conf.founders = founders)),
+        text: |conf| match &conf.founders[..] {
+            [] => "none".into(),
+            ids => ids.iter().map(u16::to_string).collect::<Vec<_>>().join(","),
+        },
     },
 ];
 

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use crate::trace::SNAP_MIN;
 use paxos_core::limits::{STORE_MAX, TRACE_BLOCK_MIN};
+pub use wire::syntax::conf::interface;
 use wire::syntax::conf::whole;
-pub(super) use wire::syntax::conf::{excerpt, group_address, interface, port};
+pub(super) use wire::syntax::conf::{excerpt, group_address, port};
 use wire::syntax::duration::Span;
 
 /// Units of size in bytes. Sizes are printed in the last two.
@@ -19,6 +20,14 @@ const SIZE_UNITS: [(&str, usize); 5] =
 pub(super) fn acceptor_id(word: &str) -> Result<u16, String> {
     let todo = "write numbers from 0 to 65535, a space between two";
     whole(word, 0..=u16::MAX).ok_or_else(|| format!("{} is not an acceptor's id; {todo}", excerpt(word)))
+}
+
+/// The value of `founders`: ascending ids with commas between them, or `none`.
+pub(super) fn founders(word: &str) -> Result<Vec<u16>, String> {
+    let ids: Option<Vec<u16>> = word.split(',').map(|id| whole(id, 0..=u16::MAX)).collect();
+    let ids = ids.filter(|ids| ids.len() <= super::ACCEPTORS_MAX && ids.is_sorted_by(|a, b| a < b));
+    let problem = || format!("{} is no list of acceptors; write ascending ids with commas", excerpt(word));
+    ids.or((word == "none").then(Vec::new)).ok_or_else(problem)
 }
 
 /// The value of `ttl`, in hops.

@@ -56,7 +56,11 @@ impl AcceptorStart {
 
     pub fn into_acceptor(self, mut setup: Setup) -> Acceptor {
         setup.sizes.keep_converted = !self.conf.has_line("keep");
-        Acceptor::remembering(setup, self.memory)
+        let mut acceptor = Acceptor::remembering(setup, self.memory);
+        if !self.conf.founders.is_empty() {
+            acceptor.expect_list();
+        }
+        acceptor
     }
 }
 

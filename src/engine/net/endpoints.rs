@@ -176,6 +176,15 @@ impl Endpoints {
         }
     }
 
+    /// Looks for the nodes of this list from now on. [`Endpoints::resolve`] brings their addresses.
+    pub fn follow_members(&mut self, list: &wire::MemberList, roster: &mut Roster) {
+        self.conf = self.conf.with_members_around(list, self.me);
+        self.lookup.follow(&self.conf);
+        roster.relist(self.conf.directory().members);
+        self.members.clear();
+        let _ = self.place(); // without an interface the addresses come when it is back
+    }
+
     /// Opens all sockets on the interface as it is now.
     fn bind(&mut self) -> sockets::Result<()> {
         let via = self.place()?;

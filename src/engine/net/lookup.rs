@@ -58,8 +58,19 @@ struct Host {
 impl Lookup {
     /// Begins to resolve all names, and waits for their answers for `grace` at most.
     pub fn start(conf: &Conf, grace: Duration) -> Result<Lookup, NetError> {
-        let resolve = |name: &str| Ok((name, 0).to_socket_addrs()?.map(|found| found.ip()).collect());
         Lookup::with_resolver(conf, grace, resolve).map_err(|error| NetError::System("start a thread", error))
+    }
+
+    /// Resolves the names of this configuration from now on. It keeps the answers that it has.
+    pub fn follow(&mut self, conf: &Conf) {
+        self.hosts.retain(|host| conf.members().any(|(_, member)| member.host == host.name));
+        for (_, member) in conf.members() {
+            if member.ip().is_none() && self.hosts.iter().all(|host| host.name != member.host) {
+                let failed = |error| log::error!(target: "paxos", "cannot look up {}: {error}", member.host);
+                self.hosts.extend(Host::start(&member.host, resolve).map_err(failed));
+            }
+        }
+        self.next = (!self.hosts.is_empty()).then_some(0);
     }
 
     fn with_resolver(conf: &Conf, grace: Duration, resolve: fn(&str) -> Answer) -> io::Result<Lookup> {
@@ -132,6 +143,10 @@ impl Lookup {
         self.next = self.hosts.iter().map(due).min();
         changed
     }
+}
+
+fn resolve(name: &str) -> Answer {
+    Ok((name, 0).to_socket_addrs()?.map(|found| found.ip()).collect())
 }
 
 impl Host {

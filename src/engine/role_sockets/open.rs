@@ -116,7 +116,7 @@ impl RoleSockets {
             me: self.me,
             layout: self.layout,
             address: self.address().expect("a role has a socket of its own"),
-            acceptors: conf.acceptor_ids.clone(),
+            acceptors: conf.founder_ids().to_vec(),
             heartbeat: clock::nanos(conf.heartbeat),
             suspect: clock::nanos(conf.suspect),
             seed: clock::random(),

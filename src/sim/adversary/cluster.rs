@@ -49,6 +49,8 @@ pub(super) struct ClusterShape {
     pub service: &'static str,
     /// The log was recovered or restored.
     pub is_forked: bool,
+    /// Nodes come and go.
+    pub changes_members: bool,
 }
 
 impl ClusterShape {
@@ -88,6 +90,7 @@ impl ClusterShape {
             learners_save: false,
             service: "",
             is_forked: false,
+            changes_members: false,
         };
         shape.spread(chance);
         let may_restart = !shape.beyond && (shape.durable || acceptors > 2);
@@ -171,6 +174,9 @@ impl Adversary {
         self.say(if beyond { "beyond what is claimed" } else { "within what is claimed" });
         if self.cluster.unicast {
             self.say("there is no multicast");
+            if self.cluster.changes_members {
+                self.say("the cluster has a name");
+            }
         }
         if self.cluster.layout.has_nodes() {
             let ids: Vec<String> = self.cluster.nodes.iter().map(u64::to_string).collect();

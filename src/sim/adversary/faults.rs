@@ -395,9 +395,9 @@ impl Adversary {
         }
     }
 
-    pub(super) fn cluster_moves(&mut self, _: &World) {
+    pub(super) fn cluster_moves(&mut self, world: &World) {
         // Where too many memories are lost, nobody may ever answer.
-        if !self.cluster.beyond && !self.cluster.is_mixed {
+        if !self.cluster.beyond && !self.cluster.is_mixed && !world.is_reshuffling() {
             self.submit();
             self.pause();
             self.say("the cluster moves");

@@ -14,6 +14,7 @@ mod drills;
 mod examination;
 mod faults;
 mod life_cycle;
+mod members;
 mod openings;
 mod service;
 mod siege;
@@ -34,6 +35,9 @@ use wire::Role;
 enum Episode {
     /// This many faults, one after the other.
     Storm(u64),
+    /// The same in the middle of a reshuffle, where no other adversary can take over.
+    Squall(u64),
+    Reshuffle(members::Reshuffle),
     /// A fault that stays.
     Siege,
     /// A bare majority recovers, and must do without the others.
@@ -212,6 +216,9 @@ impl Adversary {
                 episodes.push(Episode::Examination);
             }
             episodes.push(Episode::Storm(chance.pick(&[1, 2, 3, 4, 8, 16, 30])));
+            if cluster.changes_members && chance.percent(70) {
+                episodes.extend([Episode::Reshuffle(members::Reshuffle::Begin), Episode::Recovery]);
+            }
         }
         let coverage = SweepCoverage::of(cluster.layout);
         Adversary {
@@ -239,6 +246,12 @@ impl Adversary {
                     self.episodes.push(Episode::Storm(left - 1));
                     self.strike(world, left == 1);
                 }
+                Episode::Squall(0) => {}
+                Episode::Squall(left) => {
+                    self.episodes.push(Episode::Squall(left - 1));
+                    self.strike(world, false);
+                }
+                Episode::Reshuffle(step) => self.reshuffle(step, world),
                 Episode::Siege => self.besiege(world),
                 Episode::Survivors => self.leave_survivors(world),
                 Episode::Recovery => self.recover(world),

@@ -22,6 +22,8 @@ pub struct Shadow {
     decided: BTreeMap<u64, Ballot>,
     /// It has forgotten the instances below, all of them decided.
     kept_from: u64,
+    /// It says that the instances below are decided.
+    decided_until: u64,
     /// The life that it speaks from.
     life: u64,
     /// By acceptor: the latest life that it knows of.
@@ -66,8 +68,8 @@ impl Shadow {
                 self.kept_from = until;
                 self.accepted = self.accepted.split_off(&until);
             }
-            LogRecord::Decided { .. }
-            | LogRecord::Damaged { .. }
+            LogRecord::Decided { until } => self.decided_until = self.decided_until.max(until),
+            LogRecord::Damaged { .. }
             | LogRecord::Checkpoint(_)
             | LogRecord::Settled { .. }
             | LogRecord::Index { .. } => {}
@@ -152,6 +154,15 @@ impl Shadow {
                     self.accepted(packet, range.first, body.ballot.get())?;
                     self.accepted(packet, range.until - 1, body.ballot.get())?;
                 }
+                Ok(())
+            }
+            Body::Members(body, _) => {
+                let durable = self.decided_until.max(self.kept_from);
+                hold!(
+                    body.holds_until.get() <= durable,
+                    DurableFirst,
+                    "{packet}: its disk knows decided<{durable}"
+                );
                 Ok(())
             }
             // Who helps promises the fence.

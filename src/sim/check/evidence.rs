@@ -8,7 +8,8 @@ use super::batches::Batches;
 use crate::failure::hold;
 use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::safety::quorum::lives;
-use wire::{Ballot, Body, Packet, ProcessId, Range, flags};
+use std::collections::BTreeMap;
+use wire::{Ballot, Body, MemberList, Packet, ProcessId, Range, flags};
 use zerocopy::byteorder::big_endian::U64;
 
 /// The answers of acceptors that one process has received.
@@ -20,6 +21,8 @@ pub struct Evidence {
     helpers: Vec<HelperAnswer>,
     /// Each witness with the life that it has confirmed.
     witnesses: Vec<(usize, u64)>,
+    /// What the voters of each later epoch have answered.
+    later: BTreeMap<u16, Evidence>,
 }
 
 /// The acceptor that gave an answer.
@@ -59,7 +62,20 @@ impl Evidence {
             pages: Vec::new(),
             helpers: Vec::new(),
             witnesses: Vec::new(),
+            later: BTreeMap::new(),
         }
+    }
+
+    /// The answers of one epoch. Those of the first if there are none, which then prove nothing.
+    pub fn of(&self, epoch: u16) -> &Evidence {
+        self.later.get(&epoch).unwrap_or(self)
+    }
+
+    /// Like [`Evidence::note`]. `list`: that of the packet's epoch, unless it is the first.
+    pub fn note_in(&mut self, list: Option<&MemberList>, own: Ballot, packet: &Packet<'_>) {
+        let Some(list) = list else { return self.note(own, packet) };
+        let new = || Evidence::new(&list.voters().map(|node| node.id).collect::<Vec<_>>());
+        self.later.entry(list.epoch).or_insert_with(new).note(own, packet);
     }
 
     /// Notes a packet that the process has received. `own`: its latest ballot, if it is a proposer.

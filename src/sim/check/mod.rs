@@ -19,6 +19,7 @@
 //! | 9 bytes | the turn of a process, where damaged packets are read |
 //! | 10 the same seed, the same run | [`super::World::digest`] |
 //! | 12 the log is kept as promised | [`retention`] |
+//! | 21 no quorum mixes two sets | [`epochs`] |
 
 pub mod acceptors;
 pub mod batches;
@@ -26,6 +27,7 @@ pub mod bounds;
 pub mod claims;
 pub mod delivery;
 pub mod durable;
+pub mod epochs;
 pub mod evidence;
 mod json;
 pub mod logs;
@@ -41,13 +43,14 @@ use delivery::{Delivery, Legacy};
 use durable::Shadow;
 use evidence::Evidence;
 use paxos_core::protocol::safety::deliver::ValueFormat;
+use paxos_core::protocol::safety::epochs::epoch_of;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_core::protocol::{MembershipOrigin, Nanos};
 use promises::Promises;
 use retention::ChosenControls;
 use std::collections::BTreeMap;
 use wire::judge::{self, Judge, Place};
-use wire::{Body, Packet};
+use wire::{Body, MemberList, Packet};
 
 /// What a check says.
 pub type Checked = Result<(), Failure>;
@@ -60,6 +63,7 @@ pub struct CheckedLog {
     pub batches: Batches,
     pub delivery: Delivery,
     controls: ChosenControls,
+    pub epochs: epochs::Epochs,
     /// By acceptor.
     records: BTreeMap<u16, VotingRecord>,
 }
@@ -149,7 +153,13 @@ impl Checker {
     /// When it has not.
     pub fn is_justified(&self, packet: &Packet<'_>, evidence: &Evidence) -> Checked {
         let log = self.log(packet.header.log.get()).filter(|_| !self.suspended);
-        log.map_or(Ok(()), |log| evidence.allows_proposal(packet, &log.batches))
+        log.map_or(Ok(()), |log| evidence.of(epoch_of(packet)).allows_proposal(packet, &log.batches))
+    }
+
+    /// The member list of a packet's epoch, unless that is the first.
+    pub fn list_of(&self, packet: &Packet<'_>) -> Option<&MemberList> {
+        let epoch = Some(epoch_of(packet)).filter(|epoch| *epoch > 0)?;
+        self.current().epochs.of(epoch)
     }
 
     /// An acceptor has become a member in this turn.
@@ -159,8 +169,11 @@ impl Checker {
     pub fn admit(&mut self, role: RoleView<'_>, how: MembershipOrigin) -> Checked {
         let Some(acceptor) = role.member().filter(|_| !self.suspended) else { return Ok(()) };
         let at = self.place(acceptor.log_id());
+        if let MembershipOrigin::Seated { .. } = how {
+            self.logs[at].epochs.seated(role.me, acceptor)?;
+        }
         let record = self.logs[at].records.entry(role.me.id).or_default();
-        record.admit(role.me, acceptor, (how, role.life), &role.evidence)?;
+        record.admit(role.me, acceptor, (how, role.life), role.evidence.of(acceptor.promised().epoch()))?;
         self.audit(role)
     }
 
@@ -202,8 +215,9 @@ impl Checker {
         }
         let id = packet.header.log.get();
         let at = self.place(id);
-        let CheckedLog { batches, delivery, records, controls, .. } = &mut self.logs[at];
+        let CheckedLog { batches, delivery, records, controls, epochs, .. } = &mut self.logs[at];
         controls.sent(packet)?;
+        epochs.sent(packet)?;
         if let Body::Phase2a(body, batch) = packet.body {
             batches.propose(now, packet, body, batch, delivery.applied())?;
         }
@@ -236,6 +250,7 @@ impl Checker {
             let ballot = self.judge.chosen(id, instance).expect("it lies below the frontier");
             let batch = batches.choose(ballot);
             controls.choose(instance, batch);
+            epochs.choose(batch)?;
             delivery.deliver(batch, streams, &mut self.legacy)?;
             self.current = at;
         }

@@ -1,8 +1,8 @@
 //! From words to meaning.
 
 use super::{
-    Counter, Crash, DiskFate, DiskTrouble, Examination, Expectation, Fault, Habit, Input, Moment, One,
-    Requests, Sentence, ServiceKind, Turn,
+    Counter, Crash, DiskFate, DiskTrouble, Examination, Expectation, Fault, Habit, Input, MemberStep, Moment,
+    One, Requests, Sentence, ServiceKind, Turn,
 };
 use crate::network::{Cut, Who};
 use crate::stream::Shape;
@@ -94,6 +94,14 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         [rest @ .., "release" | "releases", "the", "log"] => Sentence::ReleaseLog(who(rest)?),
         [rest @ .., "save" | "saves"] => Sentence::Save(who(rest)?),
         ["learners", "save", "on", "demand"] => Sentence::SaveOnDemand,
+        ["node", node, "is", "added"] => Sentence::Members(MemberStep::Add(id(node)?)),
+        ["node", node, "is", "replaced"] => Sentence::Members(MemberStep::Replace(id(node)?)),
+        ["node", node, "is", "removed"] => Sentence::Members(MemberStep::Remove(id(node)?)),
+        ["node", node, "takes", "the", "lead"] => Sentence::Members(MemberStep::Lead(id(node)?)),
+        ["node", node, "joins"] => Sentence::Members(MemberStep::Join(id(node)?)),
+        ["the", "member", "command", "is", "killed"] => Sentence::Members(MemberStep::Interrupt),
+        ["the", "member", "command", "gives", "up"] => Sentence::Members(MemberStep::GiveUp),
+        ["the", "cluster", "has", "a", "name"] => Sentence::Named,
         ["nodes" | "node", ids @ ..] => {
             Sentence::Nodes(ids.iter().map(|word| id(word)).collect::<Understood<_>>()?)
         }
@@ -323,6 +331,15 @@ fn expectation(words: &[&str]) -> Understood<Expectation> {
         }
         ["replicas", "answer", "within", time] => Expectation::ReplicasAnswer { within: duration(time)? },
         ["replicas", "rest", "within", time] => Expectation::ReplicasRest { within: duration(time)? },
+        ["the", "members", "changed", "within", time] => {
+            Expectation::MembersChanged { within: duration(time)? }
+        }
+        ["the", "change", "refused", "within", time] => {
+            Expectation::ChangeRefused { within: duration(time)? }
+        }
+        [count, "voters" | "voter", "within", time] => {
+            Expectation::Voters { count: id(count)?, within: duration(time)? }
+        }
         ["nothing", "delivered"] => Expectation::NothingDelivered,
         ["one", "leader", "within", time] => Expectation::OneLeader { within: duration(time)? },
         ["ballots", "still", "for", time, "within", within] => {

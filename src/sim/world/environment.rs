@@ -58,7 +58,8 @@ impl Environment<Disk> for Surroundings<'_> {
         }
         if let (Ok(packet), Role::Acceptor | Role::Proposer) = (receipt.packet, role) {
             let state = self.io.state(role);
-            state.evidence.note(state.campaign, packet);
+            let list = self.world.checker.list_of(packet);
+            state.evidence.note_in(list, state.campaign, packet);
         }
     }
 

@@ -53,6 +53,11 @@ impl World {
         at.is_some_and(|at| !self.budget.is_lost(at)) && !self.is_in_doubt(id) && !self.was_damaged(id)
     }
 
+    /// Whether a node comes or goes.
+    pub(crate) fn is_reshuffling(&self) -> bool {
+        self.members.subject.is_some() || self.is_changing_members()
+    }
+
     /// Whether the order is on its way to another cluster.
     pub(crate) fn is_moving(&self) -> bool {
         self.migration.is_some()
@@ -100,6 +105,12 @@ impl World {
             _ => None,
         });
         let log = logs.next();
+        // Whoever loses its memory during a seal counts as lost until it has joined the next epoch.
+        if let Some(subject) = self.members.subject {
+            return !self.members.has_lost
+                && acceptor != subject
+                && self.acceptors.iter().filter(|id| **id != subject).count() > 2;
+        }
         // A fault that is planned now may hit the next cluster, whose acceptors have no memory yet.
         let will_move = matches!(self.migration, Some(Migration::Ending | Migration::Ended { .. }));
         if will_move || logs.any(|other| Some(other) != log) {
@@ -238,6 +249,7 @@ impl World {
     fn is_life_over(&self, at: usize, acceptor: &Acceptor) -> bool {
         self.alive().any(|node| {
             matches!(node.actor, Actor::Acceptor(other) if other.log_id() == acceptor.log_id()
+                && other.is_member() && other.promised().epoch() == acceptor.promised().epoch() && at < other.state().membership().lives().all().len()
                 && other.state().membership().lives().over(at, acceptor.life()))
         })
     }

@@ -198,6 +198,7 @@ impl World {
                 Program::Replica => {
                     hold!(false, Acknowledged, "the client of replica {} ends: {stop:?}", who.id)
                 }
+                Program::Operator => {} // it starts again
                 Program::Consumer => self.service.consumer_stop = Some(stop),
                 Program::Backup => self.copier_stopped(stop)?,
             }
@@ -227,6 +228,7 @@ impl World {
                 hold!(later, TotalOrder, "nobody took the place of {who}");
             }
             Stop::Ended if self.checker.log(log).is_some_and(|log| log.delivery.has_expired(who.id)) => {}
+            Stop::Removed => self.judge_removal(who)?,
             Stop::SameId { .. } => {
                 hold!(self.conditions.doubles, TotalOrder, "{who} ends, and it is the only one of its id");
             }
@@ -237,7 +239,8 @@ impl World {
             Stop::Trimmed { next, .. } => {
                 let trimmed = self.checker.log(log).map_or(0, |log| log.trimmed(next));
                 hold!(
-                    2 * trimmed > self.acceptors.len() || self.checker.is_suspended(),
+                    2 * trimmed > self.acceptors.len() - usize::from(self.members.subject.is_some())
+                        || self.checker.is_suspended(),
                     Acknowledged,
                     "{who} ends: {stop:?}, but only {trimmed} acceptors have trimmed that"
                 );

@@ -177,7 +177,11 @@ impl World {
     }
 
     fn founding(&mut self) -> Founding {
-        Founding { log_id: self.chance.draw() as u32 | 1, acceptors: self.acceptors.len() }
+        Founding {
+            log_id: self.chance.draw() as u32 | 1,
+            nodes: super::members::nodes(&self.acceptors),
+            have_changed: self.founders() != self.acceptors,
+        }
     }
 
     /// A new log takes over the instances below `shared_until`. Only this acceptor has it so far.

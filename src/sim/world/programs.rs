@@ -35,7 +35,7 @@ impl World {
             process.node.request_turn(Role::Learner);
         }
         match program {
-            Program::Plain => self.print(process),
+            Program::Plain | Program::Operator => self.print(process),
             Program::Replica => self.run_replica(start, process),
             Program::Consumer => self.consume(process),
             Program::Backup => {

@@ -305,7 +305,7 @@ impl World {
         let listed =
             |(role, id)| ListedMember::new(role, id, address::listed(role, id).map(address::numbered));
         let directory = Directory {
-            is_named: false,
+            is_named: self.conditions.is_named,
             multicast: Role::GROUPS.map(|role| (!unicast).then(|| ([239, 0, 0, 1], role as u16).into())),
             members: if unicast { all.map(listed).collect() } else { Vec::new() },
             heartbeat: suspect * 2 / 5,
@@ -323,7 +323,7 @@ impl World {
                 trailer: if self.opener.is_some() { TRAILER_LEN } else { 0 },
             },
             address,
-            acceptors: self.acceptors.clone(),
+            acceptors: self.founders().to_vec(),
             heartbeat: self.conditions.suspect * 2 / 5,
             suspect: self.conditions.suspect,
             seed: self.chance.draw(),

@@ -57,6 +57,17 @@ impl Storage {
             .ok_or_else(|| Failure::Script(format!("acceptor {id} has no disk, or it runs")))
     }
 
+    /// The host of this acceptor is gone, with all its disks.
+    pub fn forget(&mut self, id: u16) {
+        for disks in [&mut self.disks, &mut self.older] {
+            disks.remove(&id);
+        }
+        self.aside.remove(&id);
+        self.intact.remove(&id);
+        self.damaged.remove(&id);
+        self.shadows.remove(&id);
+    }
+
     /// Only one acceptor keeps a disk, which a tool has rewritten.
     pub fn keep_only(&mut self, id: u16, disk: Disk) {
         self.replace();
@@ -171,6 +182,7 @@ impl World {
             return Err(Failure::Script(format!("{me} has no disk, or it runs")));
         };
         let intact = storage.intact.remove(&me.id);
+        self.members.has_lost |= self.members.subject.is_some();
         match fate {
             DiskFate::Aside if storage.aside.contains_key(&me.id) => {}
             DiskFate::Aside => {
@@ -236,7 +248,7 @@ impl World {
         let (shadows, mounted) = (&self.storage.shadows, self.storage.mounted.get(&id));
         let doubted = || {
             let (at, own) = (self.acceptors.iter().position(|other| *other == id)?, shadows.get(&id)?);
-            Some(shadows.values().any(|other| other.doubts(at, own)))
+            Some(self.members.subject.is_none() && shadows.values().any(|other| other.doubts(at, own)))
         };
         self.is_disk_away(id)
             || mounted.is_some_and(|mounted| self.now < mounted + 3_000 * MS)
@@ -246,6 +258,9 @@ impl World {
     /// Whether this acceptor may start without its disk for a moment, although others are in doubt.
     /// Each of these must have enough witnesses that are in doubt, too.
     pub(crate) fn may_doubt(&self, id: u16) -> bool {
+        if self.members.subject.is_some() {
+            return false; // the lives on the disks belong to different sets
+        }
         let shadows = &self.storage.shadows;
         let in_doubt = |id: &u16| self.is_in_doubt(*id);
         let witnesses = Acceptors::new(&self.acceptors).witnesses();

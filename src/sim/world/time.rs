@@ -35,6 +35,7 @@ impl World {
                 checked = self.now + MS;
                 self.advance_backup()?;
                 self.advance_migration()?;
+                self.advance_member_change()?;
                 if enough(self) {
                     return Ok(true);
                 }

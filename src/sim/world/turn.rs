@@ -59,6 +59,7 @@ impl World {
         let slow = self.slow_turns.iter().rev().find(|(who, _)| process.hosts(*who));
         process.busy_until = self.now + TURN + slow.map_or(0, |(_, time)| *time);
         process.wake = None;
+        self.follow_members(process);
         if core::mem::take(&mut process.has_new_drops) {
             process.node.set_buffers(process.buffers);
         }

@@ -54,7 +54,7 @@ fn successor(old: &Conf, name: &str, hosts: &[String]) -> Result<Config, Command
         builder = builder.node(id, address);
     }
     for (key, value) in old.text().lines().filter_map(|line| line.split_once(' ')) {
-        let is_new = matches!(key, "proposers" | "acceptors")
+        let is_new = matches!(key, "proposers" | "acceptors" | "founders")
             || matches!(key, "clients" | "learners") && !value.starts_with("unicast");
         if !is_new {
             builder = builder.set(key, value);

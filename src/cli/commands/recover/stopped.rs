@@ -92,7 +92,11 @@ impl<'a> StoppedAcceptor<'a> {
 
     /// Draws the id of the new log.
     pub fn founding(&self) -> Founding {
-        Founding { log_id: random() as u32 | 1, acceptors: self.conf.acceptor_ids.len() }
+        Founding {
+            log_id: random() as u32 | 1,
+            nodes: self.conf.nodes(),
+            have_changed: !self.conf.founders.is_empty(),
+        }
     }
 
     pub fn owner(&self) -> Owner {

@@ -38,7 +38,9 @@ impl ClusterJudge<'_> {
     /// Acceptors that run, but have no memory of a log.
     fn blank(&self) -> Vec<u16> {
         let live = self.cluster.live(Role::Acceptor, self.now);
-        live.filter(|process| !process.is(state::MEMBER)).map(|process| process.sender.id).collect()
+        live.filter(|process| !process.is(state::MEMBER) && !self.cluster.is_newcomer(process))
+            .map(|process| process.sender.id)
+            .collect()
     }
 
     pub(super) fn majority(&mut self) {

@@ -35,7 +35,7 @@ impl Learner {
             && let Some(list) = out.newer_members(self.log_id(), self.members())
             && let Some(voters) = self.learned.adopt(list)
         {
-            //LINK            self.link.iter_mut().for_each(|link| link.change_set(&voters));
+            self.link.iter_mut().for_each(|link| link.change_set(&voters));
             self.end.change_set(voters);
         }
         if let (Body::Members(body, _), Some((command, _))) = (packet.body, &mut self.command) {

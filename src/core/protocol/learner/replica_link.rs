@@ -1,6 +1,7 @@
 //! The packets that a learner sends and keeps for its replica. [`crate::replica`] decides about them.
 
 use super::super::outbox::{Outbox, To};
+use super::super::safety::quorum::Acceptors;
 use super::super::{Nanos, Setup};
 use crate::limits::REPLICAS;
 use alloc::string::String;
@@ -56,6 +57,14 @@ impl ReplicaLink {
     /// How many acceptors the cluster has.
     pub fn acceptors(&self) -> usize {
         self.acceptors.len()
+    }
+
+    /// Another epoch begins.
+    pub(super) fn change_set(&mut self, voters: &Acceptors) {
+        let heard =
+            |id: u16| self.acceptors.iter().find(|(known, _)| *known == id).and_then(|(_, heard)| *heard);
+        self.acceptors = voters.ids().iter().map(|id| (*id, heard(*id))).collect();
+        self.readings.clear();
     }
 
     /// `leader` is that of the highest ballot heard of.

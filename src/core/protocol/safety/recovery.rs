@@ -12,7 +12,7 @@ use super::succession::Fork;
 use crate::journal::{Frame, Journal, LogCheckpoint, LogMembership, Medium};
 use crate::limits::{CHECKPOINTS_KEPT, READ_INSTANCES};
 use crate::pure_std::io;
-use wire::{Ballot, Batch, Control, Range};
+use wire::{Ballot, Batch, Control, ListedNode, MemberList, Range, level};
 
 /// The ballot of restored batches. Any will do, because all of them are decided.
 const RESTORED: Ballot = Ballot::new(1, 0, 1);
@@ -20,12 +20,14 @@ const RESTORED: Ballot = Ballot::new(1, 0, 1);
 const FRAMES_PER_SEGMENT: u64 = 16;
 
 /// The log that an acceptor is to found.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Founding {
     /// Random and odd, as every log id.
     pub log_id: u32,
-    /// How many acceptors the cluster has.
-    pub acceptors: usize,
+    /// The acceptors of the configuration. They are the members of the new log.
+    pub nodes: Vec<ListedNode>,
+    /// The configuration says that they are not the founders of the cluster.
+    pub have_changed: bool,
 }
 
 /// What one acceptor can bring back after a majority has lost its memory.
@@ -125,17 +127,30 @@ impl Recovery {
 }
 
 impl Founding {
-    fn append(self, frame: &mut Frame, (controls, fork): (&[Control], Fork), first: u64, ballot: Ballot) {
+    fn append(&self, frame: &mut Frame, (controls, fork): (&[Control], Fork), first: u64, ballot: Ballot) {
         let batches = controls.iter().map(|control| control.to_batch().to_vec()).chain([fork.to_batch()]);
-        for (instance, batch) in (first..).zip(batches) {
-            frame.accepted(instance, ballot, true, Batch::parse(&batch).expect("it is one entry"));
+        let mut batches: Vec<_> = batches.collect();
+        let members = self.members(ballot);
+        if let Some(list) = members.as_ref().and_then(MemberList::to_batch) {
+            batches.extend([Control::Raise { level: level::MEMBERS }.to_batch().to_vec(), list]);
         }
-        frame.decided(first + controls.len() as u64 + 1);
-        frame.standing(&LogMembership { founds: self.log_id, ..self.blank() });
+        for (instance, batch) in (first..).zip(&batches) {
+            frame.accepted(instance, ballot, true, Batch::parse(batch).expect("it is one entry"));
+        }
+        frame.decided(first + batches.len() as u64);
+        frame.standing(&LogMembership { founds: self.log_id, members, ..self.blank() });
     }
 
-    fn blank(self) -> LogMembership {
-        let none: heapless::Vec<u64, _> = (0..self.acceptors).map(|_| 0).collect();
+    /// The fork forgets the members of the former log. The new one needs a list of its own if its acceptors
+    /// are not the founders, or if the batches that it takes over have ballots of a later epoch.
+    fn members(&self, highest: Ballot) -> Option<MemberList> {
+        let (log, epoch, nodes) = (self.log_id, highest.epoch() + 1, self.nodes.clone());
+        let list = MemberList { log, version: 1, epoch, nodes, ..MemberList::default() };
+        (list.to_bytes().is_some() && (self.have_changed || highest.epoch() > 0)).then_some(list)
+    }
+
+    fn blank(&self) -> LogMembership {
+        let none: heapless::Vec<u64, _> = self.nodes.iter().map(|_| 0).collect();
         LogMembership { lives: none.clone(), helped: none, ..LogMembership::default() }
     }
 }
@@ -207,7 +222,10 @@ mod tests {
     use crate::journal::tests::memory_disk::MemoryDisk;
     use crate::protocol::tests::{LOG, batch};
 
-    const FOUNDING: Founding = Founding { log_id: 9, acceptors: 3 };
+    fn founding() -> Founding {
+        let nodes = (1..=3).map(|id| crate::members::founder(id, "db".into(), [0; 2])).collect();
+        Founding { log_id: 9, nodes, have_changed: false }
+    }
 
     fn open(disk: MemoryDisk) -> (Memory, Journal<MemoryDisk>) {
         let mut memory = Memory::default();
@@ -219,7 +237,7 @@ mod tests {
     fn survivor() -> MemoryDisk {
         let (_, mut journal) = open(MemoryDisk::new(1 << 16));
         let mut frame = Frame::default();
-        frame.standing(&LogMembership { log: LOG, life: 1, ..FOUNDING.blank() });
+        frame.standing(&LogMembership { log: LOG, life: 1, ..founding().blank() });
         for instance in [0, 1, 2, 40] {
             frame.accepted(instance, Ballot::new(3, 1, 1), false, Batch::parse(&batch("a\n")).unwrap());
         }
@@ -234,16 +252,16 @@ mod tests {
             let (memory, mut journal) = open(survivor());
             let recovery = Recovery::plan(&memory, &mut journal).unwrap();
             journal.medium.fails_after = Some(1);
-            recovery.commit(&mut journal, FOUNDING, &[]).unwrap_err();
+            recovery.commit(&mut journal, founding(), &[]).unwrap_err();
             let mut disk = journal.into_medium();
             disk.lose_power(|sector| sector < surviving_sectors);
             disk.fails_after = None;
             let (memory, mut journal) = open(disk);
             if let Ok(again) = Recovery::plan(&memory, &mut journal) {
-                again.commit(&mut journal, FOUNDING, &[]).unwrap();
+                again.commit(&mut journal, founding(), &[]).unwrap();
             }
             let (memory, mut journal) = open(journal.into_medium());
-            let done = NoRecovery::Done { log_id: FOUNDING.log_id, until: 42 };
+            let done = NoRecovery::Done { log_id: founding().log_id, until: 42 };
             assert_eq!(Recovery::plan(&memory, &mut journal).unwrap_err(), done);
             assert_eq!(memory.store.get(41).unwrap().bytes, Fork::new(LOG, 2).to_batch());
         }
@@ -252,7 +270,7 @@ mod tests {
     #[test]
     fn a_restored_journal_holds_every_instance_of_a_trimmed_log() {
         let (_, mut journal) = open(MemoryDisk::new(1 << 16));
-        let mut restoration = Restoration::new(500..900, FOUNDING);
+        let mut restoration = Restoration::new(500..900, founding());
         for _ in 500..900 {
             restoration.push(&mut journal, Batch::parse(&batch(&"a".repeat(999))).unwrap()).unwrap();
         }

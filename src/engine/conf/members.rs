@@ -1,0 +1,234 @@
+//! The configuration of a cluster whose members have changed.
+
+use super::{Conf, Group, Member, UnicastGroup};
+use paxos_core::members::{Site, founder};
+use std::fs;
+use std::io::{self, Write};
+use std::net::{IpAddr, Ipv6Addr};
+use std::path::Path;
+use wire::{ListedNode, MemberList, Role};
+
+/// The roles of a node, in the order of [`ListedNode::ports`].
+const NODE: [Role; 2] = [Role::Acceptor, Role::Proposer];
+/// The keys that say who the members are.
+const MEMBER_KEYS: [&str; 3] = ["proposers", "acceptors", "founders"];
+/// The keys that a new node does not get from the cluster. It does get `keep`, or the history would
+/// silently shrink as hosts are replaced.
+const HOST_KEYS: [&str; 7] = ["interface", "buffer", "rate", "reserve", "cache", "data", "continues"];
+/// Begins the comment that names the nodes without a vote.
+pub const JOINING_NOTE: &str = "#joining";
+
+impl Conf {
+    /// The acceptors of the first epoch. They are part of the cluster's id.
+    pub fn founder_ids(&self) -> &[u16] {
+        if self.founders.is_empty() { &self.acceptor_ids } else { &self.founders }
+    }
+
+    /// The same cluster with the nodes of this list.
+    pub fn with_members(&self, list: &MemberList) -> Conf {
+        let mut conf = self.clone();
+        conf.founders = self.founder_ids().to_vec();
+        conf.acceptor_ids = list.nodes.iter().map(|node| node.id).collect();
+        for (at, role) in NODE.into_iter().enumerate() {
+            if let Group::Unicast(UnicastGroup { members, .. }) = &mut conf.groups[role as usize - 1] {
+                let member =
+                    |node: &ListedNode| Member { id: node.id, host: node.host.clone(), port: node.ports[at] };
+                *members = list.nodes.iter().map(member).collect();
+            }
+        }
+        conf.written.extend(MEMBER_KEYS.into_iter().filter(|key| !self.has_line(key)));
+        conf
+    }
+
+    /// The same, but this role stays where it runs. The list may name its replacement already.
+    pub fn with_members_around(&self, list: &MemberList, (role, id): (Role, u16)) -> Conf {
+        let mut conf = self.with_members(list);
+        if let Some(Group::Unicast(group)) = conf.groups.get_mut(role as usize - 1) {
+            group.members.retain(|member| member.id != id);
+            group.members.extend(self.group(role).members().iter().find(|member| member.id == id).cloned());
+        }
+        conf
+    }
+
+    /// The nodes that the file lists.
+    pub fn nodes(&self) -> Vec<ListedNode> {
+        let node = |id: &u16| {
+            let listed = NODE.map(|role| self.group(role).members().iter().find(|member| member.id == *id));
+            let host = listed.iter().flatten().next().map(|member| member.host.clone());
+            founder(
+                *id,
+                host.unwrap_or_default(),
+                listed.map(|member| member.map_or(0, |member| member.port)),
+            )
+        };
+        self.acceptor_ids.iter().map(node).collect()
+    }
+
+    /// Why the members of this cluster cannot change, if they cannot.
+    pub fn member_problem(&self) -> Option<&'static str> {
+        let list = MemberList { nodes: self.nodes(), ..MemberList::default() };
+        if self.has_line("data") && self.data.is_none() {
+            Some("members change only where nodes keep their logs on disk, and this file says `data none`")
+        } else if self.with_members(&list).groups != self.groups {
+            Some(
+                "members change only in a cluster of nodes: `proposers` and `acceptors` must list the same ids and hosts",
+            )
+        } else if self.cluster.is_none() && self.group(Role::Acceptor).multicast().is_none() {
+            Some(
+                "only its addresses tell this cluster from others, so its members cannot change; give it a name with \
+                 `paxos init --continues` and `paxos migrate`",
+            )
+        } else {
+            None
+        }
+    }
+
+    /// Reads `HOST` or `HOST:PORT`, where a new node will run.
+    ///
+    /// # Errors
+    /// A sentence that says why no node of this cluster can run there.
+    pub fn site(&self, word: &str) -> Result<Site, String> {
+        let (Member { host, port, .. }, has_port) = read_host(word)?;
+        let is_listed = NODE.map(|role| self.group(role).multicast().is_none());
+        if has_port && is_listed == [false; 2] {
+            return Err(format!("{word}: with multicast a node has no ports of its own; name only the host"));
+        }
+        if let Some((_, first)) = self.members().next() {
+            let (own, other) = (host.parse::<IpAddr>().ok(), self.written_ip_version());
+            if own.is_some_and(|ip| other.is_some_and(|version| version != super::IpVersion::of(ip))) {
+                return Err(format!("{host} cannot reach the other nodes; use their version of IP"));
+            }
+            if is_loopback(&host) != is_loopback(&first.host) {
+                return Err(format!(
+                    "{host} and {} cannot reach each other, because one is a loopback address; a cluster leaves \
+                     loopback with `paxos migrate`",
+                    first.host
+                ));
+            }
+        }
+        let next = port.checked_add(1).ok_or_else(|| format!("{word}: a node needs the next port too"))?;
+        let ports = [0, 1].map(|at| if is_listed[at] { [port, next][at] } else { 0 });
+        Ok(Site { host, ports: has_port.then_some(ports) })
+    }
+
+    /// What `paxos node --join` gets from node `own`: no more than `most` bytes, if that can be.
+    pub fn shared_text(&self, list: &MemberList, own: u16, most: usize) -> String {
+        let text = |list: &MemberList| {
+            let all = self.with_members(list).text();
+            let lines = all.lines().filter(|line| !HOST_KEYS.contains(&key_of(line)));
+            let shared: String = lines.flat_map(|line| [line, "\n"]).collect();
+            let joining =
+                list.nodes.iter().filter(|node| !node.seat.votes()).map(|node| format!(" {}", node.id));
+            format!("{shared}{JOINING_NOTE}{}\n", joining.collect::<String>())
+        };
+        let mut short = list.clone();
+        short.nodes.retain(|node| node.id == own || !node.seat.votes());
+        Some(text(list)).filter(|whole| whole.len() <= most).unwrap_or_else(|| text(&short))
+    }
+
+    /// Writes the members into the file of this configuration. All its other lines stay as they are.
+    /// Returns whether that has changed the file.
+    pub fn save_members(&self, list: &MemberList) -> io::Result<bool> {
+        let path = fs::canonicalize(&self.path)?;
+        let (old, new) = (fs::read_to_string(&path)?, self.with_members(list));
+        if new == *self {
+            return Ok(false);
+        }
+        let new = new.text();
+        let line_of = |key: &str| new.lines().find(|line| key_of(line) == key).unwrap_or_default();
+        let mut text = String::new();
+        for line in old.lines() {
+            let is_replaced = MEMBER_KEYS.contains(&key_of(line));
+            text += if is_replaced { line_of(key_of(line)) } else { line };
+            text += "\n";
+        }
+        if !self.has_line("founders") {
+            text += &format!("{}\n", line_of("founders"));
+        }
+        Conf::parse(&text, "").map_err(|problems| io::Error::other(problems.to_string()))?;
+        replace_file(&path, &text).map(|()| true)
+    }
+}
+
+/// Reads `HOST` or `HOST:PORT`, and returns whether it has a port. Without one the port is 7000.
+pub fn read_host(word: &str) -> Result<(Member, bool), String> {
+    let (whole, has_port) = match word.parse::<Ipv6Addr>() {
+        Ok(_) => (format!("[{word}]:7000"), false),
+        Err(_) if word.ends_with(']') || !word.contains(':') => (format!("{word}:7000"), false),
+        Err(_) => (word.into(), true),
+    };
+    let cause = |problem: String| problem.split("; ").next().unwrap_or_default().replace("0=", "");
+    let member = Member::read(&format!("0={whole}"));
+    Ok((member.map_err(|problem| format!("{}; write HOST or HOST:PORT", cause(problem)))?, has_port))
+}
+
+/// Leaves the old file or the whole new one, with the old one's permissions and owner.
+pub fn replace_file(path: &Path, text: &str) -> io::Result<()> {
+    use std::os::unix::fs::MetadataExt;
+    let draft = path.with_extension(format!("{}.new", std::process::id()));
+    let write = || {
+        let mut file = fs::File::create(&draft)?;
+        if let Ok(old) = fs::metadata(path) {
+            file.set_permissions(old.permissions())?;
+            std::os::unix::fs::fchown(&file, Some(old.uid()), Some(old.gid()))?;
+        }
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        fs::rename(&draft, path)
+    };
+    write().inspect_err(|_| drop(fs::remove_file(&draft)))
+}
+
+fn key_of(line: &str) -> &str {
+    line.trim_start_matches('\u{feff}').split_whitespace().next().unwrap_or_default()
+}
+
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILE: &str = "# ours\nclients unicast\nproposers unicast 1=db1:7001\nacceptors unicast 1=db1:7000\n\
+                        learners unicast\ncluster orders\ndata /srv/%i\nkeep all\n";
+
+    fn moved_to_db2() -> MemberList {
+        MemberList {
+            version: 5,
+            nodes: vec![founder(2, "db2".into(), [7100, 7101])],
+            ..MemberList::default()
+        }
+    }
+
+    #[test]
+    fn a_file_keeps_its_cluster_id_and_its_other_lines_when_the_members_change() {
+        let path = std::env::temp_dir().join(format!("paxos-members-{}.conf", std::process::id()));
+        fs::write(&path, FILE).unwrap();
+        let old = Conf::load(&path).unwrap();
+        assert!(old.save_members(&moved_to_db2()).unwrap());
+        let (new, text) = (Conf::load(&path).unwrap(), fs::read_to_string(&path).unwrap());
+        assert!(!new.save_members(&moved_to_db2()).unwrap());
+        fs::remove_file(&path).unwrap();
+        assert_eq!((new.layout(), new.nodes()), (old.layout(), moved_to_db2().nodes));
+        assert!(text.starts_with("# ours\n") && text.ends_with("keep all\nfounders 1\n"), "{text}");
+    }
+
+    #[test]
+    fn a_new_node_gets_the_shared_settings_only() {
+        let conf = Conf::parse(FILE, "paxos.conf").unwrap();
+        let told = Conf::parse(&conf.shared_text(&moved_to_db2(), 2, 1000), "").unwrap();
+        assert_eq!((told.layout(), told.keep, &told.data), (conf.layout(), u64::MAX, &None));
+    }
+
+    #[test]
+    fn a_site_that_cannot_work_is_refused() {
+        let conf = Conf::parse(FILE, "paxos.conf").unwrap();
+        assert_eq!(conf.site("DB4:7100"), Ok(Site { host: "db4".into(), ports: Some([7100, 7101]) }));
+        assert_eq!(conf.site("2001:db8::4").unwrap().ports, None);
+        for word in ["", "db 4", "db4:0", "db4:65535", "127.0.0.1", "239.0.0.1"] {
+            assert!(conf.site(word).is_err(), "{word}");
+        }
+    }
+}
