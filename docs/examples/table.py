@@ -1,8 +1,9 @@
 """An SQLite database that is the same everywhere: python3 table.py ID paxos.conf STATEMENT...
 
 The position of the last statement is stored in the statement's own transaction. So after a crash the
-database resumes exactly where it stopped, without snapshots. Statements must be deterministic, so they
-must not use the clock. It needs Python 3.11.
+database resumes exactly where it stopped, without snapshots. The library's records are stored there too,
+so a retry with a request id is safe. Statements must be deterministic, so they must not use the clock. It
+needs Python 3.11.
 """
 
 import json
@@ -34,26 +35,33 @@ def authorize(action: int, first: str | None, second: str | None, *_: str | None
 class Database(paxos.StateMachine):
     def __init__(self, path: str) -> None:
         self.sqlite = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
-        self.sqlite.execute("CREATE TABLE IF NOT EXISTS position (at TEXT)")
+        self.sqlite.execute("CREATE TABLE IF NOT EXISTS position (at TEXT, record BLOB)")
 
     def position(self) -> paxos.Position | None:
-        row = self.sqlite.execute("SELECT at FROM position").fetchone()
+        row = self.sqlite.execute("SELECT at FROM position ORDER BY rowid DESC").fetchone()
         return paxos.Position.parse(row[0]) if row else None
 
-    def apply(self, command: paxos.Value) -> bytes:
+    def load_records(self) -> bytes:
+        return b"".join(row[0] for row in self.sqlite.execute("SELECT record FROM position ORDER BY rowid"))
+
+    def store_record(self, position: paxos.Position, record: bytes, replaces: bool) -> None:
         with self.sqlite:  # commits, or rolls back after an exception
-            self.sqlite.execute("BEGIN IMMEDIATE")
-            try:
-                result: object = self.run(command.bytes)
-            except (sqlite3.Error, ValueError) as error:
-                # Errors without a code come from Python's own checks of the text.
-                if getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF not in WRONG_STATEMENT:
-                    raise
-                self.sqlite.rollback()
+            if not self.sqlite.in_transaction:
                 self.sqlite.execute("BEGIN IMMEDIATE")
-                result = str(error)
-            self.sqlite.execute("DELETE FROM position")
-            self.sqlite.execute("INSERT INTO position VALUES (?)", (str(command.position),))
+            if replaces:
+                self.sqlite.execute("DELETE FROM position")
+            self.sqlite.execute("INSERT INTO position VALUES (?, ?)", (str(position), record))
+
+    def apply(self, command: paxos.Value) -> bytes:
+        self.sqlite.execute("BEGIN IMMEDIATE")
+        try:
+            result: object = self.run(command.bytes)
+        except (sqlite3.Error, ValueError) as error:
+            self.sqlite.rollback()
+            # Errors without a code come from Python's own checks of the text.
+            if getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF not in WRONG_STATEMENT:
+                raise
+            result = str(error)
         return json.dumps(result, default=bytes.hex).encode()
 
     def run(self, statement: bytes) -> list[object]:
@@ -67,4 +75,4 @@ class Database(paxos.StateMachine):
 id, conf, *statements = sys.argv[1:]
 with paxos.Replica(conf, int(id), f"table-{id}", Database(f"table-{id}.db")) as database:
     for statement in statements:
-        print(database.call(statement.encode()).decode(), flush=True)
+        print(database.call(statement.encode(), request_id=paxos.request_id()).decode(), flush=True)

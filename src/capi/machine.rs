@@ -6,8 +6,9 @@ use crate::timers::{self, Access};
 use crate::{arg, paxos_position, paxos_value};
 use paxos::{Position, Snapshot, StateMachine, Timers, Value};
 use std::cell::RefCell;
-use std::ffi::{c_int, c_void};
+use std::ffi::{CStr, c_char, c_int, c_void};
 use std::io::{self, Read, Write};
+use std::ops::RangeInclusive;
 use std::{mem, panic};
 
 /// What a replica does with commands. It calls these functions one at a time, and never during a read.
@@ -62,10 +63,39 @@ pub struct paxos_service {
     /// else after a failure.
     pub restore_from:
         Option<unsafe extern "C" fn(context: *mut c_void, from: *mut paxos_reader<'_>) -> c_int>,
+    /// Services with different names can share one order, and never a state. Each gets all commands. A name has up
+    /// to 32 ASCII letters, digits, `-`, `_` or `.`. The library copies it.
+    pub service_name: *const c_char,
+    /// The lowest version of the service that this code can apply. A new service begins with it. 0 means 1.
+    pub lowest_version: u32,
+    /// The highest one, see `paxos_replica_upgrade`. 0 means the lowest.
+    pub highest_version: u32,
+    /// Tells the active version: at the start, around each restore, and after an upgrade. Keep it for the other
+    /// functions, and change nothing else. Runs in the same threads as `restore` and `apply`.
+    pub set_version: Option<unsafe extern "C" fn(context: *mut c_void, version: u32)>,
+    /// The service switches to this version, and may convert its state. Runs once, like `apply`, before `set_version`.
+    /// Returns 0, or anything else to end the replica.
+    pub on_upgrade: Option<unsafe extern "C" fn(context: *mut c_void, version: u32) -> c_int>,
+    /// Lets a database with `position` have timers, request ids and versions. Runs after every value and every
+    /// restore, in their thread. Append the record to the earlier ones, or drop those if `replaces` is 1. Store the
+    /// position, and commit. No other function may commit. Returns 0, or anything else to end the replica.
+    pub store_record: Option<
+        unsafe extern "C" fn(
+            context: *mut c_void,
+            position: *const paxos_position,
+            record: *const u8,
+            length: usize,
+            replaces: c_int,
+        ) -> c_int,
+    >,
+    /// Appends the stored records in their order. Returns 0, or anything else after a failure. Runs in the thread
+    /// that opens the replica.
+    pub load_records: Option<unsafe extern "C" fn(context: *mut c_void, records: *mut paxos_buffer) -> c_int>,
 }
 
 pub struct Machine {
     service: paxos_service,
+    name: Option<String>,
     timers: Option<RefCell<Timers>>,
     /// Programs that open a plain `paxos_machine` may return -1 from `position` for "none".
     position_can_fail: bool,
@@ -92,11 +122,18 @@ impl Machine {
 
     pub unsafe fn of(service: *const paxos_service) -> Result<Machine, Fault> {
         // SAFETY: as the caller promises. Every version of the struct begins with its size.
-        if unsafe { *arg(service.cast::<usize>(), "service")? } != size_of::<paxos_service>() {
+        let size = unsafe { *arg(service.cast::<usize>(), "service")? };
+        let size_in_0_3 = mem::offset_of!(paxos_service, service_name);
+        if size != size_of::<paxos_service>() && size != size_in_0_3 {
             return Err(Fault::invalid("`size` is not the `sizeof(paxos_service)` of this library"));
         }
-        // SAFETY: it has that size.
-        Machine::new(unsafe { *service }, true)
+        // SAFETY: zero is a null pointer, or a missing function.
+        let mut whole: paxos_service = unsafe { mem::zeroed() };
+        // SAFETY: the caller's struct has that size, and this one begins with the same fields.
+        unsafe { service.cast::<u8>().copy_to_nonoverlapping((&raw mut whole).cast(), size) };
+        // SAFETY: the caller passes a string, or null.
+        let name = (!whole.service_name.is_null()).then(|| unsafe { CStr::from_ptr(whole.service_name) });
+        Ok(Machine { name: name.map(|name| name.to_string_lossy().into()), ..Machine::new(whole, true)? })
     }
 
     fn new(service: paxos_service, position_can_fail: bool) -> Result<Machine, Fault> {
@@ -106,7 +143,15 @@ impl Machine {
         if service.capture.is_some() != service.write_view.is_some() {
             return Err(Fault::invalid("`capture` and `write_view` need each other"));
         }
-        Ok(Machine { service, timers: service.on_timer.map(|_| RefCell::default()), position_can_fail })
+        if service.store_record.is_some() != service.load_records.is_some() {
+            return Err(Fault::invalid("`store_record` and `load_records` need each other"));
+        }
+        Ok(Machine {
+            service,
+            name: None,
+            timers: service.on_timer.map(|_| RefCell::default()),
+            position_can_fail,
+        })
     }
 
     /// Runs a callback that reads the state. It gets the context.
@@ -183,6 +228,54 @@ impl StateMachine for Machine {
             0 => Some(last.into()),
             ..0 if self.position_can_fail => end_replica(),
             _ => None,
+        }
+    }
+
+    fn store_record(&mut self, position: Position, record: &[u8], replaces: bool) {
+        let (store, position) = (self.service.store_record.expect("`new` has checked it"), position.into());
+        // SAFETY: as above.
+        if unsafe {
+            store(self.service.machine.context, &position, record.as_ptr(), record.len(), replaces.into())
+        } != 0
+        {
+            end_replica();
+        }
+    }
+
+    fn load_records(&mut self) -> Option<Vec<u8>> {
+        let (load, mut buffer) = (self.service.load_records?, paxos_buffer::default());
+        // SAFETY: as above.
+        if unsafe { load(self.service.machine.context, &mut buffer) } != 0 || buffer.has_failed {
+            end_replica();
+        }
+        Some(buffer.bytes)
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    /// All programs in C share this type, so it says nothing about their services.
+    fn machine_type_name(&self) -> Option<&str> {
+        None
+    }
+
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        let (lowest, highest) = (self.service.lowest_version.max(1), self.service.highest_version);
+        lowest..=if highest == 0 { lowest } else { highest }
+    }
+
+    fn set_service_version(&mut self, version: u32) {
+        if let Some(set_version) = self.service.set_version {
+            // SAFETY: as above.
+            unsafe { set_version(self.service.machine.context, version) };
+        }
+    }
+
+    fn on_upgrade(&mut self, version: u32) {
+        if let Some(on_upgrade) = self.service.on_upgrade {
+            // SAFETY: as above.
+            self.change(|context| unsafe { on_upgrade(context, version) });
         }
     }
 

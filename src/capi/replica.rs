@@ -1,9 +1,10 @@
 //! The replica: opening, reads, status and closing.
 
+use crate::calls::paxos_request_id;
 use crate::machine::{Machine, paxos_machine, paxos_service};
 use crate::outcome::{Fault, PAXOS_KIND_STATE_MACHINE, guard};
-use crate::{arg, boxed, free, load, out, path, patience, paxos_position};
-use paxos::{Agreement, Error, Failure, Position, Replica};
+use crate::{arg, boxed, bytes, free, load, out, path, patience, paxos_position};
+use paxos::{Agreement, Error, Failure, Position, Replica, RequestId};
 use std::ffi::{c_char, c_int, c_void};
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
@@ -44,9 +45,11 @@ pub struct paxos_status {
 }
 
 impl paxos_replica {
-    /// `open` calls `position` in this thread, which may fail.
+    /// `open` calls `position` and `load_records` in this thread, which may fail.
     pub fn open(open: impl FnOnce() -> Result<Replica<Machine>, Failure>) -> Result<paxos_replica, Fault> {
-        let failed = |_| Fault::ended(PAXOS_KIND_STATE_MACHINE, "the state machine failed in `position`");
+        let failed = |_| {
+            Fault::ended(PAXOS_KIND_STATE_MACHINE, "the state machine failed in `position` or `load_records`")
+        };
         Ok(paxos_replica(Arc::new(panic::catch_unwind(AssertUnwindSafe(open)).map_err(failed)??)))
     }
 }
@@ -156,6 +159,34 @@ pub unsafe extern "C" fn paxos_replica_status(
 pub unsafe extern "C" fn paxos_replica_save(replica: *const paxos_replica, timeout_ms: i64) -> c_int {
     // SAFETY: as the caller promises.
     unsafe { with(replica, |replica| replica.save(patience(timeout_ms))) }
+}
+
+/// Switches the service to a later version, at one position in the order. Afterwards a replica that lacks this
+/// version ends. Returns `PAXOS_UNSUPPORTED` while a running one lacks it. A repeated call does nothing.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_replica_upgrade(
+    replica: *const paxos_replica,
+    version: u32,
+    timeout_ms: i64,
+) -> c_int {
+    // SAFETY: as the caller promises.
+    unsafe { with(replica, |replica| replica.upgrade(version, patience(timeout_ms))) }
+}
+
+/// Stores the request id for a key of any bytes, such as the text of a UUID.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_request_id_from_key(
+    key: *const c_void,
+    length: usize,
+    id: *mut paxos_request_id,
+) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let (key, id) = unsafe { (bytes(key, length)?, out(id, "id")?) };
+        let RequestId { client, sequence } = RequestId::from_key(key);
+        id.write(paxos_request_id { client, sequence });
+        Ok(())
+    })
 }
 
 /// Reads the key file again. After an error the old keys stay in use.

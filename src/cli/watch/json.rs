@@ -104,6 +104,7 @@ fn pulse(pulse: &ObservedPulse) -> Value {
 
 fn replica(replica: &ObservedReplica) -> Value {
     let [applied, saved] = replica.positions();
+    let (service, version, clock_offset) = replica.service_facts();
     json!({
         "ready": replica.report.is_ready == 1,
         "applied": applied,
@@ -111,6 +112,10 @@ fn replica(replica: &ObservedReplica) -> Value {
         "agreement": replica.agreement().to_string(),
         "snapshot_error": replica.snapshot_error,
         "lacks_time": replica.report.lacks_time == 1,
+        "service": service.is_named().then(|| service.to_string()),
+        "service_version": version,
+        "highest_version": replica.service.map_or(version, |report| report.highest.get()),
+        "clock_offset_seconds": clock_offset,
     })
 }
 

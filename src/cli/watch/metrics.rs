@@ -82,7 +82,13 @@ const METRICS: &[Metric] = metrics! {
 /// A gauge of a replica: its name, its help and its value.
 type ReplicaGauge = (&'static str, &'static str, fn(&ObservedReplica) -> f64);
 
-const REPLICA_GAUGES: [ReplicaGauge; 4] = [
+const REPLICA_GAUGES: [ReplicaGauge; 6] = [
+    ("paxos_replica_service_version", "Version of the service that it applies.", |r| {
+        r.service_facts().1.into()
+    }),
+    ("paxos_replica_clock_offset_seconds", "How far cluster time runs ahead of the clocks.", |r| {
+        r.service_facts().2
+    }),
     ("paxos_replica_applied_instance", "Instance of the last command applied.", |r| {
         r.report.applied.instance.get() as f64
     }),
@@ -150,6 +156,11 @@ pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
         let sample = |process: &&ObservedProcess| (labels(process), (metric.value)(&process.last.status));
         page.family(metric.kind, metric.name, metric.help, live.iter().filter(has_it).map(sample));
     }
+    let services = live.iter().filter_map(|one| {
+        let name = one.replica.as_ref()?.service_facts().0.to_string().replace(['\\', '"'], "_");
+        Some((format!("{},service=\"{name}\"", labels(one)), 1.0))
+    });
+    page.gauge("paxos_replica_service_info", "Names the service of a replica.", services);
     for (name, help, value) in REPLICA_GAUGES {
         page.gauge(
             name,

@@ -27,7 +27,7 @@ const fn number(title: &'static str, rank: u8) -> TableColumn {
     TableColumn { title, is_left: false, rank }
 }
 
-const COLUMNS: [TableColumn; 19] = [
+const COLUMNS: [TableColumn; 21] = [
     words("PROCESS", 9),
     words("HOST", 9),
     number("PORT", 2),
@@ -47,6 +47,8 @@ const COLUMNS: [TableColumn; 19] = [
     number("APPLIED", 4),
     number("SAVED", 4),
     number("MEMORY", 7),
+    words("SERVICE", 6),
+    number("TIME AHEAD", 6),
 ];
 
 /// Which processes get a row.
@@ -255,6 +257,7 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
     let is_client = process.sender.role == Role::Client;
     let has_in_flight = is_client || process.is(state::LEADING);
     let ballot = status.ballot.get();
+    let service = process.replica.as_ref().and_then(|replica| replica.service);
     let [applied, saved] = process.replica.as_ref().map(ObservedReplica::positions).unwrap_or_default();
     [
         name,
@@ -285,7 +288,23 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
         applied.unwrap_or_else(none),
         saved.unwrap_or_else(none),
         bytes(status.memory.get()),
+        service.and_then(service_cell).unwrap_or_else(none),
+        service
+            .map(|report| report.clock_offset_ns.get())
+            .filter(|ahead| *ahead > 0)
+            .map_or_else(none, |ahead| span(Duration::from_nanos(ahead))),
     ]
+}
+
+/// Such as `orders v1 of 2` during a deploy. An unnamed service without versions has nothing to show.
+fn service_cell(report: wire::ServiceReport) -> Option<String> {
+    let (name, active, highest) = (report.service, report.active.get(), report.highest.get());
+    let version = match highest {
+        ..=1 => String::new(),
+        _ if highest == active => format!("v{active}"),
+        _ => format!("v{active} of {highest}"),
+    };
+    Some(format!("{name} {version}").trim().to_owned()).filter(|cell| !cell.is_empty())
 }
 
 /// The processes as lines of a table, the titles first. A narrow one leaves out columns.

@@ -11,7 +11,8 @@ use core::time::Duration;
 use wire::status::HEARS_LEADER;
 use wire::status::state;
 use wire::{
-    Agreement, HeldKey, PositionField, ProcessId, ProcessStatus, ReplicaHealth, ReplicaReport, Role, level,
+    Agreement, HeldKey, PositionField, ProcessId, ProcessStatus, ReplicaHealth, ReplicaReport, Role,
+    ServiceReport, level,
 };
 
 /// Identity of a process: role, id, incarnation.
@@ -76,12 +77,20 @@ pub fn printable(bytes: &[u8]) -> String {
 pub struct ObservedReplica {
     pub report: ReplicaReport,
     pub snapshot_error: Option<String>,
+    /// `None` below protocol level 3.
+    pub service: Option<ServiceReport>,
 }
 
 impl ObservedReplica {
     pub fn new(report: ReplicaReport, problem: &[u8]) -> ObservedReplica {
         let text = printable(problem);
-        ObservedReplica { report, snapshot_error: Some(text).filter(|text| !text.is_empty()) }
+        ObservedReplica { report, service: None, snapshot_error: Some(text).filter(|text| !text.is_empty()) }
+    }
+
+    /// The name of its service, the active version, and the offset of cluster time in seconds.
+    pub fn service_facts(&self) -> (wire::ServiceName, u32, f64) {
+        let report = self.service.unwrap_or_else(|| self.report.into());
+        (report.service, report.active.get(), report.clock_offset_ns.get() as f64 / 1e9)
     }
 
     pub fn agreement(&self) -> Agreement {

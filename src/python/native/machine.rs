@@ -10,6 +10,7 @@ use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
+use std::ops::RangeInclusive;
 use std::panic;
 
 pub struct Machine {
@@ -18,6 +19,11 @@ pub struct Machine {
     // Most machines have neither, and the library asks often.
     has_position: bool,
     has_digest: bool,
+    has_records: bool,
+    name: Option<String>,
+    type_name: String,
+    /// `None`: it declares none, and is told none.
+    versions: Option<(u32, u32)>,
 }
 
 impl Machine {
@@ -27,6 +33,10 @@ impl Machine {
             timers: has("has_timers")?.then(RefCell::default),
             has_position: has("has_position")?,
             has_digest: has("has_digest")?,
+            has_records: has("has_records")?,
+            name: adapter.getattr("service_name")?.extract()?,
+            type_name: adapter.getattr("type_name")?.extract()?,
+            versions: adapter.getattr("service_versions")?.extract()?,
             adapter: Held::new(adapter),
         })
     }
@@ -115,6 +125,45 @@ impl StateMachine for Machine {
         Stream::lend(End::Reader(from), |stream| {
             self.adapter.bind(stream.py()).call_method1("restore", (stream,)).map(drop)
         })
+    }
+
+    fn load_records(&mut self) -> Option<Vec<u8>> {
+        let load = |adapter: &Bound<'_, PyAny>| {
+            Ok(adapter.call_method0("load_records")?.cast_into::<PyBytes>()?.as_bytes().to_vec())
+        };
+        self.has_records.then(|| self.call_or_end(Access::Read, load))
+    }
+
+    fn store_record(&mut self, position: Position, record: &[u8], replaces: bool) {
+        self.call_or_end(Access::Read, |adapter| {
+            let (position, record) =
+                (value::position(adapter.py(), position)?, PyBytes::new(adapter.py(), record));
+            adapter.call_method1("run", ("store_record", position, record, replaces)).map(drop)
+        });
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    fn machine_type_name(&self) -> Option<&str> {
+        Some(&self.type_name)
+    }
+
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        self.versions.map_or(1..=1, |(lowest, highest)| lowest..=highest)
+    }
+
+    fn set_service_version(&mut self, version: u32) {
+        if self.versions.is_some() {
+            self.call_or_end(Access::Read, |adapter| {
+                adapter.call_method1("set_version", (version,)).map(drop)
+            });
+        }
+    }
+
+    fn on_upgrade(&mut self, version: u32) {
+        self.call_or_end(Access::Write, |adapter| adapter.call_method1("on_upgrade", (version,)).map(drop));
     }
 
     fn position(&self) -> Option<Position> {

@@ -43,7 +43,8 @@ impl Replica {
     ) -> PyResult<Replica> {
         let (py, machine) = (adapter.py(), Machine::new(adapter)?);
         let opened = gate::detach(py, || panic::catch_unwind(AssertUnwindSafe(|| open(machine))).ok());
-        let raised = || Fault::ended("StateMachine", "the state machine failed in `position`");
+        let raised =
+            || Fault::ended("StateMachine", "the state machine failed in `position` or `load_records`");
         let replica = opened.ok_or_else(raised)?.map_err(Fault::from)?;
         Ok(Replica { replica: Local::new(Arc::new(replica)), is_closing: AtomicBool::new(false) })
     }
@@ -103,6 +104,8 @@ impl Replica {
         fields.set_item("snapshot_error", status.snapshot_error)?;
         fields.set_item("agreement", status.agreement.to_string())?;
         fields.set_item("lacks_time", status.lacks_time)?;
+        fields.set_item("version", status.version)?;
+        fields.set_item("clock_offset", status.clock_offset.as_secs_f64())?;
         Ok(fields)
     }
 
@@ -111,6 +114,14 @@ impl Replica {
         let save =
             move || replica.save(Duration::MAX).map_err(|error| Fault::of(error, || replica.failure()));
         Ok(Pending::in_thread("save", save))
+    }
+
+    fn upgrade(&self, version: u32, seconds: f64) -> Result<Pending, Fault> {
+        let (replica, timeout) =
+            (self.share()?, Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX));
+        let upgrade =
+            move || replica.upgrade(version, timeout).map_err(|error| Fault::of(error, || replica.failure()));
+        Ok(Pending::in_thread("upgrade", upgrade))
     }
 
     fn reload_keys(&self, py: Python<'_>) -> Result<(), Fault> {

@@ -31,6 +31,17 @@ class StateMachine:
     The replica calls these methods one at a time, mostly in threads of its own. None may be `async`.
     """
 
+    service_name: str | None = None
+    """Services with different names can share one order, and never a state. Each gets all commands."""
+    service_versions: tuple[int, int] | None = None
+    """The lowest and the highest version of the service that this code can apply. None means (1, 1).
+
+    Add one whenever apply(), on_timer() or the format of snapshots changes, and keep the former behaviour until
+    Replica.upgrade() has switched the service. A new service begins with the lowest.
+    """
+    service_version: int = 1
+    """The active version. The replica sets it."""
+
     def apply(self, command: Value) -> Buffer | None:
         """Applies the next command. Returns what Replica.call() returns."""
         raise NotImplementedError
@@ -55,6 +66,20 @@ class StateMachine:
         """Returns the position of the last command that the state holds, if it is kept with the state."""
         return None
 
+    def store_record(self, position: Position, record: bytes, replaces: bool) -> None:
+        """Lets a database with position() have timers, request ids and versions. It runs after every value,
+        and after restore(). Append the record to the earlier ones, or drop those if it replaces them. Store
+        the position, and commit. No other method may commit."""
+        raise NotImplementedError
+
+    def load_records(self) -> Buffer:
+        """Returns the stored records, joined in their order. Override it together with store_record()."""
+        raise NotImplementedError
+
+    def on_upgrade(self, version: int) -> None:
+        """The service switches to this version, and may convert its state. This runs once, at the same place
+        in the order on every replica. `service_version` changes afterwards."""
+
     def on_timer(self, key: Any) -> None:
         """A timer has fired, at the same place in the order on every replica. `key` is bytes. See Timers."""
 
@@ -76,6 +101,11 @@ class Adapter:
         self.has_digest = _overrides(machine, "digest")
         self.has_digested = self.digest_fails = False
         self.has_timers = isinstance(getattr(machine, "timers", None), Timers)
+        self.has_records = _overrides(machine, "store_record") and _overrides(machine, "load_records")
+        name = getattr(machine, "service_name", None)
+        self.service_name = name if isinstance(name, str) else None
+        self.service_versions = _checked_versions(getattr(machine, "service_versions", None))
+        self.type_name = type(machine).__qualname__
         self.lock = threading.RLock()
         self.is_whole = True
         """False after a failed apply() or restore(). Nobody may see half a state."""
@@ -130,6 +160,30 @@ class Adapter:
                 refuse_deferred(on_timer(key), "on_timer")
             except BaseException as error:
                 self.fail("on_timer", error)
+
+    def run(self, method: str, *arguments: object) -> Any:
+        """Calls a method whose exception ends the replica."""
+        with self.lock:
+            try:
+                result = getattr(self.machine, method)(*arguments)
+                refuse_deferred(result, method)
+                return result
+            except BaseException as error:
+                self.fail(method, error)
+
+    def load_records(self) -> bytes:
+        records = self.run("load_records")
+        try:
+            return to_bytes(records)
+        except TypeError as error:
+            self.fail("load_records", error)
+
+    def set_version(self, version: int) -> None:
+        self.run("__setattr__", "service_version", version)
+
+    def on_upgrade(self, version: int) -> None:
+        if hasattr(self.machine, "on_upgrade"):
+            self.run("on_upgrade", version)
 
     def digest(self) -> int | None:
         """An exception in the first call ends the comparison: an older program may mean something else by the
@@ -254,6 +308,16 @@ def _digest_number(digest: int | Buffer | str | None) -> int | None:
         return digest
     data = str(digest).encode() if isinstance(digest, (int, str)) else to_bytes(digest)
     return int.from_bytes(hashlib.blake2b(data, digest_size=8).digest(), "big")
+
+
+def _checked_versions(versions: object) -> tuple[int, int] | None:
+    if versions is None:
+        return None
+    if isinstance(versions, tuple) and len(versions) == 2 and all(type(one) is int for one in versions):
+        lowest, highest = versions
+        if 1 <= lowest <= highest < 2**32:
+            return lowest, highest
+    raise ValueError(f"service_versions must be (lowest, highest), such as (1, 2), and not {versions!r}")
 
 
 def _checked(position: Position) -> Position:

@@ -186,6 +186,25 @@ class Replica(_lifetime.Handle):
         await wait_async(pending, deadline)
         self._explained(pending.result)
 
+    def upgrade(self, version: int, timeout: float | None = None) -> None:
+        """Switches the service to a later version, at one position in the order. Until then the former release
+        can come back. Raises Unsupported while a running replica lacks the version. After TimedOut the switch
+        may still happen. A repeated call does nothing."""
+        pending = self._start_upgrade(version, timeout)
+        wait(pending, math.inf)
+        self._explained(pending.result)
+
+    async def aupgrade(self, version: int, timeout: float | None = None) -> None:
+        """The same for asyncio. If it is cancelled, the switch goes on until the timeout."""
+        pending = self._start_upgrade(version, timeout)
+        await wait_async(pending, math.inf)
+        self._explained(pending.result)
+
+    def _start_upgrade(self, version: int, timeout: float | None) -> _native.Pending:
+        seconds = max(deadline_after(timeout) - time.monotonic(), 0)
+        self._refuse_reentry()
+        return self._inner.upgrade(version, seconds)
+
     def status(self) -> ReplicaStatus:
         """Tells how the replica fares, without waiting. It also works after the end."""
         fields = self._inner.status()

@@ -37,3 +37,7 @@ class ReplicaStatus:
     agreement: Agreement
     lacks_time: bool
     """It has timers, and no majority of the acceptors' clocks agrees."""
+    version: int = 1
+    """The version of the service after the last command that it has applied."""
+    clock_offset: float = 0.0
+    """How many seconds cluster time runs ahead of the acceptors' clocks, because those have stepped back."""

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import builtins
+import hashlib
 import os
 from typing import TYPE_CHECKING, NamedTuple, Union
+from uuid import UUID
 
 if TYPE_CHECKING:
     from typing_extensions import Buffer
@@ -53,7 +55,7 @@ class RequestId(NamedTuple):
     """Makes a command take effect once, however often it is submitted, and at whichever replica."""
 
     client: int
-    """Tells one caller from all others. Replicas forget the smallest first."""
+    """Tells one caller from all others. Below protocol level 3, replicas forget the smallest first."""
     sequence: int
     """Rises with each request of that caller."""
 
@@ -63,8 +65,18 @@ class RequestId(NamedTuple):
     @staticmethod
     def parse(text: str) -> RequestId:
         """Reads what str() has made."""
-        client, sequence = text.split("-")
-        return RequestId(int(client), int(sequence))
+        try:
+            client, sequence = text.split("-")
+            return RequestId(int(client), int(sequence))
+        except ValueError:
+            raise ValueError(f"{text!r} is not CLIENT-SEQUENCE; use RequestId.from_key() for other keys") from None
+
+    @staticmethod
+    def from_key(key: Buffer | str | UUID) -> RequestId:
+        """Returns the id for any key, such as an Idempotency-Key header. A UUID counts as its text."""
+        data = str(key).encode() if isinstance(key, (str, UUID)) else to_bytes(key)
+        digest = hashlib.sha256(data).digest()
+        return RequestId(int.from_bytes(digest[:8], "big"), int.from_bytes(digest[8:16], "big"))
 
 
 def to_bytes(data: Buffer) -> bytes:
