@@ -45,7 +45,8 @@ pub fn upgrade(path: &Path) -> Result<ExitCode, CommandError> {
 }
 
 pub fn release(args: &ReleaseArgs) -> Result<ExitCode, CommandError> {
-    let mut log = LogHead::open(&load(&args.conf)?)?;
+    let conf = load(&args.conf)?;
+    let mut log = LogHead::open(&conf)?;
     let role = log.learner();
     let (service, positions) = (args.service.unwrap_or_default(), &role.sessions().saved);
     let describe = |(replica, until)| format!("replica {replica} from instance {}", grouped(until));
@@ -73,9 +74,11 @@ pub fn release(args: &ReleaseArgs) -> Result<ExitCode, CommandError> {
         )
         .into());
     }
+    // The entry is void if a replica records a position from here on.
     let before = role.delivered_until();
+    check_stopped(&conf, &mut log, service)?;
     log.decide(Control::release(service, before))?;
-    // A running replica reports its position again at once.
+    // A replica that was not heard, or has just started, reports its position again at once.
     log.follow(Duration::from_secs(1), |role| role.sessions().saved.of(service).next().is_some())?;
     if let Some((replica, _)) = log.learner().sessions().saved.of(service).next() {
         return Err(format!("replica {replica} still runs and holds the log; stop all replicas first").into());
@@ -87,14 +90,34 @@ pub fn release(args: &ReleaseArgs) -> Result<ExitCode, CommandError> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Fails unless all acceptors run, and every process that is heard supports the highest level.
-fn check_releases(conf: &Conf, log: &mut LogHead) -> Result<(), CommandError> {
+/// Fails if a replica of this service runs. Without its position the acceptors could trim what it has not saved.
+fn check_stopped(conf: &Conf, log: &mut LogHead, service: ServiceName) -> Result<(), CommandError> {
+    let listener = listen(conf, log)?;
+    let is_heard =
+        |id: u16| listener.cluster.live(Role::Learner, listener.now()).any(|one| one.sender.id == id);
+    match log.learner().sessions().saved.of(service).find(|(replica, _)| is_heard(*replica)) {
+        Some((replica, _)) => Err(format!(
+            "replica {replica} still runs and holds the log; stop all replicas first. Nothing has changed"
+        )
+        .into()),
+        None => Ok(()),
+    }
+}
+
+/// Listens until every process that runs has reported.
+fn listen(conf: &Conf, log: &mut LogHead) -> Result<StatusListener, CommandError> {
     let mut listener = StatusListener::open(conf)?;
     while !listener.cluster.is_warm(listener.now()) {
         // The learner keeps reading, or the leader would wait for it.
         log.follow(Duration::from_millis(5), |_| false)?;
         listener.listen(Duration::ZERO, None)?;
     }
+    Ok(listener)
+}
+
+/// Fails unless all acceptors run, and every process that is heard supports the highest level.
+fn check_releases(conf: &Conf, log: &mut LogHead) -> Result<(), CommandError> {
+    let listener = listen(conf, log)?;
     let (cluster, now) = (&listener.cluster, listener.now());
     let older = cluster.below_level(level::HIGHEST, now);
     let older: Vec<String> = older

@@ -68,6 +68,13 @@ impl Adversary {
     pub(super) fn begin_backup(&mut self, world: &World) {
         self.heal(world);
         match self.chance.below(8) {
+            0 => {
+                self.say("disk of acceptors is full");
+                self.say("disk of replicas is full");
+                self.next_client("300 values of 1200 bytes");
+                self.wait_out(4 * self.cluster.suspect);
+                self.say("back up");
+            }
             1 if self.cluster.learners > 1 => {
                 self.say("the next backup meets a stuck replica");
                 self.say("back up");

@@ -137,6 +137,10 @@ impl Proposer {
         let Body::CatchUp(body, ranges) = packet.body else { return };
         // A rewind may not end before an acceptor has got an older instance from another one.
         if self.stage() != Stage::Leading && !self.is_between_spans() {
+            // With full disks nobody can lead, and a backup must still get the log.
+            if packet.sender.role == Role::Learner && self.fitness.unfit && !self.election.is_led() {
+                self.delegate_all(now, from, packet, ranges, out);
+            }
             return;
         }
         if packet.sender.role == Role::Acceptor
@@ -216,6 +220,23 @@ impl Proposer {
             self.helpers(now, packet).map(|said| said.complete_until).collect();
         complete.sort_unstable_by(|a, b| b.cmp(a));
         complete.get(self.acceptors.set.majority() - 1).copied().unwrap_or(0)
+    }
+
+    /// Hands a whole request to an acceptor, which sends only what it knows to be decided.
+    fn delegate_all(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        packet: &Packet<'_>,
+        ranges: &[RangeRecord],
+        out: &mut Outbox,
+    ) {
+        let first = RangeRecord::all(ranges).next().map_or(0, |range| range.first);
+        let sure = self.helpers(now, packet).find(|said| said.complete_until > first);
+        self.repairs.next_source();
+        if let Some(helper) = sure {
+            out.send(To::Peer(helper.address), &Fetch::new(Ballot::ZERO, from), &[ranges.as_bytes()]);
+        }
     }
 
     /// Hands a request for older instances to an acceptor, another one each time.

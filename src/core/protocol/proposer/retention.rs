@@ -31,7 +31,11 @@ impl Proposer {
 
     /// Sends the saved positions to a group, if the log's level has them.
     pub(super) fn tell_retention(&self, group: Role, out: &mut Outbox) {
-        if let Some(retention) = self.proposals.retention(None) {
+        // The rest of a recovered or restored log lowers the positions, so its middle must not be trusted.
+        let is_behind = !self.leads() && self.proposals.window().known() > self.decided_until();
+        if let Some(retention) =
+            self.proposals.retention(None).filter(|_| !is_behind || group != Role::Acceptor)
+        {
             out.send(To::Group(group), &retention, &[]);
         }
     }
