@@ -7,6 +7,7 @@ mod store;
 #[path = "../../docs/examples/locks.rs"]
 mod locks;
 mod seats;
+mod versions;
 
 use paxos::testing::{Random, Simulation, Step};
 use paxos::{Snapshot, StateMachine, Timers, Value};

@@ -11,6 +11,7 @@ use paxos::{
 };
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read};
+use std::thread;
 use std::time::Duration;
 
 fn nodes<const N: usize>() -> (Cluster, [Node; N]) {
@@ -62,6 +63,46 @@ fn replicas_of_a_typed_service_reject_retry_expire_and_agree() {
     }
 }
 
+#[test]
+fn waits_end_with_readiness_a_state_leadership_and_failure() {
+    let (_cluster, nodes) = nodes::<3>();
+    let replicas = nodes.each_ref().map(|node| node.service(Locks::default()).unwrap());
+    replicas[0].wait_ready(PATIENCE).unwrap();
+    pollster::block_on(replicas[1].wait_ready_async()).unwrap();
+    nodes[0].wait_leadership(true, PATIENCE).unwrap();
+    let brief = Duration::from_millis(250);
+    assert_eq!(nodes[1].wait_leadership(true, Duration::ZERO), Err(Error::TimedOut));
+    assert_eq!(replicas[1].wait_failure(Duration::ZERO), Err(Error::TimedOut));
+    let mut looks = 0;
+    let count = |_: &_| {
+        looks += 1;
+        None::<()>
+    };
+    assert_eq!(replicas[1].wait_until(brief, count), Err(Error::TimedOut));
+    assert!(looks <= 1, "nothing has changed");
+
+    let has_expired =
+        |locks: &paxos::Typed<Locks>| (locks.token > 0 && locks.owners.is_empty()).then_some(locks.token);
+    thread::scope(|scope| {
+        let blocking = scope.spawn(|| replicas[1].wait_until(PATIENCE, has_expired));
+        let task = scope.spawn(|| pollster::block_on(replicas[2].wait_until_async(has_expired)));
+        let never = scope.spawn(|| replicas[0].wait_until(PATIENCE, |_| None::<()>));
+        let replica_end = scope.spawn(|| pollster::block_on(replicas[0].wait_failure_async()));
+        let node_end = scope.spawn(|| nodes[0].wait_failure(PATIENCE));
+        let successor = scope.spawn(|| nodes[1].wait_leadership(true, PATIENCE));
+        let expired = replicas[0]
+            .execute(&acquire("door", "ada", brief), PATIENCE)
+            .map(|_| [blocking, task].map(|wait| wait.join()));
+        replicas[0].close().unwrap();
+        nodes[0].close();
+        assert_eq!(expired.unwrap().map(Result::unwrap), [Ok(1), Ok(1)]);
+        assert!(matches!(never.join().unwrap(), Err(Error::Ended(_))));
+        assert_eq!(replica_end.join().unwrap().kind(), FailureKind::Closed);
+        assert_eq!(node_end.join().unwrap().unwrap().kind(), FailureKind::Closed);
+        assert_eq!(successor.join().unwrap(), Ok(()));
+    });
+}
+
 #[derive(Clone, Serialize, Deserialize)]
 struct Quotient {
     value: f64,
@@ -96,6 +137,43 @@ fn what_json_cannot_hold_fails_a_call_or_a_save_and_ends_nothing() {
     assert_eq!(replica.save(PATIENCE), Ok(()));
 }
 
+/// Adds to a total, and from version 2 on takes a fee.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Account<const NUMBER: usize, const HIGHEST: u32> {
+    total: u64,
+    #[serde(default)]
+    fee: u64,
+}
+
+impl<const NUMBER: usize, const HIGHEST: u32> Service for Account<NUMBER, HIGHEST> {
+    type Command = u64;
+    type Reply = (u64, u32);
+    const NAME: Option<&'static str> = Some(["first", "second"][NUMBER]);
+    const VERSIONS: std::ops::RangeInclusive<u32> = 1..=HIGHEST;
+
+    fn apply(&mut self, amount: u64, context: &mut Context<Self>) -> Result<(u64, u32), Rejection> {
+        self.total += amount - self.fee;
+        Ok((self.total, context.version()))
+    }
+
+    fn on_upgrade(&mut self, _: u32, _: &mut Context<Self>) {
+        self.fee = 1;
+    }
+}
+
+#[test]
+fn named_services_keep_their_commands_apart_and_upgrade_alone() {
+    let (_cluster, nodes) = nodes::<3>();
+    let first = nodes[0].service(Account::<0, 1>::default()).unwrap();
+    let second = nodes[1].service(Account::<1, 1>::default()).unwrap();
+    assert_eq!((first.execute(&10, PATIENCE), second.execute(&20, PATIENCE)), (Ok((10, 1)), Ok((20, 1))));
+    first.close().unwrap();
+    let first = nodes[0].service(Account::<0, 2>::default()).unwrap();
+    assert_eq!(first.execute(&10, PATIENCE), Ok((20, 1)));
+    first.upgrade(2, PATIENCE).unwrap();
+    assert_eq!((first.execute(&10, PATIENCE), second.execute(&20, PATIENCE)), (Ok((29, 2)), Ok((40, 1))));
+}
+
 /// Panics in the callback of this name.
 struct Fragile(&'static str);
 
@@ -124,12 +202,12 @@ impl StateMachine for Fragile {
 fn a_failure_names_its_callback() {
     let (_cluster, [node]) = nodes();
     node.replica(Fragile("")).unwrap().call(b"x", PATIENCE).unwrap();
-    for name in ["restore"] {
+    for name in ["restore", "snapshot", "digest"] {
         let failure = node.try_replica(Fragile(name)).map_or_else(
             |failure| failure,
             |replica| {
                 let _ = (replica.call(b"x", PATIENCE), replica.save(PATIENCE));
-                until(|| replica.failure().ok_or("it runs".into()))
+                replica.wait_failure(PATIENCE).unwrap()
             },
         );
         assert_eq!(failure.kind(), FailureKind::StateMachine);

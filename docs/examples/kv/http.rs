@@ -1,24 +1,24 @@
 //! The HTTP interface. Every node answers every request.
 
-use crate::store::{Command, Reply, Store, WriteOptions, to_json};
+use crate::store::{Command, Store, WriteOptions};
 use axum::Router;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use paxos::{CallError, Error, Replica};
+use paxos::{CallError, Error, Replica, Typed};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
 
 /// After this long without the cluster, a client should try another node.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a watch waits for a change.
 const WATCH: Duration = Duration::from_secs(30);
 
-type Kv = State<Arc<Replica<Store>>>;
+type Kv = State<Arc<Replica<Typed<Store>>>>;
 type Answer = Result<Response, Problem>;
 
 struct Problem(StatusCode, String);
@@ -42,7 +42,7 @@ struct WatchQuery {
     after: Option<u64>,
 }
 
-pub fn routes(replica: Arc<Replica<Store>>) -> Router {
+pub fn routes(replica: Arc<Replica<Typed<Store>>>) -> Router {
     Router::new()
         .route("/keys/{*key}", get(get_key).put(put_key).delete(delete_key))
         .route("/locks/{*name}", post(lock).delete(unlock))
@@ -92,19 +92,17 @@ async fn unlock(kv: Kv, Path(name): Path<String>, query: Query<UnlockQuery>, hea
 
 /// Waits for changes, and returns them with the revision after which to ask next, at any node.
 async fn watch(kv: Kv, Query(WatchQuery { prefix, after }): Query<WatchQuery>) -> Answer {
-    let (mut changed, now) = read(&kv, |store| (store.changed.subscribe(), store.revision())).await?;
-    let (mut after, deadline) = (after.unwrap_or(now), Instant::now() + WATCH);
-    loop {
-        let prefix = prefix.clone();
-        let (changes, revision) =
-            read(&kv, move |store| (store.changes(&prefix, after), store.revision())).await?;
-        let changes =
-            changes.ok_or(Problem(StatusCode::GONE, "that is too long ago; read the keys again".into()))?;
-        after = after.max(revision);
-        if !changes.is_empty() || timeout_at(deadline, changed.changed()).await.is_err() {
-            return Ok(respond(StatusCode::OK, &json!({ "changes": changes, "revision": after })));
-        }
-    }
+    let now = read(&kv, Store::revision).await?;
+    let (after, wanted) = (after.unwrap_or(now), prefix.clone());
+    let has_news = move |store: &Typed<Store>| {
+        store.changes(&wanted, after).is_none_or(|changes| !changes.is_empty()).then_some(())
+    };
+    let _ = timeout(WATCH, kv.wait_until_async(has_news)).await; // the next read reports any failure
+    let (changes, revision) =
+        read(&kv, move |store| (store.changes(&prefix, after), store.revision())).await?;
+    let changes =
+        changes.ok_or(Problem(StatusCode::GONE, "that is too long ago; read the keys again".into()))?;
+    Ok(respond(StatusCode::OK, &json!({ "changes": changes, "revision": after.max(revision) })))
 }
 
 async fn health(kv: Kv) -> Response {
@@ -116,19 +114,17 @@ async fn health(kv: Kv) -> Response {
 /// With the header `Request-Id`, a client may repeat a request at any node until it gets an answer.
 async fn call(kv: &Kv, headers: &HeaderMap, command: Command) -> Answer {
     let pending = match headers.get("request-id").map(|id| id.to_str().unwrap_or_default().parse()) {
-        Some(Ok(id)) => kv.call_once_async(id, &to_json(&command)),
+        Some(Ok(id)) => kv.execute_once_async(id, &command),
         Some(Err(error)) => return Err(Problem(StatusCode::BAD_REQUEST, error.to_string())),
-        None => kv.call_async(&to_json(&command)),
+        None => kv.execute_async(&command),
     };
     let reply = timeout(TIMEOUT, pending).await.map_err(unavailable)?.map_err(|error| match error {
+        CallError::Refused(Error::Rejected(reason)) => Problem(StatusCode::CONFLICT, reason),
         CallError::Refused(_) => Problem(StatusCode::UNPROCESSABLE_ENTITY, error.to_string()),
         CallError::NotSubmitted(Error::TooLong) => Problem(StatusCode::PAYLOAD_TOO_LARGE, error.to_string()),
         _ => unavailable(error),
     })?;
-    match serde_json::from_slice(&reply).expect("`apply` wrote it") {
-        Reply::Conflict(reason) => Err(Problem(StatusCode::CONFLICT, reason)),
-        reply => Ok(respond(StatusCode::OK, &reply)),
-    }
+    Ok(respond(StatusCode::OK, &reply))
 }
 
 /// Sees every write that any node has answered.
@@ -136,7 +132,7 @@ async fn read<T: Send + 'static>(
     kv: &Kv,
     look: impl FnOnce(&Store) -> T + Send + 'static,
 ) -> Result<T, Problem> {
-    timeout(TIMEOUT, kv.read_async(look)).await.map_err(unavailable)?.map_err(unavailable)
+    timeout(TIMEOUT, kv.read_async(|store| look(store))).await.map_err(unavailable)?.map_err(unavailable)
 }
 
 fn unavailable(error: impl ToString) -> Problem {
@@ -144,8 +140,8 @@ fn unavailable(error: impl ToString) -> Problem {
 }
 
 fn respond(code: StatusCode, body: &impl Serialize) -> Response {
-    (code, [(header::CONTENT_TYPE, "application/json")], [to_json(body), b"\n".into()].concat())
-        .into_response()
+    let text = serde_json::to_string(body).expect("all keys are strings") + "\n";
+    (code, [(header::CONTENT_TYPE, "application/json")], text).into_response()
 }
 
 impl IntoResponse for Problem {

@@ -43,7 +43,7 @@ fn run_node(id: &str, conf: Option<&String>, address: Option<&String>) -> Result
         None => Config::builder().node(1, "127.0.0.1").node(2, "127.0.0.1").node(3, "127.0.0.1").build()?,
     };
     let node = Node::open(&config, id, format!("kv-data/{id}"))?;
-    let replica = Arc::new(node.replica(Store::default())?);
+    let replica = Arc::new(node.service(Store::default())?);
     fs::write(format!("kv-data/{id}.pid"), process::id().to_string())?;
 
     let address = address.cloned().unwrap_or_else(|| format!("127.0.0.1:{}", 8000 + u32::from(id)));

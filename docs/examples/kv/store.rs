@@ -1,11 +1,9 @@
 //! The replicated state: keys, locks and the latest changes. It knows nothing of HTTP or of the cluster.
 
-use paxos::{Snapshot, StateMachine, Timers, Value};
+use paxos::{Context, Rejection, Service};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
-use std::io;
 use std::time::Duration;
-use tokio::sync::watch;
 
 /// How many changes a watcher may be behind.
 const HISTORY: usize = 1000;
@@ -45,7 +43,6 @@ pub struct WriteOptions {
 pub enum Reply {
     Revision(u64),
     Token(u64),
-    Conflict(String),
 }
 
 /// A key as of some revision.
@@ -63,9 +60,9 @@ struct Lock {
     token: u64,
 }
 
-/// Ordered maps, because every replica must write the same bytes for the digest.
+/// The timer `key/KEY` expires a key, and `lock/NAME` a lock.
 #[derive(Clone, Default, Serialize, Deserialize)]
-struct State {
+pub struct Store {
     /// Counts writes and grants of locks, so it also serves as a fencing token.
     revision: u64,
     entries: BTreeMap<String, Entry>,
@@ -75,126 +72,100 @@ struct State {
     forgotten: u64,
 }
 
-#[derive(Default)]
-pub struct Store {
-    state: State,
-    /// `key/KEY` expires a key, and `lock/NAME` a lock.
-    timers: Timers,
-    /// Wakes the watchers of this process. It is no part of the state.
-    pub changed: watch::Sender<()>,
+impl Service for Store {
+    type Command = Command;
+    type Reply = Reply;
+    const HAS_TIMERS: bool = true;
+
+    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Result<Reply, Rejection> {
+        match command {
+            Command::Write { key, value, options } => {
+                self.check(&key, &options)?;
+                let timer = format!("key/{key}");
+                match options.ttl_ms.filter(|_| value.is_some()) {
+                    Some(ttl) => context.set_timer(&timer, Duration::from_millis(ttl)),
+                    None => _ = context.cancel_timer(&timer),
+                }
+                Ok(Reply::Revision(self.write(key, value)))
+            }
+            Command::Lock { name, owner, ttl_ms } => {
+                let token = self.lock(&name, owner)?;
+                context.set_timer(&format!("lock/{name}"), Duration::from_millis(ttl_ms));
+                Ok(Reply::Token(token))
+            }
+            Command::Unlock { name, token } => {
+                if self.locks.get(&name).is_none_or(|lock| lock.token != token) {
+                    return Err("the lock is not held with this token".into());
+                }
+                self.locks.remove(&name);
+                context.cancel_timer(&format!("lock/{name}"));
+                Ok(Reply::Token(token))
+            }
+        }
+    }
+
+    fn on_timer(&mut self, timer: &str, _: &mut Context<Self>) {
+        match timer.split_once('/') {
+            Some(("key", key)) => _ = self.write(key.into(), None),
+            Some(("lock", name)) => _ = self.locks.remove(name),
+            _ => unreachable!("the store sets no other timers"),
+        }
+    }
 }
 
 impl Store {
     pub fn get(&self, key: &str) -> Option<Entry> {
-        self.state.entries.get(key).cloned()
+        self.entries.get(key).cloned()
     }
 
     /// The changes after a revision. `None`: some may be forgotten.
     pub fn changes(&self, prefix: &str, after: u64) -> Option<Vec<Entry>> {
         let wanted = |change: &&Entry| change.revision > after && change.key.starts_with(prefix);
-        (after >= self.state.forgotten).then(|| self.state.history.iter().filter(wanted).cloned().collect())
+        (after >= self.forgotten).then(|| self.history.iter().filter(wanted).cloned().collect())
     }
 
     pub fn revision(&self) -> u64 {
-        self.state.revision
+        self.revision
     }
 
-    fn write(&mut self, key: String, value: Option<String>, options: &WriteOptions) -> Reply {
-        let State { revision, entries, locks, history, forgotten } = &mut self.state;
-        let current = entries.get(&key).map_or(0, |entry| entry.revision);
+    fn check(&self, key: &str, options: &WriteOptions) -> Result<(), Rejection> {
+        let current = self.entries.get(key).map_or(0, |entry| entry.revision);
         if options.if_revision.is_some_and(|expected| expected != current) {
-            return Reply::Conflict(format!("the key has revision {current}"));
+            return Err(format!("the key has revision {current}").into());
         }
-        if options.token.is_some_and(|token| !locks.values().any(|lock| lock.token == token)) {
-            return Reply::Conflict("no lock is held with this token".into());
+        if options.token.is_some_and(|token| !self.locks.values().any(|lock| lock.token == token)) {
+            return Err("no lock is held with this token".into());
         }
-        let timer = format!("key/{key}");
-        match options.ttl_ms.filter(|_| value.is_some()) {
-            Some(ttl) => self.timers.set(timer.as_bytes(), Duration::from_millis(ttl)),
-            None => _ = self.timers.cancel(timer.as_bytes()),
-        }
-        *revision += 1;
-        let entry = Entry { key: key.clone(), value, revision: *revision };
-        if history.len() == HISTORY {
-            *forgotten = history.pop_front().map_or(0, |oldest| oldest.revision);
-        }
-        history.push_back(entry.clone());
-        match entry.value {
-            Some(_) => entries.insert(key, entry),
-            None => entries.remove(&key),
-        };
-        self.changed.send_replace(());
-        Reply::Revision(*revision)
-    }
-
-    fn lock(&mut self, name: String, owner: String, ttl: Duration) -> Reply {
-        let State { revision, locks, .. } = &mut self.state;
-        let lock = locks.entry(name.clone()).or_insert_with(|| {
-            *revision += 1;
-            Lock { owner: owner.clone(), token: *revision }
-        });
-        if lock.owner != owner {
-            return Reply::Conflict(format!("{} holds the lock", lock.owner));
-        }
-        self.timers.set(format!("lock/{name}").as_bytes(), ttl);
-        Reply::Token(lock.token)
-    }
-
-    fn unlock(&mut self, name: &str, token: u64) -> Reply {
-        if self.state.locks.get(name).is_none_or(|lock| lock.token != token) {
-            return Reply::Conflict("the lock is not held with this token".into());
-        }
-        self.state.locks.remove(name);
-        self.timers.cancel(format!("lock/{name}").as_bytes());
-        Reply::Token(token)
-    }
-}
-
-impl StateMachine for Store {
-    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
-        let answer = match serde_json::from_slice(command.bytes) {
-            Ok(Command::Write { key, value, options }) => self.write(key, value, &options),
-            Ok(Command::Lock { name, owner, ttl_ms }) => {
-                self.lock(name, owner, Duration::from_millis(ttl_ms))
-            }
-            Ok(Command::Unlock { name, token }) => self.unlock(&name, token),
-            // Any client of the cluster can submit any bytes, and a panic would end every replica.
-            Err(_) => Reply::Conflict("this is no command".into()),
-        };
-        *reply = to_json(&answer);
-    }
-
-    fn timers(&mut self) -> Option<&mut Timers> {
-        Some(&mut self.timers)
-    }
-
-    fn on_timer(&mut self, timer: &[u8]) {
-        match String::from_utf8_lossy(timer).split_once('/') {
-            Some(("key", key)) => _ = self.write(key.into(), None, &WriteOptions::default()),
-            Some(("lock", name)) => _ = self.state.locks.remove(name),
-            _ => unreachable!("the store sets no other timers"),
-        }
-    }
-
-    /// A large store would update a sum of its entries' hashes instead.
-    fn digest(&self) -> Option<u64> {
-        Some(twox_hash::XxHash3_64::oneshot(&to_json(&self.state)))
-    }
-
-    fn snapshot(&self) -> Option<Snapshot> {
-        let state = self.state.clone();
-        Some(Box::new(move |to| Ok(serde_json::to_writer(to, &state)?)))
-    }
-
-    fn restore(&mut self, from: &mut dyn io::Read) -> io::Result<()> {
-        self.state = serde_json::from_reader(from)?;
-        self.changed.send_replace(());
         Ok(())
     }
-}
 
-pub fn to_json(value: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec(value).expect("all keys are strings")
+    /// Returns the new revision.
+    fn write(&mut self, key: String, value: Option<String>) -> u64 {
+        self.revision += 1;
+        let entry = Entry { key: key.clone(), value, revision: self.revision };
+        if self.history.len() == HISTORY {
+            self.forgotten = self.history.pop_front().map_or(0, |oldest| oldest.revision);
+        }
+        self.history.push_back(entry.clone());
+        match entry.value {
+            Some(_) => self.entries.insert(key, entry),
+            None => self.entries.remove(&key),
+        };
+        self.revision
+    }
+
+    /// Returns the token.
+    fn lock(&mut self, name: &str, owner: String) -> Result<u64, Rejection> {
+        let lock = self.locks.entry(name.into()).or_insert_with(|| {
+            self.revision += 1;
+            Lock { owner: owner.clone(), token: self.revision }
+        });
+        if lock.owner == owner {
+            Ok(lock.token)
+        } else {
+            Err(format!("{} holds the lock", lock.owner).into())
+        }
+    }
 }
 
 #[test]
@@ -202,7 +173,7 @@ fn replicas_and_snapshots_agree() {
     let command = |random: &mut paxos::testing::Random| {
         let (name, ttl_ms) = (format!("k{}", random.below(4)), random.pick(&[10, 60_000]));
         let options = WriteOptions { ttl_ms: random.pick(&[None, Some(ttl_ms)]), ..WriteOptions::default() };
-        to_json(&match random.below(4) {
+        match random.below(4) {
             0 => Command::Lock { name, owner: random.pick(&["ada", "bob"]).into(), ttl_ms },
             1 => Command::Unlock { name, token: random.below(20) },
             _ => Command::Write {
@@ -210,7 +181,12 @@ fn replicas_and_snapshots_agree() {
                 value: random.pick(&[None, Some("v")]).map(String::from),
                 options,
             },
-        })
+        }
     };
-    paxos::testing::Simulation::new(Store::default, command).seeds(1..=2).run();
+    paxos::testing::Simulation::of_service(Store::default, command)
+        .invariant("no token is from the future", |store: &Store| {
+            store.locks.values().all(|lock| lock.token <= store.revision)
+        })
+        .seeds(1..=2)
+        .run();
 }

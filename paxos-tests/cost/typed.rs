@@ -1,0 +1,129 @@
+//! Typed calls against byte calls: `cargo bench -p paxos-tests --bench typed`.
+//!
+//! Both deposit into named accounts on three nodes without disks, in one process. The byte service has the
+//! cheapest possible format, and no digest. Rounds alternate, and each line gives their medians. Under
+//! `cargo test` there are few calls, and the goal is not judged.
+
+use paxos::{Config, Context, Node, Rejection, Replica, Service, Snapshot, StateMachine, Typed, Value};
+use serde::{Deserialize, Serialize};
+use std::collections::{HashMap, VecDeque};
+use std::net::UdpSocket;
+use std::time::{Duration, Instant};
+
+const GOAL: f64 = 0.8;
+const ACCOUNTS: u64 = 100;
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Bank(HashMap<String, u64>);
+
+#[derive(Serialize, Deserialize)]
+enum Command {
+    Deposit { account: String, amount: u64 },
+}
+
+impl Service for Bank {
+    type Command = Command;
+    type Reply = u64;
+    const IS_NONBLOCKING: bool = true;
+
+    fn apply(&mut self, command: Command, _: &mut Context<Self>) -> Result<u64, Rejection> {
+        let Command::Deposit { account, amount } = command;
+        Ok(self.deposit(account, amount))
+    }
+}
+
+impl StateMachine for Bank {
+    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
+        let (amount, account) = command.bytes.split_first_chunk().unwrap();
+        let balance = self.deposit(str::from_utf8(account).unwrap().into(), u64::from_le_bytes(*amount));
+        reply.extend_from_slice(&balance.to_le_bytes());
+    }
+
+    fn snapshot(&self) -> Option<Snapshot> {
+        let bank = self.clone();
+        Some(Box::new(move |to| Ok(serde_json::to_writer(to, &bank)?)))
+    }
+
+    fn is_nonblocking(&self) -> bool {
+        true
+    }
+}
+
+impl Bank {
+    fn deposit(&mut self, account: String, amount: u64) -> u64 {
+        let balance = self.0.entry(account).or_default();
+        *balance += amount;
+        *balance
+    }
+}
+
+fn main() {
+    let measures = std::env::args().any(|argument| argument == "--bench");
+    let (rounds, calls) = if measures { (5, 10_000) } else { (1, 50) };
+    let ratios = [(1, calls), (256, 50 * calls)].map(|(width, calls)| {
+        let rounds: Vec<_> = (0..rounds).map(|_| (byte_rate(width, calls), typed_rate(width, calls))).collect();
+        let median = |figure: fn(&(f64, f64)) -> f64| {
+            let mut figures: Vec<_> = rounds.iter().map(figure).collect();
+            figures.sort_by(f64::total_cmp);
+            figures[figures.len() / 2]
+        };
+        let (bytes, typed, ratio) = (median(|round| round.0), median(|round| round.1), median(|round| round.1 / round.0));
+        println!("{width} in flight: {bytes:.0} byte calls/s, {typed:.0} typed calls/s, ratio {ratio:.2} (goal: {GOAL})");
+        ratio
+    });
+    assert!(!measures || ratios.iter().all(|ratio| *ratio >= GOAL), "the goal is missed");
+}
+
+fn byte_rate(width: usize, calls: u64) -> f64 {
+    with_replica(Bank::default, |bank| {
+        let start = |account: String| bank.call_async(&[&1_u64.to_le_bytes(), account.as_bytes()].concat());
+        rate(width, calls, start, |call| u64::from_le_bytes(call.wait(TIMEOUT).unwrap().try_into().unwrap()))
+    })
+}
+
+fn typed_rate(width: usize, calls: u64) -> f64 {
+    with_replica(
+        || Typed::new(Bank::default()),
+        |bank| {
+            let start = |account| bank.execute_async(&Command::Deposit { account, amount: 1 });
+            rate(width, calls, start, |call| call.wait(TIMEOUT).unwrap())
+        },
+    )
+}
+
+/// Keeps `width` calls in flight, and checks every reply.
+fn rate<C>(width: usize, calls: u64, start: impl Fn(String) -> C, finish: impl Fn(C) -> u64) -> f64 {
+    finish(start("the first call waits for the cluster".into()));
+    let accounts: Vec<_> = (0..ACCOUNTS).map(|number| format!("account-{number}")).collect();
+    let (mut flight, begun) = (VecDeque::new(), Instant::now());
+    let check = |(number, call)| assert_eq!(finish(call), number / ACCOUNTS + 1);
+    for number in 0..calls {
+        flight.push_back((number, start(accounts[(number % ACCOUNTS) as usize].clone())));
+        if flight.len() == width {
+            check(flight.pop_front().unwrap());
+        }
+    }
+    flight.into_iter().for_each(check);
+    calls as f64 / begun.elapsed().as_secs_f64()
+}
+
+fn with_replica<M: StateMachine>(machine: impl Fn() -> M, run: impl FnOnce(&Replica<M>) -> f64) -> f64 {
+    let directory = tempfile::tempdir().unwrap();
+    let config = (1..=3).fold(Config::builder(), |config, id| config.node(id, &free_address()));
+    let config =
+        config.set("data", "none").set("clients", "unicast").set("learners", "unicast").build().unwrap();
+    let nodes = [1, 2, 3].map(|id| Node::open(&config, id, directory.path().join(id.to_string())).unwrap());
+    let replicas = nodes.each_ref().map(|node| node.replica(machine()).unwrap());
+    run(&replicas[0])
+}
+
+/// A node takes two consecutive ports.
+fn free_address() -> String {
+    loop {
+        let address = UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr()).unwrap();
+        if address.port() % 2 == 0 && UdpSocket::bind((address.ip(), address.port() + 1)).is_ok() {
+            return address.to_string();
+        }
+    }
+}
