@@ -158,9 +158,16 @@ impl ClusterView {
         if let Body::ReplicaReport(report, problem) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
         {
-            process.replica = Some(ObservedReplica::new(*report, problem));
+            let service = process.replica.as_ref().and_then(|replica| replica.service);
+            process.replica = Some(ObservedReplica { service, ..ObservedReplica::new(*report, problem) });
             process.unready_reports =
                 if report.is_ready == 1 { 0 } else { process.unready_reports.saturating_add(1) };
+        }
+        if let Body::ServiceReport(report) = packet.body
+            && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
+            && let Some(replica) = &mut process.replica
+        {
+            replica.service = Some(*report);
         }
         if let Body::KeyList(list, accepted) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
