@@ -45,6 +45,8 @@ const SERVE: Nanos = 2 * TRUST;
 /// If the copies for all listeners have more bytes than this in a [`PERIOD`], others shall pass them on.
 /// That is 240 Mbit/s. With less the shorter way is worth more.
 const MUCH: u64 = 300_000;
+/// A tree pays this much sooner, because it takes a value to many in few hops. So it also helps slow links.
+const TREE_SOONER: u64 = 10;
 const PERIOD: Nanos = 10 * MS;
 /// For this long after much was sent it pays to go on.
 const LULL: Nanos = 200 * MS;
@@ -159,7 +161,8 @@ impl RelayTree {
             (*since, *sum) = (now, 0);
         }
         *sum += (bytes * self.all) as u64;
-        if *sum >= MUCH && now >= self.avoided_until {
+        let much = if self.all <= CHAIN_MAX { MUCH } else { MUCH / TREE_SOONER };
+        if *sum >= much && now >= self.avoided_until {
             self.pays_until = now + LULL;
         }
     }
@@ -284,7 +287,7 @@ mod tests {
     fn all_copies_leave_when_somebody_is_silent_or_the_listeners_are_others_or_little_is_sent() {
         let mut tree = RelayTree::new();
         let ready = |tree: &mut RelayTree, now| {
-            tree.arrange((1..=8).map(listener), 8);
+            tree.arrange((1..=8).map(listener), core::iter::empty(), 8);
             tree.sends(now, MUCH as usize);
             let answer = Relay { arrangement: tree.arrangement.into(), reserved: 0.into() };
             for id in [1, 2, 3] {
@@ -300,7 +303,7 @@ mod tests {
         tree.sends(MS + TRUST, MUCH as usize);
         assert_eq!(tree.copies(MS + TRUST), 8, "the first one is silent");
         let old = ready(&mut tree, 300 * MS);
-        tree.arrange((1..=5).map(listener), 5);
+        tree.arrange((1..=5).map(listener), core::iter::empty(), 5);
         for id in [1, 2, 3] {
             tree.hears(300 * MS, listener(id).at(), &old);
         }
@@ -312,7 +315,7 @@ mod tests {
     #[test]
     fn a_relay_that_keeps_stalling_is_bypassed_until_it_keeps_up() {
         let mut tree = RelayTree::new();
-        tree.arrange((1..=2).map(listener), 2);
+        tree.arrange((1..=2).map(listener), core::iter::empty(), 2);
         let answer = Relay { arrangement: tree.arrangement.into(), reserved: 0.into() };
         let mut now = S;
         let mut copies_after = |answers, apart| {
@@ -332,7 +335,7 @@ mod tests {
     #[test]
     fn members_that_are_not_heard_keep_nobody_from_passing_proposals_on() {
         let mut tree = RelayTree::new();
-        tree.arrange((1..=2).map(listener), 7);
+        tree.arrange((1..=2).map(listener), core::iter::empty(), 7);
         tree.sends(MS, MUCH as usize);
         assert_eq!(tree.copies(MS), 7);
         let answer = Relay { arrangement: tree.arrangement.into(), reserved: 0.into() };
