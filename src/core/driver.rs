@@ -3,8 +3,8 @@
 //! A turn has four steps:
 //!
 //! 1. [`Driver::begin_turn`] tells the role how much its journal can take.
-//! 2. [`Driver::authenticate`] checks each packet that has arrived, and [`Driver::accept`] hands it
-//!    to the role.
+//! 2. [`Driver::authenticate`] checks each packet that has arrived, and [`Driver::accept`] hands each
+//!    run of them to the role.
 //! 3. [`Driver::act`] fires the timers that are due, and lets the role act once.
 //! 4. [`Driver::persist_then_send`] makes the turn durable, and only then releases its packets.
 //!
@@ -15,6 +15,7 @@ mod directory;
 mod gate;
 pub mod guard;
 pub mod neighbours;
+mod passes;
 mod paths;
 mod relay;
 pub mod roster;
@@ -28,10 +29,11 @@ use crate::protocol::{Nanos, Outbox, Process, Setup, To, presence};
 use core::net::SocketAddr;
 use gate::Gate;
 use neighbours::Neighbours;
+use passes::Passes;
 use paths::Paths;
 use roster::{Roster, is_shared};
 use wire::sealing::Sealer;
-use wire::{Keys, Packet, ProcessId, Refusal, Role};
+use wire::{Keys, Kind, Packet, ProcessId, Refusal, Role};
 
 /// The window grows by [`LAN_SPACE`] with each such part of a round trip. That is 0.7 Gbit/s.
 const WINDOW_TIME: Nanos = 4 * MS;
@@ -43,6 +45,7 @@ pub struct Driver {
     me: ProcessId,
     gate: Gate,
     neighbours: Option<Neighbours>,
+    passes: Passes,
     paths: Paths,
     roster: Roster,
     encrypts: bool,
@@ -64,6 +67,16 @@ pub struct DriverOptions<'a> {
     pub is_durable: bool,
     /// A random number that no other process can predict.
     pub secret: u64,
+}
+
+/// How a run of packets came to a role.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival {
+    pub from: SocketAddr,
+    /// The group that it was sent to.
+    pub group: Option<Role>,
+    /// A sibling has sent it, and it has never left the process.
+    pub is_local: bool,
 }
 
 /// Where a packet came from, and the index of the socket that received it.
@@ -147,6 +160,7 @@ impl Driver {
             me: setup.me,
             encrypts: options.encrypts,
             neighbours: Neighbours::new(setup.me.role, &roster),
+            passes: Passes::default(),
             paths: Paths::new(setup),
             gate: Gate::new(setup, roster.is_unicast(), options),
             roster,
@@ -171,6 +185,7 @@ impl Driver {
     }
 
     /// Step 1 of a turn.
+    #[inline]
     pub fn begin_turn<R: Process + ?Sized>(&self, journal: Option<&mut Journal<impl Medium>>, role: &mut R) {
         if let Some(journal) = journal {
             role.journal_space(journal.room(), journal.volume());
@@ -183,13 +198,13 @@ impl Driver {
     /// # Errors
     /// The receipt for a packet that no role may see.
     #[inline]
-    pub fn authenticate<'a>(
+    pub fn authenticate<'a, 'b>(
         &mut self,
         now: Nanos,
-        from: &'a SocketAddr,
+        from: &'b SocketAddr,
         group: Option<Role>,
         bytes: &'a mut [u8],
-    ) -> Result<Authentic<'a>, Receipt<'a>> {
+    ) -> Result<Authentic<'a>, Receipt<'b>> {
         let may_come_twice = is_shared(bytes);
         self.gate.authenticate(self.gate.socket_of(group), bytes).map_err(|refusal| Receipt {
             from,
@@ -198,46 +213,103 @@ impl Driver {
         })
     }
 
-    /// The other half of step 2.
+    /// The other half of step 2, for a [run](crate::protocol::run::PacketRun). Returns its inner packets if the
+    /// role has taken them at once. `observe` gets a receipt for each of the others.
     #[inline]
-    pub fn accept<R: Process + ?Sized>(
+    pub fn accept<'a, 'b, R: Process + ?Sized>(
         &mut self,
         now: Nanos,
-        (from, group): (&SocketAddr, Option<Role>),
-        Authentic { packet, bytes }: &Authentic<'_>,
+        arrival: &Arrival,
+        run: &'a [Packet<'b>],
         role: &mut R,
-        observe: impl FnOnce(&Receipt<'_>),
-    ) {
-        let inlet = Inlet { from, socket: self.gate.socket_of(group) };
-        self.admit(now, inlet, (packet, is_shared(bytes)), role, observe);
+        mut observe: impl FnMut(&Receipt<'_>),
+    ) -> &'a [Packet<'b>] {
+        let (mut rest, mut inner) = (run, &run[..0]);
+        while let Some(packet) = rest.split_off_first() {
+            self.admit(now, arrival, packet, role, &mut observe);
+            if self.out.take_run_admission() && inner.is_empty() && rest.len() > 1 {
+                (inner, rest) = rest.split_at(self.count_admitted(now, arrival, &rest[..rest.len() - 1]));
+                if !inner.is_empty() {
+                    role.packets(now, arrival.from, inner, &mut self.out);
+                }
+            }
+        }
+        inner
+    }
+
+    /// How many of these packets follow an admitted one of their run. Only a replay among sealed ones does not.
+    fn count_admitted(&mut self, now: Nanos, arrival: &Arrival, packets: &[Packet<'_>]) -> usize {
+        if self.grants_passes(arrival) {
+            return packets.len();
+        }
+        let inlet = Inlet { from: &arrival.from, socket: self.gate.socket_of(arrival.group) };
+        packets.iter().take_while(|packet| self.gate.accept(now, inlet, packet).is_ok()).count()
+    }
+
+    #[inline]
+    fn grants_passes(&self, arrival: &Arrival) -> bool {
+        arrival.is_local || !self.out.layout().is_sealed()
     }
 
     /// Hands the role an authentic packet, unless the gate or the neighbours refuse it.
     #[inline(always)] // so that the receipt is built in its place
-    fn admit<R: Process + ?Sized, T>(
+    fn admit<R: Process + ?Sized>(
         &mut self,
         now: Nanos,
-        inlet @ Inlet { from, .. }: Inlet<'_>,
-        (packet, may_come_twice): (&Packet<'_>, bool),
+        arrival @ Arrival { from, .. }: &Arrival,
+        packet: &Packet<'_>,
         role: &mut R,
-        observe: impl FnOnce(&Receipt<'_>) -> T,
-    ) -> T {
-        if let Err(refusal) = self.gate.accept(now, inlet, packet) {
+        observe: impl FnOnce(&Receipt<'_>),
+    ) {
+        let has_pass = self.grants_passes(arrival) && self.passes.covers(now, from, packet);
+        let checked = if has_pass {
+            self.check_neighbours(now, from, packet)
+        } else {
+            self.check(now, arrival, packet, role)
+        };
+        if let Err(refusal) = checked {
+            let may_come_twice = matches!(packet.kind, Kind::Phase2a | Kind::Watermark | Kind::Phase2b);
             return observe(&self.refuse(now, from, may_come_twice, refusal));
         }
-        if let Some(neighbours) = &mut self.neighbours
-            && packet.header.cluster.get() == self.out.layout().cluster
-            && !neighbours.admit(now, *from, packet, self.out.log_id(), &self.roster)
-        {
-            return observe(&self.refuse(now, from, may_come_twice, Refusal::Foreign));
-        }
+        role.packet(now, *from, packet, &mut self.out);
+        self.ask(now);
+        observe(&Receipt { from, packet: Ok(packet), fault: None });
+    }
+
+    /// Takes a packet without a pass through the gate, and notes what it says about its sender.
+    #[inline(never)]
+    fn check<R: Process + ?Sized>(
+        &mut self,
+        now: Nanos,
+        arrival @ Arrival { from, .. }: &Arrival,
+        packet: &Packet<'_>,
+        role: &mut R,
+    ) -> Result<(), Refusal> {
+        self.gate.accept(now, Inlet { from, socket: self.gate.socket_of(arrival.group) }, packet)?;
+        self.check_neighbours(now, from, packet)?;
         if let Some((peer, round_trip)) = self.gate.presence().sample.take() {
             self.out.round_trips = self.paths.measured(now, peer, round_trip);
             self.set_buffers(self.buffers, role);
         }
-        self.deliver(now, from, packet, role);
-        self.ask(now);
-        observe(&Receipt { from, packet: Ok(packet), fault: None })
+        self.note_sender(now, from, packet);
+        if self.grants_passes(arrival) {
+            self.passes.grant(now, *from, packet);
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn check_neighbours(
+        &mut self,
+        now: Nanos,
+        from: &SocketAddr,
+        packet: &Packet<'_>,
+    ) -> Result<(), Refusal> {
+        let is_foreign = self.neighbours.as_mut().is_some_and(|neighbours| {
+            packet.header.cluster.get() == self.out.layout().cluster
+                && !neighbours.admit(now, *from, packet, self.out.log_id(), &self.roster)
+        });
+        if is_foreign { Err(Refusal::Foreign) } else { Ok(()) }
     }
 
     /// The receipt for a packet that the role does not see. Its sender may get a question.
@@ -275,16 +347,19 @@ impl Driver {
     }
 
     /// Step 3. `input` runs between the timers and the role's turn, and may hand the role values.
+    #[inline]
     pub fn act<R: Process + ?Sized, T>(
         &mut self,
         now: Nanos,
         role: &mut R,
         input: impl FnOnce(&mut R) -> T,
     ) -> T {
-        for timer in self.out.take_due_timers(now) {
-            match timer {
-                presence::TIMER => self.ask(now),
-                _ => role.timer(now, timer, &mut self.out),
+        if self.out.next_timer().is_some_and(|next| next <= now) {
+            for timer in self.out.take_due_timers(now) {
+                match timer {
+                    presence::TIMER => self.ask(now),
+                    _ => role.timer(now, timer, &mut self.out),
+                }
             }
         }
         if self.roster.next.is_some_and(|next| now >= next) {
@@ -305,6 +380,7 @@ impl Driver {
     ///
     /// # Errors
     /// That of `persist`. Nothing is sent then.
+    #[inline]
     pub fn persist_then_send<E>(
         &mut self,
         now: Nanos,
@@ -317,8 +393,10 @@ impl Driver {
     }
 
     /// When the next turn is due, even if no packet arrives.
+    #[inline]
     pub fn deadline(&self) -> Option<Nanos> {
-        [self.out.next_timer(), self.roster.next].into_iter().flatten().min()
+        let timer = self.out.next_timer();
+        self.roster.next.map_or(timer, |next| Some(next.min(timer.unwrap_or(next))))
     }
 
     /// Tells the role how much senders may have in flight to it.
@@ -349,14 +427,17 @@ impl Driver {
         }
     }
 
+    #[inline]
     pub fn me(&self) -> ProcessId {
         self.me
     }
 
+    #[inline]
     pub fn roster(&self) -> &Roster {
         &self.roster
     }
 
+    #[inline]
     pub fn roster_mut(&mut self) -> &mut Roster {
         &mut self.roster
     }
@@ -375,13 +456,7 @@ impl Driver {
     }
 
     #[inline]
-    fn deliver<R: Process + ?Sized>(
-        &mut self,
-        now: Nanos,
-        from: &SocketAddr,
-        packet: &Packet<'_>,
-        role: &mut R,
-    ) {
+    fn note_sender(&mut self, now: Nanos, from: &SocketAddr, packet: &Packet<'_>) {
         let cluster = packet.header.cluster.get();
         // A sender that has not answered from there may be a recording, and the address somebody else's.
         if self.roster.is_unicast()
@@ -390,19 +465,14 @@ impl Driver {
         {
             self.roster.hears(now, *from, packet, &mut self.out);
         }
-        role.packet(now, *from, packet, &mut self.out);
     }
 }
 
 impl<'a> Outgoing<'a> {
-    /// How many packets there are, not counting copies.
-    pub fn packets(&self) -> usize {
-        self.out.len()
-    }
-
-    /// What has sealed them.
-    pub fn sealer(&self) -> Option<&'a Sealer> {
-        self.out.sealer()
+    /// The outbox, and the role's own memory.
+    #[inline]
+    pub fn outbox(&self) -> (&'a Outbox, &'a [u8]) {
+        (self.out, self.held)
     }
 
     /// The packets in the order in which they must leave.

@@ -3,8 +3,9 @@
 //! Each role keeps its own [`Driver`] and address, so on the network a node looks like separate
 //! processes. Inside, the node saves work in three ways:
 //!
-//! - A packet for a sibling goes from the sender's outbox straight to that role.
-//! - A proposal or vote from the network is read and authenticated once, for all roles.
+//! - A message for a sibling is a function call. It gets no tag and no seal, and the role reads it where the
+//!   sender wrote it.
+//! - A [run](crate::protocol::run) from the network is read and authenticated once, for all roles.
 //! - Nobody waits for the disk or the application. A role that does is *busy*: it takes no turn, and
 //!   its packets wait in a bounded inbox, as they would in the socket of a separate process.
 //!
@@ -23,11 +24,12 @@ pub use kinship::{NodeTag, are_siblings, is_hosted, sharing_role};
 pub use slot::HostedRole;
 
 use crate::driver::roster::is_from;
-use crate::driver::{Driver, Outgoing, Receipt, ReceiveBuffers, Transmit};
+use crate::driver::{Arrival, Driver, Outgoing, Receipt, ReceiveBuffers, Transmit};
 use crate::journal::{Journal, Medium};
 use crate::protocol::client::Client;
 use crate::protocol::learner::Learner;
 use crate::protocol::proposer::Proposer;
+use crate::protocol::run::PacketRun;
 use crate::protocol::{Nanos, Outbox, Process};
 use crate::pure_std::io;
 use alloc::boxed::Box;
@@ -36,7 +38,7 @@ use core::net::SocketAddr;
 use disk::Disk;
 use routing::Audience;
 use slot::RoleSlot;
-use wire::{Refusal, Role};
+use wire::{Packet, Refusal, Role};
 
 /// The order of turns: first those that others wait for.
 const TURN_ORDER: [Role; 4] = [Role::Acceptor, Role::Learner, Role::Client, Role::Proposer];
@@ -48,18 +50,42 @@ pub struct Node<M> {
     /// In the order of [`Role::GROUPS`].
     slots: [Option<Box<RoleSlot>>; 4],
     disk: Disk<M>,
-    /// Holds a sealed packet for a sibling, because decryption is in place.
+    /// The learner fed a replica in its last turn.
+    has_replica: bool,
+    /// Holds packets for siblings while they are decrypted, or sealed for a trace.
     scratch: Vec<u8>,
+}
+
+/// What one read of a socket has brought from one address.
+pub struct Datagram<'a> {
+    pub from: &'a SocketAddr,
+    /// Packets of `segment` bytes, of which the last may be shorter. They are decrypted in place.
+    pub bytes: &'a mut [u8],
+    pub segment: usize,
 }
 
 /// What a node needs from the system that it runs on.
 pub trait Environment<M> {
     /// A role has seen or refused a packet. `group`: the group that it was sent to.
     fn received(&mut self, role: Role, group: Option<Role>, receipt: &Receipt<'_>);
+    /// A role has seen the inner packets of a run.
+    fn received_all(&mut self, role: Role, arrival: &Arrival, packets: &[Packet<'_>]) {
+        for packet in packets {
+            self.received(
+                role,
+                arrival.group,
+                &Receipt { from: &arrival.from, packet: Ok(packet), fault: None },
+            );
+        }
+    }
     /// A role has acted. The environment takes the notices, and may add packets.
     fn acted(&mut self, role: Role, process: &dyn Process, out: &mut Outbox);
     /// Sends these packets from the role's address.
     fn send<'a>(&mut self, role: Role, transmits: impl Iterator<Item = Transmit<'a>>);
+    /// Whether it wants to hear of [`Environment::passed`].
+    fn is_traced(&self) -> bool {
+        true
+    }
     /// Packets went to the sibling at this address, and never left the process.
     fn passed(&mut self, role: Role, to: SocketAddr, transmit: &Transmit<'_>);
     /// Runs the job elsewhere, and then hands it to [`Node::job_done`].
@@ -68,7 +94,7 @@ pub trait Environment<M> {
 
 impl<M: Medium> Default for Node<M> {
     fn default() -> Node<M> {
-        Node { slots: Default::default(), disk: Disk::None, scratch: Vec::new() }
+        Node { slots: Default::default(), disk: Disk::None, has_replica: false, scratch: Vec::new() }
     }
 }
 
@@ -86,10 +112,11 @@ impl<M: Medium> Node<M> {
         let at = index(driver.me().role);
         assert!(self.slots[at].is_none(), "a node has each role once");
         driver.roster_mut().join_node();
-        self.scratch.reserve(driver.out.layout().packet);
+        self.scratch.reserve(routing::SCRATCH);
         let mut slot = RoleSlot::new(role, driver, address, buffers, self.role_count() > 0);
         slot.start(now);
         self.slots[at] = Some(Box::new(slot));
+        self.introduce_siblings();
     }
 
     /// Gives a durable acceptor its journal, right after [`Node::add`].
@@ -124,43 +151,61 @@ impl<M: Medium> Node<M> {
             env.acted(role, process, out);
         }
         let _ = self.release(now, &mut slot, Ok(()), env); // there is nothing to persist
+        self.introduce_siblings();
         Some(slot.role)
     }
 
-    /// Takes a packet from a socket of `owner`: that of this group, or its own. Tells `note` the sender's
-    /// address, and why no role may see the packet. Ignores the node's own packets, which multicast loops back.
-    #[inline]
+    /// Takes a datagram from a socket of `owner`: that of this group, or its own. Tells `note` the sender's address
+    /// and the length of each packet, and why no role may see it. Ignores the node's own packets, which multicast loops back.
     pub fn receive(
         &mut self,
         now: Nanos,
         (owner, group): (Role, Option<Role>),
-        from: &SocketAddr,
-        bytes: &mut [u8],
+        Datagram { from, bytes, segment }: Datagram<'_>,
         env: &mut impl Environment<M>,
-        note: impl FnOnce(&SocketAddr, Option<&Refusal>),
+        mut note: impl FnMut(&SocketAddr, usize, Option<&Refusal>),
     ) {
-        if self.slots.iter().flatten().any(|slot| is_from(slot.driver.me(), bytes)) {
-            return;
-        }
-        let is_alone = self.role_count() == 1;
-        let Some(RoleSlot { driver, .. }) = self.slots[index(owner)].as_deref_mut() else { return };
-        let origin = driver.roster().origin(from, bytes);
-        let from = origin.as_ref().unwrap_or(from);
-        let audience = match is_alone {
-            true => Audience::only(owner, group),
-            false => routing::audience(driver.roster(), owner, group, bytes),
-        };
-        match driver.authenticate(now, from, group, bytes) {
-            Ok(authentic) => {
-                for slot in self.slots.iter_mut().flatten().filter(|slot| audience.has(slot.name())) {
-                    slot.offer(now, from, audience.group, &authentic, env);
+        let (mut run, mut rest) = (PacketRun::default(), Some(bytes));
+        let (mut arrival, mut audience) =
+            (Arrival { from: *from, group, is_local: false }, Audience::only(owner, group));
+        while let Some(all) = rest.take() {
+            let (bytes, more) = all.split_at_mut(segment.max(1).min(all.len()));
+            rest = Some(more).filter(|more| !more.is_empty());
+            if self.slots.iter().flatten().any(|slot| is_from(slot.driver.me(), bytes)) {
+                continue;
+            }
+            let Some(RoleSlot { driver, .. }) = self.slots[index(owner)].as_deref_mut() else { return };
+            let (origin, length) = (driver.roster().origin(from, bytes), bytes.len());
+            let from = origin.as_ref().unwrap_or(from);
+            let authentic = match driver.authenticate(now, from, group, bytes) {
+                Ok(authentic) => authentic,
+                Err(receipt) => {
+                    env.received(owner, group, &receipt);
+                    note(from, length, receipt.packet.as_ref().err());
+                    continue;
                 }
-                note(from, None);
+            };
+            if run.ends_before(&authentic.packet) {
+                self.offer(now, audience, &arrival, &run, env);
+                run.clear();
             }
-            Err(receipt) => {
-                env.received(owner, group, &receipt);
-                note(from, receipt.packet.as_ref().err());
+            if run.packets().is_empty() {
+                audience = self.audience(owner, group, authentic.bytes);
+                arrival = Arrival { from: *from, group: audience.group, is_local: false };
             }
+            run.push(authentic.packet, authentic.bytes);
+            note(from, length, None);
+        }
+        if !run.packets().is_empty() {
+            self.offer(now, audience, &arrival, &run, env);
+        }
+    }
+
+    #[inline]
+    fn audience(&self, owner: Role, group: Option<Role>, bytes: &[u8]) -> Audience {
+        match self.driver(owner).filter(|driver| !driver.out.siblings.is_empty()) {
+            Some(driver) => routing::audience(driver.roster(), owner, group, bytes),
+            None => Audience::only(owner, group),
         }
     }
 
@@ -209,11 +254,19 @@ impl<M: Medium> Node<M> {
 
     /// When [`Node::run`] is due, even if no packet arrives.
     pub fn deadline(&self) -> Option<Nanos> {
-        self.slots.iter().flatten().filter_map(|slot| slot.deadline()).min()
+        let deadlines = self.slots.iter().flatten().filter_map(|slot| slot.deadline());
+        Some(deadlines.fold(Nanos::MAX, Nanos::min)).filter(|first| *first < Nanos::MAX)
     }
 
     fn turn(&mut self, now: Nanos, slot: &mut RoleSlot, env: &mut impl Environment<M>) {
-        self.prepare_acceptor(slot);
+        match &mut slot.role {
+            HostedRole::Acceptor(_) => self.prepare_acceptor(slot),
+            HostedRole::Learner(Some(learner)) => self.has_replica = learner.feeds_replica(),
+            HostedRole::Proposer(proposer) => {
+                proposer.has_replica = self.has_replica && self.has(Role::Learner)
+            }
+            _ => {}
+        }
         slot.act(now, env);
         if let Some(job) = self.disk.start_write(slot) {
             return env.start_job(job);
@@ -222,6 +275,7 @@ impl<M: Medium> Node<M> {
         self.end_turn(slot, env);
     }
 
+    #[inline]
     fn end_turn(&mut self, slot: &mut RoleSlot, env: &mut impl Environment<M>) {
         slot.wants_turn |= slot.driver.out.take_again();
         slot.timer = slot.driver.deadline();
@@ -231,6 +285,7 @@ impl<M: Medium> Node<M> {
     }
 
     /// Tells the acceptor how much its journal can take.
+    #[inline]
     fn prepare_acceptor(&mut self, slot: &mut RoleSlot) {
         if let HostedRole::Acceptor(acceptor) = &mut slot.role {
             slot.driver.begin_turn(self.disk.journal(), &mut **acceptor);
@@ -254,10 +309,12 @@ impl<M: Medium> Node<M> {
 
 /// Access to the roles.
 impl<M> Node<M> {
+    #[inline]
     pub fn has(&self, role: Role) -> bool {
         self.slot(role).is_some()
     }
 
+    #[inline]
     pub fn driver(&self, role: Role) -> Option<&Driver> {
         self.slot(role).map(|slot| &slot.driver)
     }
@@ -266,25 +323,30 @@ impl<M> Node<M> {
         self.slot_mut(role).map(|slot| &mut slot.driver)
     }
 
+    #[inline]
     pub fn role(&self, role: Role) -> Option<&HostedRole> {
         self.slot(role).map(|slot| &slot.role)
     }
 
+    #[inline]
     pub fn proposer(&self) -> Option<&Proposer> {
         if let HostedRole::Proposer(proposer) = self.role(Role::Proposer)? { Some(proposer) } else { None }
     }
 
+    #[inline]
     pub fn client(&self) -> Option<&Client> {
         if let HostedRole::Client(client) = self.role(Role::Client)? { Some(client) } else { None }
     }
 
     /// Follow it with [`Node::request_turn`] if there is something to send.
+    #[inline]
     pub fn client_mut(&mut self) -> Option<&mut Client> {
         let role = &mut self.slot_mut(Role::Client)?.role;
         if let HostedRole::Client(client) = role { Some(client) } else { None }
     }
 
     /// The place of the learner. The application may take it out, to consume its values elsewhere.
+    #[inline]
     pub fn learner_mut(&mut self) -> Option<&mut Option<Box<Learner>>> {
         let role = &mut self.slot_mut(Role::Learner)?.role;
         if let HostedRole::Learner(learner) = role { Some(learner) } else { None }
@@ -333,6 +395,7 @@ impl<M> Node<M> {
         if let Some(slot) = self.slot_mut(role) {
             slot.set_address(address);
         }
+        self.introduce_siblings();
     }
 
     /// It leaves out a role that is taking its turn.
@@ -340,15 +403,18 @@ impl<M> Node<M> {
         self.slots.iter().flatten().count()
     }
 
+    #[inline]
     fn slot(&self, role: Role) -> Option<&RoleSlot> {
         self.slots[index(role)].as_deref()
     }
 
+    #[inline]
     fn slot_mut(&mut self, role: Role) -> Option<&mut RoleSlot> {
         self.slots[index(role)].as_deref_mut()
     }
 }
 
+#[inline]
 fn index(role: Role) -> usize {
     role as usize - 1
 }

@@ -40,18 +40,21 @@ impl Ballot {
 
     /// # Panics
     /// When `round` does not fit in 48 bits.
+    #[inline]
     pub const fn new(round: u64, proposer: u16, incarnation: u64) -> Ballot {
         assert!(round <= Ballot::ROUND_MAX);
         Ballot((round as u128) << 80 | (proposer as u128) << 64 | incarnation as u128)
     }
 
     /// Counts campaigns, from 1 on: a proposer adds 1 to the highest round that it has heard of.
+    #[inline]
     pub const fn round(self) -> u64 {
         (self.0 >> 80) as u64
     }
 
     /// The id of the proposer that owns the ballot. For a fence, the id of the acceptor that asked
     /// for it.
+    #[inline]
     pub const fn proposer(self) -> u16 {
         (self.0 >> 64) as u16
     }
@@ -62,6 +65,7 @@ impl Ballot {
     }
 
     /// Whether it is [`Ballot::ZERO`], which stands for "none" in packets, too.
+    #[inline]
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }
@@ -91,12 +95,14 @@ pub struct BallotField(U128);
 
 impl BallotField {
     /// Decodes the ballot. Any 16 bytes are one.
+    #[inline]
     pub fn get(self) -> Ballot {
         Ballot(self.0.get())
     }
 }
 
 impl From<Ballot> for BallotField {
+    #[inline]
     fn from(ballot: Ballot) -> BallotField {
         BallotField(U128::new(ballot.0))
     }

@@ -60,6 +60,7 @@ impl EntryHeader {
     ///
     /// # Panics
     /// When `length` is more than 65,535, or `number` takes more than 48 bits.
+    #[inline]
     pub fn new(client: u16, incarnation: u64, number: u64, length: usize) -> EntryHeader {
         assert!(number < 1 << 48);
         let length = u16::try_from(length).expect("an entry is no longer than a packet");
@@ -74,12 +75,14 @@ impl EntryHeader {
 
     /// # Panics
     /// As [`EntryHeader::new`].
+    #[inline]
     pub fn of(entry: &Entry<'_>) -> EntryHeader {
         let new = EntryHeader::new(entry.client, entry.incarnation, entry.number, entry.piece.len());
         EntryHeader { ends: entry.ends.into(), ..new }
     }
 
     /// Decodes the 48 bits of the field `number`.
+    #[inline]
     pub fn number(&self) -> u64 {
         crate::header::sequence(self.number)
     }
@@ -231,6 +234,13 @@ impl<'a> Batch<'a> {
         Some(Batch(bytes))
     }
 
+    /// Takes bytes that [`Batch::parse`] has accepted before. With others the entries may panic.
+    #[inline]
+    pub fn again(bytes: &'a [u8]) -> Batch<'a> {
+        debug_assert!(Batch::parse(bytes).is_some());
+        Batch(bytes)
+    }
+
     /// The protocol level that a program needs to read it.
     #[inline]
     pub fn level(self) -> u8 {
@@ -251,16 +261,19 @@ impl<'a> Batch<'a> {
     }
 
     /// In the order in which learners deliver them.
+    #[inline]
     pub fn entries(self) -> Entries<'a> {
         Entries(self.0)
     }
 
     /// The bytes as 2a and value packets carry them, with the header of each entry.
+    #[inline]
     pub fn as_bytes(self) -> &'a [u8] {
         self.0
     }
 
     /// Whether it has no entries. A new leader proposes such a batch where nothing was accepted.
+    #[inline]
     pub fn is_noop(self) -> bool {
         self.0.is_empty()
     }
@@ -306,6 +319,7 @@ pub struct Entries<'a>(&'a [u8]);
 
 impl Entries<'_> {
     /// Whether none is left.
+    #[inline]
     pub fn is_done(&self) -> bool {
         self.0.is_empty()
     }

@@ -42,6 +42,7 @@ impl Role {
     pub const GROUPS: [Role; 4] = [Role::Client, Role::Proposer, Role::Acceptor, Role::Learner];
 
     /// `None` if this version has no role of that number.
+    #[inline]
     pub fn from_wire(number: u8) -> Option<Role> {
         Role::ALL.into_iter().find(|role| *role as u8 == number)
     }
@@ -145,32 +146,39 @@ pub(crate) const TAG_AT: usize = 32;
 
 impl Header {
     /// Decodes the 48 bits of the field `sequence`.
+    #[inline]
     pub fn sequence(&self) -> u64 {
         sequence(self.sequence)
     }
 
     /// Whether it begins as a packet of ours does, sealed or not.
+    #[inline]
     pub fn is_ours(&self) -> bool {
         self.magic == MAGIC || self.is_sealed()
     }
 
     /// Whether the packet is sealed with a key.
+    #[inline]
     pub fn is_sealed(&self) -> bool {
         self.magic == MAGIC_SEALED || self.magic == MAGIC_ENCRYPTED
     }
 
     /// How many bytes follow the body and its tail.
+    #[inline]
     pub fn trailer(&self) -> usize {
         if self.is_sealed() { TRAILER_LEN } else { 0 }
     }
 }
 
 /// The number in a field of 48 bits.
+#[inline]
 pub(crate) fn sequence(s: [u8; 6]) -> u64 {
-    u64::from_be_bytes([0, 0, s[0], s[1], s[2], s[3], s[4], s[5]])
+    u64::from(u16::from_be_bytes([s[0], s[1]])) << 32
+        | u64::from(u32::from_be_bytes([s[2], s[3], s[4], s[5]]))
 }
 
 /// The lowest 48 bits of a number, as they stand in a packet.
+#[inline]
 pub fn sequence_field(sequence: u64) -> [u8; 6] {
     let b = sequence.to_be_bytes();
     [b[2], b[3], b[4], b[5], b[6], b[7]]

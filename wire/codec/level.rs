@@ -27,6 +27,7 @@ pub fn of_release(major: u16, minor: u16) -> u8 {
 /// The level that a program needs to parse this packet.
 pub fn of_packet(packet: &Packet<'_>) -> u8 {
     match packet.body {
+        Body::Phase2a(..) if packet.has(crate::flags::ASK) => MEMBERS,
         Body::Phase2a(_, batch) | Body::Repair(_, batch) => batch.level(),
         Body::Request(_, batch) => batch.level().max(CONTROLS),
         Body::Retention(_) | Body::Pressure(_) => CONTROLS,

@@ -64,7 +64,9 @@ pub use key::{KEY_LEN, KEYS_MAX, Key, Keys, key_hash};
 pub use kinds::*;
 #[doc(hidden)]
 pub use packet::put_tag;
-pub use packet::{BATCH_AT, Layout, PACKET_MAX, PACKET_MIN, Packet, Stamp, encode, encode_in_place, split};
+pub use packet::{
+    BATCH_AT, Layout, PACKET_MAX, PACKET_MIN, Packet, Stamp, draft, encode, encode_in_place, split,
+};
 pub use ranges::{RANGES_MAX, Range, RangeRecord};
 pub use refusal::Refusal;
 pub use service_name::{ParseServiceNameError, ServiceName};

@@ -59,11 +59,13 @@ pub struct Layout {
 
 impl Layout {
     /// Whether packets are sealed with a key.
+    #[inline]
     pub const fn is_sealed(&self) -> bool {
         self.trailer > 0
     }
 
     /// Bytes of a 2a or value packet with a batch of `batch` bytes.
+    #[inline]
     pub const fn batch_packet(&self, batch: usize) -> usize {
         BATCH_AT + batch + self.trailer
     }
@@ -74,6 +76,7 @@ impl Layout {
     }
 
     /// Bytes that fit in a packet behind a fixed body of this length.
+    #[inline]
     pub const fn room_behind(&self, body: usize) -> usize {
         self.packet - HEADER_LEN - body - self.trailer
     }
@@ -128,6 +131,7 @@ impl<'a> Packet<'a> {
     ///
     /// # Errors
     /// As [`Packet::parse`], of other bytes.
+    #[inline]
     pub fn parse_opened(bytes: &'a [u8]) -> Result<Packet<'a>, Refusal> {
         let (header, body) = whole(bytes)?;
         let trailer = if header.is_sealed() { crate::TRAILER_LEN } else { 0 };
@@ -150,6 +154,7 @@ impl<'a> Packet<'a> {
     }
 
     /// Whether this bit of [`crate::flags`] is set.
+    #[inline]
     pub fn has(&self, flag: u8) -> bool {
         self.header.flags & flag != 0
     }
@@ -173,6 +178,7 @@ impl fmt::Display for Packet<'_> {
 
 /// Splits a packet into its header and the rest, if it has the length that it states, and this
 /// version.
+#[inline]
 pub(crate) fn whole(bytes: &[u8]) -> Result<(&Header, &[u8]), Refusal> {
     let length = bytes.len();
     if length > PACKET_MAX {
@@ -208,7 +214,7 @@ pub fn encode<B: FixedBody>(
     tail: &[&[u8]],
 ) -> usize {
     let length = put_tail::<B>(buffer, tail);
-    compose(&mut buffer[..length], layout, sender, (stamp, MAGIC, [0; 8]), body);
+    compose(&mut buffer[..length], layout, sender, (stamp, MAGIC), body);
     put_tag(&mut buffer[..length]);
     length
 }
@@ -225,11 +231,24 @@ pub fn encode_in_place<B: FixedBody>(
     body: &B,
 ) {
     assert!(layout.trailer == 0);
-    compose(packet, layout, sender, (stamp, MAGIC, [0; 8]), body);
+    draft(packet, layout, sender, stamp, body);
     put_tag(packet);
 }
 
+/// Writes header and body of a packet whose tail is in place, with room for the trailer behind it. Only
+/// [`Packet::parse_opened`] reads such a draft, until [`put_tag`] or [`Sealer::finish`](crate::sealing::Sealer::finish)
+/// completes it.
+///
+/// # Panics
+/// If `packet` has no room for them, or is longer than a packet may be.
+#[inline]
+pub fn draft<B: FixedBody>(packet: &mut [u8], layout: Layout, sender: ProcessId, stamp: Stamp, body: &B) {
+    let (end, magic) = (packet.len() - layout.trailer, if layout.is_sealed() { MAGIC_SEALED } else { MAGIC });
+    compose(&mut packet[..end], layout, sender, (stamp, magic), body);
+}
+
 /// Writes the tag of a whole packet into its header.
+#[inline]
 pub fn put_tag(packet: &mut [u8]) {
     let tag = tag(packet);
     packet[TAG_AT..HEADER_LEN].copy_from_slice(&tag);
@@ -247,11 +266,12 @@ pub(crate) fn put_tail<B: FixedBody>(buffer: &mut [u8], tail: &[&[u8]]) -> usize
 }
 
 /// Writes header and body of a packet whose tail is there already, but neither tag nor proof.
-pub(crate) fn compose<B: FixedBody>(
+#[inline]
+fn compose<B: FixedBody>(
     packet: &mut [u8],
     layout: Layout,
     sender: ProcessId,
-    (stamp, magic, tag): (Stamp, [u8; 2], [u8; 8]),
+    (stamp, magic): (Stamp, [u8; 2]),
     body: &B,
 ) {
     let whole = packet.len() + layout.trailer;
@@ -269,7 +289,7 @@ pub(crate) fn compose<B: FixedBody>(
         incarnation: sender.incarnation.into(),
         cluster: layout.cluster.into(),
         log: stamp.log.into(),
-        tag,
+        tag: [0; 8],
     };
     packet[..HEADER_LEN].copy_from_slice(header.as_bytes());
 }

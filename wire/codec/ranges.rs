@@ -24,6 +24,7 @@ pub struct Range {
 impl Range {
     /// # Panics
     /// When the range ends before it begins.
+    #[inline]
     pub const fn new(first: u64, until: u64) -> Range {
         assert!(first <= until);
         Range { first, until }
@@ -35,11 +36,13 @@ impl Range {
     }
 
     /// Whether it has no instances. [`crate::Packet::parse`] refuses records of such ranges.
+    #[inline]
     pub const fn is_empty(self) -> bool {
         self.until <= self.first
     }
 
     /// `until` itself is not in the range.
+    #[inline]
     pub const fn contains(self, instance: u64) -> bool {
         self.first <= instance && instance < self.until
     }
@@ -64,12 +67,14 @@ record! {
 
 impl RangeRecord {
     /// A range longer than 2^32 − 1 instances is cut to that.
+    #[inline]
     pub fn new(range: Range) -> RangeRecord {
         let count = u32::try_from(range.len()).unwrap_or(u32::MAX);
         RangeRecord { first: range.first.into(), count: count.into() }
     }
 
     /// The instances as a half-open range.
+    #[inline]
     pub fn range(&self) -> Range {
         Range { first: self.first.get(), until: self.first.get().saturating_add(self.count.get().into()) }
     }

@@ -23,7 +23,7 @@
 
 use crate::header::{MAGIC, MAGIC_ENCRYPTED, MAGIC_SEALED, TAG_AT};
 use crate::kinds::FixedBody;
-use crate::packet::{compose, put_tag, put_tail, whole};
+use crate::packet::{draft, put_tag, put_tail, whole};
 use crate::{
     HEADER_LEN, Header, Key, Keys, Layout, Packet, ProcessId, Refusal, Role, Stamp, TRAILER_LEN,
     sequence_field,
@@ -372,10 +372,17 @@ impl Sealer {
     ) {
         assert_eq!(layout.trailer, TRAILER_LEN, "a layout of packets that are not sealed");
         assert!(stamp.sequence < SEQUENCE_MAX, "a number that was used before");
-        let magic = if self.encrypts { MAGIC_ENCRYPTED } else { MAGIC_SEALED };
+        draft(packet, layout, sender, stamp, body);
+        self.finish(packet, to);
+    }
+
+    /// Seals a [`draft`] for this destination. The caller must never seal two drafts with one sequence number.
+    pub fn finish(&self, packet: &mut [u8], to: Destination) {
         let (packet, trailer) = packet.split_at_mut(packet.len() - TRAILER_LEN);
-        compose(packet, layout, sender, (stamp, magic, Seal::field(to, self.key)), body);
-        let cipher = self.subkey.cipher(stamp.sequence);
+        let (header, _) = Header::mut_from_prefix(packet).expect("a draft has a header");
+        header.magic = if self.encrypts { MAGIC_ENCRYPTED } else { MAGIC_SEALED };
+        header.tag = Seal::field(to, self.key);
+        let cipher = self.subkey.cipher(header.sequence());
         let proof = if self.encrypts {
             let (header, body) = packet.split_at_mut(HEADER_LEN);
             cipher.encrypt_in_place(body, header)

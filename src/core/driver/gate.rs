@@ -17,6 +17,8 @@ pub struct Gate {
     /// By socket: the destinations that its packets may be sealed for. The last socket is the
     /// process's own, and its address is its first destination.
     destinations: Vec<Vec<Destination>>,
+    /// Those that have a socket of their own, in the order of these.
+    groups: Vec<Role>,
     packet_max: usize,
 }
 
@@ -40,7 +42,7 @@ impl Gate {
         let mut own = vec![Destination::process(setup.address)];
         own.extend(unicast.map(|group| Destination::group(*group)));
         let destinations = groups.iter().map(|group| vec![Destination::group(*group)]).chain([own]).collect();
-        let mut gate = Gate { checks, destinations, packet_max: setup.layout.packet };
+        let mut gate = Gate { checks, destinations, groups: groups.into(), packet_max: setup.layout.packet };
         if is_unicast {
             gate.presence().use_unicast();
         }
@@ -89,10 +91,10 @@ impl Gate {
     }
 
     /// The index of the socket that gets the packets of this group, or the direct ones.
+    #[inline]
     pub fn socket_of(&self, group: Option<Role>) -> usize {
         let own = self.destinations.len() - 1;
-        let is_of = |group| self.destinations[..own].iter().position(|to| to[0] == Destination::group(group));
-        group.and_then(is_of).unwrap_or(own)
+        group.and_then(|group| self.groups.iter().position(|other| *other == group)).unwrap_or(own)
     }
 
     pub fn set_address(&mut self, address: SocketAddr) {

@@ -118,11 +118,13 @@ impl Roster {
         self.is_hosted = true;
     }
 
+    #[inline]
     pub fn is_multicast(&self, group: Role) -> bool {
         self.multicast[group as usize - 1].is_some()
     }
 
     /// Whether any group is a unicast group.
+    #[inline]
     pub fn is_unicast(&self) -> bool {
         self.next.is_some()
     }
@@ -187,12 +189,14 @@ impl Roster {
     }
 
     /// How many copies of each proposal leave from here.
+    #[inline]
     pub fn copies(&self, now: Nanos) -> usize {
         self.relays.as_ref().map_or(1, |relays| relays.copies(now).max(1))
     }
 
     /// The packets in the outbox are about to be sent: asks others to pass the proposals on, if it pays.
     /// Returns how many copies leave from here. `held` is the role's own memory.
+    #[inline]
     pub fn spread(&mut self, now: Nanos, out: &mut Outbox, held: &[u8]) -> usize {
         if self.is_unicast() && !out.is_empty() {
             self.ration(now, out);
@@ -213,6 +217,7 @@ impl Roster {
     }
 
     /// Whether a leader has asked this process to pass proposals on.
+    #[inline]
     pub fn forwards(&self, now: Nanos) -> bool {
         self.forwarding.current(now).is_some()
     }
@@ -262,6 +267,7 @@ impl Roster {
 
     /// Where a run of packets goes: to the first address, and to all that follow. `copies`: how many of
     /// the listeners get proposals from here.
+    #[inline]
     pub fn recipients(&self, to: To, bytes: &[u8], copies: usize) -> (Option<SocketAddr>, &[SocketAddr]) {
         let To::Group(group) = to else { return self.listeners(to) };
         let at = group as usize - 1;
@@ -277,6 +283,7 @@ impl Roster {
     }
 
     /// All to whom a packet goes: the first address, and all that follow.
+    #[inline]
     pub fn listeners(&self, to: To) -> (Option<SocketAddr>, &[SocketAddr]) {
         match to {
             To::Peer(address) => (Some(address), &[]),
@@ -455,6 +462,7 @@ fn place(heard: &[RosterEntry], role: Role, id: u16) -> Result<usize, usize> {
 }
 
 /// Whether the header of the first packet names this sender.
+#[inline]
 pub fn is_from(sender: ProcessId, bytes: &[u8]) -> bool {
     Header::ref_from_prefix(bytes).is_ok_and(|(header, _)| {
         header.incarnation.get() == sender.incarnation
@@ -465,6 +473,7 @@ pub fn is_from(sender: ProcessId, bytes: &[u8]) -> bool {
 
 /// Whether a run of packets begins with what a leader tells all: a proposal, or its watermark. That must
 /// not overtake proposals, or the acceptors would take them for lost.
+#[inline]
 pub fn is_proposal(bytes: &[u8]) -> bool {
     PROPOSALS.iter().any(|kind| bytes.get(KIND_AT) == Some(&(*kind as u8)))
 }

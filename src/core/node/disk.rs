@@ -69,6 +69,7 @@ impl<M: Medium> Disk<M> {
     }
 
     /// The job that makes the role's turn durable, if it needs one.
+    #[inline]
     pub fn start_write(&mut self, slot: &mut RoleSlot) -> Option<DiskJob<M>> {
         let frame = slot.driver.out.journal().filter(|frame| frame.wanted())?;
         let mut storage = self.take().expect("a durable acceptor has a journal");
@@ -78,6 +79,7 @@ impl<M: Medium> Disk<M> {
     }
 
     /// The job that reads the old batches which the role has asked for.
+    #[inline]
     pub fn start_read(&mut self, slot: &mut RoleSlot) -> Option<DiskJob<M>> {
         let task = Task::Read(slot.driver.out.take_reads()?);
         let storage = self.take()?;

@@ -1,14 +1,13 @@
 //! The packets that wait for a busy role.
 
+use crate::driver::Arrival;
 use crate::protocol::flow::cost;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::net::SocketAddr;
-use wire::Role;
 
 /// A queue that takes as much as a receive buffer, so flow control keeps it from overflowing.
 pub struct Inbox {
-    arrivals: VecDeque<Arrival>,
+    arrivals: VecDeque<QueuedRun>,
     /// It starts at the front whenever the queue is empty, so a quiet node touches little memory.
     bytes: Vec<u8>,
     read: usize,
@@ -19,11 +18,13 @@ pub struct Inbox {
     pub drops: u32,
 }
 
+/// Packets of `segment` bytes, of which the last may be shorter.
 #[derive(Clone, Copy)]
-pub struct Arrival {
-    pub from: SocketAddr,
-    pub group: Option<Role>,
+pub struct QueuedRun {
+    pub arrival: Arrival,
+    pub segment: usize,
     length: usize,
+    packets: u64,
 }
 
 impl Inbox {
@@ -40,28 +41,37 @@ impl Inbox {
         }
     }
 
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.arrivals.is_empty()
     }
 
-    pub fn push(&mut self, from: SocketAddr, group: Option<Role>, bytes: &[u8]) {
-        if self.charged + cost(bytes.len()) > self.space {
-            self.drops = self.drops.wrapping_add(1);
-            return;
-        }
+    /// Takes as many packets of a run as fit.
+    pub fn push(&mut self, arrival: Arrival, run: &[&[u8]]) {
         if self.read >= self.bytes.len() - self.read {
             self.bytes.drain(..core::mem::take(&mut self.read));
         }
-        self.charged += cost(bytes.len());
-        self.bytes.extend_from_slice(bytes);
-        self.arrivals.push_back(Arrival { from, group, length: bytes.len() });
+        let mut queued = QueuedRun { arrival, segment: run[0].len(), length: 0, packets: 0 };
+        for bytes in run {
+            if self.charged + cost(bytes.len()) > self.space {
+                break;
+            }
+            self.charged += cost(bytes.len());
+            self.bytes.extend_from_slice(bytes);
+            (queued.length, queued.packets) = (queued.length + bytes.len(), queued.packets + 1);
+        }
+        self.drops = self.drops.wrapping_add(run.len() as u32 - queued.packets as u32);
+        self.arrivals.extend(Some(queued).filter(|queued| queued.packets > 0));
     }
 
-    pub fn pop(&mut self) -> Option<(Arrival, &[u8])> {
-        let arrival = self.arrivals.pop_front()?;
-        self.charged -= cost(arrival.length);
-        self.read += arrival.length;
-        Some((arrival, &self.bytes[self.read - arrival.length..self.read]))
+    /// Returns the next run if it has no more than `most` packets, and subtracts them.
+    #[inline]
+    pub fn pop(&mut self, most: &mut u64) -> Option<(QueuedRun, &[u8])> {
+        *most = most.checked_sub(self.arrivals.front()?.packets)?;
+        let queued = self.arrivals.pop_front()?;
+        self.charged -= queued.length as u64 + queued.packets * cost(0);
+        self.read += queued.length;
+        Some((queued, &self.bytes[self.read - queued.length..self.read]))
     }
 }
 

@@ -3,38 +3,43 @@
 //! The proposer listens to every group of the acceptor and the learner, so with multicast its sockets
 //! serve all three. Without multicast, see [`sharing_role`].
 
-use super::{Environment, Node, sharing_role};
+use super::{Environment, Node, index, sharing_role};
 use crate::driver::roster::{Roster, shared_group};
-use crate::driver::{Authentic, Outgoing, Transmit};
+use crate::driver::{Arrival, Outgoing, Transmit};
 use crate::limits::READ_DELAY;
+use crate::protocol::run::PacketRun;
 use crate::protocol::{Nanos, To, listens_to};
 use alloc::borrow::ToOwned;
+use core::mem;
 use core::net::SocketAddr;
 use wire::Role;
+
+/// Bytes of encrypted packets that are decrypted for siblings at once.
+pub const SCRATCH: usize = 64 << 10;
 
 /// The roles that get a packet.
 #[derive(Clone, Copy)]
 pub struct Audience {
-    /// `None`: all that listen to the group.
-    only: Option<Role>,
+    /// A bit for each role's [`index`].
+    roles: u8,
     pub group: Option<Role>,
 }
 
 impl Audience {
+    #[inline]
     pub fn only(role: Role, group: Option<Role>) -> Audience {
-        Audience { only: Some(role), group }
-    }
-
-    fn of_group(group: Role) -> Audience {
-        Audience { only: None, group: Some(group) }
+        Audience { roles: 1 << index(role), group }
     }
 
     #[inline]
-    pub fn has(self, role: Role) -> bool {
-        match (self.only, self.group) {
-            (None, Some(group)) => listens_to(role).contains(&group),
-            (only, _) => only == Some(role),
-        }
+    fn of_group(group: Role) -> Audience {
+        let listeners = Role::GROUPS.into_iter().filter(|role| listens_to(*role).contains(&group));
+        Audience { roles: listeners.fold(0, |roles, role| roles | 1 << index(role)), group: Some(group) }
+    }
+
+    #[inline]
+    fn has(self, role: Role) -> bool {
+        self.roles & 1 << index(role) != 0
     }
 }
 
@@ -48,6 +53,7 @@ pub fn audience(roster: &Roster, owner: Role, group: Option<Role>, bytes: &[u8])
 }
 
 /// Under load votes go only to the leader, even with multicast. Its learner counts them too.
+#[inline]
 fn direct_audience(owner: Role, group: Option<Role>, bytes: &[u8]) -> Audience {
     let shared = shared_group(bytes).filter(|shared| sharing_role(*shared) == Some(owner));
     shared.map_or(Audience::only(owner, group), Audience::of_group)
@@ -62,51 +68,106 @@ impl<M> Node<M> {
         outgoing: Outgoing<'_>,
         env: &mut impl Environment<M>,
     ) {
-        if outgoing.packets() == 0 {
+        let (out, held) = outgoing.outbox();
+        if !out.is_empty() {
+            env.send(sender, outgoing.transmits());
+        }
+        if out.siblings.is_empty() {
             return;
         }
-        if self.role_count() == 0 {
-            return env.send(sender, outgoing.transmits());
+        if env.is_traced() {
+            self.trace(sender, outgoing, env);
         }
-        let is_remote =
-            |transmit: &Transmit<'_>| !matches!(transmit.to, To::Peer(to) if self.role_at(to).is_some());
-        env.send(sender, outgoing.transmits().filter(is_remote));
-        for transmit in outgoing.transmits() {
-            let (audience, has_left) = match transmit.to {
-                To::Group(group) => (Audience::of_group(group), transmit.addresses().next().is_some()),
-                To::Peer(to) => match self.role_at(to) {
-                    Some(role) => (direct_audience(role, None, transmit.bytes), false),
-                    None => continue,
-                },
-            };
-            let Some(first) = self.slots.iter().flatten().find(|slot| audience.has(slot.name())) else {
-                continue;
-            };
-            if !has_left {
-                env.passed(
-                    sender,
-                    if let To::Peer(to) = transmit.to { to } else { first.address },
-                    &transmit,
-                );
-            }
-            for mut bytes in transmit.bytes.chunks(transmit.segment) {
-                if let Some(sealer) = outgoing.sealer().filter(|sealer| sealer.encrypts()) {
-                    bytes.clone_into(&mut self.scratch);
-                    if sealer.read(&mut self.scratch).is_err() {
-                        continue;
+        for (to, bytes, segment) in out.runs(held) {
+            let To::Group(group) = to else { continue };
+            match out.sealer().filter(|sealer| sealer.encrypts()) {
+                None => self.pass(now, from, Audience::of_group(group), (bytes, segment), env),
+                Some(sealer) => {
+                    let mut clear = mem::take(&mut self.scratch);
+                    for part in bytes.chunks(SCRATCH / segment * segment) {
+                        part.clone_into(&mut clear);
+                        if clear.chunks_mut(segment).all(|packet| sealer.read(packet).is_ok()) {
+                            self.pass(now, from, Audience::of_group(group), (&clear, segment), env);
+                        }
                     }
-                    bytes = &self.scratch;
+                    self.scratch = clear;
                 }
-                let Ok(authentic) = Authentic::again(bytes) else { continue }; // as any receiver would
-                for slot in self.slots.iter_mut().flatten().filter(|slot| audience.has(slot.name())) {
-                    slot.offer(now, &from, audience.group, &authentic, env);
-                }
+            }
+        }
+        for (to, bytes, segment) in out.direct_runs(held) {
+            if let Some(role) = self.role_at(to) {
+                self.pass(now, from, direct_audience(role, None, bytes), (bytes, segment), env);
             }
         }
     }
 
-    fn role_at(&self, address: SocketAddr) -> Option<Role> {
-        self.slots.iter().flatten().find(|slot| slot.address == address).map(|slot| slot.name())
+    /// Hands siblings packets of `segment` bytes.
+    fn pass(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        audience: Audience,
+        (bytes, segment): (&[u8], usize),
+        env: &mut impl Environment<M>,
+    ) {
+        if self.slots.iter().flatten().any(|slot| audience.has(slot.name())) {
+            let arrival = Arrival { from, group: audience.group, is_local: true };
+            PacketRun::split(bytes, segment, |run| self.offer(now, audience, &arrival, run, env));
+        }
+    }
+
+    #[inline]
+    pub(super) fn offer(
+        &mut self,
+        now: Nanos,
+        audience: Audience,
+        arrival: &Arrival,
+        run: &PacketRun<'_>,
+        env: &mut impl Environment<M>,
+    ) {
+        for (role, slot) in Role::GROUPS.into_iter().zip(&mut self.slots) {
+            if let Some(slot) = slot.as_mut().filter(|_| audience.has(role)) {
+                slot.offer(now, arrival, run, env);
+            }
+        }
+    }
+
+    /// Shows the environment the packets that only siblings get, as they would be on the network.
+    #[cold]
+    fn trace(&mut self, sender: Role, outgoing: Outgoing<'_>, env: &mut impl Environment<M>) {
+        for transmit in outgoing.transmits().filter(|transmit| transmit.addresses().next().is_none()) {
+            let To::Group(group) = transmit.to else { continue };
+            if let Some(first) =
+                self.slots.iter().flatten().find(|slot| Audience::of_group(group).has(slot.name()))
+            {
+                env.passed(sender, first.address, &transmit);
+            }
+        }
+        let (out, held) = outgoing.outbox();
+        for (to, bytes, segment) in out.direct_runs(held) {
+            let To::Peer(address) = to else { continue };
+            for draft in bytes.chunks(segment) {
+                draft.clone_into(&mut self.scratch);
+                out.finish_draft(&mut self.scratch, to);
+                let recipients = (Some(address), &[][..]);
+                env.passed(sender, address, &Transmit { to, bytes: &self.scratch, segment, recipients });
+            }
+        }
+    }
+
+    fn role_at(&self, to: To) -> Option<Role> {
+        let To::Peer(to) = to else { return None };
+        let mut slots = self.slots.iter().flatten();
+        slots.find(|slot| slot.address.port() == to.port() && slot.address == to).map(|slot| slot.name())
+    }
+
+    /// Tells each role where the others are.
+    pub(super) fn introduce_siblings(&mut self) {
+        let all = self.slots.each_ref().map(|slot| slot.as_ref().map(|slot| (slot.name(), slot.address)));
+        for slot in self.slots.iter_mut().flatten() {
+            let others = all.into_iter().flatten().filter(|(role, _)| *role != slot.name());
+            slot.driver.out.siblings = others.map(|(_, address)| address).collect();
+        }
     }
 
     /// How long the packets of a group may lie unread at a socket of `owner`. `is_awaited`: the

@@ -2,17 +2,18 @@
 
 use super::Environment;
 use super::inbox::Inbox;
-use crate::driver::{Authentic, Driver, Receipt, ReceiveBuffers};
+use crate::driver::{Arrival, Driver, Receipt, ReceiveBuffers};
 use crate::limits::TURN_PACKETS;
 use crate::protocol::acceptor::Acceptor;
 use crate::protocol::client::Client;
 use crate::protocol::learner::Learner;
 use crate::protocol::proposer::Proposer;
+use crate::protocol::run::PacketRun;
 use crate::protocol::safety::value_list::ValueCursor;
 use crate::protocol::{Nanos, Process};
 use alloc::boxed::Box;
 use core::net::SocketAddr;
-use wire::Role;
+use wire::{Kind, Packet, Role};
 
 /// A durable acceptor reports what it has read only after the sync. So it holds the packets of two turns:
 /// those that it writes, and those that wait. Its siblings keep the leader from overflowing the socket.
@@ -29,6 +30,7 @@ pub enum HostedRole {
 }
 
 impl HostedRole {
+    #[inline]
     pub fn process(&self) -> Option<&dyn Process> {
         Some(match self {
             HostedRole::Client(role) => &**role,
@@ -38,6 +40,7 @@ impl HostedRole {
         })
     }
 
+    #[inline]
     pub fn process_mut(&mut self) -> Option<&mut dyn Process> {
         Some(match self {
             HostedRole::Client(role) => &mut **role,
@@ -97,6 +100,7 @@ impl RoleSlot {
         self.driver.start(now, room, self.role.process_mut().expect("a new role is here"));
     }
 
+    #[inline]
     pub fn name(&self) -> Role {
         self.driver.me().role
     }
@@ -120,27 +124,28 @@ impl RoleSlot {
         (self.wants_turn || self.timer.is_some_and(|timer| timer <= now)) && self.deadline().is_some()
     }
 
-    /// Hands the role a packet now, or else in a later turn.
-    #[inline]
+    /// Hands the role a run now, or else in a later turn.
     pub fn offer<M>(
         &mut self,
         now: Nanos,
-        from: &SocketAddr,
-        group: Option<Role>,
-        authentic: &Authentic<'_>,
+        arrival: &Arrival,
+        run: &PacketRun<'_>,
         env: &mut impl Environment<M>,
     ) {
-        self.wants_turn = true;
-        let (name, is_ready) =
-            (self.name(), !self.is_busy() && self.inbox.is_empty() && self.taken < TURN_PACKETS);
+        let (packets, count) = (run.packets(), run.packets().len() as u64);
+        let is_ready = !self.is_busy() && self.inbox.is_empty() && self.taken + count <= TURN_PACKETS;
         if let Some(process) = self.role.process_mut().filter(|_| is_ready) {
-            self.taken += 1;
-            let observe = |receipt: &Receipt<'_>| env.received(name, group, receipt);
-            return self.driver.accept(now, (from, group), authentic, process, observe);
+            self.taken += count;
+            accept(now, &mut self.driver, process, (arrival, packets), env);
+            let is_routine =
+                matches!(packets[0].kind, Kind::Phase2a | Kind::Phase2b) && self.driver.out.is_untouched();
+            self.wants_turn = self.wants_turn || !is_routine || process.needs_turn();
+            return;
         }
         let drops = self.inbox.drops;
-        self.inbox.push(*from, group, authentic.bytes);
+        self.inbox.push(*arrival, run.bytes());
         self.has_new_buffers |= drops != self.inbox.drops;
+        self.wants_turn = true;
     }
 
     /// Steps 2 and 3 of a turn.
@@ -154,11 +159,11 @@ impl RoleSlot {
             let space = self.depth * self.buffers.space;
             self.driver.set_buffers(ReceiveBuffers { space, drops }, process);
         }
-        for _ in core::mem::take(&mut self.taken)..self.depth as u64 * TURN_PACKETS {
-            let Some((arrival, bytes)) = self.inbox.pop() else { break };
-            let authentic = Authentic::again(bytes).expect("it was authentic before");
-            let observe = |receipt: &Receipt<'_>| env.received(name, arrival.group, receipt);
-            self.driver.accept(now, (&arrival.from, arrival.group), &authentic, process, observe);
+        let mut most = self.depth as u64 * TURN_PACKETS - core::mem::take(&mut self.taken);
+        while let Some((queued, bytes)) = self.inbox.pop(&mut most) {
+            PacketRun::split(bytes, queued.segment, |run| {
+                accept(now, &mut self.driver, process, (&queued.arrival, run.packets()), env)
+            });
         }
         self.wants_turn = !self.inbox.is_empty();
         self.driver.act(now, process, |_| ());
@@ -175,5 +180,20 @@ impl RoleSlot {
 
     pub fn inbox_drops(&self) -> u32 {
         self.inbox.drops
+    }
+}
+
+fn accept<M>(
+    now: Nanos,
+    driver: &mut Driver,
+    process: &mut dyn Process,
+    (arrival, run): (&Arrival, &[Packet<'_>]),
+    env: &mut impl Environment<M>,
+) {
+    let name = driver.me().role;
+    let observe = |receipt: &Receipt<'_>| env.received(name, arrival.group, receipt);
+    let inner = driver.accept(now, arrival, run, process, observe);
+    if !inner.is_empty() {
+        env.received_all(name, arrival, inner);
     }
 }

@@ -160,10 +160,12 @@ impl Acceptor {
     }
 
     /// Every instance below is stored, and known decided.
+    #[inline]
     pub fn complete_until(&self) -> u64 {
         self.state.complete_until()
     }
 
+    #[inline]
     pub fn promised(&self) -> Ballot {
         self.state.promised()
     }
@@ -189,11 +191,10 @@ impl Acceptor {
             // read.
             self.state.learn(packet, out);
         } else {
-            let length = self.setup.layout.batch_packet(batch.as_bytes().len());
             let in_order = ballot == self.promised() && self.vote_timing.is_next(&self.state, body);
             self.state.accept(packet, out);
             self.vote_timing.set_ballot(self.state.promised());
-            self.vote_timing.accepted(body, length, in_order);
+            self.vote_timing.accepted(body, packet, in_order);
         }
     }
 
@@ -209,6 +210,7 @@ impl Acceptor {
     }
 
     /// Whether there is space for a batch of this many bytes.
+    #[inline]
     fn has_room(&mut self, batch: usize, out: &mut Outbox) -> bool {
         let (room, stores) = (self.frame_room, !self.state.store().is_full());
         let takes = |batch, out: &mut Outbox| {
@@ -227,6 +229,7 @@ impl Acceptor {
     }
 
     /// Does what follows from becoming a member, or from being one no more.
+    #[inline]
     fn changed(&mut self, now: Nanos, change: MembershipChange, out: &mut Outbox) {
         match change {
             MembershipChange::None => {}
@@ -351,6 +354,7 @@ impl Process for Acceptor {
             Body::Phase2a(body, _) => {
                 self.proposed(from, packet, out);
                 self.hears_leader(body.ballot(packet.sender), from, packet);
+                out.admit_run();
                 self.contacts.hears_leader(now, body.ballot(packet.sender), self.state.promised());
             }
             Body::Watermark(body) => {
@@ -397,6 +401,14 @@ impl Process for Acceptor {
             _ => {}
         }
         self.vote_timing.set_ballot(self.state.promised());
+    }
+
+    fn packets(&mut self, _: Nanos, from: SocketAddr, packets: &[Packet<'_>], out: &mut Outbox) {
+        for packet in packets {
+            if self.state.reaches(packet) {
+                self.proposed(from, packet, out);
+            }
+        }
     }
 
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {

@@ -221,7 +221,10 @@ impl Client {
 
     /// Takes a piece of a value. It `ends` there, or else the next call hands in more of it.
     fn take(&mut self, value: &[u8], ends: bool) -> usize {
-        let has_newline = memchr::memchr(b'\n', value).is_some();
+        // An entry with a list takes any value, so one that fits there need not be searched.
+        let used = self.slots[self.slot(self.closed_until)].length + END * (self.ends.len() + 1);
+        let has_newline =
+            self.lists && used + value.len() < self.value_room() || memchr::memchr(b'\n', value).is_some();
         let mut taken = 0;
         while taken < value.len() + usize::from(ends) && !self.is_full() {
             let slot = &self.slots[self.slot(self.closed_until)];
@@ -311,10 +314,12 @@ impl Client {
 
     /// Whether so little is on the way that the next turn sends what was offered, even if it does not
     /// fill a packet. What that turn sends does not count: the end of a burst must not wait for its beginning.
+    #[inline]
     pub fn sends_at_once(&self) -> bool {
         self.turned_until.saturating_sub(self.decided_until) < NAGLE_INSTANCES
     }
 
+    #[inline]
     pub fn undecided_entries(&self) -> u64 {
         self.closed_until - self.decided_until
     }
@@ -349,21 +354,25 @@ impl Client {
         (self.leader, self.heard)
     }
 
+    #[inline]
     fn slot(&self, number: u64) -> usize {
         number as usize & (self.slots.len() - 1) // a power of two
     }
 
     /// Bytes of an entry for values and the list of their ends.
+    #[inline]
     fn value_room(&self) -> usize {
         self.room - self.resumption.reserved()
     }
 
     /// Bytes of a full packet, so that full ones adjoin.
+    #[inline]
     fn stride(&self) -> usize {
         FRONT + self.room + self.setup.layout.trailer
     }
 
     /// Whether every slot holds a closed entry.
+    #[inline]
     fn is_full(&self) -> bool {
         self.closed_until - self.decided_until == self.slots.len() as u64
     }

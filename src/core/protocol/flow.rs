@@ -23,11 +23,13 @@ use wire::Room;
 use wire::{Ballot, ProcessId, Report, Role};
 
 /// What a queued packet of this length costs a receive buffer.
+#[inline]
 pub fn cost(length: usize) -> u64 {
     length as u64 + PACKET_COST
 }
 
 /// How much of a buffer of this many bytes may be unread.
+#[inline]
 pub fn share(space: u32) -> u64 {
     u64::from(space) * CREDIT_SHARE.0 / CREDIT_SHARE.1
 }
@@ -61,6 +63,7 @@ impl ReadReporter {
         }
     }
 
+    #[inline]
     pub fn read(&mut self, ballot: Ballot, instance: u64, length: usize) {
         if self.leader.is_some_and(|(known, _)| known == ballot) {
             self.read_until = self.read_until.max(instance + 1);
@@ -69,6 +72,7 @@ impl ReadReporter {
     }
 
     /// The ballot of the leader that is heard; [`Ballot::ZERO`] if there is none.
+    #[inline]
     pub fn ballot(&self) -> Ballot {
         self.leader.map_or(Ballot::ZERO, |(ballot, _)| ballot)
     }
@@ -104,11 +108,16 @@ impl ReadReporter {
         }
     }
 
+    #[inline]
+    pub fn is_due(&self) -> bool {
+        self.due || self.unreported >= share(self.space) / 12
+    }
+
     /// Reports when a twelfth of the share was read, or when something else is due. The leader
     /// always allows more than that.
     pub fn turn(&mut self, delivered_until: u64, out: &mut Outbox) {
         let Some((ballot, leader)) = self.leader else { return };
-        if self.due || self.unreported >= share(self.space) / 12 {
+        if self.is_due() {
             (self.due, self.unreported) = (false, 0);
             let room = Room {
                 read_until: self.read_until.into(),
@@ -244,6 +253,7 @@ struct SentCosts {
 
 impl SentCosts {
     /// The cost of this instance and all later ones. It is infinite if the instance is forgotten.
+    #[inline]
     fn since(&self, instance: u64) -> u64 {
         let behind = self.until - instance;
         match behind {
@@ -268,6 +278,8 @@ pub struct FlowControl {
     /// The receive buffer of this process. While it knows no receiver it assumes that they have as
     /// much.
     own_space: u32,
+    /// The cost up to which the leader sends without looking at the receivers again, and until when.
+    ample: (u64, Nanos),
     /// The receivers that said farewell last. Their last reports come to another socket, perhaps later.
     ended: heapless::HistoryBuf<ProcessId, RECEIVERS_MAX>,
 }
@@ -288,6 +300,7 @@ impl FlowControl {
             suspect,
             left_lately: (0, 0),
             own_space: u32::MAX,
+            ample: (0, 0),
             ended: heapless::HistoryBuf::new(),
         }
     }
@@ -300,12 +313,14 @@ impl FlowControl {
     /// A new ballot begins to send with this instance.
     pub fn begin(&mut self, first: u64) {
         (self.sent.cost, self.sent.first, self.sent.until) = (0, first, first);
+        self.ample = (0, 0);
         for receiver in &mut self.receivers {
             receiver.read_until = first;
         }
     }
 
     /// A new instance was sent, as a packet of this length. Instances are sent in order.
+    #[inline]
     pub fn sent(&mut self, instance: u64, length: usize) {
         let sent = &mut self.sent;
         assert_eq!(instance, sent.until, "first sendings are in order");
@@ -375,6 +390,18 @@ impl FlowControl {
         }
         let ended = |receiver: &TrackedReceiver| (receiver.role, receiver.id) == (sender.role, sender.id);
         self.receivers.retain(|receiver| !ended(receiver) || receiver.incarnation != sender.incarnation);
+    }
+
+    /// Like [`FlowControl::credit`], for a leader that wants to send no more than `wanted`. While that leaves most of
+    /// the last credit unused, nobody holds the leader back, and the receivers need no look.
+    #[inline]
+    pub fn credit_for(&mut self, wanted: u64, now: Nanos, out: &mut Outbox) -> u64 {
+        if now < self.ample.1 && self.sent.cost + wanted <= self.ample.0 {
+            return wanted;
+        }
+        let credit = self.credit(now, out);
+        self.ample = (self.sent.cost + credit / 4, now + MS);
+        credit
     }
 
     /// How much may be sent now, as a cost, by a leader that has something to send.

@@ -176,6 +176,7 @@ impl Learner {
 
     /// With [`ValueFormat::List`]: the values that were delivered since [`Learner::clear_values`], and
     /// the memory that holds them until the next packet comes.
+    #[inline]
     pub fn values(&self) -> (&ValueList, &[u8]) {
         self.learned.values()
     }
@@ -199,6 +200,7 @@ impl Learner {
     }
 
     /// How the clients' sessions stand, as far as values are delivered.
+    #[inline]
     pub fn sessions(&self) -> &Sessions {
         self.learned.sessions()
     }
@@ -214,11 +216,13 @@ impl Learner {
     }
 
     /// The program has taken all values. It must, before the next turn.
+    #[inline]
     pub fn clear_values(&mut self) {
         self.learned.clear_values();
     }
 
     /// Every instance below is delivered.
+    #[inline]
     pub fn delivered_until(&self) -> u64 {
         self.learned.delivered_until()
     }
@@ -229,6 +233,7 @@ impl Learner {
     }
 
     /// The log that is followed; 0 while none was heard of.
+    #[inline]
     pub fn log_id(&self) -> u32 {
         self.learned.log_id()
     }
@@ -277,7 +282,13 @@ impl Learner {
         self.setup.me.id
     }
 
+    #[inline]
+    pub fn feeds_replica(&self) -> bool {
+        self.link.is_some()
+    }
+
     /// What it sends and has heard for its replica. A migration starts this afresh.
+    #[inline]
     pub fn link(&mut self) -> &mut ReplicaLink {
         self.link.get_or_insert_with(|| Box::new(ReplicaLink::new(&self.setup)))
     }
@@ -369,6 +380,7 @@ impl Process for Learner {
         self.learned.learn(packet);
         match packet.body {
             Body::Phase2a(body, _) => {
+                out.admit_run();
                 let ballot = body.ballot(packet.sender);
                 self.reader.heard(ballot, from);
                 self.reader.read(ballot, body.instance.get(), packet.header.length.get().into());
@@ -421,6 +433,23 @@ impl Process for Learner {
         if let Some(link) = &mut self.link {
             link.hears(now, packet, self.reader.ballot().proposer());
         }
+    }
+
+    fn packets(&mut self, _: Nanos, _: SocketAddr, packets: &[Packet<'_>], _: &mut Outbox) {
+        for packet in packets {
+            if let Body::Phase2a(body, _) = packet.body {
+                self.learned.learn(packet);
+                self.reader.read(
+                    body.ballot(packet.sender),
+                    body.instance.get(),
+                    packet.header.length.get().into(),
+                );
+            }
+        }
+    }
+
+    fn needs_turn(&mut self) -> bool {
+        self.learned.has_news() || self.reader.is_due() || self.learned.conflict().is_some()
     }
 
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {

@@ -31,6 +31,7 @@ pub mod random;
 mod requests;
 pub mod round_limit;
 pub mod rto;
+pub mod run;
 pub mod safety;
 pub mod senders;
 pub mod submit_queue;
@@ -57,6 +58,18 @@ pub trait Process {
     fn start(&mut self, now: Nanos, out: &mut Outbox);
     /// A packet of another process came. Its form was checked.
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox);
+    /// The inner packets of a [run](run::PacketRun) came, after [`Outbox::admit_run`]. The last one goes to
+    /// [`Process::packet`] again, so notes about the sender can wait for it.
+    fn packets(&mut self, now: Nanos, from: SocketAddr, packets: &[Packet<'_>], out: &mut Outbox) {
+        packets.iter().for_each(|packet| self.packet(now, from, packet, out));
+    }
+
+    /// Whether the proposals and votes since the last turn have left it anything to do. Any other packet
+    /// causes a turn.
+    fn needs_turn(&mut self) -> bool {
+        true
+    }
+
     /// A timer that this role armed is due.
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox);
     /// The end of a turn: everything that came in this turn has been handed in. Called again at
@@ -119,6 +132,7 @@ pub trait Process {
 
 /// The groups that a role listens to, in the order in which it reads them: values before the votes
 /// on them.
+#[inline]
 pub const fn listens_to(role: Role) -> &'static [Role] {
     match role {
         Role::Client => &[Role::Client],

@@ -12,6 +12,9 @@ use core::net::SocketAddr;
 use wire::sealing::{Destination, SEQUENCE_MAX, Sealer};
 use wire::{FixedBody, HEADER_LEN, Hello, Layout, ProcessId, Range, Role, Stamp};
 
+/// The time of a timer that is not armed.
+const NEVER: Nanos = Nanos::MAX;
+
 /// Where a packet goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum To {
@@ -32,6 +35,7 @@ pub struct Queued {
 }
 
 impl Queued {
+    #[inline]
     fn range(&self) -> core::ops::Range<usize> {
         self.at as usize..self.at as usize + usize::from(self.length)
     }
@@ -62,6 +66,10 @@ pub struct Outbox {
     bytes: Vec<u8>,
     used: usize,
     packets: Vec<Queued>,
+    /// Those for a role of the same node. They stay [drafts](wire::draft), because they never leave the process.
+    direct: Vec<Queued>,
+    /// The addresses of the node's other roles.
+    pub siblings: heapless::Vec<SocketAddr, 3>,
     /// Packets that did not fit.
     pub overflowed: u64,
     /// Packets that repeat what was sent before, or ask for what is missing. For the statistics
@@ -79,11 +87,12 @@ pub struct Outbox {
     pub traits: u8,
     /// It is quiet, and a leader that it hears has admitted it. So it hears the other servers rarely.
     pub is_settled: bool,
-    /// When each timer of the role is due, if it is armed.
-    timers: [Option<Nanos>; TIMERS],
+    /// When each timer of the role is due, or [`NEVER`].
+    timers: [Nanos; TIMERS],
     output: LineOutput,
     notices: heapless::Vec<Notice, 16>,
     again: bool,
+    is_run_admitted: bool,
     /// Instances to read from the journal.
     reads: Option<Range>,
     stop: Option<Stop>,
@@ -106,6 +115,8 @@ impl Outbox {
             bytes: Vec::with_capacity(OUTBOX_BYTES),
             used: 0,
             packets: Vec::with_capacity(OUTBOX_PACKETS),
+            direct: Vec::with_capacity(OUTBOX_PACKETS),
+            siblings: heapless::Vec::new(),
             overflowed: 0,
             repeats: 0,
             elsewhere: 0,
@@ -114,10 +125,11 @@ impl Outbox {
             is_unicast: false,
             traits: 0,
             is_settled: false,
-            timers: [None; TIMERS],
+            timers: [NEVER; TIMERS],
             output: LineOutput::default(),
             notices: heapless::Vec::new(),
             again: false,
+            is_run_admitted: false,
             reads: None,
             stop: None,
         }
@@ -135,37 +147,44 @@ impl Outbox {
     }
 
     /// The layout of every packet.
+    #[inline]
     pub fn layout(&self) -> Layout {
         self.layout
     }
 
     /// What seals the packets.
+    #[inline]
     pub fn sealer(&self) -> Option<&Sealer> {
         self.sealer.as_ref()
     }
 
     /// Whether this process keeps a log on a disk.
+    #[inline]
     pub fn is_durable(&self) -> bool {
         self.journal.is_some()
     }
 
     /// The records that must be durable before this turn's packets leave. `None`: the process keeps
     /// no log.
+    #[inline]
     pub fn journal(&mut self) -> Option<&mut Frame> {
         self.journal.as_mut()
     }
 
     /// Every packet names this log from now on.
+    #[inline]
     pub fn set_log_id(&mut self, log_id: u32) {
         self.log_id = log_id;
     }
 
     /// The log that every packet names; 0 while there is none.
+    #[inline]
     pub fn log_id(&self) -> u32 {
         self.log_id
     }
 
     /// The sequence number of the next packet.
+    #[inline]
     pub fn sequence(&self) -> u64 {
         self.sequence
     }
@@ -190,35 +209,64 @@ impl Outbox {
             return self.stop(Stop::Numbers);
         }
         let stamp = Stamp { sequence: self.sequence, log: self.log_id, flags };
-        self.bytes.resize(self.bytes.len().max(self.used + self.layout.packet), 0);
-        let room = &mut self.bytes[self.used..];
-        let length = match &self.sealer {
-            None => wire::encode(room, self.layout, self.me, stamp, body, tail),
-            Some(sealer) => sealer.seal(room, self.layout, self.me, stamp, to.into(), body, tail),
-        };
-        self.sequence += 1;
-        self.packets.push(Queued { to, at: self.used as u32, length: length as u16, held: false });
+        let (at, length) = (self.used, HEADER_LEN + length + self.layout.trailer);
         self.used += length;
+        if self.bytes.len() < self.used {
+            self.bytes.resize(self.used, 0);
+        }
+        let (is_direct, packet) = (self.is_sibling(to), &mut self.bytes[at..self.used]);
+        let mut rest = &mut packet[HEADER_LEN + size_of::<B>()..];
+        for piece in tail {
+            rest.split_off_mut(..piece.len()).expect("the length counts it").copy_from_slice(piece);
+        }
+        wire::draft(packet, self.layout, self.me, stamp, body);
+        if !is_direct {
+            finish(self.sealer.as_ref(), packet, to);
+        }
+        self.push(Queued { to, at: at as u32, length: length as u16, held: false }, is_direct);
     }
 
     /// Queues a packet without copying its long tail. `packet` is at `at` in the role's own memory,
     /// see [`super::Process::send_buffer`]. It has room for header and body, then the tail, then
     /// room for the trailer. It must not change before the end of the turn, so it can be queued
     /// only once in a turn.
-    pub fn send_in_place<B: FixedBody>(&mut self, to: To, body: &B, packet: &mut [u8], at: usize) {
-        let tail = &packet[HEADER_LEN + size_of::<B>()..packet.len() - self.layout.trailer];
-        let encrypts = self.sealer().is_some_and(Sealer::encrypts);
+    pub fn send_in_place<B: FixedBody>(
+        &mut self,
+        to: To,
+        flags: u8,
+        body: &B,
+        (packet, at): (&mut [u8], usize),
+    ) {
+        let is_direct = self.is_sibling(to);
+        let encrypts = !is_direct && self.sealer().is_some_and(Sealer::encrypts);
         // Packets with gaps between them form no run, which would cost far more than a copy.
         if encrypts || self.has_gaps || self.room() == 0 || self.sequence == SEQUENCE_MAX {
-            return self.send(to, body, &[tail]); // the role's memory must stay in the clear
+            let tail = &packet[HEADER_LEN + size_of::<B>()..packet.len() - self.layout.trailer];
+            return self.send_flagged(to, flags, body, &[tail]); // the role's memory must stay in the clear
         }
-        let stamp = Stamp { sequence: self.sequence, log: self.log_id, flags: 0 };
-        match &self.sealer {
-            None => wire::encode_in_place(packet, self.layout, self.me, stamp, body),
-            Some(sealer) => sealer.seal_in_place(packet, self.layout, self.me, stamp, to.into(), body),
+        wire::draft(
+            packet,
+            self.layout,
+            self.me,
+            Stamp { sequence: self.sequence, log: self.log_id, flags },
+            body,
+        );
+        if !is_direct {
+            finish(self.sealer(), packet, to);
         }
+        self.push(Queued { to, at: at as u32, length: packet.len() as u16, held: true }, is_direct);
+    }
+
+    #[inline]
+    fn is_sibling(&self, to: To) -> bool {
+        // Siblings share a host, so the ports tell them apart sooner.
+        matches!(to, To::Peer(to) if self.siblings.iter().any(|sibling| sibling.port() == to.port() && *sibling == to))
+    }
+
+    #[inline]
+    fn push(&mut self, packet: Queued, is_direct: bool) {
         self.sequence += 1;
-        self.packets.push(Queued { to, at: at as u32, length: packet.len() as u16, held: true });
+        if is_direct { &mut self.direct } else { &mut self.packets }.push(packet);
     }
 
     /// The plain hello of this process.
@@ -240,20 +288,25 @@ impl Outbox {
     }
 
     /// How many more packets of full length fit.
+    #[inline]
     pub fn room(&self) -> usize {
-        ((OUTBOX_BYTES - self.used) / self.layout.packet).min(OUTBOX_PACKETS - self.packets.len())
+        ((OUTBOX_BYTES - self.used) / self.layout.packet)
+            .min(OUTBOX_PACKETS - self.packets.len() - self.direct.len())
     }
 
     /// Arms a timer of this role, or moves it.
+    #[inline]
     pub fn arm(&mut self, timer: usize, at: Nanos) {
-        self.timers[timer] = Some(at);
+        self.timers[timer] = at;
     }
 
+    #[inline]
     pub fn disarm(&mut self, timer: usize) {
-        self.timers[timer] = None;
+        self.timers[timer] = NEVER;
     }
 
     /// What goes to stdout.
+    #[inline]
     pub fn output(&mut self) -> &mut LineOutput {
         &mut self.output
     }
@@ -266,6 +319,12 @@ impl Outbox {
     /// Asks for another turn at once: this one left work undone.
     pub fn again(&mut self) {
         self.again = true;
+    }
+
+    /// The role has admitted this packet. So it takes the rest of its run at once, in [`super::Process::packets`].
+    #[inline]
+    pub fn admit_run(&mut self) {
+        self.is_run_admitted = true;
     }
 
     /// Asks for what the journal holds of these instances, [`READ_INSTANCES`] at most, all of them
@@ -282,16 +341,34 @@ impl Outbox {
 
     // What follows is for the engine, the simulator and tests.
 
-    /// The queued packets, in order, as runs. The packets of a run adjoin, go to one destination,
+    /// The packets for the network, in order, as runs. The packets of a run adjoin, go to one destination,
     /// and are equally long, but the last may be shorter. `held` is the role's own memory.
     pub fn runs<'a>(&'a self, held: &'a [u8]) -> impl Iterator<Item = (To, &'a [u8], usize)> + 'a {
+        self.runs_of(&self.packets, held)
+    }
+
+    /// The drafts for siblings, like [`Outbox::runs`].
+    pub fn direct_runs<'a>(&'a self, held: &'a [u8]) -> impl Iterator<Item = (To, &'a [u8], usize)> + 'a {
+        self.runs_of(&self.direct, held)
+    }
+
+    /// Turns a copy of one of these drafts into the packet that would have left, for a trace.
+    pub fn finish_draft(&self, copy: &mut [u8], to: To) {
+        finish(self.sealer(), copy, to);
+    }
+
+    fn runs_of<'a>(
+        &'a self,
+        packets: &'a [Queued],
+        held: &'a [u8],
+    ) -> impl Iterator<Item = (To, &'a [u8], usize)> + 'a {
         let mut at = 0;
         core::iter::from_fn(move || {
-            let first = *self.packets.get(at)?;
+            let first = packets.get(at)?;
             let mut range = first.range();
             at += 1;
             let mut whole = true;
-            while let Some(next) = self.packets.get(at)
+            while let Some(next) = packets.get(at)
                 && whole
                 && next.to == first.to
                 && next.length <= first.length
@@ -307,7 +384,7 @@ impl Outbox {
 
     /// The queued packets, one by one. `held` is the role's own memory.
     pub fn queued<'a>(&'a self, held: &'a [u8]) -> impl Iterator<Item = (To, &'a [u8])> + 'a {
-        self.packets.iter().map(|packet| (packet.to, &self.memory(*packet, held)[packet.range()]))
+        self.packets.iter().map(|packet| (packet.to, &self.memory(packet, held)[packet.range()]))
     }
 
     /// How many packets and bytes are queued for each group, in the order of [`Role::GROUPS`].
@@ -322,22 +399,26 @@ impl Outbox {
         traffic
     }
 
-    /// How many packets are queued.
+    /// How many packets are queued for the network.
+    #[inline]
     pub fn len(&self) -> usize {
         self.packets.len()
     }
 
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.packets.is_empty()
     }
 
-    fn memory<'a>(&'a self, packet: Queued, held: &'a [u8]) -> &'a [u8] {
+    #[inline]
+    fn memory<'a>(&'a self, packet: &Queued, held: &'a [u8]) -> &'a [u8] {
         if packet.held { held } else { &self.bytes }
     }
 
     /// When the next timer is due.
+    #[inline]
     pub fn next_timer(&self) -> Option<Nanos> {
-        self.timers.into_iter().flatten().min()
+        Some(self.timers.iter().fold(NEVER, |first, at| first.min(*at))).filter(|first| *first != NEVER)
     }
 
     /// Disarms the timers that are due, and returns them in the order of their times. A timer that
@@ -345,12 +426,21 @@ impl Outbox {
     pub fn take_due_timers(&mut self, now: Nanos) -> impl Iterator<Item = usize> + use<> {
         let mut due: heapless::Vec<(Nanos, usize), TIMERS> = heapless::Vec::new();
         for (timer, at) in self.timers.iter_mut().enumerate() {
-            due.extend(at.take_if(|at| *at <= now).map(|at| (at, timer)));
+            if *at <= now && *at != NEVER {
+                let _ = due.push((core::mem::replace(at, NEVER), timer)); // there is room for all
+            }
         }
         due.sort_unstable();
         due.into_iter().map(|(_, timer)| timer)
     }
 
+    /// Whether the role has left nothing at all since its last turn.
+    #[inline]
+    pub fn is_untouched(&self) -> bool {
+        self.packets.is_empty() && self.direct.is_empty() && self.notices.is_empty() && self.stop.is_none()
+    }
+
+    #[inline]
     pub fn has_notices(&self) -> bool {
         !self.notices.is_empty()
     }
@@ -359,22 +449,40 @@ impl Outbox {
         core::mem::take(&mut self.notices)
     }
 
+    #[inline]
     pub fn take_again(&mut self) -> bool {
         core::mem::take(&mut self.again)
     }
 
+    #[inline]
+    pub fn take_run_admission(&mut self) -> bool {
+        core::mem::take(&mut self.is_run_admitted)
+    }
+
+    #[inline]
     pub fn take_reads(&mut self) -> Option<Range> {
         self.reads.take()
     }
 
+    #[inline]
     pub fn stopping(&self) -> Option<Stop> {
         self.stop
     }
 
     /// Forgets the packets, which were sent.
+    #[inline]
     pub fn sent(&mut self) {
         self.packets.clear();
+        self.direct.clear();
         self.used = 0;
+    }
+}
+
+#[inline]
+fn finish(sealer: Option<&Sealer>, draft: &mut [u8], to: To) {
+    match sealer {
+        None => wire::put_tag(draft),
+        Some(sealer) => sealer.finish(draft, to.into()),
     }
 }
 

@@ -73,6 +73,8 @@ const FLOW: usize = 6;
 
 /// A proposer that lags by no more instances knows "all" that is decided: the rest is on its way.
 const NEARLY: u64 = 256;
+/// A follower takes a turn for proposals and votes once they have decided so many instances.
+const FOLLOWER_LAG: u64 = 16;
 /// A proposer says no more often than this that it has fallen behind, or caught up.
 const READY_INTERVAL: Nanos = 50 * MS;
 /// Flow control has stalled when it has held the leader back for this long.
@@ -97,6 +99,8 @@ pub struct Proposer {
     members: MemberWatch,
     /// The cluster exists to continue another one, so no client may be the first to use its log.
     pub continues: bool,
+    /// Its node runs a replica, whose client has the id of this proposer.
+    pub has_replica: bool,
     /// The end of a former log that has moved to another cluster.
     moved: Option<Sessions>,
     /// Whether this proposer last told the others that it knows all that is decided, and when.
@@ -131,6 +135,7 @@ impl Proposer {
             pressures: Pressures::default(),
             members: MemberWatch::default(),
             continues: false,
+            has_replica: false,
             moved: None,
             told_ready: (true, 0),
             space: 0,
@@ -141,6 +146,7 @@ impl Proposer {
     }
 
     /// Whether this proposer leads, and everything that phase 1 found is decided.
+    #[inline]
     pub fn leads(&self) -> bool {
         self.stage() == Stage::Leading && self.leader.announced
     }
@@ -175,6 +181,7 @@ impl Proposer {
         &self.proposals
     }
 
+    #[inline]
     fn stage(&self) -> Stage {
         self.proposals.stage()
     }
@@ -184,11 +191,13 @@ impl Proposer {
         self.stage() == Stage::Preparing && self.proposals.recover_until() > 0
     }
 
+    #[inline]
     fn frontier(&self) -> u64 {
         self.proposals.window().frontier()
     }
 
     /// Whether it knows all that is decided, or nearly so.
+    #[inline]
     fn is_ready(&self) -> bool {
         let window = self.proposals.window();
         self.stage() == Stage::Leading || window.known() - window.frontier() <= NEARLY
@@ -269,6 +278,7 @@ impl Proposer {
 
     /// Whether the frontier may move. After a rewind it must not simply return: the leader must
     /// first propose those instances again, or hear from an acceptor that they are decided.
+    #[inline]
     fn may_advance(&self) -> bool {
         let frontier = self.frontier();
         frontier >= self.proposals.decided_until()
@@ -302,6 +312,13 @@ impl Proposer {
             let body = CatchUp { have_until: self.decided_until().into() };
             out.send(To::Group(Role::Proposer), &body, &[missing.as_bytes()]);
         }
+    }
+
+    #[inline]
+    fn hears_proposal(&mut self, body: &wire::Phase2a, packet: &Packet<'_>) {
+        let length = packet.header.length.get().into();
+        self.follower.reader.read(body.ballot(packet.sender), body.instance.get(), length);
+        self.proposals.learn(packet);
     }
 
     /// An acceptor was heard. One that hears more and more of a leader proves that the leader
@@ -358,14 +375,15 @@ impl Process for Proposer {
             }
         }
         match packet.body {
-            Body::Submit(..) => self.submit(now, from, packet, out),
+            Body::Submit(..) => {
+                self.submit(now, from, packet, out);
+                out.admit_run();
+            }
             Body::Phase2b(..) => self.voted(now, from, packet, out),
             Body::Phase2a(body, _) => {
-                let ballot = body.ballot(packet.sender);
-                self.hears_leader(now, ballot, from, packet, out);
-                let length = packet.header.length.get();
-                self.follower.reader.read(ballot, body.instance.get(), length.into());
-                self.proposals.learn(packet);
+                self.hears_leader(now, body.ballot(packet.sender), from, packet, out);
+                self.hears_proposal(body, packet);
+                out.admit_run();
             }
             Body::Watermark(body) => {
                 let ballot = body.ballot.get();
@@ -435,6 +453,30 @@ impl Process for Proposer {
             }
             _ => {}
         }
+    }
+
+    fn packets(&mut self, now: Nanos, from: SocketAddr, packets: &[Packet<'_>], out: &mut Outbox) {
+        for packet in packets {
+            match packet.body {
+                Body::Phase2a(body, _) => self.hears_proposal(body, packet),
+                _ => self.submit(now, from, packet, out),
+            }
+        }
+    }
+
+    /// Nobody waits for a follower, so it applies several instances at once. The leader's next watermark or
+    /// its own next timer brings the rest.
+    fn needs_turn(&mut self) -> bool {
+        let window = self.proposals.window();
+        self.proposals.conflict().is_some()
+            || match self.stage() {
+                Stage::Following => {
+                    let lag = FOLLOWER_LAG.min(self.setup.sizes.pipeline / 2);
+                    window.known() >= window.frontier() + lag || self.follower.reader.is_due()
+                }
+                Stage::Preparing => true,
+                Stage::Leading => !self.only_awaits_votes(),
+            }
     }
 
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {

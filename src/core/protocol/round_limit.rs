@@ -26,6 +26,7 @@ impl RoundLimit {
     }
 
     /// Whether an honest proposer could have come to the ballot that this packet names.
+    #[inline]
     pub fn believes(&mut self, packet: &Packet<'_>) -> bool {
         // Each role checks the epoch, because only a member list makes one believable.
         let whole = ballot(packet).round();
@@ -71,6 +72,7 @@ mod tests {
     use crate::protocol::tests::TestPacket;
     use wire::{Phase1a, ProcessId, Role, Stamp};
 
+    #[inline]
     fn believes(limit: &mut RoundLimit, round: u64) -> bool {
         let me = ProcessId { role: Role::Proposer, id: 1, incarnation: 1 };
         let body = Phase1a { ballot: Ballot::new(round, 1, 1).into(), from: 0.into() };

@@ -195,6 +195,7 @@ impl SubmitQueue {
     }
 
     /// Entries of this client were decided: it is owed an ack.
+    #[inline]
     pub fn decided(&mut self, client: u16) {
         let at = self.index[usize::from(client)];
         if at != NONE {
@@ -203,10 +204,16 @@ impl SubmitQueue {
     }
 
     /// Notes that this client is owed an ack.
+    #[inline]
     fn owe(&mut self, at: usize) {
         if !core::mem::replace(&mut self.clients[at].due, true) {
             self.due.push(at as u16);
         }
+    }
+
+    #[inline]
+    pub fn owes_acks(&self) -> bool {
+        !self.due.is_empty() || !self.turned_away.is_empty()
     }
 
     /// Sends the acks that are owed, behind this body.
@@ -218,7 +225,7 @@ impl SubmitQueue {
         AckLimits { space, free, packet }: AckLimits,
         out: &mut Outbox,
     ) {
-        if self.due.is_empty() && self.turned_away.is_empty() {
+        if !self.owes_acks() {
             return;
         }
         if now >= self.active.1 {

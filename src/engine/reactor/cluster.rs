@@ -18,7 +18,7 @@ use crate::supervisor::Supervisor;
 use crate::trace::PacketTrace;
 use chores::Chores;
 use paxos_core::driver::guard::SOCKETS;
-use paxos_core::driver::{Receipt, ReceiveBuffers, Transmit};
+use paxos_core::driver::{Arrival, Receipt, ReceiveBuffers, Transmit};
 use paxos_core::limits::MS;
 use paxos_core::node::{DiskJob, Environment, HostedRole, Node, NodeTag};
 use paxos_core::protocol::{Nanos, Outbox, Process, Setup};
@@ -199,6 +199,7 @@ impl ClusterRuntime {
         self.io.sockets.iter().all(Option::is_none)
     }
 
+    #[inline]
     pub fn sockets(&self, role: Role) -> Option<&RoleSockets> {
         self.io.sockets[index(role)].as_ref()
     }
@@ -302,6 +303,7 @@ impl ClusterRuntime {
 }
 
 impl ClusterIo {
+    #[inline]
     fn sockets(&mut self, role: Role) -> &mut RoleSockets {
         self.sockets[index(role)].as_mut().expect("every role has sockets")
     }
@@ -319,12 +321,14 @@ impl<'a> ClusterEnvironment<'a> {
         ClusterEnvironment::at(event_loop.clock.now(), io, event_loop)
     }
 
+    #[inline]
     fn at(now: Nanos, io: &'a mut ClusterIo, event_loop: &'a mut EventLoop) -> ClusterEnvironment<'a> {
         let (trace, supervisor) = (event_loop.trace.as_mut(), event_loop.supervisor.as_mut());
         ClusterEnvironment { trace, supervisor, ..ClusterEnvironment::without_trace(now, io) }
     }
 
     /// Enough to take packets, which sends none.
+    #[inline]
     fn without_trace(now: Nanos, io: &'a mut ClusterIo) -> ClusterEnvironment<'a> {
         ClusterEnvironment { now, io, trace: None, supervisor: None, is_ending: false, refusal: None }
     }
@@ -345,6 +349,15 @@ impl Environment<Files> for ClusterEnvironment<'_> {
         }
     }
 
+    fn received_all(&mut self, role: Role, _: &Arrival, packets: &[Packet<'_>]) {
+        self.io.sockets(role).count_all(packets);
+    }
+
+    fn is_traced(&self) -> bool {
+        self.trace.is_some()
+    }
+
+    #[inline]
     fn acted(&mut self, role: Role, process: &dyn Process, out: &mut Outbox) {
         let sockets = self.io.sockets(role);
         sockets.count_turn(out);
@@ -383,6 +396,7 @@ fn driver_mut<'a>(node: &'a mut Node<Files>, sockets: &RoleSockets) -> &'a mut p
     node.driver_mut(sockets.me.role).expect("sockets have a role")
 }
 
+#[inline]
 pub fn index(role: Role) -> usize {
     role as usize - 1
 }

@@ -9,7 +9,7 @@ use paxos_core::protocol::Nanos;
 use std::io;
 use std::net::SocketAddr;
 use std::ops::Range;
-use wire::Role;
+use wire::{Packet, Role};
 
 /// One read of a socket. Its packets are in the [`EventLoop`]'s receiver.
 #[derive(Clone, Copy)]
@@ -24,16 +24,19 @@ pub struct Read {
 
 impl RoleSockets {
     /// The indexes of its sockets, most important first.
+    #[inline]
     pub fn indexes(&self) -> Range<usize> {
         0..self.endpoints.sockets().len()
     }
 
     /// The group of a socket. `None`: it is the role's own.
+    #[inline]
     pub fn group(&self, socket: usize) -> Option<Role> {
         self.groups.get(socket).copied()
     }
 
     /// Whether the socket does not wake the process, so that a turn must look at it.
+    #[inline]
     pub fn is_muted(&self, socket: usize) -> bool {
         self.states[socket].is_muted
     }
@@ -89,6 +92,14 @@ impl RoleSockets {
         } else if let Some(refusal) = fault {
             self.stats.refused[refusal.index()] += 1;
             self.refusals.note(*refusal, **from);
+        }
+    }
+
+    /// Counts the inner packets of a run.
+    pub fn count_all(&mut self, packets: &[Packet<'_>]) {
+        self.stats.received += packets.len() as u64;
+        if self.print_packets {
+            packets.iter().for_each(|packet| log::debug!(target: "paxos", "< {packet}"));
         }
     }
 

@@ -26,6 +26,10 @@ impl RoleSockets {
             }
         }
         if self.print_packets {
+            let drafts = out.direct_runs(held).flat_map(|(_, bytes, segment)| bytes.chunks(segment));
+            for packet in drafts.flat_map(Packet::parse_opened) {
+                log::debug!(target: "paxos", "> {packet}");
+            }
             let mut copy = [0; wire::PACKET_MAX];
             for (_, bytes) in out.queued(held) {
                 let copy = &mut copy[..bytes.len()];

@@ -10,6 +10,7 @@ use crate::failure::hold;
 use crate::process::{Actor, PendingJob, Process, Program, READ_ORDER, RoleState};
 use crate::script::Moment;
 use paxos_core::limits::PACKET_COST;
+use paxos_core::node::Datagram;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::Position;
 use std::io::ErrorKind;
@@ -94,40 +95,65 @@ impl World {
         let Some(groups) = process.io.role(owner).map(|state| state.groups) else { return Ok(()) };
         let local = process.clock.local(self.now);
         // Receivers share the original, and decrypt in place.
-        let mut bytes = core::mem::take(&mut self.scratch);
+        let (mut bytes, mut segment, mut damaged) = (core::mem::take(&mut self.scratch), 0, 0);
+        bytes.clear();
         for index in 0..=groups.len() {
             let state = process.io.state(owner);
             let origin = Origin::of(start, state);
             let mut inbox = core::mem::take(&mut state.sockets[index].inbox);
-            for (from, id) in inbox.drain(..inbox.len().min(process.read_max)) {
-                let from = address::numbered(from.into());
-                self.packets.bytes(id).clone_into(&mut bytes);
+            let mut arrivals = inbox.drain(..inbox.len().min(process.read_max)).peekable();
+            while let Some((sender, id)) = arrivals.next() {
+                let (from, packet) = (address::numbered(sender.into()), self.packets.bytes(id));
+                let length = packet.len();
                 process.busy_until += PER_PACKET;
-                process.io.state(owner).sockets[index].used -= bytes.len() as u64 + PACKET_COST;
+                process.io.state(owner).sockets[index].used -= length as u64 + PACKET_COST;
                 if let Some(driver) = process.node.driver(owner)
                     && self.packets.may_be_passed_on(id)
                 {
-                    let forwarded = driver.roster().forwarded(local, from, &bytes, bytes.len());
-                    forwarded.flat_map(|run| run.addresses()).for_each(|to| self.pass_on(origin, to, id));
+                    let forwarded = driver.roster().forwarded(local, from, packet, length);
+                    let recipients: Vec<_> = forwarded.flat_map(|run| run.addresses()).collect();
+                    recipients.into_iter().for_each(|to| self.pass_on(origin, to, id));
                 }
-                let mut is_authentic = false;
                 // An older release cannot parse what lies above its level.
                 if self.packets.level(id) <= process.level {
-                    let (socket, env) = (
-                        (owner, groups.get(index).copied()),
-                        &mut Surroundings { world: self, start, io: &mut process.io },
-                    );
-                    let note = |_: &_, refusal: Option<&_>| is_authentic = refusal.is_none();
-                    process.node.receive(local, socket, &from, &mut bytes, env, note);
+                    bytes.extend_from_slice(self.packets.bytes(id));
+                    segment = segment.max(length);
+                    damaged += usize::from(self.packets.damaged(id));
+                }
+                self.packets.release(id);
+                // Like the kernel, it joins packets of one sender while they are equally long.
+                let joins = |(next, id): &(_, _)| {
+                    *next == sender && (1..=segment).contains(&self.packets.bytes(*id).len())
+                };
+                if start.is_multiple_of(2)
+                    && length == segment
+                    && bytes.len() < 63 * segment
+                    && arrivals.peek().is_some_and(joins)
+                {
+                    continue;
+                }
+                let (mut authentic, packets) = (0, bytes.len().div_ceil(segment.max(1)));
+                if packets > 2 {
+                    self.count("run received");
+                }
+                let socket = (owner, groups.get(index).copied());
+                let env = &mut Surroundings { world: self, start, io: &mut process.io };
+                let datagram = Datagram { from: &from, bytes: &mut bytes, segment };
+                if packets > 0 {
+                    process.node.receive(local, socket, datagram, env, |_, _, refusal| {
+                        authentic += usize::from(refusal.is_none())
+                    });
                 }
                 hold!(
-                    !is_authentic || !self.packets.damaged(id),
+                    authentic <= packets.saturating_sub(damaged),
                     Bytes,
                     "{} takes a damaged packet",
                     origin.me
                 );
-                self.packets.release(id);
+                (segment, damaged) = (0, 0);
+                bytes.clear();
             }
+            drop(arrivals);
             process.io.state(owner).sockets[index].inbox = inbox;
         }
         self.scratch = bytes;

@@ -105,6 +105,7 @@ impl AckRecord {
     }
 
     /// Whether the leader has this entry.
+    #[inline]
     pub fn has(&self, number: u64) -> bool {
         let received = self.received_until.get();
         number < received
@@ -114,8 +115,12 @@ impl AckRecord {
     }
 
     /// The highest entry that the leader has, plus one.
+    #[inline]
     pub fn top(&self) -> u64 {
         let received = self.received_until.get();
+        if self.beyond == [0; BEYOND_BITS / 8] {
+            return received;
+        }
         let last = self.beyond.iter().rposition(|byte| *byte != 0);
         last.map_or(received, |at| {
             received + 1 + at as u64 * 8 + (8 - self.beyond[at].leading_zeros() as u64)

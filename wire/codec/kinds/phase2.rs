@@ -16,7 +16,7 @@ body! {
         name: "2a",
         senders: &[Role::Proposer],
         group: Some(Role::Acceptor),
-        flags: 0,
+        flags: flags::ASK,
         names_log: true,
         topic: Topic::Proposal,
     }
@@ -25,6 +25,8 @@ body! {
     ///
     /// Only the owner of a ballot may propose in it. So the ballot is (round, sender id, sender
     /// incarnation), and the packet holds no more of it than the round.
+    ///
+    /// From level 3 on, the flag `ask` requests a vote at once, and to the leader alone.
     pub struct Phase2a: 24 bytes, then ENTRIES {
         /// The instance that the batch is proposed for.
         pub instance: U64,
@@ -76,6 +78,7 @@ body! {
 impl Phase2a {
     /// # Panics
     /// When `round` is over [`Ballot::ROUND_MAX`].
+    #[inline]
     pub fn new(instance: u64, decided_until: u64, round: u64) -> Phase2a {
         assert!(round <= Ballot::ROUND_MAX);
         Phase2a {
@@ -87,10 +90,12 @@ impl Phase2a {
     }
 
     /// The ballot of the proposal. `sender` is the sender of the packet, which owns the ballot.
+    #[inline]
     pub fn ballot(&self, sender: ProcessId) -> Ballot {
         Ballot::new(sequence(self.round), sender.id, sender.incarnation)
     }
 
+    #[inline]
     pub(crate) fn parse(bytes: &[u8]) -> Result<(&Phase2a, Batch<'_>), Refusal> {
         let (body, tail) = fixed::<Phase2a>(bytes, "2a")?;
         let batch = Batch::parse(tail).ok_or(Refusal::Body("2a"))?;
@@ -113,11 +118,13 @@ impl Phase2a {
 
 impl Phase2b {
     /// Decodes the 48 bits of the field `heard_until`.
+    #[inline]
     pub fn heard_until(&self) -> u64 {
         sequence(self.heard_until)
     }
 
     #[allow(clippy::type_complexity)] // the three parts of the packet
+    #[inline]
     pub(crate) fn parse(bytes: &[u8]) -> Result<(&Phase2b, &[U64], &[RangeRecord]), Refusal> {
         let (body, tail) = fixed::<Phase2b>(bytes, "2b")?;
         let (lives, tail) = lives(tail, body.lives.get(), "2b")?;

@@ -35,23 +35,27 @@ impl Submit {
     ///
     /// # Panics
     /// When `number` takes more than 48 bits.
+    #[inline]
     pub fn new(session: u64, number: u64) -> Submit {
         assert!(number < 1 << 48);
         Submit { session: session.into(), number: crate::header::sequence_field(number), ends: 0.into() }
     }
 
     /// Decodes the 48 bits of the field `number`.
+    #[inline]
     pub fn number(&self) -> u64 {
         crate::header::sequence(self.number)
     }
 
     /// What this client submits. `None`: it asks for the latest session of its id.
+    #[inline]
     pub fn entry<'a>(&self, client: u16, piece: &'a [u8]) -> Option<Entry<'a>> {
         let (incarnation, ends) = (self.session.get(), self.ends.get());
         let entry = Entry { client, incarnation, number: self.number(), ends, piece };
         (!piece.is_empty() || ends != 0).then_some(entry)
     }
 
+    #[inline]
     pub(crate) fn parse(bytes: &[u8]) -> Result<(&Submit, &[u8]), Refusal> {
         let (body, piece) = fixed::<Submit>(bytes, "submit")?;
         let is_sound = match body.entry(0, piece) {

@@ -11,7 +11,7 @@ use super::{Acceptor, Nanos, VOTE};
 use crate::limits::{MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
 use wire::Room;
-use wire::{Ballot, Packet, Phase2a, Role};
+use wire::{Ballot, Packet, Phase2a, Role, flags};
 
 /// The queue of a leader with this many instances under way is long. If receive buffers are small,
 /// a quarter of what they hold is enough.
@@ -34,6 +34,8 @@ pub(super) struct VoteTiming {
     pub due: bool,
     /// The cost of the proposals that were accepted in order since the last vote.
     unvoted: u64,
+    /// The leader has asked for the vote on each of these, because only its own node waits for them.
+    is_asked: bool,
     voted: Nanos,
     pub timer_set: bool,
     space: u32,
@@ -51,6 +53,7 @@ impl VoteTiming {
             queue_long: QUEUE_LONG,
             due: false,
             unvoted: 0,
+            is_asked: false,
             voted: 0,
             timer_set: false,
             space: 0,
@@ -59,6 +62,7 @@ impl VoteTiming {
     }
 
     /// The acceptor has promised this ballot, perhaps a while ago.
+    #[inline]
     pub fn set_ballot(&mut self, promised: Ballot) {
         if promised > self.ballot {
             (self.ballot, self.leader, self.heard_until, self.read_until) = (promised, None, 0, 0);
@@ -72,6 +76,7 @@ impl VoteTiming {
     }
 
     /// Whether a proposal comes right behind what was accepted.
+    #[inline]
     pub fn is_next(&self, state: &AcceptorState, body: &Phase2a) -> bool {
         matches!(state.votes(), [all] if all.until == body.instance.get())
     }
@@ -82,13 +87,15 @@ impl VoteTiming {
         self.due = true;
     }
 
-    /// A proposal was accepted that came in a packet of this length.
-    pub fn accepted(&mut self, body: &Phase2a, length: usize, in_order: bool) {
+    /// A proposal was accepted.
+    #[inline]
+    pub fn accepted(&mut self, body: &Phase2a, packet: &Packet<'_>, in_order: bool) {
+        self.is_asked = packet.has(flags::ASK) && (self.is_asked || self.unvoted == 0);
         let instance = body.instance.get();
         self.read_until = self.read_until.max(instance + 1);
         self.queue = instance.saturating_sub(body.decided_until.get());
         if in_order {
-            self.unvoted += cost(length);
+            self.unvoted += cost(packet.header.length.get().into());
         } else {
             self.due = true;
         }
@@ -103,6 +110,7 @@ impl VoteTiming {
 
 impl Acceptor {
     /// A packet came from the leader of `ballot`, perhaps overtaken by later ones.
+    #[inline]
     pub(super) fn hears_leader(&mut self, ballot: Ballot, from: SocketAddr, packet: &Packet<'_>) {
         if ballot == self.promised() && self.refused.is_none() {
             let timing = &mut self.vote_timing;
@@ -133,7 +141,7 @@ impl Acceptor {
         let many = self.many_under_way();
         let timing = &mut self.vote_timing;
         let until = timing.voted + GATHER;
-        let gathers = many && timing.unvoted < share(timing.space) / 4 && now < until;
+        let gathers = many && !timing.is_asked && timing.unvoted < share(timing.space) / 4 && now < until;
         if gathers && !core::mem::replace(&mut timing.timer_set, true) {
             out.arm(VOTE, until);
         }
@@ -141,11 +149,14 @@ impl Acceptor {
     }
 
     /// Who has to hear a vote. While the leader has many instances under way, and none is missing,
-    /// only the leader does. Learners and followers hear what is decided with its next proposals.
+    /// only the leader does. The same holds if it has asked.
+    /// Learners and followers hear what is decided with its next proposals.
     /// So they need not wake for votes, nor give them a part of their links.
     fn votes_go_to(&self) -> To {
         match self.vote_timing.leader {
-            Some(leader) if self.many_under_way() && !self.vote_timing.due => To::Peer(leader),
+            Some(leader) if (self.vote_timing.is_asked || self.many_under_way()) && !self.vote_timing.due => {
+                To::Peer(leader)
+            }
             _ => To::Group(Role::Learner),
         }
     }

@@ -8,6 +8,7 @@ use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
 impl Client {
     /// The cost of the entries that are on the way to the leader, as far as the client knows.
+    #[inline]
     pub(super) fn in_flight(&self) -> u64 {
         let first = self.decided_until.max(self.ack.received_until.get());
         (first..self.sent_until)
@@ -33,7 +34,7 @@ impl Client {
         if again {
             out.send(to, &body, &[&packet[FRONT..end]]); // perhaps more than once in this turn
         } else {
-            out.send_in_place(to, &body, packet, place);
+            out.send_in_place(to, 0, &body, (packet, place));
         }
     }
 

@@ -85,13 +85,13 @@ impl AcceptorWatch {
         let lately = |acceptor: &Option<HeardAcceptor>| {
             acceptor.is_some_and(|said| now.saturating_sub(said.at) < self.suspect)
         };
-        mask(self.heard.iter().map(lately))
+        mask(self.heard[..self.set.len()].iter().map(lately))
     }
 
     /// Bit i: the i-th acceptor was heard lately, but it has no memory yet and cannot vote.
     pub fn blank_lately(&self, now: Nanos) -> u16 {
         let lately = |at: &Option<Nanos>| at.is_some_and(|at| now.saturating_sub(at) < self.suspect);
-        mask(self.blank.iter().map(lately)) & !self.heard_lately(now)
+        mask(self.blank[..self.set.len()].iter().map(lately)) & !self.heard_lately(now)
     }
 
     /// How many acceptors were heard within this time.

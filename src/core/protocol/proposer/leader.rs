@@ -25,8 +25,11 @@ use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, DIGESTED, MIGRATION, Packet,
 const IDLE_DELAYS: [Nanos; 3] = [MS, 10 * MS, 100 * MS];
 /// How often a proposer that does not lead yet tells clients why.
 const EXPLAIN: Nanos = 500 * MS;
-/// After so many early entries in a row the leader expects another one.
+/// After so many early entries or looping calls in a row the leader expects another one.
 const STREAK: u8 = 8;
+
+/// A call that follows the last decision within this time belongs to a loop.
+const CALL_PAUSE: Nanos = MS / 2;
 
 pub(super) struct Leader {
     pub queue: SubmitQueue,
@@ -55,6 +58,8 @@ pub(super) struct Leader {
     pub client_heard: Nanos,
     /// How many entries in a row came early: right behind another one, and before that was acknowledged.
     early_entries: u8,
+    /// How many entries in a row came from a loop of calls at this node's replica.
+    looping_calls: u8,
     /// When this proposer last told clients that it does not lead yet.
     explained: Nanos,
     /// The watermark that was told last, and how often since then.
@@ -80,6 +85,7 @@ impl Leader {
             waiting_since: None,
             client_heard: 0,
             early_entries: 0,
+            looping_calls: 0,
             explained: 0,
             told_watermark: (0, 0),
             idle_timer_set: false,
@@ -123,6 +129,11 @@ impl Proposer {
             && body.number() > self.proposals.sessions().get(client).next;
         self.leader.early_entries = if is_early { self.leader.early_entries.saturating_add(1) } else { 0 };
         self.leader.client_heard = now;
+        let is_looping = self.has_replica
+            && client == self.setup.me.id
+            && (now < self.fitness.progress + CALL_PAUSE
+                || self.frontier() < self.proposals.proposed_until());
+        self.leader.looping_calls = if is_looping { self.leader.looping_calls.saturating_add(1) } else { 0 };
         let migrates = client == MIGRATION;
         self.levels.saw_migration |= migrates;
         if !migrates && self.tell_successor(To::Peer(from), client, out) {
@@ -186,10 +197,11 @@ impl Proposer {
             self.announce(now, To::Group(Role::Client), flags::LEADING, out);
             self.watermark(To::Group(Role::Acceptor), 0, out);
         }
-        let new = self.leader.since.is_none_or(|since| now < since + self.setup.suspect);
-        let needed_from = if new { 0 } else { self.leader.flow.needed_from() };
         self.propose_control(now, out);
-        self.proposals.write_checkpoint(needed_from);
+        if self.proposals.is_writing_checkpoint() {
+            let new = self.leader.since.is_none_or(|since| now < since + self.setup.suspect);
+            self.proposals.write_checkpoint(if new { 0 } else { self.leader.flow.needed_from() });
+        }
         self.leader.queue.drain_all(&mut self.proposals);
         if self.leader.turned_until.saturating_sub(frontier) < NAGLE_INSTANCES {
             self.proposals.close_batch();
@@ -202,10 +214,19 @@ impl Proposer {
             free: self.setup.sizes.pipeline.saturating_sub(self.proposals.proposed_until() - frontier),
             packet: self.setup.layout.packet,
         };
-        if !self.raises_new_log() {
+        if self.leader.queue.owes_acks() && !self.raises_new_log() {
             self.leader.queue.acknowledge(now, self.proposals.sessions(), self.ack(now), limits, out);
         }
         self.set_timers(now, out);
+    }
+
+    /// Whether this leader has sent everything, and can only wait for more votes.
+    pub(super) fn only_awaits_votes(&mut self) -> bool {
+        self.leader.announced
+            && self.leader.sent_until == self.proposals.proposed_until()
+            && !self.proposals.has_open_batch()
+            && !self.may_have_lost()
+            && !self.proposals.can_advance()
     }
 
     /// Sends batches that are closed, as far as receivers have room for them.
@@ -218,7 +239,8 @@ impl Proposer {
         if self.leader.sent_until > self.frontier() && tally.crowded(self.proposals.ballot()) {
             return; // the votes on instances that are sent again make room
         }
-        let mut credit = self.leader.flow.credit(now, out);
+        let wanted = (closed_until - self.leader.sent_until) * cost(self.setup.layout.packet);
+        let mut credit = self.leader.flow.credit_for(wanted, now, out);
         while self.leader.sent_until < closed_until {
             let instance = self.leader.sent_until;
             let length = self.proposals.window().bytes(instance).map_or(0, <[u8]>::len);
@@ -252,13 +274,15 @@ impl Proposer {
     pub(super) fn send_2a(&mut self, now: Nanos, instance: u64, out: &mut Outbox) {
         self.leader.told_watermark = (self.decided_until(), 0);
         let again = self.leader.sendings.mark(instance, now, out.sequence());
+        // Nobody else waits for these votes, and the next proposal tells all what is decided.
+        let asks = self.leader.looping_calls >= STREAK && self.proposals.sessions().level >= level::MEMBERS;
         let (body, packet, at) = self.proposals.proposal(instance);
         let to = To::Group(Role::Acceptor);
         if again {
             let batch = &packet[BATCH_AT..packet.len() - self.setup.layout.trailer];
             out.send(to, &body, &[batch]); // perhaps more than once in this turn
         } else {
-            out.send_in_place(to, &body, packet, at);
+            out.send_in_place(to, if asks { flags::ASK } else { 0 }, &body, (packet, at));
         }
     }
 

@@ -22,6 +22,9 @@ impl Proposer {
     /// the time that has passed, which a long queue stretches (RFC 9002 §6.1.1).
     pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
         self.leader.rto.set_path(out.round_trips.quorum);
+        if !self.may_have_lost() {
+            return;
+        }
         let mut left = RESEND;
         let (frontier, ballot) = (self.frontier(), self.proposals.ballot());
         let undecided = Range::new(frontier, self.leader.sent_until.max(frontier));
@@ -50,6 +53,15 @@ impl Proposer {
                 self.send_2a(now, instance, out);
             }
         }
+    }
+
+    /// Whether an acceptor has heard packets that left well after an undecided instance.
+    pub(super) fn may_have_lost(&self) -> bool {
+        // If the first one was sent only once, all others left later.
+        let first = self.leader.sendings.get(self.frontier());
+        let heard = &self.leader.heard_until[..self.acceptors.set.len()];
+        self.frontier() < self.leader.sent_until
+            && (first.times != 1 || heard.iter().any(|until| first.sequence + REORDER_THRESHOLD < *until))
     }
 
     /// Whether it is time to send an instance again. If an acceptor has not taken it after many

@@ -31,11 +31,13 @@ impl Sendings {
         Sendings { table, top: 0 }
     }
 
+    #[inline]
     fn at(&self, instance: u64) -> usize {
         instance as usize & (self.table.len() - 1)
     }
 
     /// How an instance was sent; `times` is 0 when it was not.
+    #[inline]
     pub fn get(&self, instance: u64) -> Sending {
         let sending = self.table[self.at(instance)];
         if sending.instance == instance {
@@ -47,6 +49,7 @@ impl Sendings {
 
     /// An instance leaves now, in the packet of this sequence number. Returns whether it was sent
     /// before.
+    #[inline]
     pub fn mark(&mut self, instance: u64, at: Nanos, sequence: u64) -> bool {
         let times = self.get(instance).times;
         let place = self.at(instance);

@@ -129,15 +129,18 @@ impl AcceptorState {
         }
     }
 
+    #[inline]
     pub fn promised(&self) -> Ballot {
         self.promised
     }
 
+    #[inline]
     pub fn store(&self) -> &Store {
         &self.store
     }
 
     /// What it accepted in the promised ballot, and does not know decided.
+    #[inline]
     pub fn votes(&self) -> &[Range] {
         self.votes.ranges()
     }
@@ -147,6 +150,7 @@ impl AcceptorState {
     }
 
     /// Every instance below is stored, and known decided.
+    #[inline]
     pub fn complete_until(&self) -> u64 {
         self.complete
     }
@@ -158,6 +162,7 @@ impl AcceptorState {
 
     /// Whether the log can have come to the instances that this packet is about. If not, the acceptor
     /// only notes that it may have missed something.
+    #[inline]
     pub fn reaches(&mut self, packet: &Packet<'_>) -> bool {
         let complete = self.complete.max(self.complete_elsewhere);
         let reach = complete.saturating_add(self.reach);
@@ -189,6 +194,7 @@ impl AcceptorState {
     }
 
     /// Bytes of its log in all, also of what was trimmed: on the disk, or else in memory.
+    #[inline]
     fn volume(&self) -> u64 {
         self.journal_volume.unwrap_or_else(|| self.store.volume())
     }
@@ -200,11 +206,13 @@ impl AcceptorState {
 
     /// An instance for which two batches came that cannot both be right. The process must not go
     /// on.
+    #[inline]
     pub fn conflict(&self) -> Option<u64> {
         self.conflict
     }
 
     /// The acceptor does not know what it accepted below this instance. 0: it knows everything.
+    #[inline]
     pub fn blind_until(&self) -> u64 {
         let sees = self.complete >= self.membership.blind_until();
         if sees { 0 } else { self.membership.blind_until() }
@@ -216,6 +224,7 @@ impl AcceptorState {
     }
 
     /// Promises to accept nothing below this ballot.
+    #[inline]
     pub(super) fn promise(&mut self, ballot: Ballot, out: &mut Outbox) {
         assert!(ballot >= self.promised, "a promise never falls");
         assert!(self.membership.is_member(), "only a member promises");
@@ -295,6 +304,7 @@ impl AcceptorState {
 
     /// Whether it refuses a 2a of this ballot, because it has promised a higher one [Lamport01 §2.2,
     /// phase 2 (b)].
+    #[inline]
     pub fn refuses(&self, ballot: Ballot) -> bool {
         ballot < self.promised
     }
@@ -327,6 +337,7 @@ impl AcceptorState {
     }
 
     /// Stores a batch, and notes it in the journal. `false` when that could not be.
+    #[inline]
     fn keep(
         &mut self,
         instance: u64,

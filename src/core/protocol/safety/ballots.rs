@@ -33,11 +33,13 @@ impl Ballots {
         Ballots { me, stage: Stage::Following, own: Ballot::ZERO, highest: Ballot::ZERO }
     }
 
+    #[inline]
     pub fn stage(&self) -> Stage {
         self.stage
     }
 
     /// The latest ballot of this proposer. While the proposer follows, that ballot is over.
+    #[inline]
     pub fn own(&self) -> Ballot {
         self.own
     }
@@ -60,12 +62,14 @@ impl Ballots {
     }
 
     /// Somebody has used this ballot: the next one of this proposer must be higher.
+    #[inline]
     pub fn heard_of(&mut self, ballot: Ballot) {
         self.highest = self.highest.max(ballot);
     }
 
     /// An acceptor or another leader showed this ballot. If it is higher than the proposer's own
     /// one, that one is over. Returns whether that happened just now.
+    #[inline]
     pub fn outranked(&mut self, by: Ballot) -> bool {
         self.highest = self.highest.max(by);
         let over = self.stage != Stage::Following && by > self.own;
@@ -81,6 +85,7 @@ impl Ballots {
     }
 
     /// Whether this proposer may learn what was decided in `ballot`.
+    #[inline]
     pub fn may_learn(&self, ballot: Ballot) -> bool {
         self.stage == Stage::Following || ballot <= self.own
     }

@@ -113,6 +113,7 @@ impl BatchMemory {
         }
     }
 
+    #[inline]
     pub fn bytes(&self, place: BatchPlace) -> &[u8] {
         if place.length == 0 {
             return &[];

@@ -45,6 +45,7 @@ pub struct Piece<'a> {
 
 impl<'a> Piece<'a> {
     /// The piece that a batch holds, if it holds one. The bytes must be those of a [`Batch`].
+    #[inline]
     pub fn of(batch: &'a [u8]) -> Option<Piece<'a>> {
         let (entry, bytes) = EntryHeader::ref_from_prefix(batch).ok()?;
         if entry.incarnation.get() != CHECKPOINT || wire::is_control(entry.ends.get()) {
@@ -170,6 +171,7 @@ impl CheckpointWriter {
     }
 
     /// Whether a piece is left that this ballot should propose.
+    #[inline]
     pub fn writes(&self, ballot: Ballot) -> bool {
         ballot == self.ballot && self.next < self.pieces()
     }

@@ -22,6 +22,7 @@ pub struct ContinuityCheck {
 
 impl ContinuityCheck {
     /// Returns whether the next decided batch may be delivered now.
+    #[inline]
     pub fn admit(&mut self, instance: u64, ballot: Ballot, batch: Batch<'_>) -> bool {
         self.is_waiting |= self.ballot.replace(ballot) != Some(ballot) && self.last.is_some();
         if !self.is_waiting && !batch.is_noop() {
@@ -31,6 +32,7 @@ impl ContinuityCheck {
     }
 
     /// The instance that the learner must fetch again before it delivers more.
+    #[inline]
     pub fn wanted(&self) -> Option<u64> {
         self.last.filter(|_| self.is_waiting).map(|(instance, _)| instance)
     }
@@ -51,6 +53,7 @@ impl ContinuityCheck {
     }
 
     /// An instance for which the cluster now has another batch than was delivered.
+    #[inline]
     pub fn conflict(&self) -> Option<u64> {
         self.wanted().filter(|_| self.is_broken)
     }

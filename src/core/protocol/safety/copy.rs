@@ -9,6 +9,7 @@ const PIECE: usize = 2 << 10;
 /// take twenty times as long for that if the destination lies 1 to 15 bytes behind the source
 /// within a page of 4 KiB, which is a matter of chance. Then 9,000 bytes take 3.3 µs instead of
 /// 0.17. With jumbo packets that was 2 % of all CPU time.
+#[inline]
 pub fn copy(to: &mut [u8], from: &[u8]) {
     assert_eq!(to.len(), from.len());
     if from.len() <= PIECE {

@@ -52,16 +52,19 @@ impl Digest {
     }
 
     /// Leaders write checkpoints of the log below multiples of this.
+    #[inline]
     pub fn interval(&self) -> u64 {
         self.interval
     }
 
     /// How many instances it covers.
+    #[inline]
     pub fn until(&self) -> u64 {
         self.until
     }
 
     /// An instance with a checkpoint of another order. The process must not go on.
+    #[inline]
     pub fn conflict(&self) -> Option<u64> {
         self.conflict
     }
@@ -110,6 +113,7 @@ impl Digest {
         }
     }
 
+    #[inline]
     fn entry(&mut self, entry: &Entry<'_>) {
         let session = entry.incarnation ^ u64::from(entry.client).rotate_right(16);
         let place = entry.number ^ (entry.piece.len() as u64).rotate_right(16);
@@ -128,12 +132,14 @@ impl Digest {
 }
 
 /// Both halves of a product: every bit of either factor influences many bits of the result.
+#[inline]
 fn folded(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);
     product as u64 ^ (product >> 64) as u64
 }
 
 /// The first and the last eight bytes. Of fewer bytes all, twice.
+#[inline]
 fn ends(bytes: &[u8]) -> (u64, u64) {
     match (bytes.first_chunk::<8>(), bytes.last_chunk::<8>()) {
         (Some(first), Some(last)) => (u64::from_le_bytes(*first), u64::from_le_bytes(*last)),

@@ -84,6 +84,7 @@ impl LearnedLog {
         }
     }
 
+    #[inline]
     pub fn window(&self) -> &InstanceWindow {
         &self.window
     }
@@ -93,11 +94,13 @@ impl LearnedLog {
         self.deliver.sessions().get(client)
     }
 
+    #[inline]
     pub fn sessions(&self) -> &Sessions {
         self.deliver.sessions()
     }
 
     /// Whether the order goes on in another cluster, or another log.
+    #[inline]
     pub fn phase(&self) -> &LogPhase {
         &self.deliver.sessions().phase
     }
@@ -129,11 +132,13 @@ impl LearnedLog {
     }
 
     /// What a program has not taken yet, and the memory that holds the batches.
+    #[inline]
     pub fn values(&self) -> (&ValueList, &[u8]) {
         (&self.deliver.values, self.window.memory())
     }
 
     /// The program has taken everything.
+    #[inline]
     pub fn clear_values(&mut self) {
         self.deliver.values.clear();
     }
@@ -143,12 +148,14 @@ impl LearnedLog {
     }
 
     /// The log that is followed; 0 while none was heard of.
+    #[inline]
     pub fn log_id(&self) -> u32 {
         self.log.log_id()
     }
 
     /// Decides whether a packet may pass. On [`PacketAdmission::Restart`] this log has begun anew:
     /// nothing of the former one was delivered.
+    #[inline]
     pub fn admit(&mut self, now: Nanos, packet: &Packet<'_>, out: &mut Outbox) -> PacketAdmission {
         let (followed, has_delivered) = (self.log_id(), self.delivered_until() > 0 && !self.is_searching());
         let admission = self.log.admit(now, packet, has_delivered, out);
@@ -187,6 +194,7 @@ impl LearnedLog {
     }
 
     /// Takes what a packet says of the log: a proposal, votes, a watermark, or a decided batch.
+    #[inline]
     pub fn learn(&mut self, packet: &Packet<'_>) {
         if let Body::Phase2b(..) = packet.body {
             if let Some(acceptor) = self.acceptors.index(packet.sender.id) {
@@ -209,11 +217,13 @@ impl LearnedLog {
 
     /// An instance for which two batches came that cannot both be right, or a checkpoint of another
     /// order. The process must not go on.
+    #[inline]
     pub fn conflict(&self) -> Option<u64> {
         self.window.conflict().or(self.digest.conflict()).or(self.continuity.conflict())
     }
 
     /// Every instance below is delivered, or was not to be.
+    #[inline]
     pub fn delivered_until(&self) -> u64 {
         self.digest.until()
     }
@@ -295,6 +305,7 @@ impl LearnedLog {
     }
 
     /// Whether the next instance is one that is to be printed, and not one that only leads there.
+    #[inline]
     pub fn has_arrived(&self) -> bool {
         let is_placed = !self.is_searching() && self.refusal().is_none();
         is_placed && self.reader.is_none() && self.delivered_until() >= self.from.unwrap_or(0)
@@ -308,6 +319,12 @@ impl LearnedLog {
     /// The first instance that the acceptors must still have for this learner.
     fn needed(&self) -> u64 {
         self.reader.as_ref().map_or(self.delivered_until(), |reader| reader.place.first)
+    }
+
+    /// Whether the next instance is known to be decided, whether its batch is held or not.
+    #[inline]
+    pub fn has_news(&mut self) -> bool {
+        self.window.known() > self.window.frontier() || self.window.can_advance()
     }
 
     /// Delivers the next instance, if it is decided.

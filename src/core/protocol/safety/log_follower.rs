@@ -74,12 +74,14 @@ impl LogFollower {
     }
 
     /// The log that this process follows; 0 while it knows of none.
+    #[inline]
     pub fn log_id(&self) -> u32 {
         self.log_id
     }
 
     /// Decides whether a packet of another process may pass. If a majority of the acceptors follows
     /// another log, a process that has delivered something stops.
+    #[inline]
     pub fn admit(
         &mut self,
         now: Nanos,
@@ -123,6 +125,7 @@ impl LogFollower {
     }
 
     /// Compares the log in a packet's header.
+    #[inline]
     fn judge(&mut self, now: Nanos, packet: &Packet<'_>) -> LogRelation {
         let log_id = packet.header.log.get();
         if log_id == 0 {

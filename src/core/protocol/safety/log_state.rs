@@ -193,10 +193,12 @@ pub struct UnfinishedValues(Vec<Vec<u8>>);
 const KEPT: usize = 4 << 10;
 
 impl UnfinishedValues {
+    #[inline]
     pub fn get(&self, client: u16) -> &[u8] {
         self.0.get(sessions::slot(client)).map_or(&[], |unfinished| unfinished)
     }
 
+    #[inline]
     pub fn of(&mut self, client: u16) -> &mut Vec<u8> {
         let slot = sessions::slot(client);
         if self.0.len() <= slot {
@@ -206,6 +208,7 @@ impl UnfinishedValues {
     }
 
     /// The session of this client has another entry, after which `partial` bytes are unfinished.
+    #[inline]
     fn follow(&mut self, client: u16, bytes: &[u8], partial: usize) {
         if partial == 0 && self.get(client).is_empty() {
             return;
@@ -218,12 +221,14 @@ impl UnfinishedValues {
     }
 
     /// Drops the unfinished value of a client.
+    #[inline]
     pub fn forget(&mut self, client: u16) {
         empty(self.of(client));
     }
 }
 
 /// Drops an unfinished value, and gives back the memory of a long one.
+#[inline]
 pub fn empty(unfinished: &mut Vec<u8>) {
     unfinished.clear();
     unfinished.shrink_to(KEPT);

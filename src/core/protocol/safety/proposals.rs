@@ -149,17 +149,20 @@ impl Proposals {
             .then(|| core::mem::take(&mut self.state.sessions))
     }
 
+    #[inline]
     pub fn stage(&self) -> Stage {
         self.ballots.stage()
     }
 
     /// An instance for which two batches came that cannot both be right, or a checkpoint of another
     /// order. The process must not go on.
+    #[inline]
     pub fn conflict(&self) -> Option<u64> {
         self.window.conflict().or(self.state.digest.conflict())
     }
 
     /// The latest ballot of this proposer.
+    #[inline]
     pub fn ballot(&self) -> Ballot {
         self.ballots.own()
     }
@@ -169,6 +172,7 @@ impl Proposals {
         self.ballots.highest()
     }
 
+    #[inline]
     pub fn window(&self) -> &InstanceWindow {
         &self.window
     }
@@ -181,6 +185,7 @@ impl Proposals {
         self.window.tally.lives()
     }
 
+    #[inline]
     pub fn sessions(&self) -> &Sessions {
         &self.state.sessions
     }
@@ -190,6 +195,7 @@ impl Proposals {
     }
 
     /// Every instance below is decided, as far as this process knows.
+    #[inline]
     pub fn decided_until(&self) -> u64 {
         match self.reader {
             Some(_) => self.applied, // what lies before the checkpoint is not known yet
@@ -198,6 +204,7 @@ impl Proposals {
     }
 
     /// The batches of instances below are closed.
+    #[inline]
     pub fn proposed_until(&self) -> u64 {
         self.proposed_until
     }
@@ -209,6 +216,7 @@ impl Proposals {
 
     /// Whether this proposer may propose new batches: it leads, and all that phase 1 found is
     /// decided.
+    #[inline]
     pub fn takes_new(&self) -> bool {
         self.stage() == Stage::Leading && self.window.frontier() >= self.recover_until
     }
@@ -222,6 +230,7 @@ impl Proposals {
 
     /// An acceptor or another leader showed this ballot. Returns whether that ends the proposer's
     /// own one.
+    #[inline]
     pub fn outranked(&mut self, by: Ballot) -> bool {
         let over = self.ballots.outranked(by);
         self.open &= !over;
@@ -246,6 +255,7 @@ impl Proposals {
 
     /// Takes what another process says of the log: a leader's proposal or watermark, or a decided
     /// batch.
+    #[inline]
     pub fn learn(&mut self, packet: &Packet<'_>) {
         let ballot = match packet.body {
             Body::Phase2a(body, _) => body.ballot(packet.sender),
@@ -422,6 +432,7 @@ impl Proposals {
 
     /// If more is decided than this leader has proposed, it goes on behind that. Returns whether
     /// that was so.
+    #[inline]
     pub fn skip_decided(&mut self) -> bool {
         let frontier = self.window.frontier();
         let behind = frontier > self.proposed_until;
@@ -445,12 +456,14 @@ impl Proposals {
     }
 
     /// Closes the batch that is being filled, if there is one.
+    #[inline]
     pub fn close_batch(&mut self) {
         self.proposed_until += u64::from(core::mem::take(&mut self.open));
     }
 
     /// The 2a of an instance whose batch is closed, for everybody: its body, the memory of the
     /// packet, and where that is in [`InstanceWindow::memory`].
+    #[inline]
     pub fn proposal(&mut self, instance: u64) -> (Phase2a, &mut [u8], usize) {
         assert!(
             self.stage() == Stage::Leading && instance < self.proposed_until,
@@ -480,6 +493,17 @@ impl Proposals {
             decided_until: decided_until.into(),
             proposed_until: sent_until.max(decided_until).into(),
         }
+    }
+
+    /// Whether [`Proposals::advance`] would succeed.
+    #[inline]
+    pub fn can_advance(&mut self) -> bool {
+        self.window.can_advance()
+    }
+
+    /// Whether a batch has been begun, and waits for more entries.
+    pub fn has_open_batch(&self) -> bool {
+        self.open
     }
 
     /// Learns whether the instance at the frontier is decided. If so it hands each of its entries,

@@ -33,6 +33,7 @@ impl Acceptors {
     }
 
     /// The voters of a list.
+    #[inline]
     pub fn of(list: &MemberList) -> Acceptors {
         Acceptors { ids: list.voters().map(|node| node.id).collect(), epoch: list.epoch }
     }
@@ -41,6 +42,7 @@ impl Acceptors {
         self.epoch
     }
 
+    #[inline]
     pub fn len(&self) -> usize {
         self.ids.len()
     }
@@ -50,11 +52,13 @@ impl Acceptors {
     }
 
     /// Any two majorities share an acceptor.
+    #[inline]
     pub fn majority(&self) -> usize {
         self.ids.len() / 2 + 1
     }
 
     /// The place of an acceptor in the set; `None` for a stranger.
+    #[inline]
     pub fn index(&self, id: u16) -> Option<usize> {
         self.ids.iter().position(|own| *own == id)
     }
@@ -87,6 +91,7 @@ impl Lives {
         Lives(acceptors.ids().iter().map(|_| 0).collect())
     }
 
+    #[inline]
     pub fn of(&self, acceptor: usize) -> u64 {
         self.0[acceptor]
     }
@@ -96,11 +101,13 @@ impl Lives {
     }
 
     /// Whether this life of an acceptor is known to be over.
+    #[inline]
     pub fn over(&self, acceptor: usize, life: u64) -> bool {
         life < self.0[acceptor]
     }
 
     /// Somebody knows of this life of an acceptor. Returns whether it is news.
+    #[inline]
     pub fn learn(&mut self, acceptor: usize, life: u64) -> bool {
         let news = life > self.0[acceptor];
         self.0[acceptor] = self.0[acceptor].max(life);
@@ -114,12 +121,14 @@ impl Lives {
     }
 
     /// As a packet carries them.
+    #[inline]
     pub fn records(&self) -> heapless::Vec<U64, ACCEPTORS_MAX> {
         self.0.iter().map(|life| U64::new(*life)).collect()
     }
 }
 
 /// The lives in a packet.
+#[inline]
 pub fn lives(told: &[U64]) -> impl ExactSizeIterator<Item = u64> + '_ {
     told.iter().map(|life| life.get())
 }
@@ -139,6 +148,7 @@ struct LatestVotes {
 }
 
 impl LatestVotes {
+    #[inline]
     fn range_at(&self, ballot: Ballot, instance: u64) -> Option<Range> {
         if self.ballot != ballot {
             return None;
@@ -147,6 +157,7 @@ impl LatestVotes {
         self.ranges.get(at).copied().filter(|range| range.contains(instance))
     }
 
+    #[inline]
     fn top(&self, ballot: Ballot) -> u64 {
         if self.ballot == ballot { self.ranges.last().map_or(0, |range| range.until) } else { 0 }
     }
@@ -179,6 +190,7 @@ impl VoteTally {
         self.epoch
     }
 
+    #[inline]
     pub fn lives(&self) -> &Lives {
         &self.lives
     }
@@ -227,8 +239,10 @@ impl VoteTally {
         if self.chosen.0 == ballot && self.chosen.1.contains(instance) {
             return self.chosen.1.until;
         }
-        let mut ends: heapless::Vec<u64, ACCEPTORS_MAX> =
-            self.votes.iter().filter_map(|votes| votes.range_at(ballot, instance)).map(|r| r.until).collect();
+        let mut ends: heapless::Vec<u64, ACCEPTORS_MAX> = heapless::Vec::new();
+        ends.extend(
+            self.votes.iter().filter_map(|votes| votes.range_at(ballot, instance)).map(|range| range.until),
+        );
         if ends.len() < self.majority {
             return instance;
         }
@@ -274,6 +288,7 @@ impl VoteTally {
     }
 
     /// One past the highest instance that any acceptor voted for in this ballot.
+    #[inline]
     pub fn top(&self, ballot: Ballot) -> u64 {
         self.votes.iter().map(|votes| votes.top(ballot)).max().unwrap_or(0)
     }

@@ -34,6 +34,7 @@ impl RangeSet {
     }
 
     /// Whether [`RangeSet::insert`] would succeed.
+    #[inline]
     pub fn accepts(&self, instance: u64) -> bool {
         !self.ranges.is_full()
             || self
@@ -58,11 +59,13 @@ impl RangeSet {
         }
     }
 
+    #[inline]
     pub fn contains(&self, instance: u64) -> bool {
         self.ranges.iter().any(|range| range.contains(instance))
     }
 
     /// Drops every instance below.
+    #[inline]
     pub fn trim(&mut self, below: u64) {
         while self.ranges.first().is_some_and(|range| range.until <= below) {
             self.ranges.remove(0);
@@ -76,6 +79,7 @@ impl RangeSet {
         self.ranges.clear();
     }
 
+    #[inline]
     pub fn ranges(&self) -> &[Range] {
         &self.ranges
     }

@@ -118,6 +118,7 @@ impl Default for Sessions {
 }
 
 impl Sessions {
+    #[inline]
     pub fn get(&self, client: u16) -> &Session {
         const NONE: Session = Session {
             incarnation: 0,
@@ -131,6 +132,7 @@ impl Sessions {
         self.table.get(slot(client)).unwrap_or(&NONE)
     }
 
+    #[inline]
     fn make_slot(&mut self, client: u16) {
         if self.table.len() <= slot(client) {
             self.table.resize(slot(client) + 1, Session::default());
@@ -157,6 +159,7 @@ impl Sessions {
     }
 
     /// Behind the last value of the order, which may be in an earlier log than this one with `log_id`.
+    #[inline]
     pub fn order_end(&self, log_id: u32) -> Position {
         let here = Position { log_id, ..self.end };
         if self.end == Position::START { self.origin.unwrap_or(here) } else { here }
@@ -225,6 +228,7 @@ impl Sessions {
 
     /// How many bytes of an entry belong to complete values. The entry must be the one that was
     /// applied last, and be delivered.
+    #[inline]
     pub fn whole(&self, entry: &Entry<'_>) -> usize {
         entry.bytes().len().saturating_sub(self.get(entry.client).partial as usize)
     }
@@ -298,22 +302,26 @@ impl Sessions {
 
 /// The place of a client in a table. [`MIGRATION`], the highest id, comes first. Otherwise one
 /// migration would make every later checkpoint search all 65,536 places.
+#[inline]
 pub fn slot(client: u16) -> usize {
     client.wrapping_add(1).into()
 }
 
 /// How many bytes of an entry belong to a value that does not end in it.
+#[inline]
 pub fn tail(entry: &Entry<'_>) -> usize {
     entry.bytes().len() - entry.whole()
 }
 
 /// The [`tail`] of the last entry of a batch.
+#[inline]
 pub fn last_tail(batch: Batch<'_>) -> usize {
     batch.entries().last().map_or(0, |entry| tail(&entry))
 }
 
 /// The entries of a batch, each with its [`tail`]. `last` is that of the last one, which was found
 /// when the batch came. So nobody searches the last entry again, and most batches have only one.
+#[inline]
 pub fn entries(batch: Batch<'_>, last: usize) -> impl Iterator<Item = (Entry<'_>, usize)> {
     let mut entries = batch.entries();
     core::iter::from_fn(move || {
@@ -324,7 +332,7 @@ pub fn entries(batch: Batch<'_>, last: usize) -> impl Iterator<Item = (Entry<'_>
 }
 
 /// Whether a value is too long, of which `before` bytes came earlier and the rest begins here.
-#[inline]
+#[inline(always)] // its usual answer takes three instructions
 fn is_too_long(before: usize, entry: &Entry<'_>) -> bool {
     // It is hardly ever necessary to look for the end of the value.
     let length = entry.bytes().len();

@@ -90,12 +90,14 @@ impl Store {
     }
 
     /// All instances below were decided, and are forgotten.
+    #[inline]
     pub fn kept_from(&self) -> u64 {
         self.kept_from
     }
 
     /// Nothing is held below this instance: all of it was decided, and is forgotten, or only the
     /// acceptor's disk has it.
+    #[inline]
     pub fn held_from(&self) -> u64 {
         self.held_from
     }
@@ -127,6 +129,7 @@ impl Store {
     }
 
     /// How many bytes all that was ever stored took, with its places.
+    #[inline]
     pub fn volume(&self) -> u64 {
         let places = self.top.saturating_mul(size_of::<StoredBatch>() as u64);
         self.memory.appended.saturating_add(places)
@@ -137,6 +140,7 @@ impl Store {
         self.top
     }
 
+    #[inline]
     pub fn get(&self, instance: u64) -> Option<Accepted<'_>> {
         let place = self.place(instance)?;
         let bytes = self.memory.bytes(place.place);
@@ -201,6 +205,7 @@ impl Store {
     }
 
     /// Marks what is stored for an instance as decided.
+    #[inline]
     pub fn decide(&mut self, instance: u64) {
         assert!(instance >= self.held_from);
         let place = self.place_mut(instance);
@@ -243,6 +248,7 @@ impl Store {
         (runs.into_iter().map(|(range, ballot)| Run::new(range, ballot)).collect(), until)
     }
 
+    #[inline]
     fn place(&self, instance: u64) -> Option<&StoredBatch> {
         if instance < self.held_from {
             return None;
@@ -253,6 +259,7 @@ impl Store {
     }
 
     /// Makes the instance's chunk if it is missing.
+    #[inline]
     fn place_mut(&mut self, instance: u64) -> &mut StoredBatch {
         let chunk = match self.last_chunk_with(instance) {
             Some(_) => self.chunks.last_entry().expect("there is one").into_mut(),
@@ -264,17 +271,20 @@ impl Store {
     }
 
     /// The last chunk, if it has this instance. That saves nearly every packet a search of the tree.
+    #[inline]
     fn last_chunk_with(&self, instance: u64) -> Option<&[StoredBatch]> {
         let (number, chunk) = self.chunks.last_key_value()?;
         (*number == instance / CHUNK).then_some(chunk)
     }
 
     /// Whether the store takes only what still fits its last block.
+    #[inline]
     pub fn is_full(&self) -> bool {
         self.allocated() >= self.limit
     }
 
     /// Bytes that it takes.
+    #[inline]
     fn allocated(&self) -> usize {
         self.memory.allocated + self.chunks.len() * CHUNK as usize * size_of::<StoredBatch>()
     }

@@ -130,6 +130,7 @@ impl ValueList {
     }
 
     /// Whether the program should take the values before more come.
+    #[inline]
     pub fn is_full(&self) -> bool {
         self.values.len() >= FULL || self.joined.len() >= OUTPUT_TURN
     }
@@ -140,6 +141,7 @@ impl ValueList {
         cursor.value < self.values.len()
     }
 
+    #[inline]
     pub fn clear(&mut self) {
         self.values.clear();
         self.runs.clear();
@@ -163,6 +165,7 @@ impl ValueList {
     }
 
     /// Adds values of one entry, each in one piece in the memory that holds the batches. Returns how many.
+    #[inline]
     pub fn add_held(&mut self, first: ValueOrigin, values: wire::Values<'_>, held: &[u8]) -> u32 {
         let before = self.values.len();
         self.values.extend(values.map(|value| ValuePlace {
@@ -177,6 +180,7 @@ impl ValueList {
     }
 
     /// Adds a copy of a value.
+    #[inline]
     pub fn add_copy(&mut self, origin: ValueOrigin, value: &[u8]) {
         self.values.push(ValuePlace { begin: self.joined.len() as u32, length: value.len() as u32 });
         self.runs.push(ValueRun { first: origin, count: 1, is_held: false });

@@ -35,6 +35,7 @@ struct HeldBatch {
 }
 
 impl HeldBatch {
+    #[inline]
     fn holds(&self, instance: u64) -> bool {
         self.instance == instance && !self.ballot.is_zero()
     }
@@ -82,6 +83,7 @@ pub enum VoteNews {
 }
 
 impl SlotLayout {
+    #[inline]
     const fn whole(self) -> usize {
         self.front + self.batch + self.back
     }
@@ -113,29 +115,33 @@ impl InstanceWindow {
     }
 
     /// The first instance that is not known decided.
+    #[inline]
     pub fn frontier(&self) -> u64 {
         self.frontier
     }
 
     /// One past the highest instance that somebody said is decided.
+    #[inline]
     pub fn known(&self) -> u64 {
         self.known.max(self.frontier)
     }
 
     /// The batch held for an instance, with the ballot in which it was proposed.
+    #[inline]
     pub fn get(&self, instance: u64) -> Option<(Ballot, Batch<'_>)> {
         let slot = self.slot(instance)?;
-        let batch = Batch::parse(self.payload(instance, slot.length.into()));
-        Some((slot.ballot, batch.expect("only checked batches are put")))
+        Some((slot.ballot, Batch::again(self.payload(instance, slot.length.into()))))
     }
 
     /// The [`last_tail`] of the batch. The window finds it when the batch comes: later its bytes are no
     /// longer in a processor's cache.
+    #[inline]
     pub fn tail(&self, instance: u64) -> usize {
         self.slot(instance).expect("its batch is held").tail.into()
     }
 
     /// The ballot of the batch held for an instance.
+    #[inline]
     pub fn held(&self, instance: u64) -> Option<Ballot> {
         self.slot(instance).map(|slot| slot.ballot)
     }
@@ -147,6 +153,7 @@ impl InstanceWindow {
     }
 
     /// The bytes of the batch held, for sending.
+    #[inline]
     pub fn bytes(&self, instance: u64) -> Option<&[u8]> {
         self.slot(instance).map(|slot| self.payload(instance, slot.length.into()))
     }
@@ -154,6 +161,7 @@ impl InstanceWindow {
     /// The memory of the packet that proposes an instance, and where that begins in
     /// [`InstanceWindow::memory`]. The batch is in place, with room for the rest of the packet
     /// around it.
+    #[inline]
     pub fn packet(&mut self, instance: u64) -> Option<(&mut [u8], usize)> {
         let length = self.slot(instance)?.length;
         let at = (instance as usize & self.mask) * self.space.whole();
@@ -162,17 +170,20 @@ impl InstanceWindow {
     }
 
     /// The memory of all slots.
+    #[inline]
     pub fn memory(&self) -> &[u8] {
         &self.bytes
     }
 
     /// Whether the window keeps batches of this instance.
+    #[inline]
     pub fn reaches(&self, instance: u64) -> bool {
         instance >= self.frontier && instance - self.frontier < self.ahead
     }
 
     /// Takes what a packet says of the log: a proposal, a watermark, or a decided batch. For votes
     /// see [`InstanceWindow::vote`].
+    #[inline]
     pub fn learn(&mut self, packet: &Packet<'_>) {
         match packet.body {
             Body::Phase2a(body, batch) => {
@@ -191,6 +202,7 @@ impl InstanceWindow {
 
     /// Holds a proposed batch, unless it holds one of a later ballot, or the instance is decided or
     /// out of reach.
+    #[inline]
     fn put(&mut self, instance: u64, ballot: Ballot, batch: Batch<'_>) -> bool {
         self.put_batch(instance, ballot, batch, false)
     }
@@ -206,11 +218,13 @@ impl InstanceWindow {
 
     /// An instance for which two different batches came in one ballot, or two as decided. Some
     /// process broke the protocol. A process that saw it must not go on.
+    #[inline]
     pub fn conflict(&self) -> Option<u64> {
         self.conflict
     }
 
     /// Opens the slot of an instance that this process proposes itself.
+    #[inline]
     pub fn open(&mut self, instance: u64, ballot: Ballot) {
         assert!(self.reaches(instance));
         self.slots[instance as usize & self.mask] = HeldBatch { instance, ballot, ..HeldBatch::new_zeroed() };
@@ -218,6 +232,7 @@ impl InstanceWindow {
 
     /// Appends entries to a slot that is open, of which the last one has this tail. Returns `false`, and
     /// changes nothing, if they do not fit.
+    #[inline]
     pub fn append(&mut self, instance: u64, pieces: [&[u8]; 2], tail: usize) -> bool {
         let at = instance as usize & self.mask;
         assert!(self.slots[at].instance == instance && !self.slots[at].decided);
@@ -270,6 +285,7 @@ impl InstanceWindow {
     }
 
     /// Takes a leader's watermark. Only that of the highest ballot decides anything.
+    #[inline]
     fn watermark(&mut self, ballot: Ballot, decided_until: u64) {
         if ballot < self.watermark.0 {
             return; // a later leader knows better
@@ -281,23 +297,32 @@ impl InstanceWindow {
     }
 
     /// Takes a claim of what is decided that names no ballot.
+    #[inline]
     pub fn heard(&mut self, decided_until: u64) {
         self.known = self.known.max(decided_until);
     }
 
-    /// Moves the frontier past its instance, if that is decided, and returns the instance.
-    pub fn advance(&mut self) -> Option<u64> {
+    /// Whether the instance at the frontier is decided.
+    #[inline]
+    pub fn can_advance(&mut self) -> bool {
         let instance = self.frontier;
         let at = instance as usize & self.mask;
         let slot = self.slots[at];
         if !slot.holds(instance) {
-            return None;
+            return false;
         }
         let by_watermark = slot.ballot == self.watermark.0 && instance < self.watermark.1;
-        if !(slot.decided || by_watermark || self.tally.chosen_until(slot.ballot, instance) > instance) {
+        slot.decided || by_watermark || self.tally.chosen_until(slot.ballot, instance) > instance
+    }
+
+    /// Moves the frontier past its instance, if that is decided, and returns the instance.
+    #[inline]
+    pub fn advance(&mut self) -> Option<u64> {
+        if !self.can_advance() {
             return None;
         }
-        self.slots[at].decided = true;
+        let instance = self.frontier;
+        self.slots[instance as usize & self.mask].decided = true;
         self.frontier += 1;
         Some(instance)
     }
@@ -336,20 +361,24 @@ impl InstanceWindow {
         first_ranges((self.frontier..until).filter(|instance| !held(*instance)))
     }
 
+    #[inline]
     fn slot(&self, instance: u64) -> Option<&HeldBatch> {
         let slot = &self.slots[instance as usize & self.mask];
         slot.holds(instance).then_some(slot)
     }
 
+    #[inline]
     fn payload(&self, instance: u64, length: usize) -> &[u8] {
         &self.bytes[self.batch(instance as usize & self.mask)..][..length]
     }
 
     /// Where the batch of a slot begins.
+    #[inline]
     fn batch(&self, slot: usize) -> usize {
         slot * self.space.whole() + self.space.front
     }
 
+    #[inline]
     fn put_batch(&mut self, instance: u64, ballot: Ballot, batch: Batch<'_>, decided: bool) -> bool {
         let bytes = batch.as_bytes();
         if !self.reaches(instance) || bytes.len() > self.space.batch {

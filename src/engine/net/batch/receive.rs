@@ -1,6 +1,7 @@
 //! Reading many datagrams with one system call.
 
 use super::message::{Control, DATAGRAM_MAX, NO_IOVEC, Name, SEGMENTS_MAX, no_header};
+use paxos_core::node::Datagram;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd;
@@ -138,18 +139,25 @@ impl BatchReceiver {
         self.arrivals[..self.count].iter().map(|arrival| arrival.length).sum()
     }
 
+    /// The datagrams of the last read, to be decrypted in place. Of a truncated one only the first packet.
+    #[inline]
+    pub fn datagrams_mut(&mut self) -> impl Iterator<Item = Datagram<'_>> {
+        let arrivals = &self.arrivals[..self.count];
+        arrivals.iter().zip(self.buffers.chunks_exact_mut(DATAGRAM_MAX)).map(|(arrival, buffer)| {
+            let whole = if arrival.truncated { arrival.segment } else { arrival.length };
+            Datagram { from: &arrival.from, bytes: &mut buffer[..whole], segment: arrival.segment }
+        })
+    }
+
     /// The packets of the last read with their senders, to be decrypted in place. Of a truncated
     /// datagram only the first packet.
     pub fn packets_mut(&mut self) -> impl Iterator<Item = (&SocketAddr, &mut [u8])> {
-        let arrivals = &self.arrivals[..self.count];
-        arrivals.iter().zip(self.buffers.chunks_exact_mut(DATAGRAM_MAX)).flat_map(|(arrival, buffer)| {
-            let whole = if arrival.truncated { arrival.segment } else { arrival.length };
-            let bytes = &mut buffer[..whole];
+        self.datagrams_mut().flat_map(|Datagram { from, bytes, segment }| {
             let (packets, empty) = match bytes {
                 [] => (Default::default(), Some(bytes)),
                 _ => (bytes, None),
             };
-            packets.chunks_mut(arrival.segment.max(1)).chain(empty).map(|packet| (&arrival.from, packet))
+            packets.chunks_mut(segment.max(1)).chain(empty).map(move |packet| (from, packet))
         })
     }
 

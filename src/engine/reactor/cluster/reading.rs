@@ -4,6 +4,7 @@ use super::{ClusterEnvironment, ClusterRuntime};
 use crate::event_loop::EventLoop;
 use paxos_core::driver::guard::SOCKETS;
 use paxos_core::limits::TURN_ENOUGH;
+use paxos_core::node::Datagram;
 use paxos_core::protocol::proposer::Proposer;
 use paxos_core::protocol::{Nanos, flow};
 use std::{fmt, io};
@@ -97,19 +98,22 @@ impl ClusterRuntime {
             }
             let mut environment = ClusterEnvironment::without_trace(now, io);
             let EventLoop { receiver, trace, scratch, .. } = event_loop;
-            for (from, bytes) in receiver.packets_mut() {
-                let (length, mut traced) = (bytes.len(), None);
-                if trace.is_some() {
+            let mut count = |length| {
+                *heard = now;
+                packets += 1;
+                cost += flow::cost(length);
+            };
+            if let Some(trace) = trace {
+                // One at a time, so that each packet is traced with its own refusal.
+                for (from, bytes) in receiver.packets_mut() {
                     (*bytes).clone_into(scratch);
                     environment.refusal = None;
-                }
-                node.receive(now, (role, group), from, bytes, &mut environment, |from, refusal| {
-                    *heard = now;
-                    packets += 1;
-                    cost += flow::cost(length);
-                    traced = trace.is_some().then(|| (*from, refusal.copied()));
-                });
-                if let (Some(trace), Some((from, refusal))) = (&mut *trace, traced) {
+                    let (datagram, mut traced) = (Datagram { from, segment: bytes.len(), bytes }, None);
+                    node.receive(now, (role, group), datagram, &mut environment, |from, length, refusal| {
+                        count(length);
+                        traced = Some((*from, refusal.copied()));
+                    });
+                    let Some((from, refusal)) = traced else { continue };
                     // What one of several roles refuses may still count for the others.
                     let is_only_role = environment.io.sockets.iter().flatten().count() == 1;
                     let refusal = refusal.or(environment.refusal.filter(|_| is_only_role));
@@ -119,6 +123,12 @@ impl ClusterRuntime {
                         scratch,
                         refusal.as_ref().map(|why| why as &dyn fmt::Display),
                     );
+                }
+            } else {
+                for datagram in receiver.datagrams_mut() {
+                    node.receive(now, (role, group), datagram, &mut environment, |_, length, _| {
+                        count(length)
+                    });
                 }
             }
             if !read.is_full || packets >= TURN_ENOUGH {

@@ -53,6 +53,7 @@ impl Proposals {
     }
 
     /// Copies the state for a checkpoint, if it is time for one.
+    #[inline]
     pub(super) fn begin_checkpoint(&mut self) {
         let ballot = self.ballot();
         let due =
@@ -60,6 +61,12 @@ impl Proposals {
         if due && self.stage() == Stage::Leading && !self.writer.writes(ballot) {
             self.writer.begin(ballot, self.applied, &self.state);
         }
+    }
+
+    /// Whether pieces of a checkpoint are left to propose.
+    #[inline]
+    pub fn is_writing_checkpoint(&self) -> bool {
+        self.writer.writes(self.ballot())
     }
 
     /// Continues the checkpoint that is being written, if there is one. One piece in a turn leaves room

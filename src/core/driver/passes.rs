@@ -1,0 +1,59 @@
+//! Lets the traffic of a sender that the gate has just admitted go past it for a moment.
+//!
+//! The gate judges whether a start runs at an address, which it learns over hundreds of milliseconds. So
+//! one verdict may stand for a millisecond. Sealed packets from the network never get a pass, because the
+//! gate must note each of them against replays.
+
+use crate::limits::MS;
+use crate::protocol::Nanos;
+use core::net::SocketAddr;
+use wire::{Kind, Packet, ProcessId};
+
+const VALID_FOR: Nanos = MS;
+/// Enough for the roles of four nodes. A sender that loses its place only meets the gate again.
+const PLACES: usize = 16;
+
+#[derive(Default)]
+pub struct Passes([Option<Pass>; PLACES]);
+
+struct Pass {
+    sender: ProcessId,
+    cluster: u32,
+    from: SocketAddr,
+    /// That of the packet which the gate has seen. Earlier ones may be recordings.
+    sequence: u64,
+    until: Nanos,
+}
+
+impl Passes {
+    #[inline]
+    pub fn covers(&self, now: Nanos, from: &SocketAddr, packet: &Packet<'_>) -> bool {
+        self.0[place(packet.sender)].as_ref().is_some_and(|pass| {
+            now < pass.until
+                && is_traffic(packet)
+                && (pass.sender, pass.cluster) == (packet.sender, packet.header.cluster.get())
+                && pass.sequence < packet.header.sequence()
+                && pass.from == *from
+        })
+    }
+
+    /// The gate has admitted this packet.
+    pub fn grant(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>) {
+        if is_traffic(packet) {
+            let (sender, cluster, sequence) =
+                (packet.sender, packet.header.cluster.get(), packet.header.sequence());
+            self.0[place(sender)] = Some(Pass { sender, cluster, from, sequence, until: now + VALID_FOR });
+        }
+    }
+}
+
+/// Whether values cause packets of this kind. These say nothing about presence or addresses.
+#[inline]
+fn is_traffic(packet: &Packet<'_>) -> bool {
+    matches!(packet.kind, Kind::Submit | Kind::Phase2a | Kind::Phase2b | Kind::Ack)
+}
+
+#[inline]
+fn place(sender: ProcessId) -> usize {
+    (4 * usize::from(sender.id) + sender.role as usize) % PLACES
+}
