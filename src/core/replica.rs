@@ -39,6 +39,7 @@ pub use timers::Timers;
 
 use crate::limits::MS;
 use crate::protocol::learner::Learner;
+use crate::protocol::safety::lineage::Place;
 use crate::protocol::safety::succession::LogPhase;
 use crate::protocol::safety::value_list::{HEAD, Position};
 use crate::protocol::{Nanos, Stop};
@@ -72,6 +73,9 @@ pub enum Action {
     Quarantine { last: Position, differs_after: Position },
     /// Ask a peer for its state. Tell [`Replica::offered`] or [`Replica::transfer_failed`].
     Fetch { peer: SocketAddr, timeout: Nanos },
+    /// A recovery or a restore has dropped commands that the state holds. Restore the snapshot before the
+    /// one that was loaded, and tell [`Replica::loaded_older`] at once if there is one.
+    LoadOlder,
     /// The replica cannot continue, because its learner stopped and no peer helped. It closes next.
     Fail(Stop),
     /// The replica has closed.
@@ -111,6 +115,8 @@ pub struct Replica {
     /// The last command of the state at the start.
     stored: Option<Position>,
     has_fetched: bool,
+    /// [`Action::LoadOlder`] comes before any peer is asked.
+    tries_older: bool,
     /// The saved position that the present learner knows.
     reported: Option<Position>,
     /// The log has recorded a saved position of this run.
@@ -144,6 +150,7 @@ impl Replica {
             search: None,
             stored: stored.last,
             has_fetched: false,
+            tries_older: false,
             reported: None,
             is_registered: false,
             level: 0,
@@ -257,6 +264,7 @@ impl Replica {
         }
         self.awaits_save &= self.prefix.until.is_none() || self.is_saving();
         match &mut self.phase {
+            Phase::Searching if core::mem::take(&mut self.tries_older) => Some(Action::LoadOlder),
             Phase::Searching => match self.newcomer {
                 Newcomer::Searching(first) => self.prefer_peer(now, learner, first),
                 _ => self.ask_peer(now, learner.peers()),
@@ -312,12 +320,24 @@ impl Replica {
             // After half a restore the state is no longer empty, so the log is of no more use.
             self.search = Some(PeerSearch::new(Some(Stop::Trimmed { next: 0, kept_from: 0 })));
         }
+        self.begin_restore(position);
+        Ok(true)
+    }
+
+    /// The state machine holds the older snapshot, which ends with this command.
+    pub fn loaded_older(&mut self, position: Position) {
+        if self.phase == Phase::Searching {
+            self.begin_restore(position);
+            self.restored();
+        }
+    }
+
+    fn begin_restore(&mut self, position: Position) {
         self.newcomer = Newcomer::Settled;
         (self.phase, self.reopen) = (Phase::Restoring(position), Some(position.next()));
         // Half a state, or one that the log refuses, must never replace the snapshot.
         (self.prefix.until, self.has_fetched, self.awaits_save) = (None, true, true);
         (self.saves.saved, self.digests) = (None, Digests::default());
-        Ok(true)
     }
 
     pub fn restored(&mut self) {
@@ -397,9 +417,16 @@ impl Replica {
     fn handle_stop(&mut self) -> Option<Stop> {
         let stop = self.stop.filter(|_| self.reopen.is_none())?;
         let is_late = matches!(stop, Stop::Trimmed { .. } | Stop::Missed { .. });
+        // Only a snapshot file can be kept aside. A database would lose the commands for good.
+        let is_ahead = matches!(stop, Stop::Misplaced { place: Place::Lost { .. }, .. })
+            && self.saves.persistence == Persistence::Snapshots
+            && self.prefix.until.is_none();
         match self.phase {
             Phase::Restoring(_) | Phase::Closing { .. } => return None,
-            Phase::Following if is_late => {
+            Phase::Following if is_late || is_ahead => {
+                if is_ahead {
+                    (self.prefix.last, self.tries_older) = (None, true);
+                }
                 self.search.get_or_insert(PeerSearch::new(Some(stop)));
                 self.phase = Phase::Searching;
             }

@@ -242,6 +242,12 @@ impl fmt::Display for Stop {
                  its data directory aside and run `paxos member add`",
             ),
             Stop::Numbers => f.write_str("this process has used up its 2^48 packet numbers; restart it"),
+            Stop::OtherLog { own: 0, new } => write!(
+                f,
+                "this acceptor was recovered or restored, but a majority of the acceptors runs log {new:08x}. To \
+                 replace that log, stop them, move their data directories aside, and start all acceptors again. To \
+                 keep it, move this acceptor's directory aside instead"
+            ),
             Stop::OtherLog { own, new } => write!(
                 f,
                 "the acceptors began a new log, {new:08x}, because they lost their memory or were recovered or restored; \
@@ -342,11 +348,17 @@ impl fmt::Display for Notice {
             Notice::Doubted => f.write_str(
                 "another start of this acceptor ran without this memory: asking the others whether it voted",
             ),
-            Notice::StillBlank { others, blank, helpers, needed } => write!(
+            Notice::StillBlank { others, blank, helpers, needed } => {
+                write!(
                 f,
                 "still without memory of a log: of {others} other acceptors {blank} have none either, {helpers} of \
                  {needed} needed help"
-            ),
+            )?;
+                if blank + needed > others && helpers > 0 {
+                    f.write_str(". If a majority has lost its disks, only `paxos recover` helps; see `paxos status`")?;
+                }
+                Ok(())
+            }
             Notice::Member { log_id, life, how } => {
                 write!(f, "member of log {log_id:08x} in life {}: ", Life(life))?;
                 match how {

@@ -120,9 +120,12 @@ impl Evidence {
         let inherited = batches.last_proposal(instance, batch.as_bytes(), ballot);
         let allows =
             |page: &&PromisePage| page.accepted_in(instance).is_some_and(|accepted| accepted <= inherited);
-        let promised = self.pages.iter().filter(allows).map(|page| &page.from);
+        let told = self.pages.iter().filter(allows).map(|page| &page.from);
+        let (promised, count) = (self.pages.iter().map(|page| &page.from), self.acceptors.len());
         hold!(
-            self.campaign == ballot && is_quorum(promised, self.acceptors.len() / 2 + 1),
+            self.campaign == ballot
+                && is_quorum(promised, count / 2 + 1)
+                && is_quorum(told, count.div_ceil(2)),
             TotalOrder,
             "{packet}: no majority has made promises that allow this batch"
         );

@@ -203,7 +203,7 @@ impl World {
 
     /// What comes of asking a peer, and when. Some transfers are slow enough for replicas to save meanwhile.
     fn transfer(&mut self, peer: SocketAddr, may_break: &mut bool) -> Vec<(Nanos, TransferEvent)> {
-        let Some((position, image)) = self.state_at(peer) else {
+        let Some((position, image)) = self.offer_at(peer) else {
             return vec![(self.now, TransferEvent::Nothing)];
         };
         let failed = |reason: &str| TransferEvent::Failed(reason.into());
@@ -225,21 +225,6 @@ impl World {
             events.extend([(end, TransferEvent::Bytes(back)), (end, TransferEvent::Complete)]);
         }
         events
-    }
-
-    fn state_at(
-        &mut self,
-        address: SocketAddr,
-    ) -> Option<(paxos_core::protocol::safety::value_list::Position, Image)> {
-        let is_peer = |process: &Process| {
-            let is_reached = |role| !self.network.cut_off(role) && process.paused_until <= self.now;
-            process
-                .io
-                .role(Role::Learner)
-                .is_some_and(|state| state.address == address && is_reached(state.me))
-        };
-        let (start, _) = self.running().find(|(_, process)| is_peer(process))?;
-        self.replica_mut(start)?.offer()
     }
 
     /// The learner of the backup ends by itself.

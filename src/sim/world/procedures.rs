@@ -146,7 +146,7 @@ impl World {
     /// The newest state on a replica's disk that the log continues, which has trimmed `gone` commands.
     pub(super) fn fitting_state(&self, id: u16, gone: usize) -> Option<State> {
         let fits = |state: &State| state.count >= gone.max(1) && !self.service.model.is_lost(state);
-        self.service.disks[&id].states().into_iter().take(1).find(fits)
+        self.service.disks[&id].states().into_iter().find(fits)
     }
 
     fn lose_other_states(&mut self, survivor: u16) {

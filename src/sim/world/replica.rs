@@ -185,6 +185,9 @@ impl World {
             }
             Some(stop @ (Stop::Trimmed { .. } | Stop::Missed { .. })) => self.note("no peer", (id, stop)),
             Some(stop @ Stop::Misplaced { .. }) if self.service.model.is_lost(&disk.state()) => {
+                let (cluster, kept_from) = self.service.trimmed;
+                let fitting = self.fitting_state(id, self.service.model.count_before(cluster, kept_from));
+                assert_eq!(fitting, None, "replica {id} gives up, although it has a state that fits");
                 self.note("state refused", (id, stop));
                 self.replace_replica_disk(id);
             }
@@ -343,6 +346,7 @@ impl World {
     fn perform_action(&mut self, replica: &mut ReplicaHost, action: Action, local: Nanos) {
         match action {
             Action::Turn | Action::Reopen(_) => {}
+            Action::LoadOlder => self.load_older(replica),
             Action::Digest => replica.core.digested(replica.live.0.machine.subject.digest()),
             Action::Quarantine { .. } => panic!("replica {} is said to have diverged", replica.id),
             Action::Capture { with_snapshot } => {
@@ -369,8 +373,25 @@ impl World {
         }
     }
 
+    fn load_older(&mut self, replica: &mut ReplicaHost) {
+        let mut older = None;
+        let read = |bookkeeping: &[u8], from: &mut dyn std::io::Read| {
+            Image::read(bookkeeping, from).map(|read| older = Some(read))
+        };
+        let position = replica.store.load_older(read).expect("the directory is readable");
+        replica.state = older.as_ref().map_or(State::GARBAGE, |image| image.state);
+        self.service.disk(replica.id).promised = replica.state.count;
+        if let Some((position, image)) = position.zip(older) {
+            self.service.model.restore(&mut replica.live, &image, RESTARTED);
+            self.service.disk(replica.id).commit(|| image);
+            replica.core.loaded_older(position);
+            replica.core.set_needs(replica.live.0.needs());
+            self.note("older snapshot loaded", (replica.id, replica.state));
+        }
+    }
+
     /// What the replica at this address offers, if it can be reached.
-    fn offer_at(&mut self, address: SocketAddr) -> Option<(Position, Image)> {
+    pub(super) fn offer_at(&mut self, address: SocketAddr) -> Option<(Position, Image)> {
         let is_peer = |process: &Process| {
             let is_reached = |role| !self.network.cut_off(role) && process.paused_until <= self.now;
             process

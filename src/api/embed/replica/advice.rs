@@ -51,8 +51,8 @@ pub fn explain(stop: Stop, saver: &Saver, refusals: &BTreeMap<SocketAddr, String
         ),
         Stop::Misplaced { position, place: Place::Lost { kept_until } } => format!(
             "the state continues at {position}, but a recovery or restore kept that log only below instance \
-             {kept_until}. Keep this state: it may be the last copy of the lost commands. To rejoin, start with an \
-             older snapshot, or with an empty directory and state"
+             {kept_until}. No earlier state fits. Keep this one: it may be the last copy of the lost commands. To \
+             rejoin, start with an empty directory and state"
         ),
         Stop::Misplaced { position, place: Place::Future } => format!(
             "the state continues at {position}, beyond the end of the log. Keep it, and check whether the acceptors \

@@ -1,23 +1,25 @@
 //! Loads a replica's snapshot, and writes new ones in a thread of their own.
 
-use super::machine::Hosted;
+use super::machine::{Hosted, MachineState};
 use super::worker::{Event, Mailbox};
 use super::{Snapshot, StateMachine, callback};
 use crate::embed::directory::SnapshotDirectory;
-use crate::embed::{Failure, FailureKind, spawn};
+use crate::embed::{Failure, FailureKind, Position, lock, spawn};
 use paxos_core::replica::Service;
 use paxos_core::replica::snapshot::SnapshotHead;
-use paxos_core::replica::store::{SnapshotStore, StoredState};
+use paxos_core::replica::store::{AHEAD, SnapshotStore, StoredState};
 use std::io::{self, Write};
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Sender};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
 pub struct Saver {
     pub path: PathBuf,
     /// What was wrong with the snapshots at the start.
     pub damage: Vec<String>,
+    store: Arc<Mutex<SnapshotStore<SnapshotDirectory>>>,
     /// `None` ends the thread.
     jobs: Sender<Option<Job>>,
     thread: Option<JoinHandle<()>>,
@@ -47,22 +49,40 @@ impl Saver {
         for damage in &damage {
             log::warn!(target: "paxos", "{}: {damage}; the replica starts without that file", path.display());
         }
-        let (jobs, queue) = mpsc::channel();
+        let ((jobs, queue), store) = (mpsc::channel(), Arc::new(Mutex::new(store)));
+        let writer = Arc::clone(&store);
         let thread = spawn("snapshot", move || {
             while let Ok(Some(job)) = queue.recv() {
                 match job {
                     Job::Save(head, state) => {
-                        mailbox.send(Event::Written(store.save(head, |to| write(state, to))))
+                        mailbox.send(Event::Written(lock(&writer).save(head, |to| write(state, to))))
                     }
                     Job::SetAside(head, state) => {
-                        if let Err(error) = store.set_aside(head, |to| write(state, to)) {
+                        if let Err(error) = lock(&writer).set_aside(head, |to| write(state, to)) {
                             log::error!(target: "paxos", "the diverged state cannot be written: {error}");
                         }
                     }
                 }
             }
         })?;
-        Ok((Saver { path: path.into(), damage, jobs, thread: Some(thread) }, stored))
+        Ok((Saver { path: path.into(), damage, store, jobs, thread: Some(thread) }, stored))
+    }
+
+    /// Replaces a state that is ahead of the log by the snapshot before it, and returns its last command.
+    pub fn load_older(&self, state: &mut MachineState<impl StateMachine>) -> Option<Position> {
+        let path = self.path.display();
+        log::warn!(
+            target: "paxos",
+            "{path}: the snapshot holds commands that a recovery or restore has not kept for certain. The replica \
+             looks for an earlier state, and will keep that file as `{AHEAD}POSITION`"
+        );
+        state.is_whole = false;
+        let loaded =
+            lock(&self.store).load_older(|bookkeeping, from| state.service.restore(bookkeeping, from));
+        let last = loaded.inspect_err(|error| log::warn!(target: "paxos", "{path}: {error}")).ok()??;
+        state.service.restored(last);
+        state.is_whole = true;
+        Some(last)
     }
 
     /// [`Event::Written`] follows.
@@ -81,7 +101,7 @@ impl Drop for Saver {
     fn drop(&mut self) {
         let _ = self.jobs.send(None);
         if let Some(thread) = self.thread.take() {
-            let _ = thread.join(); // which releases the directory
+            let _ = thread.join(); // so that the directory is released with the store
         }
     }
 }

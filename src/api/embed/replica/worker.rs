@@ -203,6 +203,7 @@ impl<M: StateMachine> Worker<M> {
                         learner = self.reopen_learner(&config, from)?;
                     }
                     Action::Capture { with_snapshot } => self.capture(core, with_snapshot),
+                    Action::LoadOlder => self.load_older(core),
                     Action::Digest => {
                         let digest = self.inspect(core, "digest", |state| state.machine().digest());
                         core.digested(digest.flatten());
@@ -353,6 +354,13 @@ impl<M: StateMachine> Worker<M> {
             }
         }
         Ok(())
+    }
+
+    fn load_older(&mut self, core: &mut Replica) {
+        if let Some(Some(position)) = self.inspect(core, "restore", |state| self.saver.load_older(state)) {
+            core.loaded_older(position);
+            core.set_needs(self.shared.machine.lock().service.needs());
+        }
     }
 
     fn capture(&mut self, core: &mut Replica, with_snapshot: bool) {

@@ -24,8 +24,8 @@
 //!   2. One of the acceptors that voted for the value is in H, too. It voted before it helped,
 //!      because afterwards it accepts nothing below B. A helper tells i how far it has accepted
 //!      anything. So i is blind for that instance.
-//!   3. A blind acceptor does not count in phase 1. Every quorum without i contains another
-//!      acceptor that voted for the value. So no phase 1 can miss the value.
+//!   3. A blind acceptor tells nothing in phase 1. Those who tell must share an acceptor with
+//!      every majority, so one of them voted for the value. So no phase 1 can miss the value.
 //! - **Promises of i in L.** A promise of ballot p may still be on its way to a proposer. If p is
 //!   below B, i keeps it, because it has promised B. Otherwise the proposer also needs the promise
 //!   of a helper, which gave it after it had helped. That answer tells that L is over, so the
@@ -61,6 +61,7 @@ mod helping;
 mod joining;
 mod packets;
 mod seating;
+mod tie_break;
 mod witnesses;
 
 pub use packets::MembershipChange;

@@ -5,9 +5,11 @@
 //! ballot in which any acceptor that answered has accepted something. It must propose the batch of
 //! that ballot, or a no-op where nothing was accepted.
 //!
-//! Two kinds of promises do not count towards the quorum. An acceptor whose life is over has
-//! forgotten its promise. A blind acceptor has forgotten what it accepted in the span. But if such
-//! a promise tells of an accepted batch, that is true, and the proposer uses it.
+//! A majority must promise, and those of them that tell what they accepted must share an acceptor
+//! with every majority. Among an even number of acceptors that is one fewer. An acceptor whose life is
+//! over has forgotten its promise, and counts for neither. A blind acceptor has forgotten what it
+//! accepted in the span, so it only promises. But if either tells of an accepted batch, that is true,
+//! and the proposer uses it.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -32,6 +34,8 @@ struct HeardPromise {
 
 pub struct Phase1 {
     majority: usize,
+    /// So many acceptors include one of every majority.
+    tellers: usize,
     ballot: Ballot,
     from: u64,
     answers: [Option<HeardPromise>; ACCEPTORS_MAX],
@@ -45,6 +49,7 @@ impl Phase1 {
     pub fn new(acceptors: &Acceptors, span: u64) -> Phase1 {
         Phase1 {
             majority: acceptors.majority(),
+            tellers: acceptors.len() - acceptors.majority() + 1,
             ballot: Ballot::ZERO,
             from: 0,
             answers: [None; ACCEPTORS_MAX],
@@ -118,7 +123,7 @@ impl Phase1 {
         (!answer.told(end)).then_some(answer.until)
     }
 
-    /// Whether a majority has promised and told all of the span, in lives that go on.
+    /// Whether a majority has promised, and enough of it has told all of the span, in lives that go on.
     pub fn quorum(&self, lives: &Lives) -> bool {
         let end = self.span_end();
         let counts = |(at, answer): (usize, &Option<HeardPromise>)| {
@@ -127,7 +132,11 @@ impl Phase1 {
             })
         };
         let known = self.answers.iter().enumerate().take(lives.all().len());
-        known.filter(|answer| counts(*answer)).count() >= self.majority
+        let promises = |(at, answer): &(usize, &Option<HeardPromise>)| {
+            answer.is_some_and(|answer| answer.told(end) && !lives.over(*at, answer.life))
+        };
+        known.clone().filter(promises).count() >= self.majority
+            && known.filter(|answer| counts(*answer)).count() >= self.tellers
     }
 
     /// Whether a blind acceptor has answered. Its promise does not count yet.

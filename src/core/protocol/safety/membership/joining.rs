@@ -133,7 +133,7 @@ impl Membership {
             self.members[at] = self.members[at].max(life.unwrap_or(0));
             self.blanks[at] = None;
             self.follower_heard = Some(now);
-            let own = if self.is_member() { self.log_id } else { self.home };
+            let own = if self.is_member() { self.log_id } else { self.home.max(self.founds) };
             self.elsewhere[at] = (own != 0 && log_id != own).then_some((log_id, now));
         }
         true

@@ -129,7 +129,10 @@ impl AcceptorState {
                 MembershipChange::None
             }
             Body::NewLog(body, members) => {
-                if self.membership.founded(packet, body, members) {
+                let is_free = self.store().top() == 0 && !out.is_durable();
+                if self.membership.founded(packet, body, members)
+                    || is_free && self.membership.changes_sides(packet, body, members)
+                {
                     let blind_until = self.blind_until();
                     let joined = MembershipOrigin::Joined { blind_until };
                     self.become_member(if blind_until > 0 { joined } else { MembershipOrigin::Founded }, out)
@@ -276,6 +279,9 @@ impl AcceptorState {
     pub fn look_around(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
         if !self.membership.is_member() || !self.membership.is_voter() {
             return MembershipChange::None;
+        }
+        if !out.is_durable() {
+            self.membership.invite_rivals(now, out);
         }
         if self.store().top() == 0 && self.membership.stranded(now) {
             return self.become_blank(now, false, out);
