@@ -129,6 +129,8 @@ static void a_child_refuses_what_it_inherits(paxos_node *node, paxos_replica *re
     assert(wait(&status) > 0 && status == 0);
 }
 
+static int has_fired(void *context, void *count) { return (int)((state *)context)->fired == *(int *)count; }
+
 static void a_service_has_all_of_it(paxos_node *node) {
     state s;
     paxos_service service = service_of(&s);
@@ -161,6 +163,13 @@ static void a_service_has_all_of_it(paxos_node *node) {
     uint64_t count = call(replica, NULL, "timer");
     UNTIL(local(replica).fired == 1);
     assert(local(replica).refused && labs(local(replica).now / 1000000 - time(NULL)) < 60);
+
+    OK(paxos_replica_wait_ready(replica, LONG));
+    OK(paxos_node_wait_leadership(node, 1, LONG));
+    OK(paxos_wait_until(replica, LONG, has_fired, &(int){1}));
+    assert(paxos_wait_until(replica, 10, has_fired, &(int){2}) == PAXOS_TIMED_OUT);
+    assert(paxos_node_wait_leadership(node, 0, 0) == PAXOS_TIMED_OUT);
+    assert(paxos_replica_wait_failure(replica, 0) == PAXOS_TIMED_OUT && paxos_node_wait_failure(node, 0) == PAXOS_TIMED_OUT);
 
     paxos_status status;
     int is_leader;
@@ -204,7 +213,13 @@ static void closing_completes_pending_calls(void) {
     paxos_answer answer;
     assert(paxos_call_many(replica, &(paxos_command){"x", 1}, 1, 0, &answer) == PAXOS_TIMED_OUT);
     assert(answer.result == PAXOS_TIMED_OUT && answer.outcome == PAXOS_OUTCOME_NOT_SUBMITTED && !answer.reply.bytes);
+    paxos_pending *pending;
+    OK(paxos_call_start(replica, NULL, "x", 1, done, &p, &pending));
+    paxos_pending_close(pending);
+    assert(sem_trywait(&p.done) == 0 && p.result == PAXOS_TIMED_OUT && p.outcome == PAXOS_OUTCOME_NOT_SUBMITTED);
     OK(paxos_call_async(replica, NULL, "x", 1, done, &p));
+    OK(paxos_replica_stop(replica));
+    assert(paxos_replica_wait_failure(replica, LONG) == PAXOS_ENDED && paxos_error_kind() == PAXOS_KIND_CLOSED);
     paxos_replica_close(replica);
     assert(sem_trywait(&p.done) == 0 && p.result == PAXOS_ENDED);
     assert(p.kind == PAXOS_KIND_CLOSED && p.outcome == PAXOS_OUTCOME_NOT_SUBMITTED);

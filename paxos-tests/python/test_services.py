@@ -169,6 +169,25 @@ def test_a_release_can_add_an_attribute():
     assert (new.items, new.sold, new.digest()) == (old.items, set(), old.digest())
 
 
+def test_a_named_service_takes_only_its_commands_and_upgrades(node):
+    class Old(Shop):
+        service_name = "shop"
+
+    class New(Old):
+        service_versions = (1, 2)
+        fee = 5
+
+        def on_upgrade(self, version):
+            self.add(Item("gift"))
+
+    shop = node.service(New())
+    assert shop.replica.call(Shop.add.encode(Item("x")), LONG).startswith(b'{"malformed"')
+    assert shop.replica.call(Old.add.encode(Item("x")), LONG) == b'{"ok":1}'
+    assert shop.replica.read(lambda shop: (b"fee" in shop.snapshot(), shop.digest())) == (False, None)
+    shop.replica.upgrade(2, LONG)
+    assert shop.add(Item("y")) == 3 and b"fee" in shop.replica.read(New.snapshot)
+
+
 def test_mistakes_in_a_class_are_refused_before_the_first_command(node):
     with pytest.raises(TypeError, match="acall"):
 

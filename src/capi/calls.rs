@@ -4,11 +4,12 @@ use crate::machine::Machine;
 use crate::outcome::{Fault, PAXOS_OK, guard, paxos_error_outcome};
 use crate::replica::paxos_replica;
 use crate::{arg, bytes, out, patience};
-use paxos::{PendingCall, Replica, RequestId};
+use paxos::{Origin, PendingCall, Replica, RequestId};
 use std::ffi::{c_int, c_void};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::task::{Context, Poll, Wake, Waker};
+use std::time::Duration;
 
 /// Bytes that belong to the caller.
 #[repr(C)]
@@ -159,6 +160,22 @@ pub unsafe extern "C" fn paxos_call_async(
     done: Option<unsafe extern "C" fn(argument: *mut c_void, result: c_int, reply: *const u8, length: usize)>,
     argument: *mut c_void,
 ) -> c_int {
+    // SAFETY: as the caller promises.
+    unsafe { paxos_call_start(replica, id, command, length, done, argument, std::ptr::null_mut()) }
+}
+
+/// Like `paxos_call_async`, and sets `*pending` before `done` can run, unless `pending` is null. Pass that to
+/// `paxos_pending_close` once: when `done` runs or has run, or at your own timeout.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_call_start(
+    replica: *const paxos_replica,
+    id: *const paxos_request_id,
+    command: *const c_void,
+    length: usize,
+    done: Option<unsafe extern "C" fn(argument: *mut c_void, result: c_int, reply: *const u8, length: usize)>,
+    argument: *mut c_void,
+    pending: *mut *mut paxos_pending,
+) -> c_int {
     guard(|| {
         // SAFETY: as the caller promises.
         let (replica, id, command) =
@@ -172,10 +189,39 @@ pub unsafe extern "C" fn paxos_call_async(
             ));
         }
         let call = id.map_or_else(|| replica.call_async(command), |id| replica.call_once_async(id, command));
-        Arc::new(Task { call: Mutex::new(Some(call)), replica: Arc::downgrade(replica), done, argument })
-            .wake();
+        let task =
+            Arc::new(Task { call: Mutex::new(Some(call)), replica: Arc::downgrade(replica), done, argument });
+        if !pending.is_null() {
+            let handle = paxos_pending { task: Arc::clone(&task), origin: Origin::here() };
+            // SAFETY: as the caller promises.
+            unsafe { pending.write(Box::into_raw(Box::new(handle))) };
+        }
+        task.wake();
         Ok(())
     })
+}
+
+/// Frees the handle of a call, and gives the call up if it has no reply yet. `done` then runs in this thread with
+/// `PAXOS_TIMED_OUT`, and `paxos_error_outcome` tells whether the command has left. Null is ignored.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_pending_close(pending: *mut paxos_pending) {
+    // SAFETY: the caller got it from this library, and does not use it again.
+    unsafe { crate::free(pending) }
+}
+
+/// A call in flight.
+pub struct paxos_pending {
+    task: Arc<Task>,
+    origin: Origin,
+}
+
+impl Drop for paxos_pending {
+    fn drop(&mut self) {
+        let take = || self.task.call.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(call) = self.origin.is_here().then(take).flatten() {
+            self.task.finish(call.wait(Duration::ZERO));
+        }
+    }
 }
 
 unsafe fn id_of(id: *const paxos_request_id) -> Option<RequestId> {
@@ -204,6 +250,12 @@ impl Wake for Task {
         let Some(Poll::Ready(answer)) = polled else { return };
         *call = None;
         drop(call);
+        self.finish(answer);
+    }
+}
+
+impl Task {
+    fn finish(&self, answer: Result<Vec<u8>, paxos::CallError>) {
         let failure = || self.replica.upgrade()?.failure();
         let mut reply = Vec::new();
         let result =

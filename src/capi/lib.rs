@@ -16,6 +16,7 @@ mod outcome;
 mod replica;
 mod streams;
 mod timers;
+mod waits;
 
 use outcome::{Fault, PAXOS_OK, guard};
 use paxos::{Config, Position, Value};

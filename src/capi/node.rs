@@ -11,7 +11,7 @@ use std::ffi::{c_char, c_int};
 
 /// An acceptor and a proposer in this process, and with them a replica, or a client and a learner. Threads
 /// can share it.
-pub struct paxos_node(Node);
+pub struct paxos_node(pub Node);
 
 /// Starts a node, which keeps its log and its replica's snapshots in this directory. If `conf` is null, it
 /// is node 1 of a cluster of one, on the UDP ports 7000 and 7001 of 127.0.0.1. Returns null after an error.

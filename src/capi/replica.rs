@@ -211,7 +211,7 @@ pub unsafe extern "C" fn paxos_replica_close(replica: *mut paxos_replica) {
     unsafe { free(replica) }
 }
 
-unsafe fn with(
+pub unsafe fn with(
     replica: *const paxos_replica,
     work: impl FnOnce(&Replica<Machine>) -> Result<(), Error>,
 ) -> c_int {

@@ -35,6 +35,8 @@ pub struct Calls<M> {
     replica: Arc<Replica<M>>,
     content_type: &'static str,
     to_command: Conversion,
+    /// The name to which the commands of a typed service are addressed.
+    addressee: Option<String>,
     to_body: Conversion,
     queries: Option<(&'static str, Look<M>)>,
 }
@@ -62,6 +64,7 @@ impl<S: paxos_broadcast::Service> Calls<Typed<S>> {
         Calls {
             content_type: JSON,
             to_command: check::<S::Command>,
+            addressee: S::NAME.map(String::from),
             to_body: open_reply,
             ..Calls::bytes(replica)
         }
@@ -73,6 +76,7 @@ impl<M: StateMachine> Calls<M> {
     #[doc(hidden)]
     pub fn foreign_json(
         replica: Arc<Replica<M>>,
+        service_name: Option<String>,
         answer: impl Fn(&M, &[u8]) -> Answer + Send + Sync + 'static,
     ) -> Calls<M> {
         let look: Look<M> = Arc::new(move |state, query| open_reply(answer(state, query)?));
@@ -80,6 +84,7 @@ impl<M: StateMachine> Calls<M> {
             replica,
             content_type: JSON,
             to_command: check::<IgnoredAny>,
+            addressee: service_name,
             to_body: open_reply,
             queries: Some((JSON, look)),
         }
@@ -87,7 +92,14 @@ impl<M: StateMachine> Calls<M> {
 
     /// A request's body is the command, and the reply is the response's body.
     pub fn bytes(replica: impl Into<Arc<Replica<M>>>) -> Calls<M> {
-        Calls { replica: replica.into(), content_type: BYTES, to_command: Ok, to_body: Ok, queries: None }
+        Calls {
+            replica: replica.into(),
+            content_type: BYTES,
+            to_command: Ok,
+            addressee: None,
+            to_body: Ok,
+            queries: None,
+        }
     }
 
     /// Answers JSON queries. `answer` sees every command that any replica had answered before the request.
@@ -128,7 +140,8 @@ impl<M: StateMachine> Calls<M> {
 
 impl<M: StateMachine> AnyCalls for Calls<M> {
     fn command(&self, body: Vec<u8>, id: Option<RequestId>) -> (&'static str, PendingAnswer) {
-        let call = (self.to_command)(body).map(|command| match id {
+        let command = (self.to_command)(body).map(|command| address(self.addressee.as_deref(), command));
+        let call = command.map(|command| match id {
             Some(id) => self.replica.call_once_async(id, &command),
             None => self.replica.call_async(&command),
         });
@@ -179,6 +192,14 @@ impl Service {
 fn check<C: DeserializeOwned>(body: Vec<u8>) -> Answer {
     serde_json::from_slice::<C>(&body).map_err(|error| undecodable("command", &error))?;
     Ok(body)
+}
+
+/// The name of a service needs no escapes.
+fn address(service_name: Option<&str>, command: Vec<u8>) -> Vec<u8> {
+    match service_name {
+        Some(name) => [format!("[\"{name}\",").as_bytes(), &command, b"]"].concat(),
+        None => command,
+    }
 }
 
 /// Takes the reply of a typed service out of its envelope.

@@ -11,6 +11,7 @@ mod client;
 mod config;
 mod fault;
 mod gate;
+mod gateway;
 mod learner;
 mod logger;
 mod machine;
@@ -39,6 +40,7 @@ mod native {
         client::Client,
         config::Config,
         gate::{is_in_callback, reset_gate, shut_gate},
+        gateway::Server,
         learner::Learner,
         logger::log_to,
         node::Node,

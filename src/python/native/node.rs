@@ -52,6 +52,18 @@ impl Node {
         self.0.get().is_ok_and(|node| node.is_leader())
     }
 
+    fn leadership(&self, is_leader: bool) -> Result<Pending, Fault> {
+        let node = Arc::clone(self.0.get()?);
+        Ok(Pending::of(async move {
+            node.wait_leadership_async(is_leader).await.map_err(|error| Fault::of(error, || node.failure()))
+        }))
+    }
+
+    fn end(&self) -> Result<Pending, Fault> {
+        let node = Arc::clone(self.0.get()?);
+        Ok(Pending::of(async move { Err(node.wait_failure_async().await.into()) }))
+    }
+
     fn reload_keys(&self, py: Python<'_>) -> Result<(), Fault> {
         self.with(py, paxos::Node::reload_keys)
     }

@@ -78,6 +78,11 @@ impl Pending {
         Pending::with(State::Running(Box::new(operation)), Arc::default())
     }
 
+    /// An operation without a reply.
+    pub fn of(future: impl Future<Output = Result<(), Fault>> + Send + 'static) -> Pending {
+        Pending::new(Box::pin(async { future.await.map(|()| Vec::new()) }))
+    }
+
     /// Runs a function that blocks. It goes on to its end even if nobody waits any more.
     pub fn in_thread(name: &str, work: impl FnOnce() -> Result<(), Fault> + Send + 'static) -> Pending {
         let (signal, slot) = (Arc::<Signal>::default(), Arc::new(Mutex::new(None)));

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-type Shared = Arc<paxos::Replica<Machine>>;
+pub type Shared = Arc<paxos::Replica<Machine>>;
 
 #[pyclass(frozen, module = "paxos._native")]
 pub struct Replica {
@@ -49,7 +49,7 @@ impl Replica {
         Ok(Replica { replica: Local::new(Arc::new(replica)), is_closing: AtomicBool::new(false) })
     }
 
-    fn share(&self) -> Result<Shared, Fault> {
+    pub fn share(&self) -> Result<Shared, Fault> {
         self.replica.get().cloned()
     }
 }
@@ -104,9 +104,31 @@ impl Replica {
         fields.set_item("snapshot_error", status.snapshot_error)?;
         fields.set_item("agreement", status.agreement.to_string())?;
         fields.set_item("lacks_time", status.lacks_time)?;
+        fields.set_item("queued", status.queued)?;
         fields.set_item("version", status.version)?;
         fields.set_item("clock_offset", status.clock_offset.as_secs_f64())?;
         Ok(fields)
+    }
+
+    fn ready(&self) -> Result<Pending, Fault> {
+        let replica = self.share()?;
+        Ok(Pending::of(async move {
+            replica.wait_ready_async().await.map_err(|error| Fault::of(error, || replica.failure()))
+        }))
+    }
+
+    /// Is done when the replica has applied more than it has now.
+    fn change(&self) -> Result<Pending, Fault> {
+        let replica = self.share()?;
+        let applied = replica.status().applied;
+        Ok(Pending::of(async move {
+            replica.wait_past_async(applied).await.map_err(|error| Fault::of(error, || replica.failure()))
+        }))
+    }
+
+    fn end(&self) -> Result<Pending, Fault> {
+        let replica = self.share()?;
+        Ok(Pending::of(async move { Err(replica.wait_failure_async().await.into()) }))
     }
 
     fn save(&self) -> Result<Pending, Fault> {

@@ -27,6 +27,7 @@ from ._errors import (
     Unsupported,
     WrongConfiguration,
 )
+from ._gateway import Server, serve
 from ._learner import Learner
 from ._machine import StateMachine
 from ._node import Node
@@ -58,6 +59,7 @@ __all__ = [
     "Replica",
     "ReplicaStatus",
     "RequestId",
+    "Server",
     "Service",
     "StateMachine",
     "TimedOut",
@@ -71,6 +73,7 @@ __all__ = [
     "command",
     "query",
     "request_id",
+    "serve",
 ]
 
 # Tracebacks and pickles show the public names.

@@ -1,7 +1,8 @@
 """The decorators that make methods replicated, and the format of their commands and replies.
 
 The format is that of typed services in Rust: `"count"`, or `{"add": {"amount": 3}}`, answered by
-`{"ok": 3}`, `{"rejected": "why"}`, `{"malformed": "why"}` or `{"unencodable": "why"}`.
+`{"ok": 3}`, `{"rejected": "why"}`, `{"malformed": "why"}` or `{"unencodable": "why"}`. A command for a named
+service is `["name", COMMAND]`.
 """
 
 from __future__ import annotations
@@ -18,11 +19,14 @@ from ._errors import Error, Malformed, Outcome, Rejected, reentrant
 from ._messages import MISMATCH, Converter, convert_fields, converter, dump
 
 if TYPE_CHECKING:
+    from uuid import UUID
+
     from typing_extensions import Concatenate, ParamSpec, Self  # noqa: UP035 - Python 3.9 lacks them
 
     from ._service import Service
     from ._values import RequestId
 
+    RequestKey = RequestId | bytes | str | UUID
     P = ParamSpec("P")
     R = TypeVar("R", covariant=True)
 
@@ -32,7 +36,7 @@ if TYPE_CHECKING:
         def __call__(self, *arguments: P.args, **keywords: P.kwargs) -> R: ...
         async def acall(self, *arguments: P.args, **keywords: P.kwargs) -> R: ...
         def encode(self, *arguments: P.args, **keywords: P.kwargs) -> bytes: ...
-        def using(self, *, timeout: float | None = ..., request_id: RequestId | None = ...) -> Self: ...
+        def using(self, *, timeout: float | None = ..., request_id: RequestKey | None = ...) -> Self: ...
 
 
 def command(method: Callable[Concatenate[Any, P], R]) -> Replicated[P, R]:
@@ -42,8 +46,8 @@ def command(method: Callable[Concatenate[Any, P], R]) -> Replicated[P, R]:
 
 
 def query(method: Callable[Concatenate[Any, P], R]) -> Replicated[P, R]:
-    """Makes a method of a Service a read, which must change nothing. It runs in this process only, sees all
-    that any replica had replied before, and returns a copy of its result."""
+    """Makes a method of a Service a read, which must change nothing. It runs at one replica, sees all that
+    any replica had replied before, and returns a copy of its result."""
     return cast("Replicated[P, R]", Query(method))
 
 
@@ -58,27 +62,12 @@ class Method:
             )
         self.function, self.name = function, function.__name__
         self.__doc__ = function.__doc__
-
-    def __set_name__(self, owner: type, name: str) -> None:
-        self.name = name
-
-
-class Query(Method):
-    def __get__(self, service: Service | None, owner: type | None = None) -> Query | BoundQuery:
-        return self if service is None else BoundQuery(self, service)
-
-
-class Command(Method):
-    def __init__(self, function: Callable[..., Any]) -> None:
-        super().__init__(function)
         parameters = list(inspect.signature(function).parameters.values())[1:]
-        if any(one.kind not in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY) for one in parameters):
-            raise TypeError(f"the log names each argument, so {self.name}() can have no *args, **kwargs or /")
         self.signature = inspect.Signature(parameters)
         self.required = {one.name for one in parameters if one.default is one.empty}
 
-    def __get__(self, service: Service | None, owner: type | None = None) -> Command | BoundCommand:
-        return self if service is None else BoundCommand(self, service)
+    def __set_name__(self, owner: type, name: str) -> None:
+        self.name = name
 
     @functools.cached_property
     def converters(self) -> dict[bool, tuple[dict[str, Converter], Converter]]:
@@ -94,16 +83,6 @@ class Command(Method):
 
         names = self.signature.parameters
         return {way: ({name: of(name, way) for name in names}, of("return", way)) for way in (True, False)}
-
-    def encode(self, /, *arguments: object, **keywords: object) -> bytes:
-        """Returns the command as the log holds it, for a Client or a simulation."""
-        bound, converters = self.signature.bind(*arguments, **keywords), self.converters[True][0]
-        # A default goes into the log, so that a replay does not depend on a later release's.
-        bound.apply_defaults()
-        try:
-            return dump({self.name: convert_fields(converters, bound.arguments)} if converters else self.name)
-        except MISMATCH as error:
-            raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
 
     def decode_arguments(self, plain: object) -> dict[str, Any]:
         if not isinstance(plain, dict):
@@ -123,6 +102,32 @@ class Command(Method):
         except MISMATCH as error:
             return dump({"unencodable": str(error)})
 
+
+class Query(Method):
+    def __get__(self, service: Service | None, owner: type | None = None) -> Query | BoundQuery:
+        return self if service is None else BoundQuery(self, service)
+
+
+class Command(Method):
+    def __init__(self, function: Callable[..., Any]) -> None:
+        super().__init__(function)
+        parameters = self.signature.parameters.values()
+        if any(one.kind not in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY) for one in parameters):
+            raise TypeError(f"the log names each argument, so {self.name}() can have no *args, **kwargs or /")
+
+    def __get__(self, service: Service | None, owner: type[Service]) -> UnboundCommand | BoundCommand:
+        return UnboundCommand(self, owner) if service is None else BoundCommand(self, service)
+
+    def encode(self, service_name: str | None, /, *arguments: object, **keywords: object) -> bytes:
+        bound, converters = self.signature.bind(*arguments, **keywords), self.converters[True][0]
+        # A default goes into the log, so that a replay does not depend on a later release's.
+        bound.apply_defaults()
+        try:
+            plain = {self.name: convert_fields(converters, bound.arguments)} if converters else self.name
+            return dump(plain if service_name is None else [service_name, plain])
+        except MISMATCH as error:
+            raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
+
     def decode_reply(self, reply: bytes) -> Any:
         try:
             [(kind, content)] = dict(json.loads(reply)).items()
@@ -135,6 +140,20 @@ class Command(Method):
         raise _failed((Rejected if kind == "rejected" else Malformed)(content), Outcome.REFUSED)
 
 
+class UnboundCommand:
+    """A command as an attribute of its class."""
+
+    def __init__(self, command: Command, owner: type[Service]) -> None:
+        self._command, self._owner, self.__doc__ = command, owner, command.__doc__
+
+    def __call__(self, service: Service, /, *arguments: object, **keywords: object) -> Any:
+        return BoundCommand(self._command, service)(*arguments, **keywords)
+
+    def encode(self, /, *arguments: object, **keywords: object) -> bytes:
+        """Returns the command as the log holds it, for a Client or a simulation."""
+        return self._command.encode(self._owner.service_name, *arguments, **keywords)
+
+
 _M = TypeVar("_M", bound=Method)
 
 
@@ -142,9 +161,9 @@ class _Bound(typing.Generic[_M]):
     def __init__(self, method: _M, service: Service) -> None:
         self._method, self._service = method, service
         self._timeout: float | None = None
-        self._request_id: RequestId | None = None
+        self._request_id: RequestKey | None = None
 
-    def using(self, *, timeout: float | None = None, request_id: RequestId | None = None) -> Self:
+    def using(self, *, timeout: float | None = None, request_id: RequestKey | None = None) -> Self:
         """Returns this method with a timeout, or with a request id that makes a retry safe."""
         bound = type(self)(self._method, self._service)
         bound._timeout = self._timeout if timeout is None else timeout
@@ -161,7 +180,7 @@ class BoundCommand(_Bound[Command]):
     def __call__(self, /, *arguments: object, **keywords: object) -> Any:
         if self._is_direct():
             return self._run_here(arguments, keywords)
-        data = self._method.encode(*arguments, **keywords)
+        data = self.encode(*arguments, **keywords)
         reply = self._service.replica.call(data, self._timeout, request_id=self._request_id)
         return self._method.decode_reply(reply)
 
@@ -169,12 +188,13 @@ class BoundCommand(_Bound[Command]):
         """The same for asyncio."""
         if self._is_direct():
             return self._run_here(arguments, keywords)
-        data = self._method.encode(*arguments, **keywords)
+        data = self.encode(*arguments, **keywords)
         reply = await self._service.replica.acall(data, self._timeout, request_id=self._request_id)
         return self._method.decode_reply(reply)
 
     def encode(self, /, *arguments: object, **keywords: object) -> bytes:
-        return self._method.encode(*arguments, **keywords)
+        """Returns the command as the log holds it, for a Client or a simulation."""
+        return self._method.encode(self._service.service_name, *arguments, **keywords)
 
     def _run_here(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Any:
         if self._service._replica is not None and not self._service._may_change:

@@ -9,7 +9,7 @@ import time
 import weakref
 
 from . import _logging, _native
-from ._errors import Ended, Error, FailureKind
+from ._errors import Ended, Error, FailureKind, timed_out
 from ._waiting import deadline_after, wait
 
 STUCK = 30.0
@@ -36,6 +36,11 @@ class Handle:
     def reload_keys(self) -> None:
         """Reads the key file again. After WrongConfiguration the old keys stay in use."""
         self._inner.reload_keys()
+
+    def _known_failure(self) -> Error:
+        if (failure := self.failure()) is None:
+            raise timed_out()
+        return failure
 
     def _check(self) -> None:
         self._inner.check()

@@ -76,7 +76,7 @@ def converter(hint: Any, *, to_json: bool) -> Converter:
     if origin in _UNIONS:
         return functools.partial(_first_that_fits, hint, [inner(one) for one in arguments])
     if hint in TEXTS:
-        write, read = TEXTS[hint]
+        write, read = (str, _decimal) if hint is decimal.Decimal else TEXTS[hint]
         return lambda value: write(_expect(hint, value)) if to_json else read(_expect(str, value))
     if isinstance(origin, type) and issubclass(origin, enum.Enum):
         return (lambda value: _plain(_expect(origin, value).value)) if to_json else origin
@@ -123,6 +123,12 @@ def _finite(number: Any) -> float:
     if not math.isfinite(value := float(number)):
         raise ValueError("JSON has neither NaN nor infinity")
     return value
+
+
+def _decimal(text: str) -> decimal.Decimal:
+    if not (number := decimal.Decimal(text)).is_finite():  # comparing it would raise in every replica
+        raise ValueError("a Decimal must be finite")
+    return number
 
 
 def _plain(value: Any) -> Any:

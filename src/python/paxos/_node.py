@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, TypeVar
 from . import _lifetime, _logging, _native
 from ._client import Client
 from ._config import Config, native_config
+from ._errors import Error
 from ._learner import Learner
 from ._machine import StateMachine
 from ._replica import Replica
 from ._service import Service
 from ._values import Path, Position
-from ._waiting import wait, wait_async
+from ._waiting import deadline_after, wait, wait_async
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -75,6 +76,31 @@ class Node(_lifetime.Handle):
     def is_leader(self) -> bool:
         """Whether this node leads at the moment. Every node takes calls, but the leader's are quickest."""
         return self._inner.is_leader()
+
+    def wait_leadership(self, is_leader: bool = True, timeout: float | None = None) -> None:
+        """Waits until is_leader() has this value. A deposed leader learns of that late, so two nodes may
+        think that they lead. For mutual exclusion, use a lease in the replicated state."""
+        pending = self._inner.leadership(is_leader)
+        wait(pending, deadline_after(timeout))
+        pending.result()
+
+    async def await_leadership(self, is_leader: bool = True, timeout: float | None = None) -> None:
+        """The same for asyncio."""
+        pending = self._inner.leadership(is_leader)
+        await wait_async(pending, deadline_after(timeout))
+        pending.result()
+
+    def wait_failure(self, timeout: float | None = None) -> Error:
+        """Waits until the node has ended, and returns why. Closing it counts."""
+        if self.failure() is None:
+            wait(self._inner.end(), deadline_after(timeout))
+        return self._known_failure()
+
+    async def await_failure(self, timeout: float | None = None) -> Error:
+        """The same for asyncio."""
+        if self.failure() is None:
+            await wait_async(self._inner.end(), deadline_after(timeout))
+        return self._known_failure()
 
     def close(self) -> None:
         """Closes the replica, hands the lead over, and ends all roles."""

@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from . import _lifetime, _logging, _native
 from ._config import Config, native_config
-from ._errors import Error, FailureKind, NotSaved, Outcome, reentrant, timed_out
+from ._errors import Error, FailureKind, NotSaved, Outcome, TimedOut, reentrant, timed_out
 from ._machine import Adapter, StateMachine
 from ._status import Agreement, ReplicaStatus
 from ._values import Path, RequestId, to_bytes
-from ._waiting import SLICE, deadline_after, wait, wait_async
+from ._waiting import SLICE, deadline_after, next_slice, wait, wait_async
 
 if TYPE_CHECKING:
     from typing_extensions import Buffer, Self
@@ -170,6 +170,54 @@ class Replica(_lifetime.Handle):
                     return job.result()
             time.sleep(SLICE)
 
+    def wait_until(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
+        """Returns look(machine) once that is true. It first runs as a read, and again after later commands
+        and timers. A state that lasts only for a moment may go unseen."""
+        deadline, change = deadline_after(timeout), self._inner.change()
+        found = self.read(look, timeout)
+        while not found:
+            wait(change, deadline)
+            self._explained(change.result)
+            next_slice(deadline)  # under load there is always a change
+            change = self._inner.change()
+            found = self.read_local(look)
+        return found
+
+    async def await_until(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
+        """The same for asyncio. Each look is an aread()."""
+        deadline, change = deadline_after(timeout), self._inner.change()
+        while not (found := await self.aread(look, deadline - time.monotonic())):
+            await wait_async(change, deadline)
+            self._explained(change.result)
+            change = self._inner.change()
+        return found
+
+    def wait_ready(self, timeout: float | None = None) -> None:
+        """Waits until status().is_ready is true."""
+        self._refuse_reentry()
+        pending = self._inner.ready()
+        wait(pending, deadline_after(timeout))
+        self._explained(pending.result)
+
+    async def await_ready(self, timeout: float | None = None) -> None:
+        """The same for asyncio."""
+        pending = self._inner.ready()
+        await wait_async(pending, deadline_after(timeout))
+        self._explained(pending.result)
+
+    def wait_failure(self, timeout: float | None = None) -> Error:
+        """Waits until the replica has ended, and returns why. Closing it counts."""
+        if self.failure() is None:
+            self._refuse_reentry()
+            wait(self._inner.end(), deadline_after(timeout))
+        return self._known_failure()
+
+    async def await_failure(self, timeout: float | None = None) -> Error:
+        """The same for asyncio."""
+        if self.failure() is None:
+            await wait_async(self._inner.end(), deadline_after(timeout))
+        return self._known_failure()
+
     def save(self, timeout: float | None = None) -> None:
         """Makes everything durable that this replica has applied, or raises NotSaved."""
         deadline = deadline_after(timeout)
@@ -319,7 +367,8 @@ def _replies(native: _native.Results) -> list[bytes]:
 class Call:
     """A command in flight. Await it, or ask for its result()."""
 
-    __slots__ = ("_pending", "_replica")
+    __slots__ = ("_is_cancelled", "_pending", "_replica")
+    _is_cancelled: bool
     _pending: _native.Pending
     _replica: Replica
 
@@ -335,10 +384,11 @@ class Call:
             self._replica._refuse_reentry(Outcome.UNKNOWN)
             if not wait(self._pending, deadline_after(timeout)):
                 raise timed_out(Outcome.UNKNOWN)
-        return self._replica._explained(self._pending.result)
+        return self._conclude()
 
     def cancel(self) -> bool:
         """Gives the call up. Returns True if the command never left, and never will."""
+        self._is_cancelled = True
         try:
             self._pending.result()
         except Error as error:
@@ -350,7 +400,15 @@ class Call:
         if not self._pending.wait(0):
             self._replica._refuse_reentry(Outcome.UNKNOWN)
             yield from wait_async(self._pending, math.inf).__await__()
-        return self._replica._explained(self._pending.result)
+        return self._conclude()
+
+    def _conclude(self) -> bytes:
+        try:
+            return self._replica._explained(self._pending.result)
+        except TimedOut as error:
+            if getattr(self, "_is_cancelled", False):
+                error.args = ("the call was cancelled",)
+            raise
 
 
 class _Look(Generic[T]):

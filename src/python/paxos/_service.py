@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import copy
+import functools
 import hashlib
 import sys
-from typing import TYPE_CHECKING, Any, ClassVar, NoReturn
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar, cast
 
 from . import _state
-from ._commands import Command, Method
+from ._commands import Command, Method, Query
 from ._machine import StateMachine
 from ._messages import MISMATCH, dump, parse
 from ._timers import Timers
@@ -19,6 +21,8 @@ if TYPE_CHECKING:
     from ._replica import Replica
     from ._values import Value
 
+F = TypeVar("F", bound=Callable[..., Any])
+
 DIGEST_BUDGET = 32 << 10
 """On average, a request for a digest encodes at most this many bytes. `typed/machine.rs` samples alike."""
 
@@ -26,6 +30,20 @@ DIGEST_BUDGET = 32 << 10
 class _NoTimers:
     def __get__(self, service: object, owner: type | None = None) -> NoReturn:
         raise AttributeError("a service has timers only if it defines on_timer(), or sets timers = Timers()")
+
+
+def _changing(callback: F) -> F:
+    """Marks a callback that runs on every replica, so that it may call commands like any other method."""
+
+    @functools.wraps(callback)
+    def run(service: Service, argument: object) -> object:
+        outer, service._may_change = service._may_change, True
+        try:
+            return callback(service, argument)
+        finally:
+            service._may_change = outer
+
+    return cast(F, run)
 
 
 class Service(StateMachine):
@@ -49,6 +67,7 @@ class Service(StateMachine):
 
     _is_paxos_service: ClassVar[bool] = True
     _commands: ClassVar[dict[str, Command]] = {}
+    _queries: ClassVar[dict[str, Query]] = {}
     _defaults: ClassVar[dict[str, Any]] = {}
     _classes: _state.Classes
     _initial: bytes | None
@@ -66,9 +85,12 @@ class Service(StateMachine):
             if isinstance(member, Method) and name in _RESERVED:
                 raise TypeError(f"{name}() belongs to paxos.Service, so the method needs another name")
         cls._commands = {name: one for name, one in members.items() if isinstance(one, Command)}
+        cls._queries = {name: one for name, one in members.items() if isinstance(one, Query)}
         cls._defaults = {name: one for name, one in members.items() if _is_initial_value(cls, name, one)}
         if cls.on_timer is not Service.on_timer and isinstance(members["timers"], _NoTimers):
             cls.timers = Timers()
+        if "on_upgrade" in vars(cls):
+            cls.on_upgrade = _changing(cls.on_upgrade)  # type: ignore[method-assign]
 
     def __new__(cls, *arguments: object, **keywords: object) -> Self:
         if cls.__init__ is object.__init__ and (arguments or keywords):
@@ -89,20 +111,17 @@ class Service(StateMachine):
     def on_timer(self, key: Any) -> None:
         """A timer has fired, at the same place in the order on every replica. `key` is a str."""
 
+    @_changing
     def apply(self, command: Value) -> bytes:
         self._instance = command.position.instance
-        try:
-            method, arguments = self._decode(command.bytes)
-        except MISMATCH as error:
-            return dump({"malformed": f"the service cannot decode the command: {error}"})
-        self._may_change = True
-        try:
-            return method.run(self, arguments)
-        finally:
-            self._may_change = False
+        return self._dispatch("command", self._commands, command.bytes, self.service_name)
 
     def snapshot(self) -> bytes:
-        return _state.write(self._attributes(), self._classes)
+        attributes = self._attributes()
+        if self._awaits_upgrade():  # a replica of the former release must not adopt the new attributes
+            initial = _state.read(self._initial or b"{}", self._classes)
+            attributes = {key: one for key, one in attributes.items() if (key, one) not in initial.items()}
+        return _state.write(attributes, self._classes)
 
     def restore(self, state: bytes) -> None:
         assert self._initial is not None
@@ -116,7 +135,7 @@ class Service(StateMachine):
     def digest(self) -> int | None:
         """A large state is compared less often. Return None to turn the comparison off."""
         bits = (self._size // DIGEST_BUDGET).bit_length()
-        if self._instance * 0x9E3779B97F4A7C15 % 2**64 >> (64 - bits):
+        if self._instance * 0x9E3779B97F4A7C15 % 2**64 >> (64 - bits) or self._awaits_upgrade():
             return None
         data = _state.write(self._attributes(), self._classes, for_digest=True)
         self._size = len(data)
@@ -137,12 +156,13 @@ class Service(StateMachine):
         self._classes = _state.find_classes(candidates)
         self._initial = _state.write(self._attributes(), self._classes) if self._is_encoded() else b"{}"
 
+    @_changing
     def _fire(self, key: bytes) -> object:
-        self._may_change = True
-        try:
-            return self.on_timer(key.decode(errors="surrogatepass"))  # type: ignore[func-returns-value]
-        finally:
-            self._may_change = False
+        return self.on_timer(key.decode(errors="surrogatepass"))  # type: ignore[func-returns-value]
+
+    def _awaits_upgrade(self) -> bool:
+        """Until then, peers may run a release whose state has other attributes."""
+        return self.service_versions is not None and self.service_version < self.service_versions[1]
 
     def _is_encoded(self) -> bool:
         return type(self).snapshot is Service.snapshot
@@ -151,19 +171,36 @@ class Service(StateMachine):
         others = ("timers", "service_version", *self.transient)
         return {name: one for name, one in vars(self).items() if name not in others}
 
-    def _decode(self, data: bytes) -> tuple[Command, dict[str, Any]]:
-        plain = parse(data)
-        if isinstance(plain, str):
-            plain = {plain: {}}
-        if not isinstance(plain, dict) or len(plain) != 1:
-            raise ValueError("it must be the name of a command, or an object with that name as its only key")
-        [(name, arguments)] = plain.items()
-        if name not in self._commands:
-            raise ValueError(f"there is no command {name[:40]!r}")
-        return self._commands[name], self._commands[name].decode_arguments(arguments)
+    def _answer(self, query: bytes) -> bytes:
+        """Runs a query from the gateway, which has the form of a command."""
+        return self._dispatch("query", self._queries, query, None)
+
+    def _dispatch(self, what: str, methods: Mapping[str, Method], data: bytes, address: str | None) -> bytes:
+        try:
+            name, plain = _split(parse(data), address)
+            if name not in methods:
+                raise ValueError(f"there is no {what} {name[:40]!r}")
+            arguments = methods[name].decode_arguments(plain)
+        except MISMATCH as error:
+            return dump({"malformed": f"the service cannot decode the {what}: {error}"})
+        return methods[name].run(self, arguments)
 
 
 _RESERVED = {*dir(Service), *Service.__annotations__}
+
+
+def _split(plain: Any, address: str | None) -> tuple[str, Any]:
+    """Returns the name of the method, and its arguments."""
+    if address is not None:
+        if not (isinstance(plain, list) and len(plain) == 2 and plain[0] == address):
+            raise ValueError(f'it is not addressed to this service, as in ["{address}", ...]')
+        plain = plain[1]
+    if isinstance(plain, str):
+        return plain, {}
+    if not isinstance(plain, dict) or len(plain) != 1:
+        raise ValueError("it must be the name of a method, or an object with that name as its only key")
+    [(name, arguments)] = plain.items()
+    return name, arguments
 
 
 def _is_initial_value(kind: type[Service], name: str, value: object) -> bool:

@@ -83,6 +83,8 @@ class _Writer:
             return value if value.bit_length() <= 128 else {"$int": hex(value)}
         if kind is float:
             return value if math.isfinite(value) else {"$float": str(value)}
+        if kind is datetime.datetime and not isinstance(value.tzinfo, (datetime.timezone, type(None))):
+            raise TypeError("a datetime would lose the rules of its time zone; convert it to UTC")
         if kind in TEXTS:
             return {f"${kind.__name__}": TEXTS[kind][0](value)}
         if kind is datetime.timedelta:

@@ -41,3 +41,5 @@ class ReplicaStatus:
     """The version of the service after the last command that it has applied."""
     clock_offset: float = 0.0
     """How many seconds cluster time runs ahead of the acceptors' clocks, because those have stepped back."""
+    queued: int = 0
+    """How many calls wait here and are not submitted yet."""
