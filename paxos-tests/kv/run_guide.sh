@@ -24,7 +24,7 @@ soon() {
 mkdir kv-data
 mount -t tmpfs disks kv-data
 start_group "$examples/kv" >logs/kv.log 2>&1
-for port in 8001 8002 8003; do soon curl -f "localhost:$port/health"; done
+for port in 8001 8002 8003; do soon curl -f "localhost:$port/v1/ready"; done
 # shellcheck disable=SC2016 # the backquotes are Markdown
 sed -n '/^```console/,/^```$/{/^```/!p}' "$suite/../docs/program/kv.md" >expected
 [[ -s expected ]] || fail "the page shows no commands"

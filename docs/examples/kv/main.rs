@@ -1,26 +1,46 @@
-//! A key-value service with compare-and-swap, expiry, watches and locks: see `docs/program/kv.md`.
+//! A key-value service with compare-and-swap, expiry, a feed of changes and locks: see `docs/program/kv.md`.
 //!
-//!     kv                          three nodes on this host, at 127.0.0.1:8001 to 8003
-//!     kv ID [CONF [ADDRESS]]      one node; without CONF, one of those three
+//!     kv                                 three nodes on this host, at 127.0.0.1:8001 to 8003
+//!     kv ID [CONF [ADDRESS [TOKENS]]]    one node; without CONF, one of those three
 //!
-//! HTTP has neither passwords nor TLS here, so it listens on loopback unless you name an address.
+//! An address beyond loopback needs a file of tokens.
 
-mod http;
 mod store;
 
-use paxos::{Config, Node};
+use paxos::gateway::{Calls, Gateway, Problem};
+use paxos::{Config, Node, Typed};
+use serde::{Deserialize, Serialize};
 use std::error::Error;
 use std::process::{self, Command, ExitCode};
-use std::sync::Arc;
 use std::{env, fs};
-use store::Store;
+use store::{Entry, Store};
+
+const USAGE: &str = "usage: kv [ID [CONF [ADDRESS [TOKENS]]]], where ID is a number";
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+enum Query {
+    Get(String),
+    Changes { prefix: String, after: u64 },
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Answer {
+    Entry(Option<Entry>),
+    /// With the revision after which to ask next, at any node.
+    Changes {
+        changes: Vec<Entry>,
+        revision: u64,
+    },
+}
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();
     let result = match &arguments[..] {
         [] => start_three(),
-        [id, more @ ..] if more.len() <= 2 => run_node(id, more.first(), more.get(1)),
-        _ => Err("usage: kv [ID [CONF [ADDRESS]]]".into()),
+        [id, more @ ..] if more.len() <= 3 => run_node(id, more),
+        _ => Err(USAGE.into()),
     };
     result.inspect_err(|error| eprintln!("kv: {error}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
@@ -35,22 +55,33 @@ fn start_three() -> Result<(), Box<dyn Error>> {
     if has_failed { Err("a node has failed".into()) } else { Ok(()) }
 }
 
-fn run_node(id: &str, conf: Option<&String>, address: Option<&String>) -> Result<(), Box<dyn Error>> {
+fn run_node(id: &str, more: &[String]) -> Result<(), Box<dyn Error>> {
     simple_logger::init_with_level(log::Level::Warn)?;
-    let id: u16 = id.parse().map_err(|_| "usage: kv [ID [CONF [ADDRESS]]], where ID is a number")?;
+    let id: u16 = id.parse().map_err(|_| USAGE)?;
+    let [conf, address, tokens] = [0, 1, 2].map(|at| more.get(at));
     let config = match conf {
         Some(path) => Config::load(path)?,
         None => Config::builder().node(1, "127.0.0.1").node(2, "127.0.0.1").node(3, "127.0.0.1").build()?,
     };
     let node = Node::open(&config, id, format!("kv-data/{id}"))?;
-    let replica = Arc::new(node.service(Store::default())?);
+    let mut gateway = Gateway::new().calls(Calls::json(node.service(Store::default())?).queries(answer));
     fs::write(format!("kv-data/{id}.pid"), process::id().to_string())?;
 
     let address = address.cloned().unwrap_or_else(|| format!("127.0.0.1:{}", 8000 + u32::from(id)));
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let listener =
-            tokio::net::TcpListener::bind(&address).await.map_err(|error| format!("{address}: {error}"))?;
-        println!("node {id} listens at http://{address}");
-        Ok(axum::serve(listener, http::routes(replica)).await?)
-    })
+    if let Some(file) = tokens {
+        gateway = gateway.tokens(file);
+    }
+    let server = gateway.start(address.parse()?)?;
+    println!("node {id} listens at {}", server.url());
+    server.wait()
+}
+
+fn answer(store: &Typed<Store>, query: Query) -> Result<Answer, Problem> {
+    match query {
+        Query::Get(key) => Ok(Answer::Entry(store.get(&key))),
+        Query::Changes { prefix, after } => match store.changes(&prefix, after) {
+            Some(changes) => Ok(Answer::Changes { changes, revision: store.revision() }),
+            None => Err(Problem::rejected("that is too long ago; read the keys again")),
+        },
+    }
 }

@@ -5,16 +5,21 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// How many changes a watcher may be behind.
+/// How many changes a reader may be behind.
 const HISTORY: usize = 1000;
 
 #[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Command {
     /// Sets a key, or deletes it if there is no value.
     Write {
         key: String,
         value: Option<String>,
-        options: WriteOptions,
+        /// Compare-and-swap: the key must have this revision. A missing key has 0.
+        if_revision: Option<u64>,
+        ttl_ms: Option<u64>,
+        /// Fencing: a lock must still be held with this token.
+        token: Option<u64>,
     },
     /// Takes a lock, or extends it for its owner.
     Lock {
@@ -26,16 +31,6 @@ pub enum Command {
         name: String,
         token: u64,
     },
-}
-
-#[derive(Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct WriteOptions {
-    /// Compare-and-swap: the key must have this revision. A missing key has 0.
-    pub if_revision: Option<u64>,
-    pub ttl_ms: Option<u64>,
-    /// Fencing: a lock must still be held with this token.
-    pub token: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -79,10 +74,10 @@ impl Service for Store {
 
     fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Result<Reply, Rejection> {
         match command {
-            Command::Write { key, value, options } => {
-                self.check(&key, &options)?;
+            Command::Write { key, value, if_revision, ttl_ms, token } => {
+                self.check(&key, if_revision, token)?;
                 let timer = format!("key/{key}");
-                match options.ttl_ms.filter(|_| value.is_some()) {
+                match ttl_ms.filter(|_| value.is_some()) {
                     Some(ttl) => context.set_timer(&timer, Duration::from_millis(ttl)),
                     None => _ = context.cancel_timer(&timer),
                 }
@@ -128,12 +123,12 @@ impl Store {
         self.revision
     }
 
-    fn check(&self, key: &str, options: &WriteOptions) -> Result<(), Rejection> {
+    fn check(&self, key: &str, if_revision: Option<u64>, token: Option<u64>) -> Result<(), Rejection> {
         let current = self.entries.get(key).map_or(0, |entry| entry.revision);
-        if options.if_revision.is_some_and(|expected| expected != current) {
+        if if_revision.is_some_and(|expected| expected != current) {
             return Err(format!("the key has revision {current}").into());
         }
-        if options.token.is_some_and(|token| !self.locks.values().any(|lock| lock.token == token)) {
+        if token.is_some_and(|token| !self.locks.values().any(|lock| lock.token == token)) {
             return Err("no lock is held with this token".into());
         }
         Ok(())
@@ -172,14 +167,15 @@ impl Store {
 fn replicas_and_snapshots_agree() {
     let command = |random: &mut paxos::testing::Random| {
         let (name, ttl_ms) = (format!("k{}", random.below(4)), random.pick(&[10, 60_000]));
-        let options = WriteOptions { ttl_ms: random.pick(&[None, Some(ttl_ms)]), ..WriteOptions::default() };
         match random.below(4) {
             0 => Command::Lock { name, owner: random.pick(&["ada", "bob"]).into(), ttl_ms },
             1 => Command::Unlock { name, token: random.below(20) },
             _ => Command::Write {
                 key: name,
                 value: random.pick(&[None, Some("v")]).map(String::from),
-                options,
+                if_revision: None,
+                ttl_ms: random.pick(&[None, Some(ttl_ms)]),
+                token: None,
             },
         }
     };

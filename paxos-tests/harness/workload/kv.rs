@@ -13,7 +13,7 @@ use crate::sandbox::say;
 use fastrand::Rng;
 use paxos::RequestId;
 use porcupine_rs::{CheckResult, Model, Operation};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::net::TcpStream;
@@ -85,17 +85,16 @@ impl Client {
         while !is_stopped() {
             thread::sleep(Duration::from_millis(self.random.u64(..20)));
             let (key, call_time) = (self.random.usize(..KEYS), history::tick());
-            let path = format!("/keys/{}{key}", if self.has_ids { "safe" } else { "careless" });
+            let name = format!("{}{key}", if self.has_ids { "safe" } else { "careless" });
             let access = if self.has_ids && self.random.u8(..3) == 0 {
-                let entry = self.request("GET", &path, "");
+                let entry = self.request("queries", &json!({ "get": name }));
                 revisions[key] = entry["revision"].as_u64().unwrap_or(0);
                 let value = entry["value"].as_str().map_or(0, |value| value.parse().unwrap());
                 Access::Get { value, revision: revisions[key] }
             } else {
                 let expected = (!self.has_ids || self.random.bool()).then_some(revisions[key]);
-                let query = expected.map_or(String::new(), |revision| format!("?if_revision={revision}"));
-                let revision =
-                    self.request("PUT", &(path + &query), &call_time.to_string())["revision"].as_u64();
+                let write = json!({ "key": name, "value": call_time.to_string(), "if_revision": expected });
+                let revision = self.request("commands", &json!({ "write": write }))["revision"].as_u64();
                 revisions[key] = revision.unwrap_or(revisions[key]);
                 Access::Put { value: call_time, expected, revision }
             };
@@ -108,9 +107,9 @@ impl Client {
     fn take_locks(mut self, grants: &Grants) {
         while !is_stopped() {
             thread::sleep(Duration::from_millis(self.random.u64(..40)));
-            let path = format!("/locks/lock?owner={}&ttl_ms={}", history::tick(), LEASE.as_millis());
+            let lock = json!({ "name": "lock", "owner": history::tick().to_string(), "ttl_ms": LEASE.as_millis() as u64 });
             let asked = Instant::now();
-            if let Some(token) = self.request("POST", &path, "")["token"].as_u64() {
+            if let Some(token) = self.request("commands", &json!({ "lock": lock }))["token"].as_u64() {
                 let earlier = grants.lock().unwrap().insert(token, (asked, Instant::now()));
                 assert!(earlier.is_none(), "two owners got the token {token}");
             }
@@ -118,18 +117,23 @@ impl Client {
     }
 
     /// Returns the body of the first answer that is final.
-    fn request(&mut self, method: &str, path: &str, body: &str) -> Value {
+    fn request(&mut self, path: &str, body: &Value) -> Value {
+        let body = body.to_string();
         self.id.sequence += 1;
-        let id = if self.has_ids { format!("Request-Id: {}\r\n", self.id) } else { String::new() };
-        let request = format!("{method} {path} HTTP/1.0\r\n{id}Content-Length: {}\r\n\r\n{body}", body.len());
+        let id = if self.has_ids { format!("Idempotency-Key: {}\r\n", self.id) } else { String::new() };
+        let request = format!(
+            "POST /v1/{path} HTTP/1.0\r\nHost: localhost\r\n{id}Content-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
         // Some answers are lost on their way. A client without ids loses the first to each request.
         let mut is_lost = !self.has_ids || self.random.u8(..8) == 0;
         let answer = wait_for("an answer", || {
             let response = self.send(&request).ok()?;
             let (head, body) = response.split_once("\r\n\r\n")?;
             let status = head.split(' ').nth(1)?;
-            assert!(["200", "404", "409", "503"].contains(&status), "{request} gets {response}");
-            serde_json::from_str(body).ok().filter(|_| status != "503" && !std::mem::take(&mut is_lost))
+            let is_final = status == "200" || body.contains(r#""code":"rejected""#);
+            assert!(is_final || ["429", "503", "504"].contains(&status), "{request} gets {response}");
+            serde_json::from_str(body).ok().filter(|_| is_final && !std::mem::take(&mut is_lost))
         });
         self.stream.advance();
         answer
