@@ -18,7 +18,7 @@ impl Adversary {
                 1 => {
                     self.say(format!("program of replica {id} takes 1000s"));
                     self.say("replicas get 3 calls");
-                    self.wait_out(5_000);
+                    self.wait_out(100);
                 }
                 _ => {}
             }

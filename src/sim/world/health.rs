@@ -11,13 +11,14 @@ use super::lives::Farewell;
 use crate::check::Checked;
 use crate::failure::{Failure, hold};
 use crate::network::Who;
-use crate::process::Actor;
+use crate::process::{Actor, RoleView};
 use crate::script::{Examination, Input};
 use crate::service::callers::Ask;
 use crate::stream::Shape;
 pub(super) use listening::host_of;
 use listening::{OUTSIDE, Vantage};
 use paxos_core::health::finding::{Finding, Severity};
+use paxos_core::health::pulse::STUCK_AFTER;
 use paxos_core::health::readiness::{Demand, readiness};
 use paxos_core::limits::MS;
 use paxos_core::protocol::{Nanos, Stop};
@@ -150,10 +151,23 @@ impl World {
         self.doomed.clear();
         self.habits.clear();
         self.slow_turns.clear();
+        self.slow_programs.clear(); // one that hangs already keeps hanging
         for disk in self.processes.iter_mut().flatten().filter_map(|process| process.disk()) {
             disk.fails_after = None;
         }
-        self.until(self.now + 2 * self.conditions.suspect, |_| false).map(drop)
+        let hangs = |role: RoleView<'_>| role.consumes_at > Some(self.now + STUCK_AFTER);
+        let time = (2 * self.conditions.suspect).max(if self.alive().any(hangs) { STUCK_AFTER } else { 0 });
+        self.until(self.now + time, |_| false).map(drop)
+    }
+
+    /// Later episodes need all replicas, also one that hangs where no tool can hear it.
+    fn end_hangs(&mut self) {
+        for start in self.replica_hosts(Who { role: Role::Learner, id: None }) {
+            if let Some(process) = &mut self.processes[start] {
+                process.io.state(Role::Learner).consumes_at = None;
+            }
+            self.wake(start, self.now);
+        }
     }
 
     fn call_time(&self) -> Nanos {

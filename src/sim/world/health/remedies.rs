@@ -22,7 +22,7 @@ impl World {
         loop {
             let findings = self.status()?;
             if problems(&findings).next().is_none() {
-                return self.judge_healthy();
+                return self.judge_healthy().map(|()| self.end_hangs());
             }
             hold!(
                 self.now < end,
@@ -59,9 +59,7 @@ impl World {
             }
             Remedy::RestartReplica(id) => {
                 self.count("advice: restart replica");
-                let who = Who { role: Role::Learner, id: Some(id) };
-                self.slow_programs.push((who, 0));
-                self.crash(who, false)?;
+                self.crash(Who { role: Role::Learner, id: Some(id) }, false)?;
                 self.bring_up(Role::Learner, id)?;
             }
             Remedy::RepairNetwork => {
