@@ -311,7 +311,7 @@ fn hello_from_the_future(keys: &Keys, like: &[u8], role: Role, id: u16, to: Dest
 }
 
 /// The metrics that an exporter serves.
-fn scrape(exporter: &Proc) -> String {
+pub fn scrape(exporter: &Proc) -> String {
     let said = exporter.stderr();
     let address = said.split_once("http://").and_then(|(_, rest)| rest.split_once("/metrics"));
     let (address, _) = address.expect("it says where it serves them");

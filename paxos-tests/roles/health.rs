@@ -1,6 +1,6 @@
 //! The verdicts and the advice of `paxos status` and `paxos ready`.
 
-use crate::run;
+use crate::{run, sweep};
 
 const SERVICE: &str = "suspicion after 400ms; nodes 1 2 3; 3 durable acceptors; 3 replicas; client 9 submits 1 value; \
     expect clients done within 9s; replicas get 5 calls; expect replicas answer within 9s";
@@ -75,4 +75,41 @@ fn the_advice_heals_missing_nodes_and_broken_links() {
     is_found("acceptor 3 is cut off", "acceptor-missing");
     is_found("crash acceptor 2; restart acceptor 3 with an empty disk", "no-majority");
     is_found("acceptor 3 hears no proposers", "acceptor-unheard");
+}
+
+#[test]
+fn verdicts_are_true_and_advice_heals_under_any_lasting_faults() {
+    const FAULTS: [&str; 18] = [
+        "crash acceptor N",
+        "end acceptor N",
+        "crash proposer N",
+        "crash replica N",
+        "acceptor N is cut off",
+        "acceptor N, proposer N, replica N are cut off",
+        "acceptor N hears nothing",
+        "proposer N hears nothing",
+        "replica N hears nothing",
+        "nobody hears acceptor N",
+        "nobody hears proposer N",
+        "acceptor N hears no proposers",
+        "proposer N hears no acceptors",
+        "pause acceptor N for 1000s",
+        "replica N fails",
+        "program of replica N takes 1000s; replicas get 3 calls",
+        "disk of replica N is full; replicas get 3 calls; replica N saves",
+        "restart acceptor 2 with an empty disk",
+    ];
+    sweep(8, |seed| {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let network = random.choice(["", "there is no multicast;", "packets are sealed;"]).unwrap();
+        let layout = random.choice(["nodes 1 2 3;", "nodes 1 2 3;", "nodes 1;", ""]).unwrap();
+        let count = random.choice([3, 3, 4, 5]).unwrap();
+        let fault = |_| random.choice(FAULTS).unwrap().replace('N', &random.u16(1..=3).to_string());
+        let faults = Vec::from_iter((0..seed % 4).map(fault)).join("; pass 30ms; ");
+        format!(
+            "{network} suspicion after 400ms; {layout} {count} durable acceptors; 3 proposers; 3 replicas; \
+             client 9 submits 1 value; expect clients done within 9s; expect replicas answer within 9s; \
+             {faults}; judge the verdicts; follow the advice"
+        )
+    });
 }

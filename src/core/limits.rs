@@ -264,8 +264,8 @@ pub const DOCTOR_PROCESSES: usize = 256;
 /// Processes that `paxos status` and its relatives tell apart: the guests that a cluster serves, and as
 /// many others.
 pub const WATCH_PROCESSES: usize = 2 * GUESTS_MAX;
-/// Rates of a process that are remembered, one for each period.
-pub const WATCH_HISTORY: usize = 240;
+/// Rates of a process that are remembered, one for each period. `top` draws ten.
+pub const WATCH_HISTORY: usize = 16;
 /// Senders outside the cluster that are told apart.
 pub const WATCH_STRANGERS: usize = 32;
 /// Instances whose digests are remembered, and processes for each: 1,024 × 64 × 24 bytes = 1.6 MB.
