@@ -8,7 +8,8 @@ use std::process::Stdio;
 const SETTINGS: &str = "heartbeat 100ms\nsuspect 300ms\nstatus 50ms\n";
 
 fn exporter(cluster: &Cluster) -> Proc {
-    let mut exporter = cluster.run(&["exporter"], cluster.conf(), &["--listen", "127.0.0.1:0"], Stdio::null());
+    let mut exporter =
+        cluster.run(&["exporter"], cluster.conf(), &["--listen", "127.0.0.1:0"], Stdio::null());
     exporter.says("/metrics");
     exporter
 }
@@ -28,7 +29,8 @@ fn the_exporter_lists_keys_notices_a_conflict_and_survives_a_rotation() {
     servers.extend(proposers);
     let mut exporter = exporter(&cluster);
     shows(&exporter, &["paxos_healthy 1", "paxos_processes{role=\"proposer\"} 2"]);
-    let key = |id: u8, seals: u8| format!("role=\"acceptor\",id=\"3\",host=\"127.0.0.1\",key=\"{id}\"}} {seals}");
+    let key =
+        |id: u8, seals: u8| format!("role=\"acceptor\",id=\"3\",host=\"127.0.0.1\",key=\"{id}\"}} {seals}");
     let conflicts = |count: u8| format!("kind=\"keys-conflict\"}} {count}");
 
     write_keys(&cluster, &(line(1, 1) + &line(2, 9)));
@@ -65,7 +67,11 @@ fn the_tools_follow_a_move_and_see_an_outage_there() {
             let ended = old.run(&["status"], old.conf(), &["--json"], Stdio::null()).ends();
             let status: Value = serde_json::from_slice(&ended.stdout).unwrap();
             let verdicts = [&status["healthy"], &status["successor"]["healthy"]];
-            if verdicts == [is_healthy; 2] && (ended.code == Some(0)) == is_healthy { Ok(()) } else { Err(status.to_string()) }
+            if verdicts == [is_healthy; 2] && (ended.code == Some(0)) == is_healthy {
+                Ok(())
+            } else {
+                Err(status.to_string())
+            }
         })
     };
     status(true);

@@ -40,6 +40,12 @@ fn an_acceptor_of_the_previous_release_is_ready_only_in_a_quorum() {
 }
 
 #[test]
+fn an_acceptor_that_misses_the_proposals_is_no_spare() {
+    let service = SERVICE.replace("3 durable", "4 durable");
+    sweep(4, |_| format!("{service}; acceptor 2 hears no proposers; judge the verdicts"));
+}
+
+#[test]
 fn failed_replicas_are_found() {
     is_found("replica 2 fails; replica 3 fails", "replica-failed");
     run(&format!("{SERVICE}; replica 2 fails; expect node 2 not ready"));

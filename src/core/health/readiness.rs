@@ -94,8 +94,12 @@ impl Probe<'_> {
         let heard = hub.last.status.heard.get();
         // An acceptor before release 0.4 does not say whom it hears, so this tool's hearing must do.
         let heard = if heard == 0 && hub.sender.role == Role::Acceptor { u16::MAX } else { heard };
+        // One that misses the leader's proposals would miss those of the next leader, too.
+        let counts = |voter: &&ObservedProcess| {
+            voter.is_full_member() && !(hub.sender.role == Role::Proposer && voter.misses_leader())
+        };
         let ids = self.cluster.conf.acceptors.iter().enumerate().filter(|(at, _)| heard & 1 << at != 0);
-        ids.filter_map(|(_, id)| self.acceptor(*id)).filter(|voter| voter.is_full_member()).collect()
+        ids.filter_map(|(_, id)| self.acceptor(*id)).filter(counts).collect()
     }
 
     /// Separate acceptors may start before any proposer, and then only have to hear each other.
@@ -114,7 +118,6 @@ impl Probe<'_> {
             let leader = leader
                 .ok_or("it hears no leader; check that the other nodes run, and the firewall of its host")?;
             voters = self.voters(leader);
-            voters.retain(|voter| !voter.misses_leader());
             if voters.iter().all(|voter| voter.key() != acceptor.key()) {
                 return Err(format!(
                     "the leader, {}, does not hear it; check the network between them",
