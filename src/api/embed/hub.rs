@@ -8,6 +8,7 @@
 
 mod guests;
 mod lease;
+mod turns;
 
 pub use guests::{ClientEnd, ClientSlot, LearnerSlot, TurnHook};
 
@@ -186,16 +187,6 @@ impl Hub {
         waited.map_or_else(|poisoned| self.recover(poisoned.into_inner().0), |(state, _)| state)
     }
 
-    /// Takes a turn in a thread of the program, and releases the lock.
-    pub fn turn(&self, mut state: HubGuard<'_>) {
-        let events = state.no_events.take().unwrap_or_default();
-        if self.take_turn(&mut state, &events) {
-            self.wake();
-        }
-        state.no_events = Some(events);
-        Hub::release(state);
-    }
-
     /// Waits for work, for `most` at most, and takes a turn. Only a hub without a thread allows this.
     pub fn poll(&self, events: &mut Events, most: Duration) {
         let mut state = self.lock();
@@ -227,41 +218,6 @@ impl Hub {
         self.refuse_reentry()?;
         let reloaded = self.lock().running().map_err(Failure::into_error)?.reload_keys();
         reloaded.map_err(|error| Error::Configuration(error.to_string()))
-    }
-
-    /// Makes the thread that polls take a turn.
-    pub fn wake(&self) {
-        if !self.lease.defer_turn() {
-            let _ = self.poller.notify(); // if that fails, the alarm wakes it
-        }
-    }
-
-    /// Releases the lock, and then runs the wakers.
-    pub fn release(mut state: HubGuard<'_>) {
-        let wakers = std::mem::take(&mut state.wakers);
-        drop(state);
-        wakers.into_iter().for_each(Waker::wake);
-    }
-
-    /// What the hub's thread does.
-    fn run(&self) {
-        let mut events = Events::new();
-        loop {
-            let mut state = self.lock();
-            let is_due = self.take_turn(&mut state, &events);
-            let has_ended = state.reactor.is_err();
-            Hub::release(state);
-            if has_ended {
-                return;
-            }
-            events.clear();
-            if self.lease.stand_by(&self.poller) {
-                continue;
-            }
-            if let Err(error) = self.poller.wait(&mut events, is_due.then_some(Duration::ZERO)) {
-                return self.end(self.lock(), Failure::system(error));
-            }
-        }
     }
 
     /// Returns whether the next turn is due at once.

@@ -5,22 +5,16 @@
 //! call. So packets lie unread for that long at most, once, when the loop ends.
 
 use super::Hub;
-use crate::embed::lock;
-use paxos_engine::poller::{Events, Poller};
-use std::ops::Range;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use crate::embed::sync::thread::{self, ThreadId};
+use crate::embed::sync::{AtomicBool, Condvar, Events, Instant, Mutex, Poller, lock};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, PoisonError};
 use std::task::{Poll, Wake, Waker};
-use std::thread::{self, ThreadId};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const STANDBY: Duration = Duration::from_millis(1);
-/// A thread gets the lease after so many waits in a row, with no longer pauses between them.
+/// A thread gets the lease after so many waits in a row, with no pause of [`STANDBY`] between them.
 const STREAK: u8 = 8;
-const PAUSE: Duration = Duration::from_micros(200);
-/// A caller whose last wait was shorter polls for this long before it sleeps. Waking it would take a
-/// large part of that time.
-const SPIN: Duration = Duration::from_micros(100);
 /// A caller that has waited this long gives the lease back, and sleeps.
 const WAIT_MAX: Duration = Duration::from_millis(20);
 
@@ -51,8 +45,6 @@ struct LeaseState {
 struct Tools {
     events: Events,
     waker: Waker,
-    /// Its last wait was shorter than [`SPIN`].
-    spins: bool,
 }
 
 impl Lease {
@@ -118,9 +110,7 @@ impl Hub {
         let (me, begun) = (Some(thread::current().id()), Instant::now());
         let (mut result, deadline) = (None, begun + timeout.min(WAIT_MAX));
         if let Some((mut tools, owes_turn)) = self.begin_wait(begun, deadline) {
-            let sleeps_at = if tools.spins { begun + SPIN } else { begun };
-            result = self.run_until(&mut tools, owes_turn, sleeps_at..deadline, poll);
-            tools.spins = begun.elapsed() < SPIN;
+            result = self.run_until(&mut tools, owes_turn, deadline, poll);
             let mut state = lock(&self.lease.state);
             if state.caller == me {
                 state.tools = Some(tools);
@@ -148,7 +138,7 @@ impl Hub {
         if !is_same {
             state.tools = None;
         }
-        if state.ended.take().is_none_or(|ended| !is_same || now > ended + PAUSE) {
+        if state.ended.take().is_none_or(|ended| !is_same || now > ended + STANDBY) {
             if lease.is_granted.load(Relaxed) {
                 let _ = self.poller.notify(); // the former caller may be polling
             }
@@ -163,16 +153,15 @@ impl Hub {
         }
         state.deadline = Some(deadline);
         let waker = || Waker::from(Arc::new(Interrupt(Arc::clone(&self.poller), me)));
-        let new = || Tools { events: Events::new(), waker: waker(), spins: false };
+        let new = || Tools { events: Events::new(), waker: waker() };
         Some((state.tools.take().unwrap_or_else(new), std::mem::take(&mut state.owes_turn)))
     }
 
-    /// `sleep`: when the caller may begin to sleep in the poller, and when it must stop polling.
     fn run_until<T>(
         &self,
-        Tools { events, waker, .. }: &mut Tools,
+        Tools { events, waker }: &mut Tools,
         mut is_due: bool,
-        sleep: Range<Instant>,
+        deadline: Instant,
         poll: impl Fn(&Waker) -> Poll<T>,
     ) -> Option<T> {
         events.clear();
@@ -183,18 +172,16 @@ impl Hub {
                 Hub::release(state);
             }
             if let Poll::Ready(result) = poll(waker) {
-                lock(&self.lease.state).owes_turn |= is_due;
+                if is_due {
+                    lock(&self.lease.state).owes_turn = true;
+                }
                 return Some(result);
             }
-            let now = Instant::now();
-            if !self.lease.is_granted.load(Relaxed) || now >= sleep.end {
+            if !self.lease.is_granted.load(Relaxed) || Instant::now() >= deadline {
                 return None;
             }
-            events.clear();
-            let spins = !is_due && now < sleep.start;
-            let count = self.poller.wait(events, (is_due || spins).then_some(Duration::ZERO)).ok()?;
-            // A notification comes without an event, so a turn follows the spinning in any case.
-            is_due = !spins || count > 0 || Instant::now() >= sleep.start;
+            self.poller.wait(events, is_due.then_some(Duration::ZERO)).ok()?;
+            is_due = true; // also without an event, which a notification lacks
         }
     }
 }

@@ -4,9 +4,11 @@
 //! states for whoever holds it, and a timeout never races with a reply.
 
 use super::group::Group;
-use crate::embed::hub::Hub;
+use crate::embed::hub::{self, Hub};
 use crate::embed::sync::{Mutex, MutexGuard, lock};
 use crate::embed::{CallError, Error};
+use paxos_core::protocol::Nanos;
+use paxos_core::protocol::client::Client;
 use paxos_core::replica::calls::{Answer, CallId, Calls, Command, ReplySlice};
 use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
@@ -182,7 +184,27 @@ impl Callers {
     }
 }
 
+impl Submission {
+    #[inline]
+    pub fn perform(self, hub: &Hub) {
+        match self {
+            Submission::Nothing => {}
+            Submission::Turn if !hub::is_any_held_here() => hub.turn(hub.lock()),
+            _ => hub.wake(),
+        }
+    }
+}
+
 impl CallerState {
+    /// A turn's part: see [`Calls::submit`].
+    #[inline]
+    pub fn submit(&mut self, client: &mut Client, now: &dyn Fn() -> Nanos) -> bool {
+        let has_offered = self.calls.submit(client, now);
+        // With this much in flight, an ack will cause a turn.
+        self.is_turn_due = !client.sends_at_once();
+        has_offered
+    }
+
     /// Hands out the core's answers. The host runs `wakers` once it has released its locks.
     pub fn answer(&mut self, wakers: &mut Vec<Waker>) {
         let next = self.calls.next_id();

@@ -1,11 +1,11 @@
 //! A running replica as its callers see it. Dropping it saves the state and ends the replica.
 
 use super::StateMachine;
-use super::callers::{Admitted, Look, Submission};
+use super::callers::{Admitted, Look};
 use super::pending::{PendingCall, PendingCalls};
 use super::shared::Shared;
 use super::worker::Worker;
-use crate::embed::hub::{self, HubOwner};
+use crate::embed::hub::HubOwner;
 use crate::embed::{Client, Config, Error, Failure, lock, spawn};
 use paxos_core::limits::VALUE_MAX;
 use paxos_core::replica::RequestId;
@@ -77,11 +77,7 @@ impl<M> Handle<M> {
         if admitted.ends_rest {
             self.shared.mailbox.wake();
         }
-        match admitted.submission {
-            Submission::Nothing => {}
-            Submission::Turn if !hub::is_any_held_here() => self.client.hub().turn(self.client.hub().lock()),
-            _ => self.client.hub().wake(),
-        }
+        admitted.submission.perform(self.client.hub());
     }
 
     pub fn close(&self) -> Result<(), Error> {

@@ -1,6 +1,7 @@
 //! Calls and reads in flight, as their callers see them.
 
 use super::group::{Group, Replies};
+use crate::embed::sync::Instant;
 use crate::embed::sync::thread::{self, Thread};
 use crate::embed::{CallError, Error, fork, hub};
 use paxos_core::replica::calls::CallId;
@@ -10,7 +11,7 @@ use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker, ready};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// A call in flight, and a future for its reply. Dropping it withdraws the caller.
 pub struct PendingCall<M, T> {
