@@ -3,7 +3,9 @@
 pub mod hub;
 pub(crate) use crate::sync;
 
-use paxos_core::replica::calls::NoReply;
+use hub::Hub;
+use paxos_core::replica::calls::{Command, NoReply};
+use pending::{PendingCall, PendingCalls};
 
 #[path = "../../src/api/embed/replica/callers.rs"]
 pub mod callers;
@@ -11,6 +13,26 @@ pub mod callers;
 pub mod group;
 #[path = "../../src/api/embed/replica/pending.rs"]
 pub mod pending;
+
+pub fn start(hub: &Hub) -> PendingCall<(), Vec<u8>> {
+    match hub.callers.start(Some(Command { id: None, bytes: b"x" }), None) {
+        Ok(admitted) => {
+            admitted.submission.perform(hub);
+            PendingCall::new(admitted.group, admitted.first)
+        }
+        Err(error) => PendingCall::refused(error),
+    }
+}
+
+pub fn start_many(hub: &Hub) -> PendingCalls {
+    match hub.callers.start_many(&[b"a", b"b", b"c"]) {
+        Ok(admitted) => {
+            admitted.submission.perform(hub);
+            PendingCalls::new(admitted.group, 3)
+        }
+        Err(error) => PendingCalls::refused(error, 3),
+    }
+}
 
 pub mod fork {
     #[derive(Clone, Copy)]

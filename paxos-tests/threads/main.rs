@@ -8,9 +8,8 @@ mod embed;
 mod sync;
 
 use embed::hub::Hub;
-use embed::pending::{PendingCall, PendingCalls};
-use embed::{CallError, Error};
-use paxos_core::replica::calls::Command;
+use embed::pending::PendingCall;
+use embed::{CallError, Error, start, start_many};
 use shuttle::thread;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -56,24 +55,12 @@ fn check(scenario: Scenario) {
     assert!(numbers.into_iter().eq(1..=submitted), "{submitted} commands were submitted: {outcomes:?}");
 }
 
-fn start(hub: &Hub) -> PendingCall<(), Vec<u8>> {
-    match hub.callers.start(Some(Command { id: None, bytes: b"x" }), None) {
-        Ok(admitted) => {
-            admitted.submission.perform(hub);
-            PendingCall::new(admitted.group, admitted.first)
-        }
-        Err(error) => PendingCall::refused(error),
-    }
-}
-
 fn calls(hub: &Hub, count: usize, timeout: Duration) -> Vec<Outcome> {
     (0..count).map(|_| start(hub).wait(timeout)).collect()
 }
 
 fn batch(hub: &Hub, timeout: Duration) -> Vec<Outcome> {
-    let Ok(admitted) = hub.callers.start_many(&[b"a", b"b", b"c"]) else { return Vec::new() };
-    admitted.submission.perform(hub);
-    PendingCalls::new(admitted.group, 3).wait(timeout).iter().map(|reply| reply.map(Vec::from)).collect()
+    start_many(hub).wait(timeout).iter().map(|reply| reply.map(Vec::from)).collect()
 }
 
 /// Runs each in a thread of its own.

@@ -8,6 +8,7 @@
 //! - A procedure that only uses disks is a function over a trait for them: see [`restore::restore`].
 
 pub mod backup;
+pub mod migrate;
 pub mod recover;
 pub mod replay;
 pub mod restore;

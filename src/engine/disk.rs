@@ -5,6 +5,7 @@ pub mod conversion;
 pub mod device;
 pub(crate) mod direct_file;
 pub mod files;
+pub mod history;
 pub mod markers;
 pub mod segment_allocator;
 mod segment_deleter;

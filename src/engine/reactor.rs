@@ -10,6 +10,7 @@
 
 mod cluster;
 mod command;
+mod earlier;
 mod end;
 mod growth;
 mod guests;
@@ -21,8 +22,7 @@ pub use end::{End, NextTurn, ReactorError, StartError};
 pub use guests::{Departure, LearnerIdentity};
 
 use crate::conf::{Conf, Diagnostics};
-use crate::disk::acceptor_start::{AcceptorStart, log_directory};
-use crate::disk::storage::Unopened;
+use crate::disk::acceptor_start::AcceptorStart;
 use crate::event_loop::{EventLoop, OUTPUT, SIGNALS};
 use crate::net::interface;
 use crate::poller::{Events, Poller};
@@ -53,6 +53,7 @@ pub struct Reactor {
     preparation: Option<growth::Preparation>,
     /// When the node tries again to join a cluster.
     next_attempt: Option<Nanos>,
+    earlier: earlier::EarlierLogs,
     departures: Vec<Departure>,
     /// The counts of each role when it last ended, in the order of [`Role::GROUPS`].
     final_stats: [Option<RoleStats>; 4],
@@ -89,6 +90,7 @@ impl Reactor {
             data: Box::new(|_| None),
             preparation: None,
             next_attempt: None,
+            earlier: earlier::EarlierLogs::default(),
             departures: Vec::new(),
             final_stats: [None; 4],
             urgency: Urgency::default(),
@@ -99,25 +101,13 @@ impl Reactor {
         })
     }
 
-    /// Reads the acceptor's log. `data` also applies to the clusters that the node joins later.
-    ///
-    /// # Errors
-    /// As [`AcceptorStart::recover`].
-    pub fn recover(&mut self, conf: &Conf, data: DataDirectory) -> Result<AcceptorStart, Unopened> {
-        self.data = data;
-        AcceptorStart::recover(
-            conf,
-            self.id,
-            (self.data)(conf).map(|data| log_directory(&data, conf, self.id)).as_deref(),
-        )
-    }
-
     /// Starts the acceptor and a proposer.
     pub fn start_members(&mut self, start: AcceptorStart) -> Result<(), StartError> {
         let mut cluster = self.new_proposer(&start.conf)?;
         cluster.add_acceptor(&self.event_loop, start)?;
         cluster.recall_successor();
         self.clusters.push(cluster);
+        self.start_earlier();
         Ok(())
     }
 
@@ -232,6 +222,7 @@ impl Reactor {
         let now = self.event_loop.clock.now();
         self.review_growth(now);
         self.review_guests(now);
+        self.review_earlier(now);
         self.clusters.iter_mut().try_for_each(|cluster| cluster.end_chores(now, self.urgency))?;
         self.tell_supervisor(now);
         Ok(None)
@@ -294,6 +285,7 @@ impl Reactor {
     fn current(&self) -> Option<usize> {
         let members =
             self.clusters.iter().enumerate().filter_map(|(at, cluster)| Some((at, cluster.node.proposer()?)));
+        let members = members.filter(|(at, _)| !self.earlier.contains(&self.clusters[*at]));
         let continued =
             members.clone().rfind(|(_, proposer)| proposer.continues && !proposer.awaits_migration());
         let mut later = members.filter(|(at, _)| continued.is_none_or(|(first, _)| first <= *at));
@@ -343,7 +335,7 @@ impl Reactor {
                 self.departures.push(Departure { role, outcome: outcome() });
             }
         }
-        self.clusters.remove(at);
+        self.earlier.forget(&self.clusters.remove(at));
     }
 
     fn remove_from(&mut self, at: usize, role: Role) -> Option<HostedRole> {

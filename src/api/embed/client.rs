@@ -6,6 +6,7 @@ use super::{Config, Error, Failure, FailureKind};
 use paxos_core::limits::VALUE_MAX;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol;
+use paxos_core::protocol::safety::value_list::HEAD;
 use paxos_engine::reactor::{Reactor, ReactorOwner};
 use std::fmt;
 use std::future::{self, Future};
@@ -85,7 +86,10 @@ impl Client {
             return Err(Failure::new(FailureKind::DuplicateId, "the node has a client or a replica already"));
         }
         let make = |setup| HostedRole::Client(Box::new(protocol::client::Client::new(setup)));
-        state.running()?.add(&config.0, Role::Client, make).map_err(Failure::of_start)?;
+        let reactor = state.running()?;
+        reactor
+            .add(&reactor.home_of_guest(&config.0, Some(HEAD)), Role::Client, make)
+            .map_err(Failure::of_start)?;
         let end = Arc::clone(&state.client.insert(ClientSlot::default()).end);
         hub.turn(state);
         Ok(Client { session: ProcessBound::new(ClientSession { hub: Arc::clone(hub), end }) })

@@ -11,6 +11,7 @@ use clap::Subcommand;
 use paxos_core::journal::{LogFault, LogPosition, LogRecord, OpenError, ScanReport, SegmentSource, scan};
 use paxos_engine::disk::conversion::is_half_installed;
 use paxos_engine::disk::files::Segments;
+use paxos_engine::disk::history;
 use paxos_engine::disk::storage::counts;
 use serde_json::{Value, json};
 use std::io::{self, BufWriter, ErrorKind, Write};
@@ -24,6 +25,7 @@ pub enum LogCommand {
     /// Check the whole log for damage
     ///
     /// Prints each damage with advice, and a summary. The exit status is 1 if there is any damage.
+    /// After a migration a node's directory holds several logs, and all are checked.
     Verify {
         /// Data directory of one acceptor
         dir: PathBuf,
@@ -48,7 +50,7 @@ pub fn run(command: &LogCommand) -> Result<ExitCode, CommandError> {
     let mut out = BufWriter::new(AutoStream::auto(io::stdout().lock()));
     let (dir, result) = match command {
         LogCommand::Verify { dir, json } => (dir, verify(dir, *json, &mut out)),
-        LogCommand::Dump { dir, from } => (dir, dump(dir, *from, &mut out)),
+        LogCommand::Dump { dir, from } => (dir, dump(&log_to_dump(dir), *from, &mut out)),
     };
     match result.and_then(|code| Ok(out.flush().map(|()| code)?)) {
         // Whoever closed stdout has seen enough.
@@ -77,7 +79,47 @@ fn scan_log(dir: &Path, each: Each<'_>) -> Result<ScanReport, OpenError> {
     Ok(scan(&mut segments, None, each)?.0)
 }
 
+/// The log in the directory itself, unless that is freed.
+fn log_to_dump(dir: &Path) -> PathBuf {
+    let mut logs = history::logs(dir).into_iter();
+    let first = logs.next().unwrap_or_else(|| dir.into());
+    for later in logs {
+        complain(&format!("{} holds a later log; name that folder to see it", later.display()));
+    }
+    first
+}
+
+/// In JSON the newest log stands for the directory, with the findings of all.
 fn verify(dir: &Path, as_json: bool, out: &mut impl Write) -> Result<ExitCode, OpenError> {
+    let mut logs = history::logs(dir);
+    if logs.is_empty() {
+        logs.push(dir.into());
+    }
+    let (mut objects, mut all_findings, mut is_clean) = (Vec::new(), Vec::new(), true);
+    for log in &logs {
+        let report = scan_twice(log)?;
+        let (findings, mut text) = (findings(&report), String::new());
+        finding::write(&mut text, &findings, terminal_width()).expect("writing to a String cannot fail");
+        if !as_json {
+            let place = if logs.len() > 1 { format!("{}: ", log.display()) } else { String::new() };
+            writeln!(out, "{text}{place}{}", summary(&report))?;
+        }
+        objects.push(json(&report, &findings));
+        all_findings.extend(findings);
+        is_clean &= report.is_clean();
+    }
+    if let Some(mut newest) = objects.pop().filter(|_| as_json) {
+        if !objects.is_empty() {
+            newest["findings"] = json!(finding::json(&all_findings));
+            newest["problems"] = json!(finding::problems(&all_findings));
+            newest["earlier"] = objects.into();
+        }
+        writeln!(out, "{newest}")?;
+    }
+    Ok(if is_clean { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn scan_twice(dir: &Path) -> Result<ScanReport, OpenError> {
     let mut report = scan_log(dir, &mut |_, _| Ok(()))?;
     if !report.is_clean() {
         // A running acceptor may be writing. A frame in the making looks torn, and a later segment
@@ -89,15 +131,7 @@ fn verify(dir: &Path, as_json: bool, out: &mut impl Write) -> Result<ExitCode, O
             before.iter().any(|earlier| earlier.place == damage.place && same(&earlier.what))
         });
     }
-    let findings = findings(&report);
-    if as_json {
-        writeln!(out, "{}", json(&report, &findings))?;
-    } else {
-        let mut text = String::new();
-        finding::write(&mut text, &findings, terminal_width()).expect("writing to a String cannot fail");
-        writeln!(out, "{text}{}", summary(&report))?;
-    }
-    Ok(if report.is_clean() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(report)
 }
 
 fn findings(report: &ScanReport) -> Vec<Finding> {

@@ -116,10 +116,12 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
     let Some(HostedRole::Learner(Some(learner))) = reactor.guest() else {
         unreachable!("the node has a learner")
     };
+    let awaits_order = *learner.phase() == LogPhase::Reserved
+        || conf.continues && finish.is_complete && learner.sessions().lineage.is_empty();
     let (status, reason) = match (end, learner.omitted_log()) {
         (End::Role(stop), _) => return Err(CommandError::stopped(stop, explain(stop, args))),
         _ if !is_finite => return roles::exit_code(end),
-        (End::Command, _) if *learner.phase() == LogPhase::Reserved => (
+        (End::Command, _) if awaits_order => (
             ExitStatus::Incomplete,
             "a migration to this cluster is unfinished; run `paxos migrate` again".into(),
         ),

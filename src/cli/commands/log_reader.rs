@@ -16,14 +16,14 @@ use wire::{MIGRATION, Role};
 
 /// How long a cluster may leave a command without progress.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
-/// The longest wait of one turn.
-const TURN: Duration = Duration::from_millis(20);
 
 pub struct LogReader {
     /// Without this the reader stays at the end of a log that has moved.
     pub follows_migration: bool,
     /// A turn fails when the rest of the log has not come for this long.
     pub timeout: Duration,
+    /// The longest wait of one turn.
+    pub wait: Duration,
     /// The acceptors have trimmed what the reader needed next.
     pub is_overtaken: bool,
     pub reactor: Reactor,
@@ -51,6 +51,7 @@ impl LogReader {
         Ok(LogReader {
             follows_migration: false,
             timeout: TIMEOUT,
+            wait: Duration::from_millis(20),
             is_overtaken: false,
             reactor,
             events: Events::new(),
@@ -73,7 +74,7 @@ impl LogReader {
         if self.learner().successor().is_some() && !self.follows_migration {
             return Err(self.error("the order has just moved to another cluster"));
         }
-        let turn = self.reactor.step(&mut self.events, TURN, |_, _| NextTurn::Whenever);
+        let turn = self.reactor.step(&mut self.events, self.wait, |_, _| NextTurn::Whenever);
         let end = turn.map_err(|error| self.error(error))?;
         if let Some(learner) = self.reactor.learner()
             && (learner.has_read_to_end() || learner.delivered_until() != self.progress.0)

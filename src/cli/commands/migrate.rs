@@ -1,27 +1,25 @@
 //! `paxos migrate`: the order goes on in another cluster.
 //!
-//! [`paxos_core::protocol::safety::succession`] explains what happens to the two logs.
+//! [`paxos_core::procedures::migrate`] decides, and this supplies the sockets and the time.
 
-use super::log_reader::{LogReader, TIMEOUT, spare_id};
+use super::log_reader::{LogReader, TIMEOUT};
 use super::{CommandError, complain, load};
 use clap::Args;
 use paxos_broadcast::{Client, Config};
+use paxos_core::procedures::migrate::{Action, Migration, MigrationError, MigrationOptions};
 use paxos_core::protocol::To;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::deliver::ValueFormat;
-use paxos_core::protocol::safety::migration::{
-    MigrationLog, MigrationRefusal, MigrationStep, next_step, with_noted_log,
-};
-use paxos_core::protocol::safety::succession::{Command, SUCCESSOR_MAX};
+use paxos_core::protocol::safety::migration::{MigrationLog, MigrationRefusal, MigrationStep};
+use paxos_core::protocol::safety::succession::{Command, LogPhase, SUCCESSOR_MAX};
 use paxos_core::protocol::safety::value_list::HEAD;
+use paxos_engine::clock::{Clock, nanos};
 use paxos_engine::conf::Conf;
 use paxos_engine::reactor::ReactorOwner;
 use paxos_engine::text::counted;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use wire::{Control, Invite, MIGRATION, Role};
 
 #[derive(Args, Debug)]
@@ -36,97 +34,82 @@ pub struct MigrateArgs {
     accept_loss: bool,
 }
 
-/// The least time that the new cluster gets to raise its level. A busy one may change leaders meanwhile.
-const RAISE_TIMEOUT: Duration = Duration::from_secs(10);
+const AGAIN: &str = "Keep both clusters running, and run this command again";
 
 pub fn run(args: &MigrateArgs) -> Result<ExitCode, CommandError> {
     let (old, new) = (load(&args.old)?, load(&args.new)?);
-    let successor = successor(&old, &new)?;
-    let is_new_cluster = |text: &str| {
-        Conf::parse(text, "").is_ok_and(|told| told.agreed() == new.agreed() && told.groups == new.groups)
-    };
-    // The old cluster is busy, and would wait for a learner that does not read meanwhile.
-    let (mut there, mut here) = (open_successor(&old, &new, &successor)?, MigrationSide::open(&old)?);
-    let begun = Instant::now();
+    let (successor, wanted) = (successor(&old, &new)?, new.clone());
+    let mut migration = Migration::new(MigrationOptions {
+        successor: successor.clone(),
+        is_new_cluster: Box::new(move |text| {
+            Conf::parse(text, "")
+                .is_ok_and(|told| told.agreed() == wanted.agreed() && told.groups == wanted.groups)
+        }),
+        accepts_loss: args.accept_loss,
+        invites: new.continues,
+        suspect: nanos(new.suspect),
+    });
+    let (mut here, mut there) = (MigrationSide::open(&old)?, MigrationSide::open(&new)?);
+    let (clock, mut sessions) = (Clock::start(), 0);
     loop {
-        match next_step(here.log(), there.log(), is_new_cluster, args.accept_loss) {
-            Ok(MigrationStep::Reserve) => there.decide(Command::Reserve)?,
-            Ok(MigrationStep::End) => {
-                here.decide(Command::End { successor: &with_noted_log(&successor, there.log().log_id) })?
+        let action = migration.poll(clock.now(), here.log(), there.log()).map_err(|error| match error {
+            MigrationError::Refused(refusal) => explain(refusal, args).into(),
+            MigrationError::Stalled(step) => {
+                let side = if step == MigrationStep::End { &here } else { &there };
+                side.reader.error(format!("the cluster does not take the next step. {AGAIN}"))
             }
-            Ok(MigrationStep::Begin) => break,
-            Ok(MigrationStep::Done) => {
-                complain(&format!("The order goes on there already. {}", advice(args, &new)));
+        })?;
+        match action {
+            None => {}
+            Some(Action::Invite) => {
+                let body = Invite { successor: new.layout().cluster.into() };
+                here.reader.reactor.send(To::Group(Role::Proposer), &body, successor.as_bytes());
+            }
+            Some(Action::Raise(level)) => there.reader.learner_mut().request(Control::Raise { level }),
+            Some(Action::Reserve) => there.submit(Command::Reserve)?,
+            Some(Action::End(successor)) => here.submit(Command::End { successor: &successor })?,
+            Some(Action::Begin) => sessions = begin(&mut here, &mut there)?,
+            Some(Action::Finish { was_done }) => {
+                let result = match was_done {
+                    true => "there already".into(),
+                    false => format!(
+                        "in the cluster of {}, with the sessions of {}",
+                        args.new.display(),
+                        counted(sessions, "client", "clients")
+                    ),
+                };
+                complain(&format!("The order goes on {result}. {}", advice(args, &new)));
                 return Ok(ExitCode::SUCCESS);
             }
-
-            Err(MigrationRefusal::LevelTooLow) if begun.elapsed() < RAISE_TIMEOUT.max(2 * new.suspect) => {
-                there.reader.learner_mut().request(Control::Raise { level: here.log().state.level });
-                there.reader.turn()?;
-            }
-            Err(refusal) => return Err(explain(refusal, args).into()),
         }
+        here.turn()?;
+        there.turn().map_err(|mut error| {
+            if new.continues && !there.is_read {
+                error.sentence += ". Every node that the file lists must run: the new ones with this file, and the \
+                    old ones as before. The log of an old node says why it has not joined";
+            }
+            error
+        })?;
     }
-    if there.log().state.level > here.log().state.level {
-        log::warn!(target: "paxos", "the new log has a higher protocol level: learners of older releases cannot follow");
-    }
-    let (origin, state) = here.reader.learner_mut().take_state();
-    let mut bytes = Vec::new();
-    state.copy_to(&mut bytes);
-    there.decide(Command::Begin { origin, state: &bytes })?;
-    if !there.log().state.lineage.migrated_from(here.log().log_id) {
-        return Err(explain(MigrationRefusal::NewIsUsed, args).into());
-    }
-    let sessions = state.sessions.opened().filter(|(client, _)| *client != MIGRATION).count();
-    complain(&format!(
-        "The order goes on in the cluster of {}, with the sessions of {}. {}",
-        args.new.display(),
-        counted(sessions as u64, "client", "clients"),
-        advice(args, &new)
-    ));
-    Ok(ExitCode::SUCCESS)
 }
 
-/// Invites the nodes of the old cluster into the new one, until that answers.
-fn open_successor(old: &Conf, new: &Conf, text: &str) -> Result<MigrationSide, CommandError> {
-    const EVERY: Duration = Duration::from_millis(250);
-
-    if !new.continues {
-        return MigrationSide::open(new);
+/// Hands the final state of the old log to the new one. Returns how many sessions it holds.
+fn begin(here: &mut MigrationSide, there: &mut MigrationSide) -> Result<u64, CommandError> {
+    let ((origin, state), mut bytes) = (here.reader.learner_mut().take_state(), Vec::new());
+    if there.reader.learner().sessions().level > state.sessions.level && !state.sessions.is_unused() {
+        log::warn!(target: "paxos", "the new log has a higher protocol level: learners of older releases cannot follow");
     }
-    let is_open = AtomicBool::new(false);
-    let invite = || -> Result<(), CommandError> {
-        let learner = |setup| Learner::new(setup, ValueFormat::Value, Some(HEAD));
-        let mut reader = LogReader::open(old, spare_id(), ReactorOwner::Embedder, learner)?;
-        let mut due = Instant::now();
-        while !is_open.load(Ordering::Relaxed) {
-            if reader.learner().has_read_to_end() && due <= Instant::now() {
-                due = Instant::now() + EVERY;
-                let body = Invite { successor: new.layout().cluster.into() };
-                reader.reactor.send(To::Group(Role::Proposer), &body, text.as_bytes());
-            }
-            reader.turn()?;
-        }
-        Ok(())
-    };
-    thread::scope(|scope| {
-        // The nodes of a log that has ended need no invitation, and other failures show in the next step.
-        scope.spawn(invite);
-        let opened = MigrationSide::open(new);
-        is_open.store(true, Ordering::Relaxed);
-        opened.map_err(|mut error| {
-            error.sentence += ". Every node that the file lists must run: the new ones with this file, and the old \
-                ones as before. The log of an old node says why it has not joined";
-            error
-        })
-    })
+    state.copy_to(&mut bytes);
+    there.submit(Command::Begin { origin, state: &bytes })?;
+    Ok(state.sessions.opened().filter(|(client, _)| *client != MIGRATION).count() as u64)
 }
 
 fn advice(args: &MigrateArgs, new: &Conf) -> String {
     if new.continues {
         return format!(
             "Nodes that run have gone there by themselves. Give them {} for their next start, with the same data \
-             directories. Stop a node that it does not list once the replicas of the others are ready.",
+             directories. They still serve the earlier values then, to those who use the old file. Stop a node that \
+             it does not list once the replicas of the others are ready and have saved.",
             args.new.display()
         );
     }
@@ -145,7 +128,15 @@ fn explain(refusal: MigrationRefusal, args: &MigrateArgs) -> String {
         MigrationRefusal::OldIsReserved => format!(
             "{old}: another cluster is moving there; finish that first. If the files are swapped, run `paxos migrate {new} {old}`"
         ),
-        MigrationRefusal::MovedElsewhere => format!("{old}: the cluster has moved elsewhere already"),
+        MigrationRefusal::OldAwaitsOrder => format!(
+            "{old}: this cluster holds no order yet, because none has moved there. Name the file of the cluster that \
+             has the order; a node that began to move keeps it as `configuration` in its data directory"
+        ),
+        MigrationRefusal::MovedElsewhere => {
+            format!(
+                "{old}: the cluster has moved elsewhere already; start from the file of the cluster that has the order"
+            )
+        }
         MigrationRefusal::Backwards => {
             format!("{old}: this cluster continues the order of {new}; the files are swapped")
         }
@@ -185,40 +176,45 @@ fn successor(old: &Conf, new: &Conf) -> Result<String, CommandError> {
 
 /// One of the two clusters.
 struct MigrationSide {
-    client: Client,
+    conf: Conf,
     reader: LogReader,
+    client: Option<Client>,
+    /// The reader has been at the end of the log.
+    is_read: bool,
+    has_ended: bool,
 }
 
 impl MigrationSide {
-    /// Reads the log to its end.
     fn open(conf: &Conf) -> Result<MigrationSide, CommandError> {
         let learner = |setup| Learner::new(setup, ValueFormat::Value, Some(HEAD));
         let mut reader = LogReader::open(conf, MIGRATION, ReactorOwner::Embedder, learner)?;
-        let client =
-            Client::start(&Config::of(conf.clone()), MIGRATION).map_err(|error| reader.error(error))?;
-        while !reader.learner().has_read_to_end() {
-            reader.turn()?;
-        }
-        Ok(MigrationSide { client, reader })
+        // The sides take turns, and a busy cluster would wait for a learner that does not read.
+        reader.wait = Duration::from_millis(1);
+        Ok(MigrationSide { conf: conf.clone(), reader, client: None, is_read: false, has_ended: false })
     }
 
-    fn log(&self) -> MigrationLog<'_> {
-        MigrationLog { log_id: self.reader.learner().log_id(), state: self.reader.learner().sessions() }
-    }
-
-    /// Submits a command, and reads the log until the phase changes.
-    fn decide(&mut self, command: Command<'_>) -> Result<(), CommandError> {
-        const AGAIN: &str = "Keep both clusters running, and run this command again";
-
-        let submitted = self.client.submit_long(&command.to_value(), TIMEOUT);
-        submitted.map_err(|error| self.reader.error(format!("{error}. {AGAIN}")))?;
-        let (before, begun) = (self.reader.learner().phase().clone(), Instant::now());
-        while *self.reader.learner().phase() == before {
-            if begun.elapsed() >= TIMEOUT {
-                return Err(self.reader.error(format!("the cluster does not take the next step. {AGAIN}")));
-            }
+    fn turn(&mut self) -> Result<(), CommandError> {
+        if !self.has_ended {
             self.reader.turn()?;
+            self.has_ended = matches!(self.reader.learner().phase(), LogPhase::Ended { .. });
+            self.is_read |= self.has_ended || self.reader.learner().has_read_to_end();
         }
         Ok(())
+    }
+
+    fn log(&self) -> Option<MigrationLog<'_>> {
+        let (learner, continues) = (self.reader.learner(), self.conf.continues);
+        self.is_read.then(|| MigrationLog { log_id: learner.log_id(), state: learner.sessions(), continues })
+    }
+
+    /// Returns when the command is decided.
+    fn submit(&mut self, command: Command<'_>) -> Result<(), CommandError> {
+        let client = match self.client.take() {
+            Some(client) => client,
+            None => Client::start(&Config::of(self.conf.clone()), MIGRATION)
+                .map_err(|error| self.reader.error(error))?,
+        };
+        let submitted = self.client.insert(client).submit_long(&command.to_value(), TIMEOUT);
+        submitted.map_err(|error| self.reader.error(format!("{error}. {AGAIN}")))
     }
 }

@@ -6,7 +6,7 @@
 use crate::conf::{Conf, Diagnostics};
 use paxos_core::protocol::safety::succession::SUCCESSOR_MAX;
 
-const HOST_KEYS: [&str; 5] = ["interface", "buffer", "rate", "key", "data"];
+const HOST_KEYS: [&str; 8] = ["interface", "buffer", "rate", "key", "data", "keep", "cache", "reserve"];
 const LOCAL_NOTE: &str = "#local";
 
 impl Conf {
@@ -64,8 +64,8 @@ mod tests {
     fn a_host_keeps_the_settings_that_the_migration_leaves_alone() {
         let text =
             conf(2, "interface eno1\nkey /a\nmtu 9000").successor_text(&conf(1, "interface eno1\nkey /a"));
-        let merged = conf(1, "interface eth0\nkey /b\nrate 5").successor(&text, |_| true).unwrap();
-        assert_eq!(merged, conf(2, "interface eth0\nkey /b\nrate 5\nmtu 9000"));
+        let merged = conf(1, "interface eth0\nkey /b\nkeep all\nrate 5").successor(&text, |_| true).unwrap();
+        assert_eq!(merged, conf(2, "interface eth0\nkey /b\nkeep all\nrate 5\nmtu 9000"));
     }
 
     #[test]

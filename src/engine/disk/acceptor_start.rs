@@ -2,8 +2,8 @@
 
 use super::files::Files;
 use super::files::Segments;
-use super::markers;
 use super::storage::{self, Unopened};
+use super::{history, markers};
 use crate::conf::{Conf, size_text};
 use crate::heap;
 use paxos_core::journal::{Journal, Owner};
@@ -30,6 +30,12 @@ impl AcceptorStart {
         let refuse = |sentence| Err(Unopened { sentence, for_good: true });
         if let Some(problem) = heap::unaffordable(conf.reserve) {
             return refuse(format!("{}: `reserve`: {problem}", conf.path.display()));
+        }
+        if let Some(freed) = directory.filter(|directory| markers::is_freed(directory)) {
+            return refuse(format!(
+                "{}: the order has moved on, and this log is freed; use the file of the new cluster",
+                freed.display()
+            ));
         }
         if let Some(Err(error)) = directory.map(markers::check_restored) {
             return refuse(error.to_string());
@@ -72,6 +78,7 @@ pub fn log_directory(data: &Path, conf: &Conf, id: u16) -> PathBuf {
     let is_joined = match Segments::of(data).owner() {
         Some(owner) if owner.cluster == cluster => false,
         Some(owner) if conf.continues && owner.acceptor == id => true,
+        _ if markers::is_freed(data) => !history::was_of(data, cluster),
         _ => joined.is_dir(),
     };
     if is_joined { joined } else { data.into() }

@@ -23,6 +23,11 @@ pub const UNFINISHED_RESTORE: &str = "unfinished-restore";
 /// The configuration of the cluster that a node has joined from this one.
 const SUCCESSOR: &str = "successor";
 
+/// The configuration with which this host has served the log.
+const CONFIGURATION: &str = "configuration";
+/// An empty file: the log is deleted, because a later one has made it useless.
+const FREED: &str = "freed";
+
 /// What [`note_successor`] has written.
 pub fn successor(directory: &Path) -> Option<String> {
     fs::read_to_string(directory.join(SUCCESSOR)).ok()
@@ -30,15 +35,40 @@ pub fn successor(directory: &Path) -> Option<String> {
 
 /// Notes, durably, the configuration of the cluster that shall continue this log.
 pub fn note_successor(directory: &Path, text: &str) -> io::Result<()> {
-    if successor(directory).is_some_and(|noted| noted == text) {
+    note(directory, SUCCESSOR, text)
+}
+
+/// What [`note_configuration`] has written.
+pub fn configuration(directory: &Path) -> Option<String> {
+    fs::read_to_string(directory.join(CONFIGURATION)).ok()
+}
+
+/// Notes, durably, the configuration of a log that an order leaves or has entered.
+pub fn note_configuration(directory: &Path, text: &str) -> io::Result<()> {
+    note(directory, CONFIGURATION, text)
+}
+
+/// See [`super::history::free`].
+pub fn is_freed(directory: &Path) -> bool {
+    directory.join(FREED).exists()
+}
+
+pub(super) fn mark_freed(directory: &Path) -> io::Result<()> {
+    File::create(directory.join(FREED))?;
+    sync_directory(directory)
+}
+
+fn note(directory: &Path, name: &str, text: &str) -> io::Result<()> {
+    let marker = directory.join(name);
+    if fs::read_to_string(&marker).is_ok_and(|noted| noted == text) {
         return Ok(()); // so that a node with a full disk can restart
     }
-    let draft = directory.join(SUCCESSOR).with_extension("new");
+    let draft = marker.with_extension("new");
     let _ = fs::remove_file(&draft); // only a crash leaves one
     let mut file = create_private(&draft)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
-    fs::rename(draft, directory.join(SUCCESSOR))?;
+    fs::rename(draft, marker)?;
     sync_directory(directory)
 }
 

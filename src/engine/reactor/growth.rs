@@ -31,6 +31,8 @@ struct Admission {
     /// The directories of the log in this cluster and in the next.
     present: Option<PathBuf>,
     next: Option<PathBuf>,
+    /// The configuration of this cluster.
+    present_text: String,
 }
 
 impl Reactor {
@@ -79,8 +81,14 @@ impl Reactor {
             self.leave(at + 1 + abandoned, "another one continues the order");
         }
         let next = (self.data)(&conf).map(|data| log_directory(&data, &conf, self.id));
-        let admission =
-            Admission { id: self.id, conf, text, present: self.clusters[at].directory.clone(), next };
+        let admission = Admission {
+            id: self.id,
+            conf,
+            text,
+            present: self.clusters[at].directory.clone(),
+            next,
+            present_text: self.clusters[at].conf.text(),
+        };
         let ((done, preparation), poller) = (mpsc::channel(), self.poller());
         let prepare = move || {
             let _ = done.send(admission.prepare()); // the node may have ended
@@ -102,8 +110,11 @@ impl Admission {
             return Ok(None);
         }
         let start = AcceptorStart::recover(&self.conf, self.id, self.next.as_deref())?;
-        // Before the first vote there, so that a restart with the old file brings that acceptor back.
+        // Before the first vote there, so that a restart with either file brings both acceptors back.
         if let Some(present) = &self.present {
+            if let Err(error) = markers::note_configuration(present, &self.present_text) {
+                log::warn!(target: "paxos", "data: {}: {error}; only the old file can serve this log", present.display());
+            }
             markers::note_successor(present, &self.text)
                 .map_err(|error| StartError::Marker { directory: present.clone(), error })?;
         }

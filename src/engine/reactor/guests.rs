@@ -134,7 +134,8 @@ impl Reactor {
     pub(super) fn review_guests(&mut self, now: Nanos) {
         for name in [Role::Client, Role::Learner] {
             match self.stop_of(name) {
-                None => self.warn_if_stranded(now, name),
+                None if name == Role::Client => self.warn_if_stranded(now, name),
+                None => {}
                 Some(Stop::Moved) if name == Role::Learner => {}
                 Some(Stop::Moved) => self.migrate(name),
                 Some(stop) => {
@@ -146,7 +147,7 @@ impl Reactor {
         }
     }
 
-    /// A role leaves a cluster only at the end of its log, which it cannot reach without a majority.
+    /// A client leaves a cluster only at the end of its log, which it cannot reach without a majority.
     fn warn_if_stranded(&mut self, now: Nanos, role: Role) {
         if self.clusters.len() > 1
             && let Some(at) = self.cluster_of(role).filter(|at| Some(*at) < self.current())
@@ -162,10 +163,15 @@ impl Reactor {
 
     /// Moves a role to the cluster in which the order goes on.
     fn migrate(&mut self, name: Role) {
+        let Some(cluster) = self.cluster_of(name).map(|at| &self.clusters[at]) else { return };
+        let text = cluster.node.role(name).and_then(|role| role.process()?.successor()).unwrap_or_default();
+        self.move_guest(name, successor_of(&cluster.conf, text).map_err(StartError::from));
+    }
+
+    pub(super) fn move_guest(&mut self, name: Role, successor: Result<Conf, StartError>) {
         let Some(conf) = self.cluster_of(name).map(|at| self.clusters[at].conf.clone()) else { return };
         let mut moving = self.remove(name);
-        let text = moving.as_ref().and_then(|role| role.process()?.successor()).unwrap_or_default();
-        let added = successor_of(&conf, text).map_err(StartError::from).and_then(|successor| {
+        let added = successor.and_then(|successor| {
             self.add(&successor, name, |setup| {
                 let mut role = moving.take().expect("it was running");
                 role.process_mut().expect("it is here").go_over(setup);

@@ -1,7 +1,8 @@
 //! `paxos migrate`: the order goes on in a cluster with new acceptors and proposers.
 //!
-//! This plays the part of that command, while everything else goes wrong as before. Each step has new
-//! processes, as if the command was interrupted. Clients and learners that run go over by themselves.
+//! This plays the part of that command, while everything else goes wrong as before. The real
+//! [`Procedure`] decides the steps in the new cluster, and each has new processes, as if it was killed.
+//! Clients and learners that run go over by themselves.
 
 use super::World;
 use super::lives::Farewell;
@@ -12,10 +13,11 @@ use crate::network::Who;
 use crate::process::{Process, READ_ORDER, learner_of};
 use crate::script::{Input, One};
 use crate::stream::Shape;
+use paxos_core::procedures::migrate::{Action, Migration as Procedure, MigrationOptions};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Lack;
 use paxos_core::protocol::safety::log_state::LogState;
-use paxos_core::protocol::safety::migration::{MigrationLog, MigrationStep, next_step};
+use paxos_core::protocol::safety::migration::{MigrationLog, MigrationStep};
 use paxos_core::protocol::safety::succession::Command;
 use paxos_core::protocol::safety::value_list::Position;
 use wire::{Control, MIGRATION, Role};
@@ -174,21 +176,31 @@ impl World {
         else {
             return Ok(());
         };
-        let (learner, level) = (learner_of(&mut reader.node), old.state.sessions.level);
-        if learner.sessions().level < level {
-            learner.request(Control::Raise { level });
-            return Ok(());
-        }
+        let learner = learner_of(&mut reader.node);
+        let from = MigrationLog { log_id: old.log_id, state: &old.state.sessions, continues: false };
+        let to = MigrationLog { log_id: learner.log_id(), state: learner.sessions(), continues: false };
         if learner.lacks() != Lack::Nothing {
             return Ok(());
         }
-        let from = MigrationLog { log_id: old.log_id, state: &old.state.sessions };
-        let to = MigrationLog { log_id: learner.log_id(), state: learner.sessions() };
-        let next = next_step(from, to, |_| true, false);
-        *step = next.ok();
+        let mut procedure = Procedure::new(MigrationOptions {
+            successor: String::new(),
+            is_new_cluster: Box::new(|_| true),
+            accepts_loss: false,
+            invites: false,
+            suspect: 0,
+        });
+        let next = procedure.poll(self.now, Some(from), Some(to));
         let command = match next {
-            Ok(MigrationStep::Reserve) => Some(Command::Reserve.to_value()),
-            Ok(MigrationStep::Begin) => {
+            Ok(Some(Action::Raise(level))) => {
+                learner.request(Control::Raise { level });
+                return Ok(());
+            }
+            Ok(Some(Action::Reserve)) => {
+                *step = Some(MigrationStep::Reserve);
+                Some(Command::Reserve.to_value())
+            }
+            Ok(Some(Action::Begin)) => {
+                *step = Some(MigrationStep::Begin);
                 let mut state = Vec::new();
                 old.state.copy_to(&mut state);
                 Some(Command::Begin { origin: old.origin, state: &state }.to_value())
@@ -199,7 +211,11 @@ impl World {
         if let Some(command) = command {
             return self.command(command);
         }
-        hold!(next == Ok(MigrationStep::Done), TotalOrder, "the migration ends with {next:?}");
+        hold!(
+            matches!(next, Ok(Some(Action::Finish { .. }))),
+            TotalOrder,
+            "the migration ends with {next:?}"
+        );
         self.migration = None;
         self.count("migrated");
         for ((role, id), input) in core::mem::take(&mut self.newcomers) {

@@ -42,7 +42,7 @@ pub struct CallerState {
     /// Why the replica has ended, if it has.
     failure: Option<Error>,
     /// The reactor will take a turn soon, so nobody needs to wake it.
-    pub is_turn_due: bool,
+    is_turn_due: bool,
     /// A call was queued since the reactor last looked.
     pub has_news: bool,
     /// Calls have overlapped since the replica was last idle.

@@ -77,9 +77,7 @@ impl<M: StateMachine> TurnHook for Shared<M> {
         let mut callers = self.callers.lock();
         reactor.urgency.awaits_values = !callers.calls.is_idle();
         let Some(client) = reactor.client_mut() else { return };
-        let has_offered = callers.calls.submit(client, &|| self.clock.now());
-        // With this much in flight, an ack will cause a turn.
-        callers.is_turn_due = !client.sends_at_once();
+        let has_offered = callers.submit(client, &|| self.clock.now());
         if std::mem::take(&mut callers.has_news) && callers.calls.needs_host() {
             self.mailbox.wake();
         }

@@ -33,11 +33,17 @@ fn successor(old: &Conf, name: &str, hosts: &[String]) -> Result<Config, Command
         )));
     }
     // Ports only rise, because a node may still serve clusters before the old one.
-    let highest = old.members().map(|(_, member)| member.port).max();
+    let group_ports = old.groups.iter().filter_map(|group| Some(group.multicast()?.port()));
+    let mut highest = old.members().map(|(_, member)| member.port).chain(group_ports).max().unwrap_or(0);
     let mut builder = Config::builder();
-    if let Some(highest) = highest {
-        builder = builder.first_port(highest.saturating_add(1));
+    // A node holds the ports of the old multicast groups, which the usual ones may equal.
+    for (key, role) in [("clients", Role::Client), ("learners", Role::Learner)] {
+        if old.group(role).multicast().is_some() {
+            highest = highest.saturating_add(1);
+            builder = builder.set(key, format!("unicast {highest}"));
+        }
     }
+    builder = builder.first_port(highest.saturating_add(1));
     let numbered =
         build((1..).zip(hosts).fold(builder.clone(), |builder, (id, host)| builder.node(id, host)))?;
     let places = numbered.conf().group(Role::Acceptor).members();
@@ -97,7 +103,8 @@ fn next_steps(old: &Conf, new: &Conf, path: &Path) -> String {
         "Wrote {path}. Copy {files} to every host, and let in the UDP ports that it lists, and TCP to the\n\
          learners' port. Then:\n\n\
          {starts}    paxos migrate {old_path} {path}\n\n\
-         When that has succeeded, replace {old_path} with {path} on every host.\n"
+         When that has succeeded, replace {old_path} with {path} on every host. Keep the old file\n\
+         for learners that need the earlier values.\n"
     )
 }
 
@@ -106,7 +113,7 @@ mod tests {
     use super::*;
 
     fn next(old: &str, hosts: &str) -> Result<String, String> {
-        let old = Conf::parse(&format!("clients unicast\nlearners 239.0.0.1 8\n{old}"), "old").unwrap();
+        let old = Conf::parse(&format!("clients unicast\nlearners unicast\n{old}"), "old").unwrap();
         let hosts: Vec<String> = hosts.split(' ').map(Into::into).collect();
         successor(&old, "new", &hosts).map(|new| new.to_string()).map_err(|error| error.sentence)
     }
@@ -129,7 +136,7 @@ mod tests {
     fn nodes_without_an_address_are_the_first_hosts() {
         let alone = "acceptors unicast 1=127.0.0.1:7000\nproposers unicast 1=127.0.0.1:7001";
         assert!(next(alone, "a b c").unwrap().contains("1=a:7002 2=b:7002 3=c:7002\n"));
-        let multicast = "acceptors 239.0.0.1 7 3 8\nproposers 239.0.0.1 6";
-        assert!(next(multicast, "a b c").unwrap().contains("3=a:7000 8=b:7000 9=c:7000\n"));
+        let multicast = "acceptors 239.0.0.1 7000 3 8\nproposers 239.0.0.1 6000";
+        assert!(next(multicast, "a b c").unwrap().contains("3=a:7001 8=b:7001 9=c:7001\n"));
     }
 }

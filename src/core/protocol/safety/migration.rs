@@ -12,6 +12,8 @@ use super::succession::{LogPhase, SUCCESSOR_MAX};
 pub struct MigrationLog<'a> {
     pub log_id: u32,
     pub state: &'a Sessions,
+    /// Its configuration says `continues yes`. Until an order has moved in, the log looks like an empty one.
+    pub continues: bool,
 }
 
 /// The command to submit next.
@@ -29,6 +31,8 @@ pub enum MigrationStep {
 pub enum MigrationRefusal {
     /// The old cluster is itself the target of an unfinished migration.
     OldIsReserved,
+    /// The old cluster still waits for an order, so a second, empty one would begin beside the real one.
+    OldAwaitsOrder,
     /// The old log has ended in favour of a third cluster.
     MovedElsewhere,
     /// The old log continues the new one.
@@ -39,6 +43,17 @@ pub enum MigrationRefusal {
     LevelTooLow,
     /// The new cluster has lost the log to which the order moved, perhaps with values in it.
     SuccessorLost { log_id: u32 },
+}
+
+/// Refuses a log that holds no order to move.
+pub fn check_old(old: MigrationLog<'_>) -> Result<(), MigrationRefusal> {
+    match old.state.phase {
+        LogPhase::Reserved => Err(MigrationRefusal::OldIsReserved),
+        LogPhase::Open if old.continues && old.state.lineage.is_empty() => {
+            Err(MigrationRefusal::OldAwaitsOrder)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Decides what to do next. `is_new_cluster` judges the configuration with which the old log has
@@ -52,9 +67,9 @@ pub fn next_step(
     if old.state.lineage.since(new.log_id).is_some() {
         return Err(MigrationRefusal::Backwards);
     }
+    check_old(old)?;
     let (step, lost) = match &old.state.phase {
-        LogPhase::Reserved => return Err(MigrationRefusal::OldIsReserved),
-        LogPhase::Open => (MigrationStep::End, None),
+        LogPhase::Open | LogPhase::Reserved => (MigrationStep::End, None),
         LogPhase::Ended { .. } if new.state.lineage.migrated_from(old.log_id) => {
             return Ok(MigrationStep::Done);
         }
@@ -114,7 +129,8 @@ mod tests {
 
     /// From log 1 to log 3.
     fn step(old: &Sessions, new: &Sessions, accepts_loss: bool) -> Result<MigrationStep, MigrationRefusal> {
-        let (old, new) = (MigrationLog { log_id: 1, state: old }, MigrationLog { log_id: 3, state: new });
+        let [old, new] =
+            [(1, old), (3, new)].map(|(log_id, state)| MigrationLog { log_id, state, continues: false });
         next_step(old, new, |text| text.starts_with("new"), accepts_loss)
     }
 
