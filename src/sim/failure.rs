@@ -32,6 +32,8 @@ pub enum Rule {
     Repeatable = 10,
     /// Acceptors keep what `keep` promises, and the log after the newest saved state.
     Retention = 12,
+    /// A client or learner talks to the servers, and to a bounded number of others.
+    ConstantCost = 18,
     /// "Healthy" and "ready" are true, and the advice of a finding heals the cluster.
     Health = 15,
     /// A backup that verifies can be restored, and a procedure that was killed can be run again.
@@ -57,6 +59,7 @@ impl Rule {
             Rule::Epochs => "no quorum mixes two sets",
             Rule::Health => "health is observed",
             Rule::Retention => "the log is kept as promised",
+            Rule::ConstantCost => "a reader or writer costs a constant",
             Rule::Repeatable => "the same seed, the same run",
         }
     }

@@ -100,6 +100,11 @@ impl World {
                     self.submit(client, *input)?;
                 }
             }
+            Sentence::Auto { count, input, stays } => {
+                (0..*count).try_for_each(|_| self.start_auto(*input, *stays))?
+            }
+            Sentence::AutoIds(ids) => self.conditions.auto_ids = ids.clone(),
+            Sentence::Passive(is_passive) => self.conditions.view.is_passive = *is_passive,
             Sentence::Space(who, space) => self.conditions.spaces.push((*who, *space)),
             Sentence::PacketLength(bytes) => self.conditions.packet_length = *bytes,
             Sentence::PacketsAlone => self.conditions.alone = true,

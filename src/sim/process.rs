@@ -1,6 +1,7 @@
 //! One start of one process: the production [`Node`], and the sockets, clock and threads around it.
 
 use super::check::Checked;
+use super::check::contacts::Contacts;
 use super::check::evidence::Evidence;
 use super::check::logs::Bond;
 use super::check::retention::KeptVolume;
@@ -107,6 +108,7 @@ pub struct RoleState {
     /// A proposer: the ballot of its last phase 1a.
     pub campaign: Ballot,
     pub evidence: Evidence,
+    pub contacts: Contacts,
     pub kept: KeptVolume,
     /// An acceptor: the checker has seen what it holds for the instances below.
     pub checked_until: u64,
@@ -143,6 +145,7 @@ pub struct LearnerView {
     pub from: Option<Position>,
     /// It reports saved positions as a replica does.
     pub saves: bool,
+    pub is_passive: bool,
 }
 
 /// One socket's receive buffer.
@@ -301,6 +304,7 @@ impl RoleState {
             has_accepted: false,
             campaign: Ballot::ZERO,
             evidence: Evidence::new(&setup.acceptors),
+            contacts: Contacts::default(),
             kept: KeptVolume::new(setup.sizes.keep),
             checked_until: 0,
             life: 0,

@@ -6,6 +6,9 @@
 //! 2 proposers                   2 learners
 //! client 1 submits 100 values   client 2 submits 9 odd values at 50/s
 //! 64 clients submit 10 values of 700 bytes
+//! 9 auto learners               9 auto clients submit 2 values             (they draw their ids)
+//! 9 auto clients submit 2 values and stay                    ids are drawn from 900 to 919
+//! learners are passive          learners are active          (for those who start from now on)
 //! start learner 3               start another proposer 1     crash proposer 1      restart client 1
 //! revive acceptor 2                                          (starts it unless it runs)
 //! crash acceptor 2 before sending                            (the next time that it sends: nothing leaves)
@@ -372,6 +375,15 @@ pub enum Sentence {
         last: u16,
         input: Input,
     },
+    /// So many clients with this input, or learners, start with drawn ids.
+    Auto {
+        count: u16,
+        input: Option<Input>,
+        stays: bool,
+    },
+    AutoIds(core::ops::Range<u16>),
+    /// For learners that start from now on.
+    Passive(bool),
     Space(Who, u32),
     PacketLength(usize),
     PacketsAlone,

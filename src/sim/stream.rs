@@ -28,6 +28,8 @@ pub enum Shape {
     Named { bytes: usize },
     /// Of any length, from none to some packets, and any bytes: such a value tells nothing about itself.
     Odd,
+    /// `a3#17`: those of a client that does not know its id yet.
+    Anonymous,
     /// Those of a replica. Only the model of the service knows them.
     Calls,
 }
@@ -45,6 +47,7 @@ impl Stream {
                     to.resize(end.max(to.len()), b'x');
                 }
             }
+            Shape::Anonymous => _ = write!(to, "a{}#{number}", self.start),
             Shape::Calls => {}
             Shape::Odd => {
                 let mut chance = Chance::new(number << 24 | u64::from(self.client) << 8 | self.start);
@@ -70,13 +73,25 @@ pub struct Feed {
     pub taken: usize,
     pub length: usize,
     pub ended: bool,
+    /// The client runs on after the last value.
+    pub stays: bool,
     /// When the next value may be handed in, if the feed waits for that.
     pub due: Option<Nanos>,
 }
 
 impl Feed {
     pub fn new(stream: usize, per_second: Option<u64>, begun: Nanos) -> Feed {
-        Feed { stream, per_second, begun, pending: Vec::new(), taken: 0, length: 0, ended: false, due: None }
+        Feed {
+            stream,
+            per_second,
+            begun,
+            pending: Vec::new(),
+            taken: 0,
+            length: 0,
+            ended: false,
+            stays: false,
+            due: None,
+        }
     }
 
     /// Hands the client what is due. Returns whether it took anything.
@@ -97,10 +112,14 @@ impl Feed {
             }
         }
         let is_drained = self.length == 0;
-        if is_drained && stream.offered == stream.values && !core::mem::replace(&mut self.ended, true) {
+        if is_drained
+            && stream.offered == stream.values
+            && !self.stays
+            && !core::mem::replace(&mut self.ended, true)
+        {
             client.end();
         }
-        self.due = self.next(stream.offered).filter(|_| is_drained && !self.ended);
+        self.due = self.next(stream.offered).filter(|_| is_drained && stream.offered < stream.values);
         before != (self.taken, self.ended, stream.offered, self.length)
     }
 

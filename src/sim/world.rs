@@ -2,6 +2,7 @@
 
 mod backup;
 mod carry;
+mod crowds;
 mod environment;
 mod habits;
 mod health;
@@ -40,7 +41,7 @@ use carry::Old;
 use habits::Recurring;
 use health::HealthState;
 use migration::Migration;
-use paxos_core::limits::MS;
+use paxos_core::limits::{AUTO_IDS, MS};
 use paxos_core::protocol::{LogSizes, Nanos, Stop};
 use service::Service;
 use std::collections::BTreeMap;
@@ -62,6 +63,10 @@ pub struct Counts {
     pub events: u64,
     /// Packets sent, by kind.
     pub sent: [u64; Kind::ALL.len() + 1],
+    /// Datagrams that left a process. A multicast counts once, and each unicast copy by itself.
+    pub datagrams: u64,
+    /// Those that reached a socket.
+    pub arrivals: u64,
     /// Ballots that proposers began.
     pub campaigns: u64,
     /// Packets lost because a receive buffer was full.
@@ -78,6 +83,8 @@ impl Default for Counts {
             events: 0,
             sent: [0; Kind::ALL.len() + 1],
             campaigns: 0,
+            datagrams: 0,
+            arrivals: 0,
             overflowed: 0,
             refused: [0; Refusal::COUNT],
             copies: 0,
@@ -109,6 +116,8 @@ pub(super) struct Conditions {
     /// The roles with one of these ids share a process.
     pub nodes: Vec<u16>,
     pub view: LearnerView,
+    /// Where clients and learners draw their ids from.
+    pub auto_ids: core::ops::Range<u16>,
     /// The highest protocol level of their release. `None`: each start draws one.
     pub level: Option<u8>,
     /// The lowest level that the scenario has named. A start that draws its level takes this or the highest.
@@ -218,6 +227,7 @@ impl World {
                 level: Some(wire::level::HIGHEST),
                 oldest_level: wire::level::HIGHEST,
                 view: LearnerView::default(),
+                auto_ids: AUTO_IDS,
             },
             storage: Storage::default(),
             awaited: None,

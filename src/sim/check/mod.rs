@@ -19,12 +19,14 @@
 //! | 9 bytes | the turn of a process, where damaged packets are read |
 //! | 10 the same seed, the same run | [`super::World::digest`] |
 //! | 12 the log is kept as promised | [`retention`] |
+//! | 18 a client or learner costs a constant | [`contacts`] |
 //! | 21 no quorum mixes two sets | [`epochs`] |
 
 pub mod acceptors;
 pub mod batches;
 pub mod bounds;
 pub mod claims;
+pub mod contacts;
 pub mod delivery;
 pub mod durable;
 pub mod epochs;

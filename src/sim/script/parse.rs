@@ -138,6 +138,23 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         ["rehearse", "a", "restart", "of", rest @ .., "with", bits, "flipped", "bits"] => {
             Sentence::Rehearse(who(rest)?, number(bits)?)
         }
+        ["learners", "are", how @ ("passive" | "active")] => Sentence::Passive(*how == "passive"),
+        ["ids", "are", "drawn", "from", first, "to", last]
+            if id(first)? <= id(last)? && id(last)? < u16::MAX =>
+        {
+            Sentence::AutoIds(id(first)?..id(last)? + 1)
+        }
+        [count, "auto", "learners" | "learner"] => {
+            Sentence::Auto { count: id(count)?, input: None, stays: true }
+        }
+        [count, "auto", "clients" | "client", "submit" | "submits", rest @ ..] => {
+            let staying = rest.strip_suffix(&["and", "stay"]);
+            Sentence::Auto {
+                count: id(count)?,
+                input: Some(input(staying.unwrap_or(rest))?),
+                stays: staying.is_some(),
+            }
+        }
         ["learners", "print", "json"] => Sentence::Format(ValueFormat::Json),
         ["learners", "print", "lines"] => Sentence::Format(ValueFormat::Value),
         ["learners", "begin", "as", "usual"] => Sentence::From(None),

@@ -4,10 +4,11 @@ use super::World;
 use super::starts::keys;
 use crate::address;
 use crate::chance::mix;
+use crate::check::contacts;
 use crate::failure::{Failure, hold};
 use crate::network::{Hop, damage};
 use crate::packets::PacketId;
-use crate::process::{READ_ORDER, RoleState, SocketId};
+use crate::process::{Program, READ_ORDER, RoleState, SocketId};
 use crate::queue::What;
 use core::net::SocketAddr;
 use paxos_core::driver::Transmit;
@@ -94,6 +95,10 @@ impl World {
             self.tell(format_args!("{packet} → (within the node)"));
             return Ok(());
         }
+        if me.role.is_guest() && sender.program == Program::Plain {
+            let checked = self.check_contacts(sender, run, packet.kind);
+            self.found(checked)?;
+        }
         let id = self.packets.put(sealed);
         self.packets.set_level(id, wire::level::of_packet(&packet));
         let sent = Old { origin, to, kind: packet.kind, packet: id };
@@ -113,6 +118,23 @@ impl World {
             self.carry(&old, None, told);
         }
         Ok(())
+    }
+
+    /// Holds a packet of a plain client or learner against invariant 18.
+    fn check_contacts(&self, sender: &mut RoleState, run: &Transmit<'_>, kind: Kind) -> Result<(), Failure> {
+        if !self.conditions.unicast {
+            contacts::multicast(sender.me, run.to, kind)?;
+        }
+        let is_guest = |address: &SocketAddr| {
+            let process = self
+                .homes
+                .get(address::number(*address))
+                .and_then(|start| self.processes.get(*start)?.as_ref());
+            process.is_some_and(|process| {
+                process.roles().any(|role| role.address == *address && role.me.role.is_guest())
+            })
+        };
+        run.addresses().filter(is_guest).try_for_each(|guest| sender.contacts.add(self.now, sender.me, guest))
     }
 
     /// A packet as it would be without a key.
@@ -205,6 +227,8 @@ impl World {
     /// Carries a packet to all who listen, or to those who get copies. `told`: the beginning of a line of the
     /// story.
     fn carry(&mut self, sent: &Old, copies: Option<Copies<'_>>, mut told: Option<String>) {
+        self.counts.datagrams +=
+            copies.map_or(1, |(first, others)| first.iter().chain(others).count() as u64);
         match (sent.to, copies) {
             (To::Peer(address), _) => self.carry_home(sent, address, None, told.as_mut()),
             (To::Group(group), Some((first, others))) => {

@@ -21,6 +21,10 @@ impl World {
             self.alive().filter(|node| node.program == Program::Plain && !self.network.cut_off(node.me));
         let can_save = |node: RoleView<'_>| matches!(node.actor, Actor::Learner(learner) if node.view.saves && learner.position().is_some());
         reachable.all(|node| match node.actor {
+            Actor::Client(client) if node.feed.as_ref().is_some_and(|feed| feed.stays) => {
+                let progress = client.progress();
+                client.id().is_some() && progress.decided == progress.offered
+            }
             // The log stays for replicas that have ended, so waiting is right.
             Actor::Client(client) => {
                 self.conditions.view.saves && client.awaits_save() && !self.alive().any(can_save)

@@ -188,6 +188,12 @@ impl World {
             if (program, name) == (Program::Replica, Role::Learner) && stop != Stop::Moved {
                 continue; // the replica decides what follows
             }
+            let hosted =
+                self.processes[start].as_ref().and_then(|process| process.node.role(name)?.process());
+            if matches!(stop, Stop::SameId { .. }) && hosted.is_some_and(|role| role.may_change_id()) {
+                self.change_id(start, name)?;
+                continue;
+            }
             self.tell(format_args!("--- {who} ends: {stop:?}"));
             match program {
                 _ if stop == Stop::Moved => {
@@ -231,6 +237,14 @@ impl World {
             Stop::Removed => self.judge_removal(who)?,
             Stop::SameId { .. } => {
                 hold!(self.conditions.doubles, TotalOrder, "{who} ends, and it is the only one of its id");
+            }
+            Stop::Full { limit } => {
+                let guests = self.places.iter().filter(|(role, _)| role.is_guest()).count();
+                hold!(
+                    guests > limit.into(),
+                    Bounds,
+                    "{who} is refused, and there were only {guests} clients and learners"
+                );
             }
             Stop::OtherLog { .. } => {
                 let beyond = self.budget.is_exceeded();

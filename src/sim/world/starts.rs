@@ -195,7 +195,8 @@ impl World {
             (Role::Learner, id) => {
                 let view = self.view(id, process.is_node);
                 let learner = |setup| {
-                    let mut learner = Box::new(Learner::new(setup, view.format, view.from));
+                    let mut learner =
+                        Box::new(Learner::new(setup, view.format, view.from).passive(view.is_passive));
                     if view.saves {
                         save(&mut learner);
                     }
@@ -287,14 +288,19 @@ impl World {
     }
 
     /// What the plain learner with this id prints if it starts now. That of a node delivers lists.
-    fn view(&self, id: u16, is_guest: bool) -> LearnerView {
-        let LearnerView { format, from, saves } = self.conditions.view;
+    pub(super) fn view(&self, id: u16, is_guest: bool) -> LearnerView {
+        let LearnerView { format, from, saves, is_passive } = self.conditions.view;
         let from = match id {
             MIGRATION => Some(HEAD),
             _ => from.or((self.conditions.sizes.keep == u64::MAX).then_some(Position::START)),
         };
         let format = if is_guest { ValueFormat::List } else { format };
-        LearnerView { format, from, saves: saves && id != MIGRATION }
+        LearnerView {
+            format,
+            from,
+            saves: saves && id != MIGRATION,
+            is_passive: is_passive && !saves && id != MIGRATION,
+        }
     }
 
     /// What a role knows of the others when it starts.

@@ -123,6 +123,7 @@ impl World {
         else {
             return self.packets.release(packet);
         };
+        self.counts.arrivals += 1;
         if process.arrive(socket, (from, packet), self.packets.bytes(packet).len()) {
             return self.wake(start, self.now);
         }
