@@ -334,6 +334,10 @@ impl<M: StateMachine> Worker<M> {
             Event::Offered(download) => match core.offered(download.position, &download.bookkeeping) {
                 Ok(true) => self.peers.restore(*download, Arc::clone(&self.shared))?,
                 Ok(false) => self.peers.finish(&Ok(())),
+                Err(reason) if reason.is_outdated() => {
+                    self.peers.finish(&Ok(()));
+                    self.fail(core, Failure::unsupported(reason));
+                }
                 Err(reason) => {
                     self.peers.finish(&Err(io::Error::new(ErrorKind::InvalidInput, reason.to_string())))
                 }

@@ -126,6 +126,13 @@ impl Label {
     }
 }
 
+impl Unsupported {
+    /// Whether the service is past all versions of the state machine, so that no other peer can help.
+    pub fn is_outdated(&self) -> bool {
+        matches!(self, Unsupported::Version { version, own } if *version > own.highest)
+    }
+}
+
 impl fmt::Display for Unsupported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
