@@ -140,6 +140,9 @@ typedef struct paxos_learner paxos_learner;
 // can share it.
 typedef struct paxos_node paxos_node;
 
+// A call in flight.
+typedef struct paxos_pending paxos_pending;
+
 // A snapshot that is being read.
 typedef struct paxos_reader paxos_reader;
 
@@ -250,6 +253,30 @@ typedef struct paxos_service {
   // Replaces `restore`, in the same threads. Reads the state with `paxos_snapshot_read`. Returns 0, or anything
   // else after a failure.
   int (*restore_from)(void *context, struct paxos_reader *from);
+  // Services with different names can share one order, and never a state. Each gets all commands. A name has up
+  // to 32 ASCII letters, digits, `-`, `_` or `.`. The library copies it.
+  const char *service_name;
+  // The lowest version of the service that this code can apply. A new service begins with it. 0 means 1.
+  uint32_t lowest_version;
+  // The highest one, see `paxos_replica_upgrade`. 0 means the lowest.
+  uint32_t highest_version;
+  // Tells the active version: at the start, around each restore, and after an upgrade. Keep it for the other
+  // functions, and change nothing else. Runs in the same threads as `restore` and `apply`.
+  void (*set_version)(void *context, uint32_t version);
+  // The service switches to this version, and may convert its state. Runs once, like `apply`, before `set_version`.
+  // Returns 0, or anything else to end the replica.
+  int (*on_upgrade)(void *context, uint32_t version);
+  // Lets a database with `position` have timers, request ids and versions. Runs after every value and every
+  // restore, in their thread. Append the record to the earlier ones, or drop those if `replaces` is 1. Store the
+  // position, and commit. No other function may commit. Returns 0, or anything else to end the replica.
+  int (*store_record)(void *context,
+                      const struct paxos_position *position,
+                      const uint8_t *record,
+                      size_t length,
+                      int replaces);
+  // Appends the stored records in their order. Returns 0, or anything else after a failure. Runs in the thread
+  // that opens the replica.
+  int (*load_records)(void *context, struct paxos_buffer *records);
 } paxos_service;
 
 // How a replica fares. Flags are 0 or 1.
@@ -321,6 +348,20 @@ int paxos_call_async(const struct paxos_replica *replica,
                      size_t length,
                      void (*done)(void *argument, int result, const uint8_t *reply, size_t length),
                      void *argument);
+
+// Like `paxos_call_async`, and sets `*pending` before `done` can run, unless `pending` is null. Pass that to
+// `paxos_pending_close` once: when `done` runs or has run, or at your own timeout.
+int paxos_call_start(const struct paxos_replica *replica,
+                     const struct paxos_request_id *id,
+                     const void *command,
+                     size_t length,
+                     void (*done)(void *argument, int result, const uint8_t *reply, size_t length),
+                     void *argument,
+                     struct paxos_pending **pending);
+
+// Frees the handle of a call, and gives the call up if it has no reply yet. `done` then runs in this thread with
+// `PAXOS_TIMED_OUT`, and `paxos_error_outcome` tells whether the command has left. Null is ignored.
+void paxos_pending_close(struct paxos_pending *pending);
 
 // Starts a client. Returns null after an error.
 struct paxos_client *paxos_client_open(const char *conf, uint16_t id);
@@ -467,6 +508,15 @@ int paxos_replica_status(const struct paxos_replica *replica,
 // Makes everything durable that the replica has applied.
 int paxos_replica_save(const struct paxos_replica *replica, int64_t timeout_ms);
 
+// Switches the service to a later version, at one position in the order. Afterwards a replica that lacks this
+// version ends. Returns `PAXOS_UNSUPPORTED` while a running one lacks it. A repeated call does nothing.
+int paxos_replica_upgrade(const struct paxos_replica *replica,
+                          uint32_t version,
+                          int64_t timeout_ms);
+
+// Stores the request id for a key of any bytes, such as the text of a UUID.
+int paxos_request_id_from_key(const void *key, size_t length, struct paxos_request_id *id);
+
 // Reads the key file again. After an error the old keys stay in use.
 int paxos_replica_reload_keys(const struct paxos_replica *replica);
 
@@ -499,6 +549,28 @@ int paxos_timer_cancel(const void *key, size_t length);
 
 // Returns the milliseconds until the timer with this key fires, or -1 if there is none.
 int64_t paxos_timer_remaining_ms(const void *key, size_t length);
+
+// Waits until the replica is ready, as `paxos_replica_status` would show.
+int paxos_replica_wait_ready(const struct paxos_replica *replica, int64_t timeout_ms);
+
+// Waits until the replica has ended, and returns the error that says why, or else `PAXOS_TIMED_OUT`.
+int paxos_replica_wait_failure(const struct paxos_replica *replica,
+                               int64_t timeout_ms);
+
+// Like `paxos_read`, but calls `holds` again after later commands and timers, until it returns other than 0.
+int paxos_wait_until(const struct paxos_replica *replica,
+                     int64_t timeout_ms,
+                     int (*holds)(void *context, void *argument),
+                     void *argument);
+
+// Waits until the node leads, or with `is_leader` 0 until it does not. A deposed leader learns of that late,
+// so this gives no mutual exclusion.
+int paxos_node_wait_leadership(const struct paxos_node *node,
+                               int is_leader,
+                               int64_t timeout_ms);
+
+// Waits until the node has ended, and returns the error that says why, or else `PAXOS_TIMED_OUT`.
+int paxos_node_wait_failure(const struct paxos_node *node, int64_t timeout_ms);
 
 #ifdef __cplusplus
 }  // extern "C"
