@@ -82,7 +82,7 @@ def test_the_lock_service_rejects_retries_expires_and_agrees(port):
     with pytest.raises(paxos.Rejected, match="^ada holds door$") as raised:
         second.acquire("door", "bob", 600)
     assert raised.value.outcome is paxos.Outcome.REFUSED
-    id = paxos.request_id()
+    id = uuid.uuid4()
     assert [one.acquire.using(request_id=id)("short", "ada", 0.05) for one in (first, second)] == [2, 2]
     until(lambda: "short" not in third.replica.read(lambda locks: dict(locks.owners)))
     third.replica.close()

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
 from ._errors import Error, Malformed, Outcome, Rejected, reentrant
 from ._messages import MISMATCH, Converter, convert_fields, converter, dump
+from ._values import RequestId
 
 if TYPE_CHECKING:
     from uuid import UUID
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec, Self  # noqa: UP035 - Python 3.9 lacks them
 
     from ._service import Service
-    from ._values import RequestId
 
     RequestKey = RequestId | bytes | str | UUID
     P = ParamSpec("P")
@@ -161,10 +161,12 @@ class _Bound(typing.Generic[_M]):
     def __init__(self, method: _M, service: Service) -> None:
         self._method, self._service = method, service
         self._timeout: float | None = None
-        self._request_id: RequestKey | None = None
+        self._request_id: RequestId | None = None
 
     def using(self, *, timeout: float | None = None, request_id: RequestKey | None = None) -> Self:
-        """Returns this method with a timeout, or with a request id that makes a retry safe."""
+        """Returns this method with a timeout, or with a request id or key that makes a retry safe."""
+        if request_id is not None and not isinstance(request_id, RequestId):
+            request_id = RequestId.from_key(request_id)
         bound = type(self)(self._method, self._service)
         bound._timeout = self._timeout if timeout is None else timeout
         bound._request_id = self._request_id if request_id is None else request_id
