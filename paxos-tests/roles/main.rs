@@ -17,6 +17,7 @@ mod memory;
 mod mistakes;
 mod network;
 mod nodes;
+mod procedures;
 mod storms;
 
 use paxos_sim::{Script, Story, World};

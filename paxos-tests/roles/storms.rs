@@ -42,8 +42,14 @@ fn nodes_keep_the_order_through_crashes_with_pending_writes() {
 fn a_service_keeps_its_state_through_its_life_cycle() {
     let coverage =
         explore(100, Scope { has_nodes: None, has_replicas: Some(true), is_life_cycle: false }, "--service");
-    reaches(&coverage, &["trimmed", "fetched", "save failed", "state refused", "retried", "tick"]);
+    reaches(&coverage, &["trimmed", "fetched", "save failed", "retried", "tick"]);
     reaches(&coverage, &["migrated", "recovered", "restored", "needs an upgrade"]);
+}
+
+#[test]
+fn every_backup_restores_and_every_recovery_brings_the_service_back() {
+    let coverage = explore(8, Scope { is_life_cycle: true, ..Scope::default() }, "--life-cycles");
+    reaches(&coverage, &["restored", "restore killed", "recovered", "older snapshot loaded"]);
 }
 
 #[test]

@@ -1,0 +1,81 @@
+//! Backups, restores and recoveries. The simulator kills each restore and recovery at random steps.
+
+use crate::{run, sweep, sweep_and};
+use std::cell::Cell;
+
+const SERVICE: &str = "within what is claimed; nodes 1 2 3; suspicion after 400ms; \
+    leaders propose 256 instances ahead; checkpoints every 8 instances; acceptors keep 30 KiB; \
+    segments of 64 KiB; 3 durable acceptors; 3 replicas; client 11 submits 1 value; \
+    expect replicas answer within 9s; replicas get 3 calls";
+const RESTART: &str = "revive acceptor 1; revive acceptor 2; revive acceptor 3; \
+    expect acceptors whole within 20s; expect replicas answer within 40s";
+
+#[test]
+fn a_backup_under_load_restores_with_its_state() {
+    sweep(6, |_| {
+        format!(
+            "{SERVICE}; client 12 submits 200 values of 1200 bytes at 100/s; pass 300ms; back up; restore; {RESTART}"
+        )
+    });
+}
+
+#[test]
+fn a_backup_passes_over_a_stuck_replica() {
+    let world = run(&format!("{SERVICE}; the next backup meets a stuck replica; back up"));
+    assert!(world.tally().contains_key("backup meets a stuck replica"));
+}
+
+#[test]
+fn a_backup_needs_no_leader_while_all_disks_are_full() {
+    let world = run(&format!(
+        "{SERVICE}; disk of acceptors is full; disk of replicas is full; client 12 submits 300 values of 1200 bytes; \
+         pass 2s; back up; calm; restore; {RESTART}"
+    ));
+    assert!(world.tally().contains_key("backup without a leader"));
+}
+
+#[test]
+fn a_stopped_node_can_be_backed_up() {
+    run(&format!(
+        "{SERVICE}; client 12 submits 100 values of 1200 bytes; expect clients done within 9s; pass 1s; \
+         back up the disk of acceptor 2; restore; {RESTART}"
+    ));
+}
+
+#[test]
+fn a_replica_that_is_ahead_of_a_recovery_continues_from_its_older_snapshot() {
+    let fallbacks = Cell::new(0);
+    let service = SERVICE.replace("3 replicas;", "2 replicas;");
+    let script = |_| {
+        format!(
+            "{service}; client 12 submits 100 values of 1200 bytes; expect clients done within 9s; replicas save; \
+             pass 500ms; cut the power of acceptor 3; replicas get 3 calls; expect replicas answer within 9s; \
+             replicas save; pass 300ms; recover from acceptor 3; {RESTART}"
+        )
+    };
+    sweep_and(4, script, |world| {
+        fallbacks.set(fallbacks.get() + world.tally().get("older snapshot loaded").unwrap_or(&0))
+    });
+    assert!(fallbacks.get() > 0);
+}
+
+#[test]
+fn two_acceptors_go_on_when_one_loses_its_disk_under_load() {
+    sweep(3, |_| {
+        "nodes 1 2; 2 durable acceptors; 1 learner; client 11 submits 300 values at 100/s; pass 1s; \
+         crash acceptor 2; pass 500ms; restart acceptor 2 with an empty disk; expect all delivered within 20s"
+            .into()
+    });
+}
+
+#[test]
+fn acceptors_that_found_two_logs_agree_on_one_without_the_others() {
+    for acceptors in ["3 acceptors without 3", "5 acceptors without 4 5"] {
+        sweep(4, |_| {
+            format!(
+                "acceptors hear no join; {acceptors}; pass 12s; heal; hold join from acceptors; pass 2s; release; \
+                 1 proposer; 1 learner; client 1 submits 3 values; expect all delivered within 15s"
+            )
+        });
+    }
+}
