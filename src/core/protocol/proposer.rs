@@ -265,8 +265,10 @@ impl Proposer {
             }
         }
         if phase != discriminant(&self.proposals.sessions().phase) {
-            // What it knows of entries that are not decided is void.
+            // What it knows of entries that are not decided is void. So is when it has heard each client,
+            // and the clients get the grace of a new leader before their sessions may expire.
             self.leader.queue.clear();
+            self.leader.since = self.leader.since.map(|_| now);
             self.tell_successor(To::Group(Role::Client), MIGRATION, out);
         }
         (self.fitness.progress, self.candidate.progress) = (now, now);
