@@ -179,7 +179,13 @@ impl Calls {
 
     /// Hands the client as much as it has room for. Returns whether the client should take a turn.
     /// `now` reads the clock of [`Calls::brief`]; a plain command does not need it.
+    #[inline]
     pub fn submit(&mut self, client: &mut Client, now: &dyn Fn() -> Nanos) -> bool {
+        let has_work = self.has_queued() || !self.reads.is_empty() || self.due_tick.is_some();
+        has_work && self.offer_all(client, now)
+    }
+
+    fn offer_all(&mut self, client: &mut Client, now: &dyn Fn() -> Nanos) -> bool {
         let mut has_offered = false;
         if let Some(session) = self.session {
             let before = client.progress().offered;
