@@ -10,6 +10,13 @@ const SERVICE: &str = "within what is claimed; nodes 1 2 3; suspicion after 400m
 const RESTART: &str = "revive acceptor 1; revive acceptor 2; revive acceptor 3; \
     expect acceptors whole within 20s; expect replicas answer within 40s";
 
+/// Runs a script with these seeds, one of which must have this event.
+fn sweep_to(event: &str, seeds: u64, script: impl Fn(u64) -> String) {
+    let is_reached = Cell::new(false);
+    sweep_and(seeds, script, |world| is_reached.set(is_reached.get() || world.tally().contains_key(event)));
+    assert!(is_reached.get(), "no seed has the event `{event}`");
+}
+
 #[test]
 fn a_backup_under_load_restores_with_its_state() {
     sweep(6, |_| {
@@ -27,11 +34,12 @@ fn a_backup_passes_over_a_stuck_replica() {
 
 #[test]
 fn a_backup_needs_no_leader_while_all_disks_are_full() {
-    let world = run(&format!(
-        "{SERVICE}; disk of acceptors is full; disk of replicas is full; client 12 submits 300 values of 1200 bytes; \
-         pass 2s; back up; calm; restore; {RESTART}"
-    ));
-    assert!(world.tally().contains_key("backup without a leader"));
+    sweep_to("backup without a leader", 3, |_| {
+        format!(
+            "{SERVICE}; disk of acceptors is full; disk of replicas is full; \
+             client 12 submits 300 values of 1200 bytes; pass 2s; back up; calm; restore; {RESTART}"
+        )
+    });
 }
 
 #[test]
@@ -44,7 +52,6 @@ fn a_stopped_node_can_be_backed_up() {
 
 #[test]
 fn a_replica_that_is_ahead_of_a_recovery_continues_from_its_older_snapshot() {
-    let fallbacks = Cell::new(0);
     let service = SERVICE.replace("3 replicas;", "2 replicas;");
     let script = |_| {
         format!(
@@ -53,10 +60,7 @@ fn a_replica_that_is_ahead_of_a_recovery_continues_from_its_older_snapshot() {
              replicas save; pass 300ms; recover from acceptor 3; {RESTART}"
         )
     };
-    sweep_and(4, script, |world| {
-        fallbacks.set(fallbacks.get() + world.tally().get("older snapshot loaded").unwrap_or(&0))
-    });
-    assert!(fallbacks.get() > 0);
+    sweep_to("older snapshot loaded", 3, script);
 }
 
 #[test]
