@@ -1,4 +1,4 @@
-#!/usr/bin/env bash
+#!/bin/sh
 # start.sh ROLE ID CONF [OPTION...]   becomes `paxos ROLE ID CONF [OPTION...]`, building the program first if it is missing
 # start.sh build                      only builds it, if it is missing
 # start.sh rebuild                    only brings it up to date
@@ -6,30 +6,35 @@
 # acceptor.sh, proposer.sh, learner.sh and client.sh are this script with the role filled in. The program replaces the
 # shell (same process id) and CONF stays on its command line as the caller wrote it, so that a process can be found by it.
 # PAXOS_BIN names another program to start in place of target/release/paxos; then nothing is built.
-set -euo pipefail
+set -eu
 
-root=$(dirname "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")")
+root=$(dirname "$(dirname "$(readlink -f "$0")")")
 target=${CARGO_TARGET_DIR:-$root/target}
-[[ $target == /* ]] || target=$PWD/$target
+case $target in /*) ;; *) target=$PWD/$target ;; esac
 program=${PAXOS_BIN:-$target/release/paxos}
 
 # build missing|always: several starters may come here at once; the lock lets one build and the others wait for it.
 # Everything cargo says goes to stderr, and it must not read the values waiting on a client's stdin.
 build() {
-    [[ -z ${PAXOS_BIN-} ]] || return 0
-    [[ $1 == always || ! -x $program ]] || return 0
+    [ -z "${PAXOS_BIN-}" ] || return 0
+    [ "$1" = always ] || [ ! -x "$program" ] || return 0
     if ! command -v cargo >/dev/null; then
-        [[ ! -x $program ]] || return 0
+        [ ! -x "$program" ] || return 0
         echo "start.sh: $program is missing and cargo, which would build it, is not on PATH" >&2
         exit 1
     fi
     mkdir -p "$target"
-    (
-        flock 9
-        [[ $1 == always || ! -x $program ]] || exit 0
-        cd "$root"
-        CARGO_TARGET_DIR=$target cargo build --release -p paxos --bin paxos </dev/null >&2 9>&-
-    ) 9>"$target/.start.lock"
+    # The lock is a link that names its holder, because macOS has no flock(1). It only spares waiting: cargo has its own.
+    lock=$target/.start.pid tries=3000
+    until ln -s $$ "$lock" 2>/dev/null || [ ! -w "$target" ] || [ $((tries -= 1)) -eq 0 ]; do
+        if holder=$(readlink "$lock") && ! kill -0 "$holder" 2>/dev/null; then rm -f "$lock"; else sleep 0.2; fi
+    done
+    status=0
+    if [ "$1" = always ] || [ ! -x "$program" ]; then
+        (cd "$root" && CARGO_TARGET_DIR=$target cargo build --release -p paxos --bin paxos </dev/null >&2) || status=$?
+    fi
+    rm -f "$lock"
+    return $status
 }
 
 role=${1-}
@@ -50,18 +55,22 @@ rebuild)
 esac
 
 usage="usage: $role.sh ID CONF [OPTION...], where ID is a number from 0 to 65535 and CONF is a file like paxos.conf"
-if [[ ${1-} == -h || ${1-} == --help ]]; then
+refuse() {
+    echo "$usage" >&2
+    exit 2
+}
+case $role:${1-} in
+*:-h | *:--help)
     echo "$usage"
     exit
-fi
-if (($# < 2)) || [[ ! $1 =~ ^[0-9]{1,5}$ || -z $2 || $2 == -* ]]; then
-    echo "$usage" >&2
-    exit 2
-fi
-if [[ ! -r $2 ]]; then
+    ;;
+client:auto | learner:auto) ;;
+*: | *:*[!0-9]* | *:??????*) refuse ;;
+esac
+case ${2-} in '' | -*) refuse ;; esac
+if [ ! -r "$2" ]; then
     echo "$role.sh: cannot read the configuration '$2'" >&2
-    echo "$usage" >&2
-    exit 2
+    refuse
 fi
 
 build missing

@@ -43,7 +43,7 @@ pub use config::{Config, ConfigBuilder};
 pub use error::{CallError, Error, Failure, FailureKind};
 #[doc(hidden)]
 pub use fork::Origin;
-pub use learner::{Learner, Value};
+pub use learner::{Learner, LearnerOptions, Value};
 pub use node::Node;
 pub use paxos_core::protocol::safety::value_list::{NoPosition, Position};
 #[cfg(feature = "testing")]

@@ -8,6 +8,7 @@
 //! A turn reads what waits at each socket, up to a bound, and then lets the roles act. Under load packets
 //! gather, so one system call carries many. An idle process acts on the first packet at once.
 
+mod auto;
 mod cluster;
 mod command;
 mod earlier;
@@ -18,6 +19,7 @@ mod journal_runner;
 
 pub use crate::event_loop::ReactorOwner;
 pub use crate::net::key_file::KeyFileError;
+pub use auto::auto_id;
 pub use end::{End, NextTurn, ReactorError, StartError};
 pub use guests::{Departure, LearnerIdentity};
 
@@ -221,6 +223,7 @@ impl Reactor {
         }
         let now = self.event_loop.clock.now();
         self.review_growth(now);
+        self.review_ids();
         self.review_guests(now);
         self.review_earlier(now);
         self.clusters.iter_mut().try_for_each(|cluster| cluster.end_chores(now, self.urgency))?;

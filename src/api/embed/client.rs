@@ -7,7 +7,7 @@ use paxos_core::limits::VALUE_MAX;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol;
 use paxos_core::protocol::safety::value_list::HEAD;
-use paxos_engine::reactor::{Reactor, ReactorOwner};
+use paxos_engine::reactor::{Reactor, ReactorOwner, auto_id};
 use std::fmt;
 use std::future::{self, Future};
 use std::sync::{Arc, OnceLock};
@@ -58,6 +58,25 @@ impl Client {
         Client::start(config, id)
     }
 
+    /// Starts a client with a free id. Each run is a new client, so [`Client::resume_after`] says
+    /// nothing about earlier runs.
+    ///
+    /// # Errors
+    /// As [`Client::open`].
+    pub fn open_auto(config: &Config) -> Result<Client, Error> {
+        let reactor = Reactor::open(auto_id(), ReactorOwner::Embedder).map_err(Failure::of_start);
+        let hub = reactor.and_then(|reactor| HubOwner::start("client auto", reactor));
+        hub.and_then(|hub| Client::join_as(&hub, config, protocol::client::Client::auto))
+            .map_err(Failure::into_error)
+    }
+
+    /// The id that its values carry. After [`Client::open_auto`] it is `None` until the cluster has
+    /// granted one, which is before the first value is decided. It is also `None` once the client has ended.
+    pub fn id(&self) -> Option<u16> {
+        let ClientSession { hub, end } = self.session().ok()?;
+        role(&hub.lock(), end).ok().and_then(protocol::client::Client::id)
+    }
+
     pub(super) fn refuse_reserved(id: u16) -> Result<(), Failure> {
         if id == MIGRATION {
             return Err(Failure::new(
@@ -81,11 +100,19 @@ impl Client {
 
     /// Starts the client of a hub.
     pub(super) fn join(hub: &Arc<HubOwner>, config: &Config) -> Result<Client, Failure> {
+        Client::join_as(hub, config, protocol::client::Client::new)
+    }
+
+    fn join_as(
+        hub: &Arc<HubOwner>,
+        config: &Config,
+        new: fn(protocol::Setup) -> protocol::client::Client,
+    ) -> Result<Client, Failure> {
         let mut state = hub.lock();
         if state.client.is_some() {
             return Err(Failure::new(FailureKind::DuplicateId, "the node has a client or a replica already"));
         }
-        let make = |setup| HostedRole::Client(Box::new(protocol::client::Client::new(setup)));
+        let make = |setup| HostedRole::Client(Box::new(new(setup)));
         let reactor = state.running()?;
         reactor
             .add(&reactor.home_of_guest(&config.0, Some(HEAD)), Role::Client, make)

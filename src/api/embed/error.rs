@@ -207,6 +207,7 @@ impl Failure {
         let kind = match stop {
             Stop::Done => FailureKind::Closed,
             Stop::SameId { .. } | Stop::Superseded => FailureKind::DuplicateId,
+            Stop::Full { .. } => FailureKind::System,
             Stop::Ended | Stop::Numbers => FailureKind::SessionEnded,
             Stop::Trimmed { .. } | Stop::Missed { .. } => FailureKind::Trimmed,
             Stop::OtherLog { .. } | Stop::Misplaced { .. } => FailureKind::OtherOrder,

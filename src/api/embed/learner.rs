@@ -1,8 +1,10 @@
 //! The learner inside a program.
 
+mod options;
 mod readiness;
 mod subscription;
 
+pub use options::LearnerOptions;
 pub(super) use subscription::Subscription;
 
 use super::fork::ProcessBound;
@@ -96,6 +98,17 @@ impl Learner {
             }
         }
         Err(Error::TimedOut)
+    }
+
+    /// Starts a learner that may be passive, or take a free id.
+    ///
+    /// # Errors
+    /// As [`Learner::open`].
+    pub fn open_with(config: &Config, options: LearnerOptions) -> Result<Learner, Error> {
+        let id = options.id.unwrap_or_else(paxos_engine::reactor::auto_id);
+        let mut subscription = Subscription::open(config, id, options.from).map_err(Failure::into_error)?;
+        subscription.role().set_manner(options.is_passive, options.id.is_none());
+        Ok(Learner::of(subscription))
     }
 
     pub(super) fn of(subscription: Subscription) -> Learner {

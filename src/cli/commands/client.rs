@@ -7,7 +7,7 @@ mod values;
 
 use super::error::CommandError;
 use super::load;
-use super::roles::{self, RoleArgs};
+use super::roles::{self, GuestId, RoleArgs};
 use acked::AckedFile;
 use clap::Args;
 use display::Display;
@@ -26,7 +26,7 @@ use wire::{MIGRATION, Role};
 #[derive(Args, Debug)]
 pub struct ClientArgs {
     #[command(flatten)]
-    role: RoleArgs,
+    role: RoleArgs<GuestId>,
     /// Submit at most this many values per second; overrides `rate` in the configuration
     #[arg(long, value_name = "VALUES_PER_S", value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
@@ -49,18 +49,27 @@ pub struct ClientArgs {
 }
 
 pub fn run(args: &ClientArgs) -> Result<ExitCode, CommandError> {
-    if args.role.id == MIGRATION {
+    let GuestId { number: id, is_auto } = args.role.id;
+    if is_auto && args.resume {
+        return Err(
+            "--resume finds the earlier runs by their id, so it cannot use `auto`; give this client a number"
+                .to_string()
+                .into(),
+        );
+    }
+    if id == MIGRATION {
         return Err("65535 belongs to `paxos migrate`: give this client another id".to_string().into());
     }
     let conf = load(&args.role.conf)?;
     let acked = args.acked.as_deref().map(AckedFile::open).transpose()?;
-    let mut reactor = Reactor::open(args.role.id, ReactorOwner::Program)?;
-    reactor.add(&conf, Role::Client, |setup| HostedRole::Client(Box::new(Client::new(setup))))?;
+    let mut reactor = Reactor::open(id, ReactorOwner::Program)?;
+    let make = if is_auto { Client::auto } else { Client::new };
+    reactor.add(&conf, Role::Client, |setup| HostedRole::Client(Box::new(make(setup))))?;
     widen_pipe(std::io::stdin());
     let mut driver = ClientDriver {
         values: StdinValues::open(
             args.rate.or(conf.rate),
-            args.resume.then(|| DecidedLookup::new(&conf, args.role.id, args.trust_input)),
+            args.resume.then(|| DecidedLookup::new(&conf, id, args.trust_input)),
             &reactor,
         ),
         display: Display::new(conf.acceptor_ids.clone(), conf.group(Role::Proposer)),

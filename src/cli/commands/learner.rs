@@ -1,7 +1,7 @@
 //! `paxos learner`
 
 use super::error::{CommandError, ExitStatus};
-use super::roles::{self, RoleArgs};
+use super::roles::{self, GuestId, RoleArgs};
 use super::{load, seconds};
 use clap::{Args, ValueEnum};
 use paxos_core::limits::MS;
@@ -24,7 +24,7 @@ use wire::Role;
 #[derive(Args, Debug)]
 pub struct LearnerArgs {
     #[command(flatten)]
-    role: RoleArgs,
+    role: RoleArgs<GuestId>,
     /// Print only the values decided in this instance and later ones, or `oldest`: all that the
     /// acceptors still keep [default: 0]
     #[arg(long, value_name = "INSTANCE", value_parser = from)]
@@ -52,6 +52,12 @@ pub struct LearnerArgs {
     /// so --from and --after count only at the first start. To rotate the file, rename it.
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
+    /// Never make the cluster wait for this learner
+    ///
+    /// It catches up at its own pace after a pause, and exits with status 66 if the acceptors have
+    /// trimmed what it needs by then.
+    #[arg(long)]
+    passive: bool,
 }
 
 /// Where to begin. `None`: with the oldest instance that is left.
@@ -82,7 +88,7 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         FormatArg::Value => ValueFormat::Value,
         FormatArg::Json => ValueFormat::Json,
     };
-    let mut reactor = Reactor::open(args.role.id, ReactorOwner::Program)?;
+    let mut reactor = Reactor::open(args.role.id.number, ReactorOwner::Program)?;
     let resumed = match &args.output {
         Some(path) => print_to_file(&mut reactor, path, format, args.after.is_some()).map_err(|error| {
             let sentence = format!("{}: {error}", path.display());
@@ -106,7 +112,11 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         asked: None,
         is_complete: false,
     };
-    let learner = |setup| HostedRole::Learner(Some(Box::new(Learner::new(setup, format, from))));
+    let learner = |setup| {
+        HostedRole::Learner(Some(Box::new(
+            Learner::new(setup, format, from).passive(args.passive).auto(args.role.id.is_auto),
+        )))
+    };
     reactor.add(&conf, Role::Learner, learner)?;
     let is_finite = args.until_now || args.until_idle.is_some();
     let end = roles::run(&args.role, Role::Learner, &mut reactor, |now, reactor| {

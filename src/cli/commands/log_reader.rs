@@ -1,10 +1,11 @@
 //! A learner for the commands that read a log for their own use.
 
 use super::error::{CommandError, ExitStatus};
+use paxos_core::limits::AUTO_IDS;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::{Process, Setup, Stop};
-use paxos_engine::clock::random;
+
 use paxos_engine::conf::Conf;
 use paxos_engine::poller::{Events, Poller};
 use paxos_engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
@@ -12,7 +13,7 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use wire::{MIGRATION, Role};
+use wire::Role;
 
 /// How long a cluster may leave a command without progress.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
@@ -36,7 +37,7 @@ pub struct LogReader {
 
 /// A learner id that is unlikely to be in use, so that several commands can read at once.
 pub fn spare_id() -> u16 {
-    MIGRATION - 1 - (random() % (1 << 14)) as u16
+    paxos_engine::reactor::auto_id()
 }
 
 impl LogReader {
@@ -47,7 +48,9 @@ impl LogReader {
         learner: impl FnOnce(Setup) -> Learner,
     ) -> Result<LogReader, CommandError> {
         let mut reactor = Reactor::open(id, owner)?;
-        reactor.add(conf, Role::Learner, |setup| HostedRole::Learner(Some(Box::new(learner(setup)))))?;
+        reactor.add(conf, Role::Learner, |setup| {
+            HostedRole::Learner(Some(Box::new(learner(setup).auto(AUTO_IDS.contains(&id)))))
+        })?;
         Ok(LogReader {
             follows_migration: false,
             timeout: TIMEOUT,

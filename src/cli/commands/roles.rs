@@ -2,9 +2,10 @@
 
 use super::error::CommandError;
 use clap::Args;
+use clap::builder::ValueParser;
 use paxos_core::protocol::Nanos;
 use paxos_engine::conf::{self, TRACE_SNAP};
-use paxos_engine::reactor::{End, NextTurn, Reactor};
+use paxos_engine::reactor::{End, NextTurn, Reactor, auto_id};
 use paxos_engine::stdio::stdout::{FULL_DISK_PAUSE, lacks_space};
 use paxos_engine::trace;
 use serde_json::Value;
@@ -13,10 +14,45 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use wire::Role;
 
+/// What may stand for the id of a process.
+pub trait IdArg: Clone + Send + Sync + 'static {
+    const HELP: &'static str;
+    fn parser() -> ValueParser;
+}
+
+impl IdArg for u16 {
+    const HELP: &'static str = "Id of this process among those of its role, 0 to 65535";
+
+    fn parser() -> ValueParser {
+        clap::value_parser!(u16).into()
+    }
+}
+
+/// The id of a client or learner.
+#[derive(Clone, Copy, Debug)]
+pub struct GuestId {
+    pub number: u16,
+    /// The number was drawn, and another one will be if it is taken.
+    pub is_auto: bool,
+}
+
+impl IdArg for GuestId {
+    const HELP: &'static str =
+        "Id of this process among those of its role, 0 to 65535, or `auto` for a free one";
+
+    fn parser() -> ValueParser {
+        ValueParser::new(|text: &str| match text.parse::<u16>() {
+            Ok(number) => Ok(GuestId { number, is_auto: false }),
+            Err(_) if text == "auto" => Ok(GuestId { number: auto_id(), is_auto: true }),
+            Err(_) => Err(format!("{text} is not in 0..=65535, and not `auto`")),
+        })
+    }
+}
+
 #[derive(Args, Debug)]
-pub struct RoleArgs {
-    /// Id of this process among those of its role, 0 to 65535
-    pub id: u16,
+pub struct RoleArgs<Id: IdArg = u16> {
+    #[arg(value_parser = Id::parser(), help = Id::HELP)]
+    pub id: Id,
     /// Configuration file, the same for all processes
     pub conf: PathBuf,
     /// Write counters (packets, system calls, drops, resends) to a file at the end, as one JSON
@@ -49,7 +85,7 @@ struct TraceArgs {
     trace_snap: usize,
 }
 
-impl RoleArgs {
+impl<Id: IdArg> RoleArgs<Id> {
     pub fn start_trace(&self, reactor: &mut Reactor) -> Result<(), CommandError> {
         let TraceArgs { trace: Some(path), trace_max, trace_snap } = &self.trace else { return Ok(()) };
         let options = trace::TraceOptions { path: path.clone(), bytes_max: *trace_max, snap: *trace_snap };
@@ -74,7 +110,7 @@ impl RoleArgs {
 
 /// Runs the only role of a node until it ends, then writes its counters. Calls `command` in every turn.
 pub fn run(
-    args: &RoleArgs,
+    args: &RoleArgs<impl IdArg>,
     role: Role,
     reactor: &mut Reactor,
     command: impl FnMut(Nanos, &mut Reactor) -> NextTurn,

@@ -34,7 +34,7 @@ use crate::limits::{CLIENT_BYTES, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
 use resume::Resumption;
 use wire::status::state;
-use wire::{AckRecord, Ballot, HEADER_LEN, LISTED, Packet, ProcessStatus, Role, Submit, flags, traits};
+use wire::{AckRecord, Ballot, HEADER_LEN, LISTED, Packet, ProcessStatus, Role, Submit, traits};
 use zerocopy::FromZeros;
 
 const HEARTBEAT: usize = 0;
@@ -425,8 +425,9 @@ impl Process for Client {
             if let wire::Body::Retention(body) = packet.body {
                 self.hears_retention(body, out);
             }
-        } else if packet.sender.role == Role::Proposer && packet.has(flags::ASK) {
-            // It asks whether this client runs, and has taken nothing from it yet.
+        } else if packet.sender.role == Role::Proposer && matches!(packet.body, wire::Body::Hello(..)) {
+            // It has taken nothing from this client before the answer to its challenge. That answer comes to
+            // another socket, and may be read after the question that followed it.
             self.timer_set &= self.knows_latest;
         }
     }

@@ -20,6 +20,12 @@ impl Learner {
         self
     }
 
+    /// [`Learner::passive`] and [`Learner::auto`], for one that has taken no turn yet.
+    pub fn set_manner(&mut self, is_passive: bool, is_auto: bool) {
+        self.set_trait(traits::PASSIVE, is_passive);
+        self.set_trait(traits::AUTO, is_auto);
+    }
+
     pub fn is_passive(&self) -> bool {
         self.attendance.traits & traits::PASSIVE != 0
     }
