@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # compare.sh [--quick] [--runs N] [--seconds N] [--sizes "BYTES..."] [--in-flight N] [--data DIR] [--only "NAME..."]
 #
-# Measures ours beside other stores with a total order (etcd, NATS JetStream, Redis streams), all on this machine's loopback,
+# Measures ours beside other stores with a total order (etcd, NATS JetStream), all on this machine's loopback,
 # one after the other and each afresh in every round; prints a Markdown table of the medians.
 #   --quick        one round of 2 s with one size, to see that it works
 #   --runs N       rounds (default 5)
@@ -9,7 +9,7 @@
 #   --sizes LIST   bytes of a value (default "64 1024 8192 32768")
 #   --in-flight N  values that were submitted and that the consumer does not have yet, at most (default 1024)
 #   --data DIR     where durable data goes (default /var/tmp), on a real disk; all of it is removed
-#   --only LIST    of bench, paxos, etcd, nats, redis (default all)
+#   --only LIST    of bench, paxos, etcd, nats (default all)
 # What the runs gave, the table, a plot and the logs stay in paxos-tests/results-compare, or RESULTS. ETCD, ETCDCTL and NATS_SERVER
 # name other programs than those that it finds or fetches. The whole takes about half an hour.
 set -euo pipefail
@@ -19,7 +19,7 @@ here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../paxos-tests/peers/start.sh
 . "$here/../paxos-tests/peers/start.sh"
 
-runs=5 seconds=5 sizes='64 1024 8192 32768' in_flight=1024 data=/var/tmp only='bench paxos etcd nats redis'
+runs=5 seconds=5 sizes='64 1024 8192 32768' in_flight=1024 data=/var/tmp only='bench paxos etcd nats'
 while (($#)); do
     case $1 in
     --quick) runs=1 seconds=2 sizes=1024 ;;
@@ -41,7 +41,7 @@ for number in "$runs" "$seconds" "$in_flight" $sizes; do
     [[ $number =~ ^[1-9][0-9]{0,6}$ ]] || die "'$number' is not a whole number above 0"
 done
 for size in $sizes; do ((size >= 33 && size <= 1048576)) || die "a size is from 33 to 1048576 bytes"; done
-for name in $only; do [[ $name =~ ^(bench|paxos|etcd|nats|redis)$ ]] || die "there is no '$name' to measure"; done
+for name in $only; do [[ $name =~ ^(bench|paxos|etcd|nats)$ ]] || die "there is no '$name' to measure"; done
 [[ -d $data && -w $data ]] || die "cannot write to '$data'; name another directory with --data"
 disk=$(stat -f -c %T -- "$data")
 [[ $disk != tmpfs && $disk != ramfs ]] || die "'$data' is in memory, so nothing there is durable; name a directory on a disk with --data"
@@ -115,13 +115,12 @@ version_of() {
     ours) git -C "$root" describe --always --dirty 2>/dev/null || echo 'of unknown version' ;;
     etcd) "$etcd" --version | awk 'NR == 1 { print $NF }' ;;
     nats) "$nats" --version | awk '{ print $NF }' ;;
-    redis) redis-cli --version | awk '{ print $2 }' ;;
     esac
 }
 
 {
     echo "Measured on $(date -u +%F), $(nproc) cores ($(sed -n '/^model name/{s/^[^:]*: //p;q}' /proc/cpuinfo)), Linux $(uname -r), durable data on $(df --output=fstype -- "$data" | tail -n 1)."
-    echo "Ours $(version_of ours), etcd $(version_of etcd), NATS $(version_of nats), Redis $(version_of redis)."
+    echo "Ours $(version_of ours), etcd $(version_of etcd), NATS $(version_of nats)."
     echo "All on loopback, generator and consumer on the same machine; runs of $seconds s, medians of $runs. At most $in_flight values were in"
     echo "flight: submitted, and not yet with the consumer; \`paxos bench\` has no such bound, so its latency is that of full pipes."
     echo "The values of the generator are noise; those of \`paxos bench\` are padded with one letter, and nothing of ours compresses."

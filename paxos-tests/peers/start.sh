@@ -104,28 +104,6 @@ nats_knows_sync() {
     printf 'v2.10\n%s\n' "${version##* }" | sort --check=quiet --version-sort
 }
 
-# The first is the primary.
-start_redis() {
-    local i port more
-    port=$(free_ports 3)
-    for i in 0 1 2; do
-        mkdir "$place/redis$i"
-        more=(--appendonly no)
-        if [[ $1 == durable ]]; then more=(--appendonly yes --appendfsync always --auto-aof-rewrite-percentage 0); fi
-        if ((i > 0)); then more+=(--replicaof 127.0.0.1 "$port"); fi
-        # Debian's package of tools has the server under another name; it goes by the name it is called.
-        launch "redis$i" bash -c 'exec -a redis-server redis-check-rdb "$@"' redis --bind 127.0.0.1 --port $((port + i)) \
-            --dir "$place/redis$i" --save '' --repl-diskless-sync-delay 0 --repl-backlog-size 64mb \
-            --client-output-buffer-limit replica 0 0 0 "${more[@]}"
-    done
-    until_ready redis redis_replicates "$port"
-    generator=(redis "redis://127.0.0.1:$port" "redis://127.0.0.1:$((port + 1))")
-}
-
-redis_replicates() {
-    [[ $(redis-cli -p "$1" info replication | grep -c 'state=online') == 2 ]]
-}
-
 # Ours as `paxos bench` starts it, but for the learner and the client that the generator starts.
 start_paxos() {
     local port group
@@ -145,7 +123,6 @@ start_paxos() {
 # install: sets the programs; what is missing is fetched from the distribution's packages.
 install_peers() {
     local missing=() package unpacked=$target/peers-programs
-    command -v redis-check-rdb redis-cli >/dev/null || missing+=(redis-tools)
     command -v protoc >/dev/null || missing+=(protobuf-compiler)
     [[ -e /usr/include/google/protobuf/descriptor.proto ]] || missing+=(libprotobuf-dev)
     command -v ip >/dev/null || missing+=(iproute2)

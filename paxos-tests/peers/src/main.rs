@@ -5,7 +5,6 @@ mod load;
 mod nats;
 mod ours;
 mod plot;
-mod redis_stream;
 mod run;
 mod table;
 mod values;
@@ -51,13 +50,6 @@ enum Command {
         /// Name and address of every server.
         #[arg(required = true, value_parser = server)]
         servers: Vec<(String, String)>,
-    },
-    /// Measures a Redis primary with replicas: pipelines of XADD with a WAIT, and XREAD at a replica.
-    Redis {
-        #[command(flatten)]
-        load: LoadArgs,
-        primary: String,
-        replica: String,
     },
     /// Measures ours, whose acceptors and proposers run: starts client 9 and learner 9.
     Paxos {
@@ -125,13 +117,6 @@ async fn main_of(command: Command) -> Result<(), String> {
             let storage = if file { StorageType::File } else { StorageType::Memory };
             let (producers, consumer) = nats::start(&servers, storage, &all).await?;
             Report { values_per_request: 1, ..run::run(&all, load.seconds, producers, consumer).await? }
-        }
-        Command::Redis { load, primary, replica } => {
-            let shape = load.shape()?;
-            let workers = etcd::workers(shape.in_flight, shape.batch);
-            let all = Arc::new(Load::new(shape, workers));
-            let (producers, consumer) = redis_stream::start(&primary, &replica, &all, workers).await?;
-            run::run(&all, load.seconds, producers, consumer).await?
         }
         Command::Paxos { load, program, conf } => {
             let all = Arc::new(Load::new(load.shape()?, 1));

@@ -126,7 +126,6 @@ pub fn name(peer: &str) -> &str {
         "bench" => "ours, `paxos bench`",
         "paxos" => "ours",
         "nats" => "NATS JetStream",
-        "redis" => "Redis stream (no consensus)",
         other => other,
     }
 }
