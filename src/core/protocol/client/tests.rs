@@ -68,7 +68,7 @@ impl Bench {
         let (id, incarnation) = (ballot.proposer(), ballot.incarnation());
         let body = Ack { ballot: ballot.into(), heard: 0b111.into(), blank: 0.into() };
         let sender = ProcessId { role: Role::Proposer, id, incarnation };
-        self.hears(sender, flags::LEADING, &body, records.as_bytes());
+        self.hears(sender, wire::flags::LEADING, &body, records.as_bytes());
     }
 
     /// Ends the turn: the entries that it submits, and to whom (0: to all proposers).
