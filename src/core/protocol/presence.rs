@@ -15,7 +15,8 @@
 //! - Packets that only say that a guest or its server still runs bring a new question every
 //!   [`IDLE_RENEWAL`]. Any packet that carries work brings one as soon as between servers.
 //! - A server challenges new guests at a bounded rate, and ignores the others until they come again.
-//! - All guests of a group hear a question that goes through it. So such detours share one budget.
+//! - All guests of a group hear a question that goes through it. So such detours are a last resort,
+//!   and share one budget.
 
 use alloc::boxed::Box;
 
@@ -51,6 +52,9 @@ pub const IDLE_RENEWAL: Nanos = 2 * GUEST_PERIOD;
 const NEWCOMERS: Budget = Budget { cost: 500 * US, burst: 64, spent_until: 0 };
 /// A group carries 100 questions and answers a second, for those whose direct path is blocked.
 const DETOURS: Budget = Budget { cost: 10 * MS, burst: 128, spent_until: 0 };
+/// Between a guest and a server, direct questions must fail for this long before one takes a detour. A
+/// shorter silence is more often that of a busy host, which detours would keep busy.
+const DETOUR_AFTER: Nanos = 1_500 * MS;
 /// The timer that [`Presence::ask_all`] arms. No role uses it.
 pub const TIMER: usize = TIMERS - 1;
 
@@ -111,6 +115,8 @@ struct KnownStart {
     /// When the first of these questions left. Its number differs from that of the repetitions.
     timed: Option<Nanos>,
     samples: u8,
+    /// Its latest answer came through a group.
+    needs_detour: bool,
 }
 
 /// Questions since the last answer.
@@ -223,6 +229,7 @@ impl Presence {
             asked: [Asked::default(); 2],
             timed: None,
             samples: 0,
+            needs_detour: false,
         });
         self.waiting.retain(|waiting| waiting.at != at);
         at
@@ -286,6 +293,10 @@ impl Presence {
         if answers {
             let first = known.answer.filter(|_| is_known).map_or((now, sequence), |answer| answer.first);
             known.answer = Some(Answer { at: now, from, first });
+            // A slow sender answers the direct question first, and the others after it.
+            if known.asked.iter().any(|asked| asked.first != 0) {
+                known.needs_detour = matches!(packet.body, Body::Hello(hello, ..) if hello.wants_group());
+            }
             known.asked = [Asked::default(); 2];
             self.waiting.retain(|waiting| waiting.at != at);
         } else if let Some(Answer { first: (since, first), .. }) = known.answer
@@ -399,7 +410,8 @@ impl Presence {
             let known = self.known[waiting.at].as_mut().expect("whoever waits has a place");
             let asked = &mut known.asked[usize::from(waiting.elsewhere)];
             if question.is_none() && asked.times < waiting.until && now >= asked.next(self.again) {
-                question = Some((known.sender, waiting.from, asked.times));
+                let is_blocked = known.needs_detour || now >= asked.first + DETOUR_AFTER;
+                question = Some((known.sender, waiting.from, asked.times, is_blocked));
                 if asked.times == 0 {
                     known.timed = Some(now);
                 }
@@ -412,10 +424,10 @@ impl Presence {
             self.due = self.due.min(asked.next(self.again));
             at += 1;
         }
-        let (sender, from, times) = question?;
+        let (sender, from, times, is_blocked) = question?;
         let wakes_guests = sender.role.is_guest() || self.me.role.is_guest();
-        let through_group =
-            times % 2 == 1 && (!wakes_guests || !self.is_unicast && self.detours.try_spend(now));
+        let through_group = times % 2 == 1
+            && (!wakes_guests || is_blocked && !self.is_unicast && self.detours.try_spend(now));
         let to = if through_group { To::Group(sender.role.group()) } else { To::Peer(from) };
         // An observer of a multicast group reads nothing else.
         let by_group = through_group || self.me.role == Role::Observer;
@@ -472,7 +484,7 @@ mod tests {
             let asked: Vec<To> =
                 (0..1_000).filter_map(|ms| presence.question(ms * 1_000_000)).map(|(to, _)| to).collect();
             let directly = asked.iter().filter(|to| **to == To::Peer(address(role, 2))).count();
-            assert_eq!((directly, asked.len()), (2, 4), "{role}");
+            assert_eq!((directly, asked.len()), (if role.is_guest() { 4 } else { 2 }, 4), "{role}");
             let groups = Role::GROUPS.map(To::Group);
             assert!(asked.iter().all(|to| matches!(to, To::Peer(_)) || groups.contains(to)), "{asked:?}");
         }
