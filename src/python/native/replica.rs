@@ -97,6 +97,9 @@ impl Replica {
         let position =
             |position: Option<_>| position.map(|position| value::position(py, position)).transpose();
         fields.set_item("is_ready", status.is_ready)?;
+        fields.set_item("is_stuck", status.is_stuck)?;
+        fields.set_item("failure", status.failure)?;
+        fields.set_item("transfer_error", status.transfer_error)?;
         fields.set_item("applied", position(status.applied)?)?;
         fields.set_item("saved", position(status.saved)?)?;
         fields.set_item("lag", status.lag)?;

@@ -43,3 +43,9 @@ class ReplicaStatus:
     """How many seconds cluster time runs ahead of the acceptors' clocks, because those have stepped back."""
     queued: int = 0
     """How many calls wait here and are not submitted yet."""
+    is_stuck: bool = False
+    """Its state machine has not returned for 5 s. It is not ready then."""
+    failure: str | None = None
+    """Why it has ended, if it has."""
+    transfer_error: str | None = None
+    """Why it cannot hand its state to new replicas and backups, if it cannot. It keeps trying."""
