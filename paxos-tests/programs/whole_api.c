@@ -96,7 +96,16 @@ static void done(void *argument, int result, const uint8_t *reply, size_t length
 
 static paxos_service service_of(state *s) {
     *s = (state){0};
-    return (paxos_service){sizeof(paxos_service), {.context = s, .apply = apply}, on_timer, digest, capture, write_view, free_view, restore_from};
+    return (paxos_service){
+        .size = sizeof(paxos_service),
+        .machine = {.context = s, .apply = apply},
+        .on_timer = on_timer,
+        .digest = digest,
+        .capture = capture,
+        .write_view = write_view,
+        .free_view = free_view,
+        .restore_from = restore_from,
+    };
 }
 
 static void wrong_arguments_are_errors(paxos_node *node) {

@@ -60,6 +60,7 @@ impl World {
             Sentence::Requests(requests) => self.send_requests(*requests)?,
             Sentence::SlowProgram(who, time) => self.slow_programs.push((*who, *time)),
             Sentence::WrongClock(id, error) => _ = self.wrong_clocks.insert(*id, *error),
+            Sentence::Evolve(sentence) => self.evolve(*sentence)?,
             Sentence::ClocksJump(time) => self.epoch += time,
             Sentence::RecoverFrom(id) => self.recover_from(*id)?,
             Sentence::BackUp => self.back_up()?,
@@ -145,8 +146,9 @@ impl World {
                 learner_of(&mut process.node).request(Control::Raise { level: process.level })
             }),
             Sentence::ReleaseLog(who) => self.instruct(*who, |process| {
+                let service = process.replica.as_ref().map(|replica| replica.name()).unwrap_or_default();
                 let learner = learner_of(&mut process.node);
-                learner.request(Control::Release { before: learner.delivered_until() })
+                learner.request(Control::release(service, learner.delivered_until()))
             }),
             Sentence::Save(who) => self.instruct(*who, |process| match &mut process.replica {
                 Some(replica) => replica.core.request_save(),

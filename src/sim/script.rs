@@ -63,6 +63,9 @@
 //! back up                       restore                      recover from acceptor 2  (the last two stop everybody)
 //! a backup begins               the backup is killed         the next backup meets a stuck replica
 //! back up the disk of acceptor 2                             (stops that acceptor)
+//! there are two services        clocks may step              (before the replicas; the even ones are the second service)
+//! clocks are 60s fast           clocks are 3s slow           clocks are right         (all of them, from now on)
+//! state machines have version 2 (and all below, from their next start on)             replica 1 upgrades
 //! expect replicas answer within 9s                           expect replicas rest within 9s
 //! judge the verdicts            follow the advice            (of `status` and `ready`; both end all but the lasting faults)
 //! expect status finds no-leader                              expect status finds no problem
@@ -200,6 +203,19 @@ pub enum ServiceKind {
     RequestIds,
     /// Request ids, too.
     Timers,
+}
+
+/// What happens to services over the years.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Evolve {
+    TwoServices,
+    ClocksMayStep,
+    /// All wall clocks are ahead by so many nanoseconds.
+    ClocksStep(i64),
+    /// State machines that start from now on have this highest version.
+    Deploy(u32),
+    /// These replicas try to switch their service to their highest version.
+    Upgrade(Who),
 }
 
 /// Calls and reads, a few milliseconds apart.
@@ -437,6 +453,7 @@ pub enum Sentence {
     WrongClock(u16, i64),
     /// All wall clocks jump ahead.
     ClocksJump(Nanos),
+    Evolve(Evolve),
     RecoverFrom(u16),
     BackUp,
     BeginBackup,

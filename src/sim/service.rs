@@ -13,7 +13,7 @@ pub(crate) mod subject;
 
 pub use model::DIFFERENCE;
 pub use replay::Transcript;
-pub use subject::{Snapshot, Subject, Workload};
+pub use subject::{Release, Snapshot, Subject, Workload};
 
 use crate::adversary::Adversary;
 use crate::{Chance, Failure, Script, Story, World, failure};

@@ -4,6 +4,7 @@ mod backup;
 mod carry;
 mod crowds;
 mod environment;
+mod evolution;
 mod habits;
 mod health;
 mod judge;

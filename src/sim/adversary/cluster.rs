@@ -231,6 +231,7 @@ impl Adversary {
         self.say(format!("{proposers} proposers"));
         if self.cluster.layout.has_replicas {
             self.draw_wrong_clock();
+            self.draw_services();
             self.say(format!("{learners} replicas{}", self.cluster.service));
         } else {
             self.say(format!("{learners} learners"));

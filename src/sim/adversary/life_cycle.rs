@@ -75,7 +75,7 @@ impl Adversary {
                 self.wait_out(4 * self.cluster.suspect);
                 self.say("back up");
             }
-            1 if self.cluster.learners > 1 => {
+            1 if world.services().iter().all(|replicas| replicas.len() > 1) => {
                 self.say("the next backup meets a stuck replica");
                 self.say("back up");
             }

@@ -11,6 +11,7 @@
 
 mod cluster;
 mod drills;
+mod evolution;
 mod examination;
 mod faults;
 mod life_cycle;
@@ -81,6 +82,8 @@ pub struct Adversary {
     faults: Vec<u64>,
     /// A storm often ends with one of the first kinds, whatever their weights.
     takeovers: bool,
+    /// Services share the order, get new code, and see the clocks step. A user's state machine does not.
+    evolves: bool,
     /// The longest waits between two faults, microseconds.
     paces: Vec<u64>,
     /// The area with most faults. `None`: the run has only drills and sieges.
@@ -121,7 +124,7 @@ impl Adversary {
     pub fn of_user(mut chance: Chance) -> Adversary {
         let mut adversary = Adversary::of(ClusterShape::of_user(&mut chance), Some(Area::Service), chance);
         adversary.keep_service_faults();
-        adversary.episodes = vec![Episode::LastPowerCut];
+        (adversary.evolves, adversary.episodes) = (false, vec![Episode::LastPowerCut]);
         for _ in 0..4 {
             let calm = adversary.chance.pick(&[Episode::Settle, Episode::Settle, Episode::Migration]);
             adversary.episodes.extend([Episode::TimeJump, Episode::Settle, calm, Episode::Storm(4)]);
@@ -229,6 +232,7 @@ impl Adversary {
             cluster,
             faults,
             takeovers: true,
+            evolves: true,
             paces,
             episodes,
             decided: VecDeque::new(),
@@ -299,6 +303,7 @@ impl Adversary {
             let count = self.chance.between(1, 6);
             self.say(format!("replicas get {count} calls and reads"));
         }
+        self.evolve(world);
         let mut kind = self.chance.weighted(&self.faults);
         if is_last && self.takeovers && self.chance.percent(25) {
             kind = self.chance.below(TAKEOVERS) as usize;

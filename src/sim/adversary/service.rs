@@ -7,6 +7,11 @@ impl Adversary {
     /// Until the log records a saved position, the acceptors may trim what no replica has saved. An
     /// answer after the first command shows that it does.
     pub(super) fn open_service(&mut self) {
+        if !self.evolves {
+            // A user's state machine may lack the first version. Its calls wait until the service has its lowest.
+            self.say("replicas get 3 calls");
+            self.say("expect replicas answer within 60s");
+        }
         self.next_client("1 value");
         self.say("expect clients done within 60s");
         self.say("expect replicas answer within 60s");

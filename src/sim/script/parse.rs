@@ -1,8 +1,8 @@
 //! From words to meaning.
 
 use super::{
-    Counter, Crash, DiskFate, DiskTrouble, Examination, Expectation, Fault, Habit, Input, MemberStep, Moment,
-    One, Requests, Sentence, ServiceKind, Turn,
+    Counter, Crash, DiskFate, DiskTrouble, Evolve, Examination, Expectation, Fault, Habit, Input, MemberStep,
+    Moment, One, Requests, Sentence, ServiceKind, Turn,
 };
 use crate::network::{Cut, Who};
 use crate::stream::Shape;
@@ -121,6 +121,15 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         ["clock", "of", "acceptor", acceptor, "is", time, way @ ("fast" | "slow")] => {
             Sentence::WrongClock(id(acceptor)?, duration(time)? as i64 * if *way == "fast" { 1 } else { -1 })
         }
+        ["there", "are", "two", "services"] => Sentence::Evolve(Evolve::TwoServices),
+        ["clocks", "may", "step"] => Sentence::Evolve(Evolve::ClocksMayStep),
+        ["clocks", "are", "right"] => Sentence::Evolve(Evolve::ClocksStep(0)),
+        ["clocks", "are", time, "fast"] => Sentence::Evolve(Evolve::ClocksStep(duration(time)? as i64)),
+        ["clocks", "are", time, "slow"] => Sentence::Evolve(Evolve::ClocksStep(-(duration(time)? as i64))),
+        ["state", "machines", "have", "version", version] => {
+            Sentence::Evolve(Evolve::Deploy(at_least_one(id(version)?)?.into()))
+        }
+        [rest @ .., "upgrade" | "upgrades"] => Sentence::Evolve(Evolve::Upgrade(who(rest)?)),
         ["clocks", "jump", time] => Sentence::ClocksJump(duration(time)?),
         ["recover", "from", "acceptor", acceptor] => Sentence::RecoverFrom(id(acceptor)?),
         ["back", "up"] => Sentence::BackUp,

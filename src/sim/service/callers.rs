@@ -44,7 +44,10 @@ impl Caller {
                 model.requests.extend((ask == Ask::Request).then_some(caller.id));
             }
         }
-        let id = (ask == Ask::Request).then_some(RequestId { client: caller.id % 3, sequence: caller.id });
+        let id = (ask == Ask::Request).then(|| match caller.id % 4 {
+            0 => RequestId::from_key(&caller.id.to_be_bytes()),
+            client => RequestId { client, sequence: caller.id / 4 },
+        });
         let bytes = model.bytes(caller.id);
         (caller, Some((id, bytes)))
     }
@@ -53,9 +56,15 @@ impl Caller {
         self.ask == Ask::Read
     }
 
-    /// Checks that an answer is true, linearizable, and meant for this caller. `state` is its replica's.
+    /// Checks that an answer is true, linearizable, and meant for this caller. The service and `state` are its replica's.
     /// Returns the kind of the answer.
-    pub fn judge(&self, answer: Answer, state: &State, model: &mut Model, had_level_1: bool) -> &'static str {
+    pub fn judge(
+        &self,
+        answer: Answer,
+        (service, state): (usize, &State),
+        model: &mut Model,
+        had_level_1: bool,
+    ) -> &'static str {
         let Caller { ask, id, visible, .. } = *self;
         match (ask, answer) {
             (Ask::Read, Ok(_)) => {
@@ -66,7 +75,7 @@ impl Caller {
             }
             (Ask::Read, Err(_)) | (_, Err(NoReply::OutcomeUnknown(_))) => "timed out",
             (_, Ok(reply)) => {
-                let count = model.count_with(id).filter(|count| model.reply(*count) == Some(&reply));
+                let count = model.count_with(id).filter(|count| model.reply(*count, service) == Some(&reply));
                 let count =
                     count.unwrap_or_else(|| panic!("the caller of command {id} gets another one's reply"));
                 assert!(count > visible, "command {id} comes before one that was seen earlier");

@@ -1,10 +1,11 @@
 //! The plain model: one list of values, of which every state is a prefix.
 
-use super::subject::{Effect, Image, Live, Workload, hash};
+use super::subject::{Effect, Image, Live, Release, Workload, hash};
 use crate::chance::{Chance, mix};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_core::replica::envelope::Envelope;
+use paxos_core::replica::service::Unsupported;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -40,8 +41,8 @@ struct Ordered {
     after: State,
     origin: ValueOrigin,
     value: Vec<u8>,
-    /// `None`: no replica has applied it yet.
-    effect: Option<Effect>,
+    /// By service. `None`: none of its replicas has applied it yet.
+    effects: [Option<Effect>; 2],
 }
 
 /// What the model knows of a replica's or a consumer's state.
@@ -143,24 +144,42 @@ impl Model {
                 None => self.workload.command(chance, time).into(),
             });
             let (place, value) = ((cluster, position.instance), value.into());
-            self.order.push(Ordered { id, input, place, after, origin: *origin, value, effect: None });
+            self.order.push(Ordered {
+                id,
+                input,
+                place,
+                after,
+                origin: *origin,
+                value,
+                effects: [None, None],
+            });
         }
         *state = after;
     }
 
     /// Has a replica's state machine apply the last value of this state, and compares the effect.
-    pub fn execute(&mut self, live: &mut Live, state: &State, origin: &ValueOrigin, who: &str) -> Effect {
-        let Ordered { value, input, effect: first, .. } = &mut self.order[state.count - 1];
-        let effect = live.apply(origin, value, input.clone());
-        first.get_or_insert_with(|| effect.clone());
-        self.compare(state.count - 1, &effect, who);
-        effect
+    ///
+    /// # Errors
+    /// As [`Live::apply`].
+    pub fn execute(
+        &mut self,
+        live: &mut Live,
+        state: &State,
+        origin: &ValueOrigin,
+        who: &str,
+    ) -> Result<Effect, Unsupported> {
+        let Ordered { value, input, effects, .. } = &mut self.order[state.count - 1];
+        let effect = live.apply(origin, value, input.clone())?;
+        effects[live.0.machine.service].get_or_insert_with(|| effect.clone());
+        self.compare(state.count - 1, live, &effect, who);
+        Ok(effect)
     }
 
     /// Applies the value at this index of the order once more.
     pub fn reapply(&self, live: &mut Live, at: usize, who: &str) {
         let Ordered { origin, value, input, .. } = &self.order[at];
-        self.compare(at, &live.apply(origin, value, input.clone()), who);
+        let effect = live.apply(origin, value, input.clone()).unwrap_or_else(|error| panic!("{error}"));
+        self.compare(at, live, &effect, who);
     }
 
     /// The value at this index of the order, with the command that the state machine gets for it.
@@ -178,20 +197,44 @@ impl Model {
     /// Restores a snapshot, which must bring back the state from which it was taken.
     pub fn restore(&self, live: &mut Live, image: &Image, who: &str) {
         live.restore(image);
+        self.compare_state(live, image, who);
+    }
+
+    /// The same for a state machine that starts, perhaps with an empty state or from a database.
+    ///
+    /// # Errors
+    /// As [`Live::start`].
+    pub fn start(
+        &self,
+        release: Release,
+        image: &Image,
+        has_records: bool,
+        who: &str,
+    ) -> Result<Live, String> {
+        let mut live = Live::start(self, release, image, has_records)?;
+        if image.state.count > 0 {
+            self.compare_state(&mut live, image, who);
+        }
+        Ok(live)
+    }
+
+    fn compare_state(&self, live: &mut Live, image: &Image, who: &str) {
         let at = image.state.count - 1;
         let first = self.order.get(at).filter(|_| !self.is_lost(&image.state));
-        if let Some(first) = first.and_then(|first| first.effect.clone()) {
-            self.compare(at, &Effect { fingerprint: live.fingerprint(), ..first }, who);
+        if let Some(first) = first.and_then(|first| first.effects[live.0.machine.service].clone()) {
+            let effect = Effect { fingerprint: live.fingerprint(), ..first };
+            self.compare(at, live, &effect, who);
         }
     }
 
-    /// The reply to the last of this many values.
-    pub fn reply(&self, count: usize) -> Option<&[u8]> {
-        self.order[count - 1].effect.as_ref().map(|effect| &effect.reply[..])
+    /// The reply of a service to the last of this many values.
+    pub fn reply(&self, count: usize, service: usize) -> Option<&[u8]> {
+        self.order[count - 1].effects[service].as_ref().map(|effect| &effect.reply[..])
     }
 
-    fn compare(&self, at: usize, effect: &Effect, who: &str) {
-        let Ordered { input, effect: Some(first), .. } = &self.order[at] else { return };
+    fn compare(&self, at: usize, live: &Live, effect: &Effect, who: &str) {
+        let Ordered { input, effects, .. } = &self.order[at];
+        let Some(first) = &effects[live.0.machine.service] else { return };
         let difference = if (effect.verdict, &effect.reply) != (first.verdict, &first.reply) {
             format!(
                 "replies \"{}\" instead of \"{}\"",

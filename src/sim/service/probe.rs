@@ -1,6 +1,7 @@
-//! The built-in state machine. It panics when a command is applied twice, or a timer fires wrongly.
+//! The built-in state machine. It panics when a command is applied twice, a timer fires wrongly, time
+//! falls, or its state belongs to another service or version.
 
-use super::subject::{Snapshot, Subject, Workload, hash};
+use super::subject::{Release, Snapshot, Subject, Workload, hash};
 use crate::Chance;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
@@ -9,10 +10,16 @@ use paxos_core::replica::Timers;
 use paxos_core::replica::service::Machine;
 use std::cell::Cell;
 use std::io::{self, Read};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 const KEYS: usize = 8;
+/// Where [`Probe::memory`] has the index of its service, its version, the latest time, and the commands.
+const SERVICE: usize = KEYS;
+const VERSION: usize = KEYS + 1;
+const NOW: usize = KEYS + 2;
+const COMMANDS: usize = KEYS + 3;
 /// How early a timer may fire. The clocks that are right are equal here, so only the longest round
 /// trip counts that a replica accepts for a reading.
 const SLACK: Nanos = 250 * MS;
@@ -29,10 +36,14 @@ impl Probing {
 }
 
 struct Probe {
-    /// The earliest time at which each of the [`KEYS`] timers may fire, or 0 if it is not set. A bit
-    /// for each applied command follows.
+    /// The earliest time at which each of the [`KEYS`] timers may fire, or 0 if it is not set. The
+    /// words from [`COMMANDS`] on have a bit for each applied command.
     memory: Vec<u64>,
     timers: Option<Timers>,
+    release: Release,
+    name: String,
+    /// What the library says is active.
+    version: u32,
 }
 
 #[derive(FromBytes, IntoBytes, Immutable)]
@@ -48,7 +59,13 @@ struct Command {
 
 impl Workload for Probing {
     fn machine(&self) -> Box<dyn Subject> {
-        Box::new(Probe { memory: vec![0; KEYS], timers: self.has_timers.then(Timers::default) })
+        self.machine_of(Release::default())
+    }
+
+    fn machine_of(&self, release: Release) -> Box<dyn Subject> {
+        let (mut memory, timers) = (vec![0; COMMANDS], self.has_timers.then(Timers::default));
+        (memory[SERVICE], memory[VERSION]) = (release.service as u64, 1);
+        Box::new(Probe { memory, timers, release, name: release.name.to_string(), version: 0 })
     }
 
     fn command(&self, chance: &mut Chance, made_at: Nanos) -> Vec<u8> {
@@ -57,10 +74,23 @@ impl Workload for Probing {
     }
 }
 
+impl Probe {
+    /// Invariants 19 and 20. Returns the cluster time.
+    fn check(&mut self) -> Nanos {
+        let Release { service, highest, .. } = self.release;
+        assert_eq!(self.memory[SERVICE], service as u64, "a state of another service");
+        assert_eq!(self.memory[VERSION], u64::from(self.version), "a state of another version");
+        assert!(self.version <= highest, "code up to version {highest} applies version {}", self.version);
+        let now = self.timers.as_ref().map_or(0, |timers| timers.now().as_nanos() as Nanos);
+        assert!(now >= std::mem::replace(&mut self.memory[NOW], now), "cluster time has fallen");
+        now
+    }
+}
+
 impl Machine for Probe {
     fn apply(&mut self, _: &ValueOrigin, command: &[u8], reply: &mut Vec<u8>) {
         let Command { number, made_at, key, after } = Command::read_from_bytes(command).expect("it is ours");
-        let at = KEYS + number as usize / 64;
+        let (now, at) = (self.check(), COMMANDS + number as usize / 64);
         self.memory.resize(self.memory.len().max(at + 1), 0);
         let (word, bit) = (&mut self.memory[at], 1 << (number % 64));
         assert!(*word & bit == 0, "command {number} takes effect twice");
@@ -77,7 +107,7 @@ impl Machine for Probe {
             );
         } else {
             timers.set(&[key as u8], Duration::from_nanos(after));
-            *earliest = made_at + after - SLACK;
+            *earliest = made_at.saturating_sub(SLACK).max(now) + after;
         }
     }
 
@@ -86,10 +116,10 @@ impl Machine for Probe {
     }
 
     fn on_timer(&mut self, key: &[u8]) {
-        let now = self.timers.as_ref().expect("one has fired").now().as_nanos() as Nanos;
+        let now = self.check();
         let earliest = std::mem::take(&mut self.memory[usize::from(key[0])]);
         assert!(earliest > 0, "timer {key:?} fires, and is not set");
-        assert!(now >= earliest, "timer {key:?} fires {} ms early", (earliest + SLACK - now) / MS);
+        assert!(now >= earliest, "timer {key:?} fires {} ms early", (earliest - now) / MS);
     }
 
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
@@ -97,6 +127,24 @@ impl Machine for Probe {
         from.read_to_end(&mut bytes)?;
         self.memory = bytes.as_chunks().0.iter().copied().map(u64::from_ne_bytes).collect();
         Ok(())
+    }
+
+    fn service_name(&self) -> Option<&str> {
+        self.release.name.is_named().then_some(&self.name)
+    }
+
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        1..=self.release.highest
+    }
+
+    fn set_service_version(&mut self, version: u32) {
+        self.version = version;
+    }
+
+    fn on_upgrade(&mut self, version: u32) {
+        self.check();
+        assert!(version > self.version, "version {version} follows {}", self.version);
+        self.memory[VERSION] = version.into();
     }
 
     fn type_name(&self) -> Option<&str> {

@@ -10,14 +10,21 @@ pub struct ReplicaDisk {
     pub directory: SimulatedDirectory,
     /// `Some`: the state machine commits each command here.
     database: Option<Image>,
+    /// That database also stores the library's records.
+    pub has_records: bool,
     /// The replica has relied on this many commands being durable.
     pub promised: usize,
 }
 
 impl ReplicaDisk {
-    pub fn new(is_database: bool) -> ReplicaDisk {
+    pub fn new(is_database: bool, has_records: bool) -> ReplicaDisk {
         let database = is_database.then(Image::default);
-        ReplicaDisk { directory: SimulatedDirectory::default(), database, promised: 0 }
+        ReplicaDisk {
+            directory: SimulatedDirectory::default(),
+            database,
+            has_records: is_database && has_records,
+            promised: 0,
+        }
     }
 
     /// The last command in the database.

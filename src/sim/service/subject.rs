@@ -8,7 +8,7 @@ use crate::Chance;
 use crate::chance::mix;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
-use paxos_core::replica::service::{Machine, Verdict};
+use paxos_core::replica::service::{Machine, Unsupported, Verdict};
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
 use std::io::{self, Read, Write};
@@ -30,8 +30,27 @@ pub trait Subject: Machine {
 pub trait Workload {
     /// A state machine in its initial state.
     fn machine(&self) -> Box<dyn Subject>;
+    /// The same in another release. A user's state machine has only one.
+    fn machine_of(&self, _release: Release) -> Box<dyn Subject> {
+        self.machine()
+    }
     /// A command for it. `now` is the true time since 1970.
     fn command(&self, chance: &mut Chance, now: Nanos) -> Vec<u8>;
+}
+
+/// The code that a replica runs.
+#[derive(Clone, Copy, Debug)]
+pub struct Release {
+    /// The index of its service.
+    pub service: usize,
+    pub name: wire::ServiceName,
+    pub highest: u32,
+}
+
+impl Default for Release {
+    fn default() -> Release {
+        Release { service: 0, name: wire::ServiceName::NONE, highest: 1 }
+    }
 }
 
 /// The replicated state of one replica.
@@ -41,6 +60,10 @@ pub struct Translator {
     pub subject: Box<dyn Subject>,
     /// The command that stands for the value which is being applied.
     input: Option<Rc<[u8]>>,
+    /// The index of its service.
+    pub service: usize,
+    /// `Some`: it is a database that stores records. The last one has this position.
+    records: Option<(Vec<u8>, Option<Position>)>,
 }
 
 /// What a value has done. It must be the same wherever the value is applied.
@@ -65,19 +88,50 @@ pub struct Image {
     pub state: State,
     pub bookkeeping: Vec<u8>,
     pub machine: Vec<u8>,
+    /// Only in a database: what it has stored in place of the bookkeeping.
+    pub records: Vec<u8>,
 }
 
 impl Live {
     pub fn new(model: &Model) -> Live {
-        let translator = Translator { subject: model.workload.machine(), input: None };
-        Live(Service::new(translator).unwrap_or_else(|error| panic!("{error}")))
+        Live::start(model, Release::default(), &Image::default(), false)
+            .unwrap_or_else(|error| panic!("{error}"))
     }
 
-    pub fn apply(&mut self, origin: &ValueOrigin, value: &[u8], input: Option<Rc<[u8]>>) -> Effect {
+    /// Starts with this state, which may be empty.
+    ///
+    /// # Errors
+    /// When this release refuses the state.
+    pub fn start(model: &Model, release: Release, image: &Image, has_records: bool) -> Result<Live, String> {
+        let (mut subject, is_committed) = (model.workload.machine_of(release), !image.records.is_empty());
+        if is_committed {
+            subject.restore(&mut &image.machine[..]).map_err(|error| error.to_string())?;
+        }
+        let records = has_records.then(|| (image.records.clone(), image.state.last.filter(|_| is_committed)));
+        let translator = Translator { subject, input: None, service: release.service, records };
+        let mut live = Live(Service::new(translator).map_err(|error| error.to_string())?);
+        if image.state.count > 0 && !is_committed {
+            live.try_restore(image).map_err(|error| error.to_string())?;
+        }
+        Ok(live)
+    }
+
+    pub fn highest_version(&self) -> u32 {
+        *self.0.machine.service_versions().end()
+    }
+
+    /// # Errors
+    /// When the value switches to a version that this release lacks.
+    pub fn apply(
+        &mut self,
+        origin: &ValueOrigin,
+        value: &[u8],
+        input: Option<Rc<[u8]>>,
+    ) -> Result<Effect, Unsupported> {
         self.0.machine.input = input;
         let mut reply = Vec::new();
-        let verdict = self.0.apply(origin, value, &mut reply).unwrap_or_else(|error| panic!("{error}"));
-        Effect { verdict, reply, fingerprint: self.fingerprint() }
+        let verdict = self.0.apply(origin, value, &mut reply)?;
+        Ok(Effect { verdict, reply, fingerprint: self.fingerprint() })
     }
 
     pub fn fingerprint(&mut self) -> Fingerprint {
@@ -95,13 +149,30 @@ impl Live {
 
     /// `state` is what the model knows of it.
     pub fn image(&mut self, state: State) -> Image {
-        Image { state, bookkeeping: self.0.bookkeeping(), machine: written(self.snapshot()) }
+        Image {
+            state,
+            bookkeeping: self.0.bookkeeping(),
+            machine: written(self.snapshot()),
+            records: Vec::new(),
+        }
+    }
+
+    /// The same as a database stores it.
+    pub fn committed(&mut self, state: State) -> Image {
+        let records = self.0.machine.records.clone().unwrap_or_default().0;
+        Image { records, ..self.image(state) }
     }
 
     pub fn restore(&mut self, image: &Image) {
-        if let Err(error) = self.0.restore(&image.bookkeeping, &mut &image.machine[..]) {
+        if let Err(error) = self.try_restore(image) {
             panic!("`restore` refuses the snapshot after {} commands: {error}", image.state.count);
         }
+    }
+
+    fn try_restore(&mut self, image: &Image) -> io::Result<()> {
+        self.0.restore(&image.bookkeeping, &mut &image.machine[..])?;
+        self.0.restored(image.state.last.unwrap_or_default());
+        Ok(())
     }
 }
 
@@ -119,7 +190,7 @@ impl Image {
         from.read_to_end(&mut machine)?;
         let end = machine.iter().position(|byte| *byte == b'\n').expect("the store passes on no damage");
         let state = State::from_text(&machine.drain(..=end).take(end).map(char::from).collect::<String>());
-        Ok(Image { state, bookkeeping: bookkeeping.into(), machine })
+        Ok(Image { state, bookkeeping: bookkeeping.into(), machine, records: Vec::new() })
     }
 }
 
@@ -141,7 +212,18 @@ impl Machine for Translator {
     }
 
     fn position(&self) -> Option<Position> {
-        self.subject.position()
+        self.records.as_ref().map_or_else(|| self.subject.position(), |(_, last)| *last)
+    }
+
+    fn load_records(&mut self) -> Option<Vec<u8>> {
+        self.records.as_ref().map(|(records, _)| records.clone())
+    }
+
+    fn store_record(&mut self, position: Position, record: &[u8], replaces: bool) {
+        let (records, last) = self.records.as_mut().expect("it has loaded some");
+        records.truncate(if replaces { 0 } else { records.len() });
+        records.extend_from_slice(record);
+        *last = Some(position);
     }
 
     fn service_name(&self) -> Option<&str> {

@@ -267,7 +267,7 @@ impl World {
             cluster: self.cluster,
             packet_length: self.conditions.packet_length,
             bytes,
-            state: None,
+            states: Vec::new(),
         };
         let contents = verify(&mut backup).map(|verified| verified.contents);
         hold!(contents.is_ok(), Procedures, "the backup does not verify: {contents:?}");
@@ -278,16 +278,16 @@ impl World {
             Acknowledged,
             "the backup has {commands} of {visible} acknowledged commands"
         );
-        if let Some(stored) = contents.states.first() {
+        for stored in &contents.states {
             let mut state =
                 BackupReader::new(&backup.bytes[..]).expect("it verifies").into_state(stored.stream);
             let head = unpack_head(stored, &mut state).expect("it verifies");
             let image = Image::read(&head.bookkeeping, &mut state).expect("it verifies");
             model.check(&image.state);
-            backup.state = Some(image.state);
+            backup.states.push((stored.name, image.state));
         }
         hold!(
-            contents.is_whole || backup.state.is_some(),
+            contents.is_whole || backup.states.len() == self.services().len(),
             Procedures,
             "the backup cannot start a replica: {contents:?}"
         );

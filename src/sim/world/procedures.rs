@@ -11,7 +11,7 @@ use crate::disk::Disk;
 use crate::failure::{Failure, hold};
 use crate::service::directory::SimulatedDirectory;
 use crate::service::model::State;
-use crate::service::subject::Live;
+use crate::service::subject::{Image, Live};
 use paxos_core::journal::{Journal, Owner};
 use paxos_core::procedures::recover::{RecoverError, Survey};
 use paxos_core::procedures::restore::{
@@ -22,7 +22,7 @@ use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::recovery::{Founding, NoRecovery};
 use paxos_core::replica::store::{Directory, SnapshotStore};
 use std::io::{self, Cursor};
-use wire::{Layout, TRAILER_LEN};
+use wire::{Layout, ServiceName, TRAILER_LEN};
 
 const MARKER: &str = "unfinished-restore";
 /// How often a command is killed at most.
@@ -32,7 +32,7 @@ pub(super) struct StoredBackup {
     pub cluster: u32,
     pub packet_length: usize,
     pub bytes: Vec<u8>,
-    pub state: Option<State>,
+    pub states: Vec<(ServiceName, State)>,
 }
 
 impl BackupSource for StoredBackup {
@@ -50,7 +50,8 @@ struct Target {
     disk: SharedDisk,
     /// Holds the marker.
     data: SimulatedDirectory,
-    state: SimulatedDirectory,
+    /// One for each state in the backup.
+    states: Vec<SimulatedDirectory>,
 }
 
 impl World {
@@ -84,37 +85,46 @@ impl World {
         }
         let gone = self.service.model.count_before(self.cluster, recovery.first);
         self.fork("recovered", (survivor, disk), recovery.shared_until());
-        let host = if self.is_replica(survivor) { survivor } else { 1 };
-        if self.fitting_state(host, gone).is_some() && !self.chance.once_in(3) {
-            self.count("one state survives");
-            self.lose_other_states(host);
-        } else if gone > 0 && (1..=self.service.replicas).all(|id| self.fitting_state(id, gone).is_none()) {
-            self.supply_state(host);
+        for ids in self.services() {
+            let host = if ids.contains(&survivor) { survivor } else { ids[0] };
+            if self.fitting_state(host, gone).is_some() && !self.chance.once_in(3) {
+                self.count("one state survives");
+                self.lose_other_states(host);
+            } else if gone > 0 && ids.iter().all(|id| self.fitting_state(*id, gone).is_none()) {
+                self.supply_state(host);
+            }
         }
         Ok(())
     }
 
     /// Everything loses power, and the last backup takes the place of all acceptors and of the first
-    /// replica. The other replicas lose their disks too, or keep them although they may be ahead.
+    /// replica of each service. The other replicas lose their disks too, or keep them although they may be ahead.
     pub(crate) fn restore(&mut self) -> Checked {
         let Some(mut backup) = self.backups.stored.take() else {
             return Err(Failure::Script("there is no backup".into()));
         };
         self.stop_everything()?;
         (self.cluster, self.conditions.packet_length) = (backup.cluster, backup.packet_length);
-        self.replace_replica_disk(1);
+        let firsts: Vec<u16> = self.services().iter().map(|ids| ids[0]).collect();
+        firsts.iter().for_each(|id| self.replace_replica_disk(*id));
+        let host = |name| firsts.iter().copied().find(|id| self.release_of(*id, 1).name == name).unwrap_or(1);
+        let hosts: Vec<u16> = backup.states.iter().map(|(name, _)| host(*name)).collect();
         let id = self.chance.pick(&self.acceptors);
         let mut target = Target {
             owner: Owner { cluster: self.cluster, acceptor: id },
             epoch: self.chance.draw(),
             disk: SharedDisk::new(Disk::new(self.storage.segment_len)),
             data: SimulatedDirectory::default(),
-            state: self.service.disk(1).directory.clone(),
+            states: hosts.iter().map(|id| self.service.disks[id].directory.clone()).collect(),
         };
         let trailer = if self.opener.is_some() { TRAILER_LEN } else { 0 };
         let batch_room = Layout { packet: backup.packet_length, cluster: self.cluster, trailer }.batch_room();
-        let options =
-            RestoreOptions { states: vec![None], log_only: false, batch_room, founding: self.founding() };
+        let options = RestoreOptions {
+            states: backup.states.iter().map(|(name, _)| Some(*name)).collect(),
+            log_only: false,
+            batch_room,
+            founding: self.founding(),
+        };
         for kills in (0..=self.chance.below(KILLS_MAX)).rev() {
             target.doom(self, kills > 0);
             match restore(&mut backup, &mut target, &options) {
@@ -128,17 +138,19 @@ impl World {
             target.disk.kill(&mut self.chance);
             if self.chance.once_in(2) {
                 target.data.lose_power(&mut self.chance);
-                target.state.lose_power(&mut self.chance);
+                target.states.iter().for_each(|state| state.lose_power(&mut self.chance));
             }
         }
         target.doom(self, false);
         target.disk.0.borrow_mut().lose_power(&mut self.chance);
-        target.state.lose_power(&mut self.chance);
-        self.service.disk(1).promised = backup.state.map_or(0, |state| state.count);
+        target.states.iter().for_each(|state| state.lose_power(&mut self.chance));
+        for (id, (_, state)) in hosts.into_iter().zip(&backup.states) {
+            self.service.disk(id).promised = state.count;
+        }
         let verified = verify(&mut backup).expect("it did before");
         self.fork("restored", (id, target.disk), verified.contents.decided_until);
         if !self.chance.once_in(3) {
-            self.lose_other_states(1);
+            firsts.into_iter().for_each(|id| self.lose_other_states(id));
         }
         Ok(())
     }
@@ -150,15 +162,17 @@ impl World {
     }
 
     fn lose_other_states(&mut self, survivor: u16) {
-        (1..=self.service.replicas).filter(|id| *id != survivor).for_each(|id| self.replace_replica_disk(id));
+        let peers = self.services().swap_remove(self.service_of(survivor));
+        peers.into_iter().filter(|id| *id != survivor).for_each(|id| self.replace_replica_disk(id));
     }
 
     /// With a log of a few KiB, every snapshot may be ahead of it or behind it. Only a backup helps then.
     fn supply_state(&mut self, id: u16) {
         self.count("no state fits");
         self.replace_replica_disk(id);
-        let model = &self.service.model;
-        let (mut live, state) = (Live::new(model), model.state_after(model.len()));
+        let (model, release) = (&self.service.model, self.release_of(id, self.service.evolution.newest));
+        let mut live = Live::start(model, release, &Image::default(), false).expect("it is empty");
+        let state = model.state_after(model.len());
         (0..state.count).for_each(|at| model.reapply(&mut live, at, "a replay"));
         let (image, disk) = (live.image(state), self.service.disk(id));
         let head = image.head(state.last.expect("commands are trimmed"));
@@ -203,7 +217,7 @@ impl Target {
         let steps = |own| Some(steps).filter(|_| is_doomed && part == own);
         self.disk.0.borrow_mut().fails_after = steps(0);
         self.data.fail_after(steps(1).map(|steps| steps / 2));
-        self.state.fail_after(steps(2));
+        self.states.iter().for_each(|state| state.fail_after(steps(2)));
     }
 }
 
@@ -229,8 +243,8 @@ impl RestoreTarget for Target {
         opened.map(|(journal, _)| journal).map_err(|error| io::Error::other(error.to_string()))
     }
 
-    fn state_directory(&mut self, _: usize) -> io::Result<SimulatedDirectory> {
-        Ok(self.state.clone())
+    fn state_directory(&mut self, index: usize) -> io::Result<SimulatedDirectory> {
+        Ok(self.states[index].clone())
     }
 
     fn unmark(&mut self) -> io::Result<()> {

@@ -17,6 +17,7 @@ use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Stop};
 use paxos_core::replica::calls::{CallId, Calls, Command, ReplyBatch};
 use paxos_core::replica::envelope::Envelope;
+use paxos_core::replica::service::{Machine, Unsupported};
 use paxos_core::replica::store::SnapshotStore;
 use paxos_core::replica::{Action, Capture, Replica};
 use std::collections::BTreeMap;
@@ -38,6 +39,8 @@ pub struct ReplicaHost {
     callers: BTreeMap<CallId, Caller>,
     /// When the latest read began that was answered.
     pub(super) read_at: Option<Nanos>,
+    /// Its operator wants the service to have this version.
+    pub(super) upgrade: Option<u32>,
     /// Somebody waits for it to close, and starts it again.
     pub(super) restarts: bool,
     /// Where its state came from, for messages.
@@ -71,6 +74,10 @@ impl ReplicaHost {
         Some((position, Image { bookkeeping, ..self.live.image(self.state) }))
     }
 
+    pub fn name(&self) -> wire::ServiceName {
+        self.live.0.machine.service_name().and_then(|name| name.parse().ok()).unwrap_or_default()
+    }
+
     pub(super) fn is_closing(&self) -> bool {
         self.closes_with.is_some()
     }
@@ -93,16 +100,13 @@ impl ReplicaHost {
 
 impl World {
     pub(super) fn start_replica(&mut self, start: usize, process: &mut Process, id: u16) {
-        let (disk, model) =
-            (self.service.disks.get_mut(&id).expect("a replica has a disk"), &self.service.model);
+        let disk = self.service.disk(id);
         let mut store = SnapshotStore::new(disk.directory.clone());
         let (stored, image) = disk.load(&mut store);
-        let (state, mut live) = (image.state, Live::new(model));
-        if state.count > 0 {
-            model.restore(&mut live, &image, RESTARTED);
-        }
+        let (state, mut live) = (image.state, self.start_machine(id, &image, RESTARTED));
+        let disk = self.service.disk(id);
         disk.promised = state.count;
-        disk.commit(|| image);
+        disk.commit(|| live.committed(state));
         let event =
             if store.damage().count() == 0 { "replica started" } else { "replica started despite damage" };
         self.note(event, (id, state));
@@ -122,6 +126,7 @@ impl World {
             calls: Calls::default(),
             callers: BTreeMap::new(),
             read_at: None,
+            upgrade: None,
             restarts: false,
             who: if state.count > 0 { RESTARTED } else { "another replica" },
             store,
@@ -208,7 +213,7 @@ impl World {
     pub(super) fn ask(&mut self, start: usize, ask: Ask) -> Checked {
         self.with_process(start, |world, process| {
             let Some(mut replica) = process.replica.take() else { return Ok(()) };
-            let (now, time, model) = (world.now, world.true_time(), &mut world.service.model);
+            let (now, time, model) = (world.now, world.earliest_time(), &mut world.service.model);
             // Whatever is chosen by now precedes this call in the order, whether anybody has seen it or not.
             if !world.checker.is_suspended() {
                 model.visible = model.visible.max(world.checker.lines() as usize);
@@ -245,16 +250,18 @@ impl World {
         for (origin, value) in values(learner).filter(|_| is_following) {
             if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
                 assert!(learner.sessions().level >= level::CONTROLS, "an envelope in a log of level 1");
-                let is_exact = self.conditions.drift == 0;
-                assert!(
-                    !is_exact || envelope.time <= Some(self.true_time()),
-                    "cluster time is ahead of the true time"
-                );
-                self.count(if envelope.tick.is_some() { "tick" } else { "envelope" });
+                self.check_stamp(&envelope);
             }
             self.extend_state(&mut replica.state, cluster, &origin, value)?;
-            let effect = self.service.model.execute(&mut replica.live, &replica.state, &origin, replica.who);
-            self.service.disk(replica.id).commit(|| replica.live.image(replica.state));
+            let effect =
+                match self.service.model.execute(&mut replica.live, &replica.state, &origin, replica.who) {
+                    Ok(effect) => effect,
+                    Err(reason) => {
+                        self.stop_outdated(replica, reason);
+                        break;
+                    }
+                };
+            self.service.disk(replica.id).commit(|| replica.live.committed(replica.state));
             replica.core.applied(origin.position, value.len());
             if origin.client == replica.id {
                 replies.push(&origin, effect.verdict, &effect.reply);
@@ -272,9 +279,21 @@ impl World {
             replica.calls.measure(commands, commands * self.chance.pick(&[US, US, US, MS, 150 * MS]));
         }
         replica.core.set_needs(replica.live.0.needs());
-        replica.is_protected = learner.sessions().saved.iter().len() > 0;
+        replica.is_protected = learner.sessions().saved.of(replica.name()).next().is_some();
         learner.clear_values();
         Ok(())
+    }
+
+    /// The service has a version that this replica lacks. Its operator starts it with the newest release.
+    fn stop_outdated(&mut self, replica: &mut ReplicaHost, reason: Unsupported) {
+        assert!(
+            reason.is_outdated() && replica.live.highest_version() < self.service.evolution.newest,
+            "{reason}"
+        );
+        self.note("outdated replica stopped", replica.id);
+        self.service.evolution.deployed = self.service.evolution.newest;
+        (replica.closes_with, replica.restarts) = (Some(0), true);
+        replica.core.abandon();
     }
 
     /// Finishes the jobs that are due, and performs what the core asks for.
@@ -285,6 +304,13 @@ impl World {
             replica.core.learner_stopped(stop);
         }
         replica.core.observe(learner_of(&mut process.node));
+        if let Some(version) =
+            replica.upgrade.filter(|_| replica.core.is_current(learner_of(&mut process.node)))
+            && let result @ (Ok(true) | Err(_)) = replica.core.upgrade(local, version)
+        {
+            replica.upgrade = None;
+            self.note(if result.is_ok() { "upgrade done" } else { "upgrade refused" }, (replica.id, result));
+        }
         while let Some(at) = replica.jobs.iter().position(|(end, _)| *end <= self.now) {
             let (_, job) = replica.jobs.remove(at);
             self.finish(replica, job, local);
@@ -383,7 +409,7 @@ impl World {
         self.service.disk(replica.id).promised = replica.state.count;
         if let Some((position, image)) = position.zip(older) {
             self.service.model.restore(&mut replica.live, &image, RESTARTED);
-            self.service.disk(replica.id).commit(|| image);
+            self.service.disk(replica.id).commit(|| replica.live.committed(image.state));
             replica.core.loaded_older(position);
             replica.core.set_needs(replica.live.0.needs());
             self.note("older snapshot loaded", (replica.id, replica.state));
@@ -421,12 +447,15 @@ impl World {
             }
             Job::Fetch(Some(_)) if self.chance.once_in(10) => replica.core.peer_is_busy(),
             Job::Fetch(None) => replica.core.transfer_failed(self.chance.once_in(4)),
-            Job::Fetch(Some((position, image))) => {
-                if replica.core.offered(position, &image.bookkeeping) == Ok(true) {
+            Job::Fetch(Some((position, image))) => match replica.core.offered(position, &image.bookkeeping) {
+                Ok(true) => {
                     replica.state = State::GARBAGE;
                     self.schedule(replica, Job::Restore(image));
                 }
-            }
+                Err(reason) if reason.is_outdated() => self.stop_outdated(replica, reason),
+                Err(_) => self.count("state of another service refused"),
+                Ok(false) => {}
+            },
             Job::Restore(_) if self.chance.once_in(8) => {
                 replica.core.transfer_failed(false);
                 self.note("transfer broke", replica.id);
@@ -436,7 +465,7 @@ impl World {
                 self.service.model.restore(&mut replica.live, &image, replica.who);
                 replica.core.set_needs(replica.live.0.needs());
                 (replica.state, replica.fetched) = (image.state, Some(image.state.count));
-                self.service.disk(replica.id).commit(|| image);
+                self.service.disk(replica.id).commit(|| replica.live.committed(image.state));
                 replica.core.restored();
                 self.note("fetched", (replica.id, replica.state));
             }
@@ -456,7 +485,12 @@ impl World {
         if caller.is_read() && answer.is_ok() {
             replica.read_at = Some(caller.began);
         }
-        let event = caller.judge(answer, &replica.state, &mut self.service.model, self.service.had_level_1);
+        let event = caller.judge(
+            answer,
+            (replica.live.0.machine.service, &replica.state),
+            &mut self.service.model,
+            self.service.had_level_1,
+        );
         self.count(event);
     }
 }

@@ -1,6 +1,7 @@
 //! The replicated service: what outlives its replicas, and what is expected of it.
 
 use super::World;
+use super::evolution::Evolution;
 use crate::check::Checked;
 use crate::failure::{Failure, hold};
 use crate::network::Who;
@@ -29,6 +30,7 @@ pub(crate) struct Service {
     /// A user's state machine, in place of the built-in one.
     pub workload: Option<Rc<dyn Workload>>,
     pub model: Model,
+    pub evolution: Evolution,
     pub disks: BTreeMap<u16, ReplicaDisk>,
     /// A process of an older release has run.
     pub had_level_1: bool,
@@ -46,6 +48,7 @@ impl Default for Service {
             kind: ServiceKind::Plain,
             workload: None,
             model: Model::new(Rc::new(Probing::new(false)), 0),
+            evolution: Evolution::default(),
             disks: BTreeMap::new(),
             had_level_1: false,
             consumer: State::default(),
@@ -83,10 +86,14 @@ impl World {
         (1..=self.service.replicas).contains(&id)
     }
 
-    /// A database can follow only a service without request ids and timers.
+    /// For request ids and timers a database needs records, and those need level 3.
     pub(super) fn replace_replica_disk(&mut self, id: u16) {
-        let is_plain = self.service.kind == ServiceKind::Plain && self.service.workload.is_none();
-        self.service.disks.insert(id, ReplicaDisk::new(is_plain && self.chance.once_in(4)));
+        let needs_records = self.service.kind != ServiceKind::Plain;
+        let may_be_database = self.service.workload.is_none()
+            && (!needs_records || self.conditions.oldest_level >= level::MEMBERS);
+        self.service
+            .disks
+            .insert(id, ReplicaDisk::new(may_be_database && self.chance.once_in(4), needs_records));
     }
 
     /// Replaces or damages the disk of a replica that is down, as long as a peer has saved as much.
@@ -96,10 +103,12 @@ impl World {
         }
         let Service { disks, model, .. } = &self.service;
         let own = disks[&id].state().count;
-        if disks
-            .iter()
-            .any(|(peer, disk)| *peer != id && disk.promised >= own && !model.is_lost(&disk.state()))
-        {
+        if disks.iter().any(|(peer, disk)| {
+            *peer != id
+                && self.service_of(*peer) == self.service_of(id)
+                && disk.promised >= own
+                && !model.is_lost(&disk.state())
+        }) {
             self.note("replica's disk lost or damaged", id);
             let disk = self.service.disk(id);
             disk.promised = 0;
@@ -130,12 +139,12 @@ impl World {
     ) -> Checked {
         let checked = self.checker.delivered_value(origin, value);
         self.found(checked)?;
-        let time = self.true_time();
+        let time = self.earliest_time();
         self.service.model.apply(state, (cluster, origin), value, (&mut self.chance, time));
         Ok(())
     }
 
-    /// Invariant 12: the acceptors trim only commands that some replica has saved.
+    /// Invariant 12: the acceptors trim only commands that some replica of each service has saved.
     pub(super) fn check_trimming(&mut self, role: RoleView<'_>) -> Checked {
         let Actor::Acceptor(acceptor) = role.actor else { return Ok(()) };
         let trimmed = (self.cluster, acceptor.store().kept_from());
@@ -145,7 +154,8 @@ impl World {
         self.service.trimmed = trimmed;
         self.count("trimmed");
         let gone = self.service.model.count_before(trimmed.0, trimmed.1);
-        let saved = self.service.disks.values().map(|disk| disk.promised).max().unwrap_or(0);
+        let saved_by = |ids: Vec<u16>| ids.iter().map(|id| self.service.disks[id].promised).max();
+        let saved = self.services().into_iter().filter_map(saved_by).min().unwrap_or(0);
         hold!(
             gone <= saved,
             Retention,
@@ -155,15 +165,17 @@ impl World {
         Ok(())
     }
 
-    /// Whether the old cluster of a migration may stop: a replica has saved all of its log.
+    /// Whether the old cluster of a migration may stop: a replica of each service has saved all of its log.
     pub(super) fn is_old_log_saved(&self) -> bool {
-        let has_saved = |process: &Process| {
+        let has_saved = |process: &Process, ids: &[u16]| {
             let (replica, role) = (process.replica.as_ref()?, process.role(Role::Learner)?);
             let Actor::Learner(learner) = role.actor else { return None };
             let is_saved = self.service.disks[&replica.id].promised >= replica.state.count;
-            Some(role.leaves && replica.core.is_current(learner) && is_saved)
+            Some(ids.contains(&replica.id) && role.leaves && replica.core.is_current(learner) && is_saved)
         };
-        self.service.replicas == 0 || self.running().any(|(_, process)| has_saved(process) == Some(true))
+        self.services()
+            .iter()
+            .all(|ids| self.running().any(|(_, process)| has_saved(process, ids) == Some(true)))
     }
 
     /// Starts the consumer behind its last value. If the log has refused that, it skips to the end.

@@ -93,7 +93,7 @@ impl World {
 
     /// The time of day at the host with this id.
     pub(super) fn wall_clock(&self, id: u16) -> Nanos {
-        let error = self.wrong_clocks.get(&id).copied().unwrap_or(0);
+        let error = self.wrong_clocks.get(&id).copied().unwrap_or(0) + self.service.evolution.clock_error;
         self.true_time().saturating_add_signed(error)
     }
 

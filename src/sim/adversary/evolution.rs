@@ -1,0 +1,62 @@
+//! Deploys and steps of the clocks, which may come between any two faults of a cluster with replicas.
+
+use super::Adversary;
+use crate::world::World;
+
+/// Each upgrade takes seconds, so a run has few.
+const VERSION_MAX: u32 = 4;
+
+impl Adversary {
+    /// Call this just before the replicas start. An older release knows neither names nor rebases.
+    pub(super) fn draw_services(&mut self) {
+        if self.cluster.is_mixed || !self.evolves {
+            return;
+        }
+        if self.cluster.learners > 1 && self.chance.percent(45) {
+            self.say("there are two services");
+        }
+        if !self.cluster.service.is_empty() && self.chance.percent(50) {
+            self.say("clocks may step");
+        }
+    }
+
+    pub(super) fn evolve(&mut self, world: &World) {
+        let evolution = &world.service.evolution;
+        if !self.evolves || !self.cluster.layout.has_replicas {
+            return;
+        }
+        if evolution.may_step && self.chance.percent(25) {
+            let error =
+                self.chance.pick(&["right", "right", "86400s fast", "3600s fast", "3600s slow", "3s slow"]);
+            self.say(format!("clocks are {error}"));
+            if self.chance.percent(60) {
+                self.wait_out(1_100); // replicas read the clocks once a second
+                self.say("replicas get 3 calls");
+            }
+        }
+        let id = self.chance.between(1, self.cluster.learners + 1);
+        match self.chance.below(24) {
+            0 | 1 if evolution.deployed < VERSION_MAX => {
+                self.say(format!("state machines have version {}", evolution.deployed + 1));
+                // A replica that is down or cut off meanwhile meets the switch with its old code.
+                for id in 1..=self.cluster.learners {
+                    match self.chance.below(6) {
+                        0 => self.say(format!("crash replica {id}")),
+                        _ => self.say(format!("restart replica {id}")),
+                    }
+                    self.pause();
+                }
+                self.say("replicas upgrade");
+                if self.chance.percent(60) {
+                    self.wait_out(2_600);
+                }
+            }
+            2 if evolution.deployed > 1 => {
+                self.say(format!("state machines have version {}", evolution.deployed - 1));
+                self.say(format!("restart replica {id}"));
+            }
+            3 | 4 if evolution.newest > 1 => self.say(format!("replica {id} upgrades")),
+            _ => {}
+        }
+    }
+}

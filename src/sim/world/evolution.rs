@@ -1,0 +1,137 @@
+//! What happens to services over the years: they share the order, get new code, and see the clocks step.
+//!
+//! The [probe](crate::service::probe) checks that a state keeps to its service and version (invariant 20). For
+//! invariant 19 it checks that time never falls, and a run checks that time does not run away and that all
+//! timers fire in the end.
+
+use super::World;
+use crate::check::Checked;
+use crate::failure::Failure;
+use crate::script::Evolve;
+use crate::service::subject::{Image, Live, Release};
+use paxos_core::limits::MS;
+use paxos_core::protocol::Nanos;
+use paxos_core::replica::envelope::{Change, Envelope};
+use wire::ServiceName;
+
+/// How much a rebase may add to cluster time, because readings take time.
+const REBASE_ERROR: Nanos = 1000 * MS;
+
+pub(crate) struct Evolution {
+    /// Replicas take these names in turn.
+    pub names: Vec<ServiceName>,
+    /// The highest version of the state machines that start now, and of all that ever started.
+    pub deployed: u32,
+    pub newest: u32,
+    pub may_step: bool,
+    /// How far all wall clocks are ahead.
+    pub clock_error: i64,
+    /// How far cluster time may be ahead of the true time after all steps so far.
+    lead: Nanos,
+}
+
+impl Default for Evolution {
+    fn default() -> Evolution {
+        Evolution {
+            names: vec![ServiceName::NONE],
+            deployed: 1,
+            newest: 1,
+            may_step: false,
+            clock_error: 0,
+            lead: 0,
+        }
+    }
+}
+
+impl World {
+    pub(crate) fn evolve(&mut self, sentence: Evolve) -> Checked {
+        let (evolution, has_begun) = (&mut self.service.evolution, self.service.replicas > 0);
+        match sentence {
+            Evolve::TwoServices | Evolve::ClocksMayStep if has_begun => {
+                return Err(Failure::Script("that comes before the replicas".into()));
+            }
+            Evolve::TwoServices => {
+                evolution.names =
+                    [self.chance.pick(&["", "a"]), "b"].map(|name| name.parse().unwrap_or_default()).into();
+            }
+            Evolve::ClocksMayStep => evolution.may_step = true,
+            Evolve::ClocksStep(_) if !evolution.may_step => {
+                return Err(Failure::Script("`clocks may step` must come first".into()));
+            }
+            Evolve::ClocksStep(error) => {
+                let forward = error - core::mem::replace(&mut evolution.clock_error, error);
+                evolution.lead += forward.max(0) as Nanos + REBASE_ERROR;
+                self.count("clocks stepped");
+            }
+            Evolve::Deploy(version) => {
+                (evolution.deployed, evolution.newest) = (version, evolution.newest.max(version));
+            }
+            Evolve::Upgrade(who) => {
+                for start in self.replica_hosts(who) {
+                    let replica = self.replica_mut(start).expect("it hosts one");
+                    replica.upgrade = Some(replica.live.highest_version());
+                    self.wake(start, self.now);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The index of the service to which a replica belongs.
+    pub(crate) fn service_of(&self, id: u16) -> usize {
+        usize::from(id - 1) % self.service.evolution.names.len()
+    }
+
+    /// The ids of the replicas of each service.
+    pub(crate) fn services(&self) -> Vec<Vec<u16>> {
+        let of = |service| (1..=self.service.replicas).filter(|id| self.service_of(*id) == service).collect();
+        (0..self.service.evolution.names.len()).map(of).filter(|ids: &Vec<u16>| !ids.is_empty()).collect()
+    }
+
+    /// The code of a replica with this highest version.
+    pub(super) fn release_of(&self, id: u16, highest: u32) -> Release {
+        let service = self.service_of(id);
+        Release { service, name: self.service.evolution.names[service], highest }
+    }
+
+    /// Starts a replica's state machine with what is on its disk. If the deployed code refuses that, the
+    /// operator deploys the newest.
+    pub(super) fn start_machine(&mut self, id: u16, image: &Image, who: &str) -> Live {
+        let Evolution { deployed, newest, .. } = self.service.evolution;
+        let has_records = self.service.disks[&id].has_records;
+        match self.service.model.start(self.release_of(id, deployed), image, has_records, who) {
+            Ok(live) => live,
+            Err(refusal) => {
+                assert!(
+                    deployed < newest,
+                    "`restore` refuses the snapshot after {} commands: {refusal}",
+                    image.state.count
+                );
+                self.note("rollback refused", (id, refusal));
+                self.service.evolution.deployed = newest;
+                self.start_machine(id, image, who)
+            }
+        }
+    }
+
+    /// The time of day before which no timer of a command that is made now may start.
+    pub(super) fn earliest_time(&self) -> Nanos {
+        if self.service.evolution.may_step { 0 } else { self.true_time() }
+    }
+
+    /// Looks at an envelope that a replica applies.
+    pub(super) fn check_stamp(&mut self, envelope: &Envelope<'_>) {
+        // A replica runs on with its own clock between two readings.
+        let latest = Some(self.true_time() + self.service.evolution.lead);
+        assert!(
+            self.conditions.drift > 0 || envelope.time <= latest,
+            "cluster time is ahead of the true time"
+        );
+        self.count(match envelope.context.and_then(|context| context.change) {
+            Some(Change::Rebase { .. }) => "rebase",
+            Some(Change::Upgrade { .. }) => "version switched",
+            None if envelope.tick.is_some() => "tick",
+            None => "envelope",
+        });
+    }
+}
