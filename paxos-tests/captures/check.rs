@@ -150,7 +150,7 @@ fn a_planted_bug_that_shows_on_the_wire_is_found_there() {
         let mut explorer = Explorer::new(paxos_sim::Scope {
             has_nodes: Some(false),
             has_replicas: Some(false),
-            is_life_cycle: false,
+            ..paxos_sim::Scope::default()
         });
         let found = seeds(SEEDS).find_map(|seed| {
             let watch = Watch { unchecked: true, ..Watch::default() };

@@ -8,6 +8,7 @@ mod disk;
 mod faults;
 mod layout;
 mod life_cycle;
+mod members;
 mod mishaps;
 mod network;
 mod options;
@@ -38,6 +39,8 @@ enum Task {
     Mishaps(mishaps::Matrix),
     /// Take services through random operator procedures, and compare them with a model
     LifeCycles(life_cycle::Batch),
+    /// Grow and shrink a service under load, and replace all its hosts
+    Members(members::Scenario),
     /// Be a replica of the service under test
     #[command(hide = true)]
     Serve(service::Server),
@@ -63,6 +66,7 @@ fn main() -> ExitCode {
         }
         Task::Mishaps(matrix) => matrix.run(),
         Task::LifeCycles(batch) => batch.run(),
+        Task::Members(scenario) => scenario.run(),
         Task::Serve(server) => server.run(),
     };
     if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }

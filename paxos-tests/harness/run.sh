@@ -4,6 +4,8 @@
 # long: plain run --layout nodes --seconds 300 --seed 2 --unicast --key
 # long: plain run --layout mixed --seconds 120 --seed 3 --faults acceptors processes mishaps
 # long: plain run --layout nodes --seconds 120 --seed 4 --workload calls --faults acceptors network
+# long: plain members 2
+# long: plain members 4 --kills
 set -euo pipefail
 root=$(dirname "$(readlink -f "$0")")/../..
 harness=${HARNESS_BIN:-$root/target/debug/harness}

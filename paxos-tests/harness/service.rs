@@ -97,6 +97,9 @@ pub struct Server {
     id: u16,
     conf: String,
     directory: String,
+    /// Take CONF as the seed to join
+    #[arg(long)]
+    join: bool,
     /// Make the load of the workload `numbers`, as the start with this number
     #[arg(long)]
     numbers: Option<u32>,
@@ -109,7 +112,11 @@ impl Server {
     /// Runs a replica until stdin ends, and then closes it.
     pub fn run(self) -> bool {
         simple_logger::init_with_level(log::Level::Info).unwrap();
-        let (id, config) = (self.id, Config::load(&self.conf).unwrap());
+        let config = match self.join {
+            true => Config::join(&self.conf, self.id, &self.directory, Some("paxos.key".as_ref()), TIMEOUT),
+            false => Config::load(&self.conf),
+        };
+        let (id, config) = (self.id, config.unwrap());
         let has_journal = self.kind == "node" && !config.to_string().contains("data none");
         numbers::DELAYS_WRITES.store(has_journal && self.calls.is_some(), SeqCst);
         let node = (self.kind == "node").then(|| Node::open(&config, id, &self.directory).unwrap());
@@ -158,7 +165,7 @@ pub fn agreed_state(cluster: &mut Cluster) -> State {
     })
 }
 
-/// An empty answer means that the request timed out.
+/// An empty answer means that the request timed out, or that the node was removed.
 fn answer(replica: &Replica<State>, request: &str) -> String {
     let result = match request {
         "read" => replica.read(TIMEOUT, State::encode),
@@ -180,7 +187,7 @@ fn answer(replica: &Replica<State>, request: &str) -> String {
     };
     match result {
         Ok(reply) => reply,
-        Err(Error::TimedOut) => String::new(),
+        Err(Error::TimedOut | Error::Configuration(_)) => String::new(),
         Err(error) => panic!("the replica has failed: {error}"),
     }
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# run_guide.sh DIR: runs the shell blocks of docs/operate/nodes.md in one shell. Then it kills the first two of the five nodes,
-# and the others must still have the last value and take a new one. DIR is not used.
+# run_guide.sh DIR: runs the shell blocks of docs/operate/nodes.md in one shell. Then it kills the first of the three nodes,
+# and the others must still have all values and take a new one. DIR is not used.
 # ci: scenario
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
@@ -17,12 +17,12 @@ cd "$RESULTS/work"
 # shellcheck disable=SC2016 # Markdown, not a command substitution
 sed -n '/^```sh$/,/^```$/{/^```/!p}' "$suite/../docs/operate/nodes.md" >../commands
 cat >>../commands <<'END'
-kill -KILL %1 %2
+kill -KILL %1
 echo three | paxos client 100 paxos.conf
 paxos learner 100 paxos.conf --from oldest --until-now >../values
 END
 PATH=$RESULTS/bin:$PATH setsid -- timeout "$time_limit" "$BASH" -euxo pipefail ../commands >../logs/commands.log 2>&1 8<&- &
 groups+=("$!")
 wait "$!" || fail "a command failed: $(grep '^+' ../logs/commands.log | tail -n 1)"
-[[ $(<../values) == $'two\nthree' ]] || fail "the five nodes hold other values than two and three"
-say "one node grew to three and five as the guide says, and the cluster outlived the first two"
+[[ $(<../values) == $'one\ntwo\nthree' ]] || fail "the nodes hold other values than one, two and three"
+say "one node grew to three as the guide says, and the cluster outlived the first"

@@ -28,20 +28,20 @@ fn reaches(coverage: &SweepCoverage, events: &[&str]) {
 
 #[test]
 fn an_adversary_breaks_no_rule_and_stops_nobody() {
-    explore(40, Scope { has_nodes: Some(false), has_replicas: Some(false), is_life_cycle: false }, "--roles");
+    explore(40, Scope { has_nodes: Some(false), has_replicas: Some(false), ..Scope::default() }, "--roles");
 }
 
 #[test]
 fn nodes_keep_the_order_through_crashes_with_pending_writes() {
     let coverage =
-        explore(32, Scope { has_nodes: Some(true), has_replicas: None, is_life_cycle: false }, "--nodes");
+        explore(32, Scope { has_nodes: Some(true), has_replicas: None, ..Scope::default() }, "--nodes");
     reaches(&coverage, &["write lost", "write torn", "write unanswered", "disk read"]);
 }
 
 #[test]
 fn a_service_keeps_its_state_through_its_life_cycle() {
     let coverage =
-        explore(100, Scope { has_nodes: None, has_replicas: Some(true), is_life_cycle: false }, "--service");
+        explore(100, Scope { has_nodes: None, has_replicas: Some(true), ..Scope::default() }, "--service");
     reaches(&coverage, &["trimmed", "fetched", "save failed", "retried", "tick"]);
     reaches(&coverage, &["migrated", "recovered", "restored", "needs an upgrade"]);
 }
@@ -54,7 +54,7 @@ fn every_backup_restores_and_every_recovery_brings_the_service_back() {
 
 #[test]
 fn the_same_seed_gives_the_same_run_and_so_does_its_script() {
-    let scope = Scope { has_nodes: Some(true), has_replicas: Some(true), is_life_cycle: false };
+    let scope = Scope { has_nodes: Some(true), has_replicas: Some(true), ..Scope::default() };
     let explore = || Explorer::new(scope).explore(0, Story::Untold, Watch::default());
     let (first, second) = (explore(), explore());
     let replayed = paxos_sim::run(first.seed, &first.script, Story::Untold);

@@ -29,6 +29,7 @@ mod error;
 mod fork;
 mod hub;
 mod learner;
+mod members;
 mod node;
 mod replica;
 mod signal;
@@ -44,6 +45,7 @@ pub use error::{CallError, Error, Failure, FailureKind};
 #[doc(hidden)]
 pub use fork::Origin;
 pub use learner::{Learner, LearnerOptions, Value};
+pub use members::{Member, MemberList, Members};
 pub use node::Node;
 pub use paxos_core::protocol::safety::value_list::{NoPosition, Position};
 #[cfg(feature = "testing")]

@@ -14,9 +14,9 @@ pub mod testing;
 
 pub use embed::{
     Agreement, CallError, Client, Config, ConfigBuilder, Context, Error, Failure, FailureKind, Learner,
-    LearnerOptions, NoPosition, Node, ParseRequestIdError, PendingCall, PendingCalls, PendingReply, Position,
-    Rejection, Replica, ReplicaStatus, Replies, RequestId, Service, Snapshot, StateMachine, Ticket, Timers,
-    Typed, Value, request_id,
+    LearnerOptions, Member, MemberList, Members, NoPosition, Node, ParseRequestIdError, PendingCall,
+    PendingCalls, PendingReply, Position, Rejection, Replica, ReplicaStatus, Replies, RequestId, Service,
+    Snapshot, StateMachine, Ticket, Timers, Typed, Value, request_id,
 };
 
 // For the Python binding.

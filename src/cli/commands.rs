@@ -16,6 +16,7 @@ mod learner;
 pub(crate) mod log_reader;
 mod logger;
 mod manual;
+mod member;
 mod migrate;
 mod node;
 mod proposer;
@@ -132,7 +133,13 @@ enum PaxosCommand {
     ///
     /// Says what is kept, what is doubtful and what is lost. Changes nothing without --yes.
     Recover(recover::RecoverArgs),
-    /// Move a running cluster to other acceptors, addresses, keys or packets
+    /// List, add, replace or remove the nodes of a running cluster, or hand the lead over
+    ///
+    /// Ports, ids, positions and backups stay valid. If a command fails or is killed, run it again. The exit
+    /// status is 1 if the cluster refuses the change, and 75 if it is not complete in time.
+    #[command(subcommand)]
+    Member(member::MemberCommand),
+    /// Move a running cluster to other groups, keys or packets
     ///
     /// The proposers and acceptors of the new cluster must run already, beside the old ones. The order goes
     /// on in the new cluster. Clients, learners and replicas go there by themselves, and hardly notice. If
@@ -186,6 +193,8 @@ fn execute(cli: &CommandLine) -> ExitCode {
 
 fn log_level(cli: &CommandLine) -> LevelFilter {
     match (cli.verbose, cli.quiet) {
+        // Its learner is no concern of the operator.
+        (0, 0) if matches!(cli.command, PaxosCommand::Member(_)) => LevelFilter::Warn,
         (0, 0) => LevelFilter::Info,
         (0, 1) => LevelFilter::Warn,
         (0, _) => LevelFilter::Error,
@@ -215,6 +224,7 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Backup(args) => backup::run(args),
         PaxosCommand::Restore(args) => restore::run(args),
         PaxosCommand::Recover(args) => recover::run(args),
+        PaxosCommand::Member(command) => member::run(command),
         PaxosCommand::Migrate(args) => migrate::run(args),
         PaxosCommand::Upgrade { conf } => control::upgrade(conf),
         PaxosCommand::Release(args) => control::release(args),

@@ -28,6 +28,8 @@ pub struct Scope {
     pub has_replicas: Option<bool>,
     /// Each run is a sequence of backups, restores and recoveries of a service.
     pub is_life_cycle: bool,
+    /// Each cluster is one of nodes whose members change.
+    pub changes_members: bool,
 }
 
 /// Each layout, with its share of the seeds in percent.
@@ -59,6 +61,7 @@ impl Scope {
             self.has_nodes.is_none_or(|wanted| wanted == layout.has_nodes())
                 && self.has_replicas.is_none_or(|wanted| wanted == layout.has_replicas)
                 && (layout.has_replicas || !self.is_life_cycle)
+                && (layout.hosts == Hosts::Nodes || !self.changes_members)
         };
         SHARES[chance.weighted(&SHARES.map(|(layout, share)| share * u64::from(allows(layout))))].0
     }

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// The answers to one caller, or the values of one client at one learner.
+#[derive(Default)]
 pub struct Stream {
     /// The hosts without which it cannot go on.
     pub hosts: Vec<usize>,

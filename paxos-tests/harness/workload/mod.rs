@@ -3,7 +3,7 @@
 mod kv;
 pub mod lines;
 pub mod numbers;
-mod registers;
+pub mod registers;
 
 use crate::check::progress::Stream;
 use crate::cluster::{Cluster, Host};
@@ -42,11 +42,11 @@ pub fn launch(host: &Host) -> Process {
 }
 
 /// Ends the load. This is a file, because replicas make load too.
-fn stop() {
+pub fn stop() {
     fs::write("stop", "").unwrap();
 }
 
-fn is_stopped() -> bool {
+pub fn is_stopped() -> bool {
     Path::new("stop").exists()
 }
 

@@ -19,7 +19,7 @@ use std::thread;
 use std::time::Duration;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Request {
+pub enum Request {
     Swap,
     Read,
     ReadLocal,
@@ -59,7 +59,7 @@ pub fn run(cluster: &mut Cluster, faults: impl FnOnce(&mut Cluster)) {
 }
 
 /// Repeats one kind of request at one replica.
-fn call(id: u16, request: Request, mut random: Rng, stream: &Stream) -> Vec<Operation<Register>> {
+pub fn call(id: u16, request: Request, mut random: Rng, stream: &Stream) -> Vec<Operation<Register>> {
     let (mut history, mut open) = (Vec::new(), None);
     while !is_stopped() {
         thread::sleep(Duration::from_millis(random.u64(..20)));
@@ -82,7 +82,7 @@ fn call(id: u16, request: Request, mut random: Rng, stream: &Stream) -> Vec<Oper
 
 /// An unanswered swap whose value nobody saw can always take effect last. Leaving it out too does not
 /// change the verdict, and halves the search.
-fn without(request: Request, history: &[Operation<Register>]) -> Vec<Operation<Register>> {
+pub fn without(request: Request, history: &[Operation<Register>]) -> Vec<Operation<Register>> {
     let kept = history.iter().filter(|each| each.op.request != request);
     let seen: HashSet<u64> = kept.clone().filter_map(|each| each.op.seen).collect();
     let matters =
@@ -92,7 +92,7 @@ fn without(request: Request, history: &[Operation<Register>]) -> Vec<Operation<R
 
 /// A read or a swap of one register. No two swaps write the same value.
 #[derive(Clone, Debug)]
-struct Access {
+pub struct Access {
     request: Request,
     key: usize,
     /// `None` if no reply came.
@@ -102,7 +102,7 @@ struct Access {
 
 /// The sequential specification.
 #[derive(Clone, Debug)]
-struct Register;
+pub struct Register;
 
 impl Model for Register {
     type State = u64;

@@ -34,7 +34,8 @@ pub enum Error {
     Reentrant,
     /// A replica could not save its state. The sentence says why.
     NotSaved(String),
-    /// Timers, request ids or a version are not available here. The sentence says why, and what to do.
+    /// Timers, request ids, a version or a change of members are not available here. The sentence says why,
+    /// and what to do.
     Unsupported(String),
     /// The reply to this request id is no longer kept. At protocol level 3 its command was applied, and below
     /// that level it may have been.
@@ -86,7 +87,7 @@ pub struct Failure {
 pub enum FailureKind {
     /// The program closed it.
     Closed,
-    /// The configuration or the key file is wrong.
+    /// The configuration or the key file is wrong, or the cluster has removed this node.
     Configuration,
     /// Another process has the same id.
     DuplicateId,
@@ -208,6 +209,7 @@ impl Failure {
             Stop::Done => FailureKind::Closed,
             Stop::SameId { .. } | Stop::Superseded => FailureKind::DuplicateId,
             Stop::Full { .. } => FailureKind::System,
+            Stop::Removed => FailureKind::Configuration,
             Stop::Ended | Stop::Numbers => FailureKind::SessionEnded,
             Stop::Trimmed { .. } | Stop::Missed { .. } => FailureKind::Trimmed,
             Stop::OtherLog { .. } | Stop::Misplaced { .. } => FailureKind::OtherOrder,

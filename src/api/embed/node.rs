@@ -118,6 +118,11 @@ impl Node {
         joined.map(Learner::of).map_err(Failure::into_error)
     }
 
+    /// Lists and changes the nodes of this node's cluster.
+    pub fn members(&self) -> super::Members {
+        super::Members::new(&self.config)
+    }
+
     /// Whether this node leads at the moment. Every node takes calls, but the leader's are quickest.
     /// Within a [non-blocking](StateMachine::is_nonblocking) `apply` it may say false.
     pub fn is_leader(&self) -> bool {

@@ -68,8 +68,9 @@ fn not_an_acceptor(id: u16, conf: &Conf) -> String {
         }
     };
     format!(
-        "{}: acceptor {id} is not one of the acceptors, which are {}; start one of those. Only in a new cluster, \
-         without logs, you can add it: write `acceptors {line}` in the configuration of every process",
+        "{}: acceptor {id} is not one of the acceptors, which are {}; start one of those. `paxos member \
+         add` grows a running cluster of nodes. Only in a new cluster, without logs, you can add it \
+         by hand: write `acceptors {line}` in the configuration of every process",
         conf.path.display(),
         words(&conf.acceptor_ids).join(", "),
     )

@@ -3,22 +3,41 @@
 use super::acceptor::{load_for_acceptor, option_directory, warn_of_shortages};
 use super::error::CommandError;
 use super::gateway::GuardArgs;
-use super::roles::{self, RoleArgs};
+use super::roles::{self, RecordArgs};
 use clap::Args;
 use paxos_engine::conf::{Conf, data_directory};
+use paxos_engine::members::{JoinRequest, join};
 use paxos_engine::reactor::{NextTurn, Reactor, ReactorOwner};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 use wire::Role;
 
 /// A node is durable unless the user says otherwise.
 const DATA_DEFAULT: &str = "data-%i";
+/// How long a new node waits for the cluster to list it.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
 pub struct NodeArgs {
+    /// Id of this node, 0 to 65535; with --join by default the one that the cluster expects on this host
+    #[arg(required_unless_present = "join")]
+    id: Option<u16>,
+    /// Configuration file, the same for all processes
+    #[arg(required_unless_present = "join", conflicts_with = "join")]
+    conf: Option<PathBuf>,
+    /// Get the configuration from the node at HOST or HOST:PORT, after `paxos member add`
+    ///
+    /// With multicast, name the acceptors' group as ADDRESS:PORT@INTERFACE. The node keeps the
+    /// configuration as cluster.conf in its data directory, so later starts do not need that host.
+    #[arg(long, value_name = "HOST")]
+    join: Option<String>,
+    /// The cluster's key file, for --join
+    #[arg(long, value_name = "FILE", requires = "join", conflicts_with = "conf")]
+    key: Option<PathBuf>,
     #[command(flatten)]
-    role: RoleArgs,
+    records: RecordArgs,
     /// Directory for this node's log; overrides `data` in the configuration
     ///
     /// `%i` stands for the id, `none` for no log. Without this option and without a `data` line, the
@@ -33,9 +52,26 @@ pub struct NodeArgs {
 }
 
 pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
-    let RoleArgs { id, conf: ref path, .. } = args.role;
-    let conf = load_for_acceptor(path, id)?;
-    let option = args.data.as_deref().map(|option| option_directory(option, id)).transpose()?;
+    let pattern = args.data.clone().or(args.join.as_ref().map(|_| DATA_DEFAULT.into()));
+    let (id, conf) = match (&args.join, args.id.zip(args.conf.as_ref()), &pattern) {
+        (Some(seed), _, Some(pattern)) => {
+            let durable = option_directory(pattern, 0)?;
+            durable.ok_or_else(|| {
+                CommandError::configuration("a node that joins needs a data directory".into())
+            })?;
+            let directory = &|id| data_directory(&pattern.to_string_lossy(), id);
+            join(&JoinRequest {
+                seed,
+                id: args.id,
+                key: args.key.as_deref(),
+                directory,
+                timeout: JOIN_TIMEOUT,
+            })?
+        }
+        (_, Some((id, path)), _) => (id, load_for_acceptor(path, id)?),
+        _ => unreachable!("the command line has one of the two"),
+    };
+    let option = pattern.as_deref().map(|option| option_directory(option, id)).transpose()?;
     let data = move |conf: &Conf| match &option {
         None if !conf.has_line("data") => Some(conf.path.with_file_name(data_directory(DATA_DEFAULT, id))),
         None => conf.data_of(id),
@@ -46,12 +82,12 @@ pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
     warn_of_shortages(&start.conf, start.directory());
     let gateway = args.guards.start_beside(id, &start.conf, args.http)?;
     node.start_members(start)?;
-    args.role.start_trace(&mut node)?;
+    args.records.start_trace(&mut node)?;
     let end = node.run(|_, _| NextTurn::Whenever);
     let [acceptor, proposer] = [Role::Acceptor, Role::Proposer].map(|role| node.stats(role));
     node.finish();
     drop(gateway);
     let stats = serde_json::json!({ "role": "node", "id": id, "acceptor": acceptor, "proposer": proposer });
-    args.role.write_stats(&stats, &node)?;
+    args.records.write_stats(&stats, &node)?;
     roles::exit_code(end?)
 }

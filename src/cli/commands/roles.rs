@@ -55,6 +55,13 @@ pub struct RoleArgs<Id: IdArg = u16> {
     pub id: Id,
     /// Configuration file, the same for all processes
     pub conf: PathBuf,
+    #[command(flatten)]
+    pub records: RecordArgs,
+}
+
+/// What a process records about itself.
+#[derive(Args, Debug)]
+pub struct RecordArgs {
     /// Write counters (packets, system calls, drops, resends) to a file at the end, as one JSON
     /// object
     #[arg(long, value_name = "FILE")]
@@ -85,7 +92,7 @@ struct TraceArgs {
     trace_snap: usize,
 }
 
-impl<Id: IdArg> RoleArgs<Id> {
+impl RecordArgs {
     pub fn start_trace(&self, reactor: &mut Reactor) -> Result<(), CommandError> {
         let TraceArgs { trace: Some(path), trace_max, trace_snap } = &self.trace else { return Ok(()) };
         let options = trace::TraceOptions { path: path.clone(), bytes_max: *trace_max, snap: *trace_snap };
@@ -115,10 +122,10 @@ pub fn run(
     reactor: &mut Reactor,
     command: impl FnMut(Nanos, &mut Reactor) -> NextTurn,
 ) -> Result<End, CommandError> {
-    args.start_trace(reactor)?;
+    args.records.start_trace(reactor)?;
     let end = reactor.run(command);
     reactor.finish();
-    args.write_stats(&reactor.stats(role).into(), reactor)?;
+    args.records.write_stats(&reactor.stats(role).into(), reactor)?;
     Ok(end?)
 }
 

@@ -54,6 +54,9 @@ pub struct SimArgs {
     /// Draw only life cycles of a service: backups, restores and recoveries, killed at random steps
     #[arg(long, conflicts_with_all = ["script", "roles"])]
     life_cycles: bool,
+    /// Draw only clusters of nodes whose members change
+    #[arg(long, conflicts_with_all = ["script", "roles"])]
+    members: bool,
     /// Draw only clusters of separate roles, without replicas
     #[arg(long, conflicts_with_all = ["script", "service", "nodes"])]
     roles: bool,
@@ -66,6 +69,7 @@ impl SimArgs {
             has_nodes: wanted(self.nodes),
             has_replicas: wanted(self.service),
             is_life_cycle: self.life_cycles,
+            changes_members: self.members,
         }
     }
 
@@ -76,6 +80,7 @@ impl SimArgs {
             (self.nodes, " --nodes"),
             (self.service, " --service"),
             (self.life_cycles, " --life-cycles"),
+            (self.members, " --members"),
         ];
         options.into_iter().filter_map(|(is_given, option)| is_given.then_some(option)).collect()
     }

@@ -15,6 +15,7 @@ pub fn object(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Value 
         "cluster": format!("{:08x}", cluster.conf.id),
         "configuration": cluster.conf.path,
         "leader": cluster.leader(now).map(|leader| leader.sender.to_string()),
+        "voters": cluster.conf.acceptors,
         "decided_per_s": cluster.rate(now),
         "values_per_s": cluster.values(now),
         "compared_until": cluster.compared().map(|(until, _)| until),

@@ -279,10 +279,28 @@ impl MetricsPage {
                 "Acceptors of the configuration.",
                 cluster.conf.acceptors.len() as f64,
             ),
+            (
+                "paxos_members_epoch",
+                "How often the voters have changed.",
+                cluster.members.as_ref().map_or(0, |list| list.epoch).into(),
+            ),
             ("paxos_acceptors_voting", "Acceptors that are heard and may vote.", voting as f64),
         ] {
             self.gauge(name, help, [(String::new(), value)]);
         }
+        let joining = cluster
+            .members
+            .iter()
+            .flat_map(|list| &list.nodes)
+            .map(|node| node.id)
+            .filter(|id| cluster.is_joining(*id));
+        let member = |id: u16| (format!("id=\"{id}\""), flag(!cluster.is_joining(id)));
+        let members = cluster.conf.acceptors.iter().copied().chain(joining).map(member);
+        self.gauge(
+            "paxos_member",
+            "Each member of the cluster: 1 if it has a vote, 0 while it joins.",
+            members,
+        );
         let live = |role: Role| (format!("role=\"{}\"", role.name()), cluster.live(role, now).count() as f64);
         self.gauge("paxos_processes", "Processes that are heard, by role.", Role::ALL.map(live));
         let count = |kind: &str| findings.iter().filter(|finding| finding.kind == kind).count() as f64;

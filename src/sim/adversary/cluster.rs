@@ -2,7 +2,7 @@
 
 use super::{Adversary, Area};
 use crate::chance::Chance;
-use crate::layout::{Hosts, Layout};
+use crate::layout::{Hosts, Layout, Scope};
 use wire::level;
 
 /// What a run has to begin with.
@@ -101,6 +101,16 @@ impl ClusterShape {
         // A log of level 1 protects only replicas that run and can save.
         shape.trims &= !(shape.is_mixed && layout.has_replicas);
         shape
+    }
+
+    /// The same, among the clusters that a sweep is about.
+    pub fn within(scope: Scope, chance: &mut Chance, focus: Option<Area>, layout: Layout) -> ClusterShape {
+        loop {
+            let shape = ClusterShape::new(chance, focus, layout);
+            if !scope.changes_members || shape.durable && !shape.beyond && !shape.is_mixed {
+                return ClusterShape { changes_members: scope.changes_members, ..shape };
+            }
+        }
     }
 
     /// A cluster with ordinary packets and clocks, multicast, and the whole log.

@@ -1,9 +1,10 @@
 //! What an operator does to a service over the years: backups, restores, recoveries and moves.
 
 use super::cluster::ClusterShape;
+use super::members::Reshuffle;
 use super::{Adversary, Area, Episode};
 use crate::chance::Chance;
-use crate::layout::Layout;
+use crate::layout::{Layout, Scope};
 use crate::world::World;
 
 /// The log names at most eight recoveries and restores.
@@ -11,11 +12,14 @@ const PROCEDURES_MAX: u64 = 4;
 
 impl Adversary {
     /// An adversary whose run is a sequence of procedures, with faults during and between them.
-    pub(super) fn of_life_cycle(mut chance: Chance, layout: Layout) -> Adversary {
-        let cluster = ClusterShape::new(&mut chance, Some(Area::Service), layout);
+    pub(super) fn of_life_cycle(mut chance: Chance, layout: Layout, scope: Scope) -> Adversary {
+        let cluster = ClusterShape::within(scope, &mut chance, Some(Area::Service), layout);
         let mut adversary = Adversary::of(cluster, Some(Area::Service), chance);
         let chance = &mut adversary.chance;
         let mut episodes = vec![Episode::Storm(chance.below(4))];
+        if adversary.cluster.changes_members {
+            episodes.extend([Episode::Recovery, Episode::Reshuffle(Reshuffle::Begin)]);
+        }
         if chance.percent(25) {
             episodes.extend([Episode::Recovery, Episode::Migration, Episode::Settle]);
         }

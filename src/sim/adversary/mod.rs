@@ -105,7 +105,7 @@ impl Adversary {
         use Area::{CatchUp, Disks, Leaders, Memory, Network, Service, Sessions};
         let layout = scope.draw(&mut chance);
         if scope.is_life_cycle {
-            return Adversary::of_life_cycle(chance, layout);
+            return Adversary::of_life_cycle(chance, layout, scope);
         }
         // The bounds of drills are those of separate roles.
         let focus = match layout {
@@ -116,7 +116,7 @@ impl Adversary {
         if let Some(area) = focus.filter(|_| layout == Layout::PLAIN && chance.percent(20)) {
             return Adversary::of_opening(chance, area);
         }
-        let cluster = ClusterShape::new(&mut chance, focus, layout);
+        let cluster = ClusterShape::within(scope, &mut chance, focus, layout);
         Adversary::of(cluster, focus, chance).begun()
     }
 

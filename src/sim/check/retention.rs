@@ -48,7 +48,9 @@ impl ChosenControls {
         // An admission goes only to a process that has greeted with its level.
         let needed =
             if matches!(packet.body, Body::Admission(_)) { level::BASE } else { level::of_packet(packet) };
-        if needed == level::BASE {
+        // An acceptor that has lost its disk repeats a member list before it is in a log again.
+        let is_blank = matches!(packet.body, Body::Members(..)) && packet.header.log.get() == 0;
+        if needed == level::BASE || is_blank {
             return Ok(());
         }
         if let Body::Phase2a(_, batch) | Body::Repair(_, batch) | Body::Request(_, batch) = packet.body {

@@ -144,7 +144,7 @@ impl World {
     }
 
     /// Waits until so many nodes vote in one epoch with their whole memory, and all others have ended.
-    /// The world then forgets the highest ids if they have left.
+    /// The world then forgets the highest ids if they have come and left.
     pub(crate) fn await_voters(&mut self, count: usize, end: Nanos) -> Result<bool, Failure> {
         let is_settled = |world: &World| {
             let list = world.member_list()?;
@@ -157,7 +157,8 @@ impl World {
         };
         self.until(end, |world| is_settled(world).is_some())?;
         let Some(list) = is_settled(self) else { return Ok(false) };
-        while let Some(id) = self.acceptors.pop_if(|id| !list.votes(*id)) {
+        let founders = self.founders().to_vec();
+        while let Some(id) = self.acceptors.pop_if(|id| !list.votes(*id) && !founders.contains(id)) {
             self.conditions.nodes.retain(|node| *node != id);
             self.storage.forget(id);
         }

@@ -116,7 +116,8 @@ impl ClusterJudge<'_> {
                 );
                 self.findings.suggest([Remedy::FreeSpace(Role::Acceptor, process.sender.id)]);
             }
-            if process.is(state::BLIND) && !self.findings.has("needs-recovery") {
+            let is_blind = process.is(state::BLIND) && !self.cluster.is_newcomer(process);
+            if is_blind && !self.findings.has("needs-recovery") {
                 self.findings.warning(
                     "acceptor-blind",
                     format!("{name} lost its memory and does not know yet everything that it had accepted"),
@@ -140,6 +141,12 @@ impl ClusterJudge<'_> {
         for id in missing.into_iter().filter(|id| !ended(*id)).collect::<Vec<_>>() {
             let advice = if self.blank().contains(&id) {
                 "it joins by itself with the help of the others. If it does not, read its log and check the network".into()
+            } else if self.cluster.members.is_some() {
+                format!(
+                    "restart it. If it runs, check the network. If its host is lost for good, run `paxos member \
+                     replace {} {id} HOST`",
+                    self.conf()
+                )
             } else {
                 format!(
                     "restart it: {}. If it runs, check the network. If its host is lost for good, start the same id on another host with an empty \

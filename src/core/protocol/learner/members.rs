@@ -50,7 +50,7 @@ impl Learner {
 
     /// Lets the command take its next step.
     pub(super) fn advance_command(&mut self, now: Nanos, out: &mut Outbox) {
-        if self.command.is_none() || !self.has_read_to_end() || !self.learned.has_arrived() {
+        if self.command.is_none() || !self.has_read_to_end() {
             return;
         }
         let Some((command, next_at)) = &mut self.command else { return };

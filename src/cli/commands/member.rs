@@ -1,0 +1,178 @@
+//! `paxos member`: lists and changes the nodes of a running cluster.
+
+use super::error::{CommandError, ExitStatus};
+use super::{complain, load, print};
+use clap::{Args, Subcommand};
+use paxos_engine::conf::{self, Conf};
+use paxos_engine::members::{self, MemberChange, MemberError, MemberOutcome};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+#[derive(Subcommand, Debug)]
+pub enum MemberCommand {
+    /// Show the nodes, and which of them vote and lead
+    List(ClusterArgs),
+    /// Add a node, and print the command that starts it; it votes once it has caught up
+    Add {
+        #[command(flatten)]
+        cluster: ClusterArgs,
+        #[command(flatten)]
+        newcomer: NewcomerArgs,
+        /// Id of the new node; by default the one after the highest
+        #[arg(long)]
+        id: Option<u16>,
+    },
+    /// Give the id of a node to a new host; the old host stops, now or when it returns
+    Replace {
+        #[command(flatten)]
+        cluster: ClusterArgs,
+        /// Id of the node
+        id: u16,
+        #[command(flatten)]
+        newcomer: NewcomerArgs,
+    },
+    /// Remove a node; it stops, now or when it returns
+    Remove {
+        #[command(flatten)]
+        cluster: ClusterArgs,
+        /// Id of the node
+        id: u16,
+    },
+    /// Hand the lead to a node, which from then on leads whenever it can
+    Lead {
+        #[command(flatten)]
+        cluster: ClusterArgs,
+        /// Id of the node
+        id: u16,
+    },
+}
+
+#[derive(Args, Debug)]
+pub struct ClusterArgs {
+    /// Configuration file of the cluster; a change also updates the members in it
+    conf: PathBuf,
+    /// Print the result as one JSON object
+    #[arg(long)]
+    json: bool,
+    /// Give up after this time
+    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = conf::wait)]
+    timeout: Duration,
+}
+
+#[derive(Args, Debug)]
+pub struct NewcomerArgs {
+    /// Name or address of the new node's host
+    ///
+    /// It gets the ports of the other nodes, or with HOST:PORT that port and the next.
+    host: String,
+    /// Exit only once the new node runs, has caught up, and votes
+    #[arg(long)]
+    wait: bool,
+}
+
+pub fn run(command: &MemberCommand) -> Result<ExitCode, CommandError> {
+    use MemberCommand::{Add, Lead, List, Remove, Replace};
+    let (List(cluster)
+    | Add { cluster, .. }
+    | Replace { cluster, .. }
+    | Remove { cluster, .. }
+    | Lead { cluster, .. }) = command;
+    let conf = load(&cluster.conf)?;
+    let site = |newcomer: &NewcomerArgs| conf.site(&newcomer.host).map_err(CommandError::configuration);
+    let (change, waits) = match *command {
+        List(_) => (MemberChange::None, false),
+        Add { id, ref newcomer, .. } => (MemberChange::Add { id, site: site(newcomer)? }, newcomer.wait),
+        Replace { id, ref newcomer, .. } => {
+            (MemberChange::Replace { id, site: site(newcomer)? }, newcomer.wait)
+        }
+        Remove { id, .. } => (MemberChange::Remove { id }, false),
+        Lead { id, .. } => (MemberChange::Lead { id }, false),
+    };
+    let mut outcome = members::change(&conf, change.clone(), false, cluster.timeout)?;
+    if !matches!(command, List(_)) {
+        update_file(&conf, &outcome);
+    }
+    if !cluster.json {
+        print(describe(command, &conf, &outcome).as_bytes())?;
+    }
+    if waits && outcome.id.is_some_and(|id| !outcome.list.votes(id)) {
+        let has_changed = outcome.has_changed;
+        let current = conf.with_members(&outcome.list);
+        outcome = MemberOutcome { has_changed, ..members::change(&current, change, true, cluster.timeout)? };
+        complain("The new node votes now.");
+    }
+    if cluster.json {
+        print(format!("{}\n", members::to_json(&conf, &outcome)).as_bytes())?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The file works as long as one of its hosts runs, so a failure here is only a warning.
+fn update_file(conf: &Conf, outcome: &MemberOutcome) {
+    if outcome.list.version > 0
+        && let Err(error) = conf.save_members(&outcome.list)
+    {
+        complain(&format!(
+            "warning: cannot write the new members into {}: {error}. The file works while one of its nodes runs",
+            conf.path.display()
+        ));
+    }
+}
+
+fn describe(command: &MemberCommand, conf: &Conf, outcome: &MemberOutcome) -> String {
+    let (id, voters) = (outcome.id.unwrap_or_default(), outcome.list.voters().count());
+    let node = outcome.list.node(id);
+    match command {
+        MemberCommand::List(_) => table(outcome),
+        MemberCommand::Lead { .. } => format!("Node {id} leads.\n"),
+        MemberCommand::Remove { .. } if !outcome.has_changed => format!("The cluster has no node {id}.\n"),
+        MemberCommand::Remove { .. } if voters.is_multiple_of(2) => {
+            format!(
+                "Removed node {id}. The {voters} nodes that vote survive no more failures than {}.\n",
+                voters - 1
+            )
+        }
+        MemberCommand::Remove { .. } => format!("Removed node {id}.\n"),
+        _ if outcome.list.votes(id) => {
+            let address = node.map(members::address).unwrap_or_default();
+            format!(
+                "Node {id} at {address} votes already. Another node on that host needs ports of its own: HOST:PORT.\n"
+            )
+        }
+        _ => {
+            let key =
+                conf.key_file().and_then(|path| Some(format!(" --key {}", path.file_name()?.display())));
+            let (host, seed) = (node.map_or("", |node| &node.host), members::seed(conf, outcome));
+            let needs = if key.is_some() { ", with a copy of the key" } else { "" };
+            format!(
+                "Node {id} votes once it has caught up. Start it on {host}{needs}:\n\n    \
+                 paxos node {id} --join {seed}{}\n",
+                key.unwrap_or_default()
+            )
+        }
+    }
+}
+
+fn table(outcome: &MemberOutcome) -> String {
+    let width = outcome.list.nodes.iter().map(|node| members::address(node).len()).fold(7, usize::max);
+    let rows = outcome.list.nodes.iter().map(|node| {
+        let leads = if outcome.leader == Some(node.id) { ", leads" } else { "" };
+        let preferred = if outcome.list.leader == Some(node.id) { ", preferred leader" } else { "" };
+        format!("{:<5} {:<width$}  {}{leads}{preferred}\n", node.id, members::address(node), node.seat.name())
+    });
+    let note =
+        if outcome.leader.is_none() { "No leader answers, so the list may be outdated.\n" } else { "" };
+    format!("id    {:<width$}  state\n{}{note}", "address", rows.collect::<String>())
+}
+
+impl From<MemberError> for CommandError {
+    fn from(error: MemberError) -> CommandError {
+        let status = match error {
+            MemberError::Configuration(_) => ExitStatus::Configuration,
+            MemberError::Timeout(_) => ExitStatus::Incomplete,
+            MemberError::Refused(_) | MemberError::System(_) => ExitStatus::Failed,
+        };
+        CommandError { status, sentence: format!("paxos: {error}") }
+    }
+}
