@@ -15,6 +15,22 @@ pub unsafe extern "C" fn paxos_client_open(conf: *const c_char, id: u16) -> *mut
     boxed(|| Ok(paxos_client(Client::open(&unsafe { load(conf) }?, id)?)))
 }
 
+/// Starts a client with a free id. Returns null after an error.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_client_open_auto(conf: *const c_char) -> *mut paxos_client {
+    // SAFETY: as the caller promises.
+    boxed(|| Ok(paxos_client(Client::open_auto(&unsafe { load(conf) }?)?)))
+}
+
+/// The id that its values carry, or -1 while the cluster has granted none, and once the client has ended.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_client_id(client: *const paxos_client) -> i32 {
+    let mut id = None;
+    // SAFETY: as the caller promises.
+    guard(|| unsafe { arg(client, "client") }.map(|client| id = client.0.id()));
+    id.map_or(-1, i32::from)
+}
+
 /// Submits a value. Waits while too many are in flight. `ticket` may be null.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn paxos_submit(

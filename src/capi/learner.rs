@@ -2,9 +2,16 @@
 
 use crate::outcome::{Fault, guard};
 use crate::{arg, boxed, bytes, free, load, out, patience, paxos_position, paxos_value};
-use paxos::{Learner, Position, Value};
+use paxos::{Learner, LearnerOptions, Position, Value};
 use std::ffi::{c_char, c_int};
 use std::os::fd::{AsFd, AsRawFd};
+
+/// For `paxos_learner_open_with`: take a free id, and ignore `id`.
+pub const PAXOS_AUTO_ID: u32 = 1;
+/// For `paxos_learner_open_with`: get all values that the acceptors still keep, and ignore `after`.
+pub const PAXOS_OLDEST: u32 = 2;
+/// For `paxos_learner_open_with`: the cluster never waits for this learner.
+pub const PAXOS_PASSIVE: u32 = 4;
 
 /// Gets all values in their order. One thread at a time can use it.
 pub struct paxos_learner(pub Learner);
@@ -34,6 +41,30 @@ pub unsafe fn start_after(after: *const paxos_position) -> Position {
 pub unsafe extern "C" fn paxos_learner_open_oldest(conf: *const c_char, id: u16) -> *mut paxos_learner {
     // SAFETY: as the caller promises.
     boxed(|| Ok(paxos_learner(Learner::open_oldest(&unsafe { load(conf) }?, id)?)))
+}
+
+/// Like `paxos_learner_open`, with a sum of `PAXOS_AUTO_ID`, `PAXOS_OLDEST` and `PAXOS_PASSIVE`.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_learner_open_with(
+    conf: *const c_char,
+    id: u16,
+    after: *const paxos_position,
+    flags: u32,
+) -> *mut paxos_learner {
+    boxed(|| {
+        if flags & !(PAXOS_AUTO_ID | PAXOS_OLDEST | PAXOS_PASSIVE) != 0 {
+            return Err(paxos::Error::Configuration(format!(
+                "the flags {flags:#x} have a bit that this release does not know"
+            ))
+            .into());
+        }
+        // SAFETY: as the caller promises.
+        let (config, from) = unsafe { (load(conf)?, start_after(after)) };
+        let options = LearnerOptions::new().passive(flags & PAXOS_PASSIVE != 0);
+        let options = if flags & PAXOS_OLDEST == 0 { options.from(from) } else { options.oldest() };
+        let options = if flags & PAXOS_AUTO_ID == 0 { options.id(id) } else { options };
+        Ok(paxos_learner(Learner::open_with(&config, options)?))
+    })
 }
 
 /// Waits for the next value. Its bytes stay valid until the next call with this learner.

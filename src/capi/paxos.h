@@ -10,6 +10,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
+// For `paxos_learner_open_with`: take a free id, and ignore `id`.
+#define PAXOS_AUTO_ID 1
+
+// For `paxos_learner_open_with`: get all values that the acceptors still keep, and ignore `after`.
+#define PAXOS_OLDEST 2
+
+// For `paxos_learner_open_with`: the cluster never waits for this learner.
+#define PAXOS_PASSIVE 4
+
 // A client, learner, replica or node has ended.
 #define PAXOS_LOG_ERROR 1
 
@@ -366,6 +375,12 @@ void paxos_pending_close(struct paxos_pending *pending);
 // Starts a client. Returns null after an error.
 struct paxos_client *paxos_client_open(const char *conf, uint16_t id);
 
+// Starts a client with a free id. Returns null after an error.
+struct paxos_client *paxos_client_open_auto(const char *conf);
+
+// The id that its values carry, or -1 while the cluster has granted none, and once the client has ended.
+int32_t paxos_client_id(const struct paxos_client *client);
+
 // Submits a value. Waits while too many are in flight. `ticket` may be null.
 int paxos_submit(const struct paxos_client *client,
                  const void *value,
@@ -401,6 +416,12 @@ struct paxos_learner *paxos_learner_open(const char *conf,
 
 // Starts a learner that gets all values that the acceptors still keep. Returns null after an error.
 struct paxos_learner *paxos_learner_open_oldest(const char *conf, uint16_t id);
+
+// Like `paxos_learner_open`, with a sum of `PAXOS_AUTO_ID`, `PAXOS_OLDEST` and `PAXOS_PASSIVE`.
+struct paxos_learner *paxos_learner_open_with(const char *conf,
+                                              uint16_t id,
+                                              const struct paxos_position *after,
+                                              uint32_t flags);
 
 // Waits for the next value. Its bytes stay valid until the next call with this learner.
 int paxos_receive(struct paxos_learner *learner, int64_t timeout_ms, struct paxos_value *value);

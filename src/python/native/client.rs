@@ -33,8 +33,16 @@ impl Client {
 #[pymethods]
 impl Client {
     #[new]
-    fn new(py: Python<'_>, config: &Config, id: u16) -> Result<Client, Fault> {
-        Ok(Client::of(gate::detach(py, || paxos::Client::open(&config.0, id))?))
+    fn new(py: Python<'_>, config: &Config, id: Option<u16>) -> Result<Client, Fault> {
+        let open = || match id {
+            Some(id) => paxos::Client::open(&config.0, id),
+            None => paxos::Client::open_auto(&config.0),
+        };
+        Ok(Client::of(gate::detach(py, open)?))
+    }
+
+    fn id(&self) -> Result<Option<u16>, Fault> {
+        Ok(lock(self.0.get()?).client.as_ref().ok().and_then(paxos::Client::id))
     }
 
     /// Returns the ticket, or `None` if too many values are in flight.

@@ -36,14 +36,14 @@ impl Learner {
     fn new(
         py: Python<'_>,
         config: &Config,
-        id: u16,
+        id: Option<u16>,
         after: Option<PositionFields>,
         oldest: bool,
+        passive: bool,
     ) -> Result<Learner, Fault> {
-        let open = || match oldest {
-            true => paxos::Learner::open_oldest(&config.0, id),
-            false => paxos::Learner::open(&config.0, id, start_after(after)),
-        };
+        let options = paxos::LearnerOptions::new().passive(passive);
+        let options = if oldest { options.oldest() } else { options.from(start_after(after)) };
+        let open = || paxos::Learner::open_with(&config.0, id.map_or(options, |id| options.id(id)));
         Ok(Learner::of(gate::detach(py, open)?))
     }
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from . import _lifetime, _native
 from ._config import Config, native_config
@@ -23,9 +23,15 @@ class Client(_lifetime.Handle):
     _is_finished = False
     _is_closed = False
 
-    def __init__(self, conf: Config | Path, id: int) -> None:
-        _lifetime.prepare(id)
-        self._adopt(_native.Client(native_config(conf), id))
+    def __init__(self, conf: Config | Path, id: int | Literal["auto"] = "auto") -> None:
+        """With the id "auto" it takes a free one."""
+        number = _lifetime.prepare_guest(id)
+        self._adopt(_native.Client(native_config(conf), number))
+
+    @property
+    def id(self) -> int | None:
+        """The id that its values carry. None while the cluster has granted none, and after the end."""
+        return self._inner.id()
 
     def _adopt(self, native: _native.Client) -> None:
         self._inner = native

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import select
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from . import _lifetime, _native
 from ._config import Config, native_config
@@ -27,11 +27,18 @@ class Learner(_lifetime.Handle):
     _streak = 0
 
     def __init__(
-        self, conf: Config | Path, id: int, after: Position | None = None, *, oldest: bool = False
+        self,
+        conf: Config | Path,
+        id: int | Literal["auto"] = "auto",
+        after: Position | None = None,
+        *,
+        oldest: bool = False,
+        passive: bool = False,
     ) -> None:
-        """Begins after a position, or else with the first value, or with the oldest that is left."""
-        _lifetime.prepare(id)
-        self._adopt(_native.Learner(native_config(conf), id, after, bool(oldest)))
+        """Begins after a position, or else with the first value, or with the oldest that is left. With the
+        id "auto" it takes a free one. The cluster never waits for a passive learner."""
+        number = _lifetime.prepare_guest(id)
+        self._adopt(_native.Learner(native_config(conf), number, after, bool(oldest), bool(passive)))
 
     def _adopt(self, native: _native.Learner) -> None:
         self._inner = native

@@ -7,6 +7,7 @@ import inspect
 import os
 import time
 import weakref
+from typing import Literal
 
 from . import _logging, _native
 from ._errors import Ended, Error, FailureKind, timed_out
@@ -53,6 +54,17 @@ _handles: weakref.WeakValueDictionary[int, Handle] = weakref.WeakValueDictionary
 _closing: dict[_native.Pending, int] = {}
 """Handles that close in the background, with their ids in the cluster."""
 _has_exited = False
+
+
+def prepare_guest(id: int | Literal["auto"]) -> int | None:
+    """Like prepare(), for a client or learner. Returns its id, or None if it takes a free one."""
+    if id == "auto":
+        prepare(-1)  # no replica has this id
+        return None
+    if not hasattr(id, "__index__"):
+        raise TypeError(f'an id is a number from 0 to 65535 or "auto", not {id!r}')
+    prepare(id)
+    return id
 
 
 def prepare(id: int) -> None:
