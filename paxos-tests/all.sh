@@ -325,6 +325,7 @@ if [[ $long ]]; then
             cargo install --locked --debug --root target/tools $tool
     done
     behind "scenarios with 100 seeds each" $patience env PAXOS_SEEDS=100 cargo test --workspace --test roles
+    behind "crowds of a thousand" $patience cargo test --workspace --test roles crowds -- --ignored --nocapture
     beside "slow Rust tests with real processes" 3600 cargo test --workspace --test processes -- --ignored --test-threads 1
     # From here on, the runs use the program that users have.
     unset PAXOS_BIN WIRE_BIN FORGE_BIN "${test_build[@]%%=*}"

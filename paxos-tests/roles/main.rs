@@ -8,6 +8,7 @@ mod acceptors;
 mod calm;
 mod checkpoints;
 mod clients;
+mod crowds;
 mod flow;
 mod health;
 mod leaders;

@@ -8,7 +8,6 @@ publisher connects to the leader of the stream, and asks for no acks.
 from __future__ import annotations
 
 import json
-import socket
 import time
 from collections import Counter
 from pathlib import Path
@@ -78,7 +77,9 @@ class JetStream(System):
         self.subscribers = [_subscriber(connection) for connection in self._connections]
 
     def publish(self, values: list[bytes]) -> None:
-        self._publisher.socket.sendall(b"".join(b"PUB v %d\r\n%s\r\n" % (len(value), value) for value in values))
+        self._publisher.socket.sendall(
+            b"".join(b"PUB v %d\r\n%s\r\n" % (len(value), value) for value in values)
+        )
 
     def add_spare(self) -> Subscriber:
         self._deadline = time.monotonic() + _TIMEOUT
@@ -100,10 +101,17 @@ class JetStream(System):
         while True:
             self._consumers += 1
             name = f"c{self._consumers}"
-            config = {"durable_name": name, "deliver_subject": name, "ack_policy": "none", "deliver_policy": "all"}
+            config = {
+                "durable_name": name,
+                "deliver_subject": name,
+                "ack_policy": "none",
+                "deliver_policy": "all",
+            }
             request = {"stream_name": "values", "config": {**config, "num_replicas": 1, "mem_storage": True}}
             server = self._create(f"CONSUMER.DURABLE.CREATE.values.{name}", request)
-            if self._served[server.address] == min(self._served[other.address] for other in self._stage.servers):
+            if self._served[server.address] == min(
+                self._served[other.address] for other in self._stage.servers
+            ):
                 break
             self._request(f"CONSUMER.DELETE.values.{name}", None)
         self._served[server.address] += 1
@@ -125,7 +133,7 @@ class JetStream(System):
         try:
             while not (replies := self._admin.read(1 << 16)):
                 pass
-        except socket.timeout:
+        except TimeoutError:
             return {}
         reply: dict[str, Any] = json.loads(replies[-1])
         # A late reply to an earlier request names something else.

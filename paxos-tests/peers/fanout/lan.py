@@ -84,7 +84,9 @@ class Lan:
         self, host: Host, command: list[str], log: IO[bytes], stdin: int, stdout: int
     ) -> subprocess.Popen[bytes]:
         with self.on(host):
-            self._children.append(subprocess.Popen(command, stdin=stdin, stdout=stdout, stderr=log, bufsize=0))
+            self._children.append(
+                subprocess.Popen(command, stdin=stdin, stdout=stdout, stderr=log, bufsize=0)
+            )
         return self._children[-1]
 
     def connect(self, host: Host, address: str, port: int) -> socket.socket:

@@ -118,7 +118,9 @@ class Load:
 
     def _publish(self, count: int) -> None:
         first, rest = len(self._published), self.stage.size - NUMBER
-        places = ((number, number * 40_503 % (len(self._noise) - rest)) for number in range(first, first + count))
+        places = (
+            (number, number * 40_503 % (len(self._noise) - rest)) for number in range(first, first + count)
+        )
         values = [b"%0*d%s" % (NUMBER, number, self._noise[at : at + rest]) for number, at in places]
         self._published += [time.monotonic()] * count
         self.system.publish(values)

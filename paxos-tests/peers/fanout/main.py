@@ -24,12 +24,16 @@ def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="fanout.sh", description=__doc__)
     parser.add_argument("--paxos", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--nats", required=True, help=argparse.SUPPRESS)
-    parser.add_argument("--results", type=Path, required=True, help="where the table, the plot and the log go")
+    parser.add_argument(
+        "--results", type=Path, required=True, help="where the table, the plot and the log go"
+    )
     parser.add_argument("--subscribers", type=int, nargs="+", default=[1, 4, 16, 64], metavar="COUNT")
     parser.add_argument("--only", nargs="+", choices=list(COLOURS), default=list(COLOURS))
     parser.add_argument("--link", type=int, default=50, help="Mbit/s of each link, each way (default 50)")
     parser.add_argument("--size", type=int, default=1024, help="bytes of a value (default 1024)")
-    parser.add_argument("--in-flight", type=int, default=128, help="values that some subscriber lacks (default 128)")
+    parser.add_argument(
+        "--in-flight", type=int, default=128, help="values that some subscriber lacks (default 128)"
+    )
     parser.add_argument("--seconds", type=float, default=4, help="of each measurement (default 4)")
     options = parser.parse_args()
     if not all(1 <= count <= 200 for count in options.subscribers):
@@ -83,6 +87,8 @@ def main() -> None:
     options = parse()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     options.results.mkdir(parents=True, exist_ok=True)
+    if not any(options.results.iterdir()):
+        (options.results / ".gitignore").write_text("*\n")
     rows: list[Row] = []
     with (options.results / "fanout.log").open("wb") as log:
         for row in measure(options, log):
@@ -90,7 +96,10 @@ def main() -> None:
             rows.append(row)
     cases = list(dict.fromkeys(row.case for row in rows))
     rows.sort(key=lambda row: cases.index(row.case))
-    versions = (subprocess.check_output([one, "--version"], text=True).strip() for one in (options.paxos, options.nats))
+    versions = (
+        subprocess.check_output([one, "--version"], text=True).strip()
+        for one in (options.paxos, options.nats)
+    )
     text = (
         f"{' and '.join(versions)}, on {os.cpu_count()} cores. Each process has a link of {options.link} Mbit/s.\n"
         f"Values have {options.size} bytes, at most {options.in_flight} are in flight, and a measurement takes "

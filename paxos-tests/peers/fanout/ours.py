@@ -16,7 +16,9 @@ from load import NUMBER, Stage, Subscriber, System
 _READ = 4
 """So many learners print into pipes, the last one among them. Reading all would take a core of its own, so
 the others print into /dev/null, and the kernel counts their bytes."""
-_GROUPS = "clients 239.0.0.1 5000\nproposers 239.0.0.2 6000\nacceptors 239.0.0.3 7000\nlearners 239.0.0.4 8000\n"
+_GROUPS = (
+    "clients 239.0.0.1 5000\nproposers 239.0.0.2 6000\nacceptors 239.0.0.3 7000\nlearners 239.0.0.4 8000\n"
+)
 
 
 class Ours(System):
@@ -42,7 +44,9 @@ class Ours(System):
         self._stdin.write(b"\n".join([*values, b""]))
 
     def progress(self) -> list[int]:
-        written = (Path(f"/proc/{one.pid}/io").read_text().split()[3] for one in self._learners if not one.stdout)
+        written = (
+            Path(f"/proc/{one.pid}/io").read_text().split()[3] for one in self._learners if not one.stdout
+        )
         return super().progress() + [int(count) // (self._stage.size + 1) for count in written]
 
     def add_spare(self) -> None:

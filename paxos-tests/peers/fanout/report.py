@@ -25,7 +25,9 @@ def table(rows: list[Row]) -> str:
     ]
     for row in rows:
         result = row.result
-        figures = f"{result.mbit_per_s:.1f} | {result.p99_ms:.0f} | {result.server_bytes:.2f} | {result.cores:.1f}"
+        figures = (
+            f"{result.mbit_per_s:.1f} | {result.p99_ms:.0f} | {result.server_bytes:.2f} | {result.cores:.1f}"
+        )
         lines.append(f"| {row.case} | {row.system} | {figures} |")
     return "\n".join(lines)
 
