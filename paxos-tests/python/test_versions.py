@@ -85,7 +85,9 @@ class Ledger(paxos.StateMachine):
     def __init__(self) -> None:
         self.timers = paxos.Timers()
         self.sqlite = sqlite3.connect("ledger.db", check_same_thread=False)
-        self.sqlite.executescript("CREATE TABLE IF NOT EXISTS events (x); CREATE TABLE IF NOT EXISTS log (at, record)")
+        self.sqlite.executescript(
+            "CREATE TABLE IF NOT EXISTS events (x); CREATE TABLE IF NOT EXISTS log (at, record)"
+        )
 
     def apply(self, command: paxos.Value) -> bytes:
         self.timers.set(b"later", 0.5)

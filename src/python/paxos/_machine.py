@@ -36,8 +36,8 @@ class StateMachine:
     service_versions: tuple[int, int] | None = None
     """The lowest and the highest version of the service that this code can apply. None means (1, 1).
 
-    Add one whenever apply(), on_timer() or the format of snapshots changes, and keep the former behaviour until
-    Replica.upgrade() has switched the service. A new service begins with the lowest.
+    Add one whenever apply(), on_timer() or the format of snapshots changes, and keep the former behaviour
+    until Replica.upgrade() has switched the service. A new service begins with the lowest.
     """
     service_version: int = 1
     """The active version. The replica sets it."""
@@ -195,7 +195,9 @@ class Adapter:
                 self.note(error)
                 self.has_digest = self.has_digested
                 if not self.has_digest:
-                    logger.exception("the state machine's digest() failed, so this replica compares no digests")
+                    logger.exception(
+                        "the state machine's digest() failed, so this replica compares no digests"
+                    )
                 elif not self.digest_fails:
                     logger.exception("the state machine's digest() failed; the replica keeps trying")
                 self.digest_fails = True

@@ -69,7 +69,9 @@ class RequestId(NamedTuple):
             client, sequence = text.split("-")
             return RequestId(int(client), int(sequence))
         except ValueError:
-            raise ValueError(f"{text!r} is not CLIENT-SEQUENCE; use RequestId.from_key() for other keys") from None
+            raise ValueError(
+                f"{text!r} is not CLIENT-SEQUENCE; use RequestId.from_key() for other keys"
+            ) from None
 
     @staticmethod
     def from_key(key: Buffer | str | UUID) -> RequestId:
