@@ -19,6 +19,7 @@ mod mistakes;
 mod network;
 mod nodes;
 mod procedures;
+mod services;
 mod storms;
 
 use paxos_sim::{Script, Story, World};

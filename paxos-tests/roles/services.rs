@@ -1,0 +1,62 @@
+//! Services that share an order, get new versions, and see the clocks step.
+
+use crate::sweep_and;
+
+const NODES: &str = "nodes 1 2 3; suspicion after 400ms; leaders propose 16 instances ahead; \
+    checkpoints every 8 instances; acceptors keep 30 KiB; 3 durable acceptors; 3 proposers";
+const OPENING: &str =
+    "client 11 submits 1 value; expect clients done within 20s; expect replicas answer within 20s";
+
+#[test]
+fn the_log_waits_for_a_service_that_is_down_while_another_saves() {
+    let script = |_| {
+        format!(
+            "{NODES}; there are two services; 2 replicas with request ids; {OPENING}; \
+             cut the power of replica 2; client 12 submits 200 values of 1200 bytes; \
+             expect clients wait within 20s; revive replica 2; expect clients done within 20s; \
+             expect replicas answer within 20s"
+        )
+    };
+    sweep_and(1, script, |world| assert!(world.tally().contains_key("trimmed")));
+}
+
+#[test]
+fn a_replica_that_missed_a_deploy_stops_at_the_switch() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas with timers; {OPENING}; crash replica 3; state machines have version 2; \
+             restart replica 1; restart replica 2; expect replicas answer within 20s; replica 1 upgrades; pass 3s; \
+             state machines have version 1; revive replica 3; replicas get 10 calls; pass 1s; \
+             expect replicas answer within 20s"
+        )
+    };
+    sweep_and(2, script, |world| {
+        assert!(
+            ["upgrade done", "outdated replica stopped"]
+                .iter()
+                .all(|event| world.tally().contains_key(event))
+        );
+    });
+}
+
+#[test]
+fn timers_keep_running_when_the_clocks_step_back_and_forth() {
+    let script = |seed| {
+        let wrong = ["86400s fast", "3600s slow"][seed as usize % 2];
+        format!(
+            "{NODES}; clocks may step; 3 replicas with timers; {OPENING}; replicas get 10 calls; clocks are {wrong}; \
+             pass 1500ms; replicas get 20 calls; clocks are right; pass 1500ms; replicas get 20 calls; \
+             expect replicas rest within 5s"
+        )
+    };
+    sweep_and(2, script, |world| assert!(world.tally().contains_key("rebase")));
+}
+
+#[test]
+fn idle_replicas_write_nothing_however_little_the_acceptors_keep() {
+    let script = |_| {
+        let nodes = NODES.replace("30 KiB", "0 KiB");
+        format!("{nodes}; 3 replicas; {OPENING}; crash acceptor 3; replicas get 3 calls; pass 5s")
+    };
+    sweep_and(1, script, |world| assert!(world.frontier() < 60, "{} instances", world.frontier()));
+}
