@@ -22,6 +22,27 @@ fn without_multicast_a_node_gets_one_copy_of_each_proposal() {
 }
 
 #[test]
+fn runs_of_proposals_are_delivered_through_a_change_of_leader() {
+    let script = |_| {
+        "nodes 1 2 3; suspicion after 400ms; 3 durable acceptors; 3 learners; \
+         client 1 submits 30 values of 20000 bytes at 100/s; pass 150ms; cut the power of acceptor 1; \
+         client 2 submits 30 values of 20000 bytes at 100/s; revive acceptor 1; expect all delivered within 20s".into()
+    };
+    sweep_and(3, script, |world| assert!(world.tally().contains_key("run received")));
+}
+
+#[test]
+fn replicas_that_hear_no_votes_on_a_loop_of_calls_at_the_leader_still_apply_all() {
+    let script = |_| {
+        format!(
+            "leaders propose 16 instances ahead; {NODES}; 3 replicas; {OPENING}; replica 1 gets 100 calls; \
+             expect replicas answer within 20s; expect replicas rest within 5s"
+        )
+    };
+    sweep_and(3, script, |world| assert!(world.tally().contains_key("vote asked for")));
+}
+
+#[test]
 fn a_slow_program_misses_no_value_and_holds_up_no_other_node() {
     sweep(5, |_| {
         "nodes 1 2 3; 3 durable acceptors; 3 learners; program of learner 2 takes 300ms; \

@@ -57,3 +57,30 @@ fn is_traffic(packet: &Packet<'_>) -> bool {
 fn place(sender: ProcessId) -> usize {
     (4 * usize::from(sender.id) + sender.role as usize) % PLACES
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::{FixedBody, Hello, Layout, Role, Stamp, Submit};
+
+    #[test]
+    fn a_pass_covers_only_later_traffic_of_the_same_start_and_address_for_a_moment() {
+        fn bytes(incarnation: u64, sequence: u64, body: &impl FixedBody) -> alloc::vec::Vec<u8> {
+            let (sender, mut bytes) = (ProcessId { role: Role::Client, id: 1, incarnation }, [0; 100]);
+            let (layout, stamp) =
+                (Layout { packet: 1472, cluster: 1, trailer: 0 }, Stamp { sequence, ..Stamp::default() });
+            let length = wire::encode(&mut bytes, layout, sender, stamp, body, &[]);
+            bytes[..length].into()
+        }
+        let (mut passes, submit) = (Passes::default(), Submit::new(1, 0));
+        let [here, there] = [1, 2].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        passes.grant(0, here, &Packet::parse(&bytes(7, 5, &submit)).unwrap());
+        let covers = |now, from, bytes: &[u8]| passes.covers(now, &from, &Packet::parse(bytes).unwrap());
+        assert!(covers(VALID_FOR - 1, here, &bytes(7, 6, &submit)));
+        assert!(!covers(VALID_FOR, here, &bytes(7, 6, &submit)));
+        assert!(!covers(0, there, &bytes(7, 6, &submit)));
+        assert!(!covers(0, here, &bytes(8, 6, &submit)));
+        assert!(!covers(0, here, &bytes(7, 4, &submit)));
+        assert!(!covers(0, here, &bytes(7, 6, &Hello::greeting(1))));
+    }
+}

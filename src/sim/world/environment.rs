@@ -12,7 +12,7 @@ use paxos_core::driver::{Receipt, Transmit};
 use paxos_core::limits::{MS, US};
 use paxos_core::node::{DiskJob, Environment};
 use paxos_core::protocol::{Notice, Outbox, Process, To};
-use wire::{Range, Role};
+use wire::{Kind, Range, Role, flags};
 
 pub(super) struct Surroundings<'a> {
     pub world: &'a mut World,
@@ -55,6 +55,11 @@ impl Environment<Disk> for Surroundings<'_> {
         {
             let state = self.io.state(role);
             state.hearing.heard(self.world.now, (host_of(packet.sender), 0).into(), host_of(state.me));
+        }
+        if role == Role::Acceptor
+            && receipt.packet.is_ok_and(|packet| packet.kind == Kind::Phase2a && packet.has(flags::ASK))
+        {
+            self.world.count("vote asked for");
         }
         if let (Ok(packet), Role::Acceptor | Role::Proposer) = (receipt.packet, role) {
             let state = self.io.state(role);

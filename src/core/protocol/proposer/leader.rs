@@ -275,7 +275,10 @@ impl Proposer {
         self.leader.told_watermark = (self.decided_until(), 0);
         let again = self.leader.sendings.mark(instance, now, out.sequence());
         // Nobody else waits for these votes, and the next proposal tells all what is decided.
-        let asks = self.leader.looping_calls >= STREAK && self.proposals.sessions().level >= level::MEMBERS;
+        // The simulator, whose pipelines are short, gets here sooner.
+        let streak = u64::from(STREAK).min(self.setup.sizes.pipeline.div_ceil(16));
+        let asks = u64::from(self.leader.looping_calls) >= streak
+            && self.proposals.sessions().level >= level::MEMBERS;
         let (body, packet, at) = self.proposals.proposal(instance);
         let to = To::Group(Role::Acceptor);
         if again {

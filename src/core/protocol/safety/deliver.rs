@@ -161,16 +161,18 @@ impl Deliver {
             let Some(value) = values.next() else { break };
             self.index += 1;
             sequence = sequence.wrapping_add(1);
-            let is_whole = tail.is_empty();
-            if !is_whole {
-                tail.extend_from_slice(value);
-            }
-            let value = if is_whole { value } else { &tail[..] };
             if position >= self.from {
                 match self.format {
-                    ValueFormat::List => self.values.add_copy(origin, value),
-                    ValueFormat::Json => output.print(|output| json_line::print(output, &origin, value)),
+                    ValueFormat::List => self.values.add_copy(origin, [tail, value]),
+                    ValueFormat::Json if tail.is_empty() => {
+                        output.print(|output| json_line::print(output, &origin, value))
+                    }
+                    ValueFormat::Json => {
+                        tail.extend_from_slice(value);
+                        output.print(|output| json_line::print(output, &origin, tail));
+                    }
                     ValueFormat::Value => output.print(|output| {
+                        output.extend_from_slice(tail);
                         output.extend_from_slice(value);
                         output.push(b'\n');
                     }),

@@ -179,12 +179,14 @@ impl ValueList {
         count
     }
 
-    /// Adds a copy of a value.
+    /// Adds a copy of a value that came in two pieces.
     #[inline]
-    pub fn add_copy(&mut self, origin: ValueOrigin, value: &[u8]) {
-        self.values.push(ValuePlace { begin: self.joined.len() as u32, length: value.len() as u32 });
+    pub fn add_copy(&mut self, origin: ValueOrigin, [head, rest]: [&[u8]; 2]) {
+        self.values
+            .push(ValuePlace { begin: self.joined.len() as u32, length: (head.len() + rest.len()) as u32 });
         self.runs.push(ValueRun { first: origin, count: 1, is_held: false });
-        self.joined.extend_from_slice(value);
+        self.joined.extend_from_slice(head);
+        self.joined.extend_from_slice(rest);
     }
 }
 

@@ -110,3 +110,20 @@ fn a_vote_tells_how_far_the_leader_of_its_ballot_was_heard() {
     propose(&mut bench, 8, ballot(2, P2), 3);
     assert_eq!(heard(&mut bench), "9", "a deposed one does not count");
 }
+
+#[test]
+fn a_vote_goes_to_the_leader_alone_and_at_once_only_if_each_new_proposal_asks_for_it() {
+    let (mut bench, mut instance) = (Bench::member(), 0);
+    bench.role.receive_space(1 << 20, 0);
+    let mut goes_to = |proposals: &[u8]| {
+        for flags in proposals {
+            bench.hears_first(P1, *flags, &Phase2a::new(instance, 0, 1), &batch("x"));
+            instance += 1;
+        }
+        bench.turn().concat().split(" → ").last().map(str::to_owned).expect("a split yields something")
+    };
+    assert_eq!(goes_to(&[0]), "learners");
+    assert_eq!(goes_to(&[flags::ASK; 2]), "P1");
+    assert_eq!(goes_to(&[0, flags::ASK]), "learners");
+    assert_eq!(goes_to(&[flags::ASK; QUEUE_LONG as usize]), "P1", "it does not gather");
+}
