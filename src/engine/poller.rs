@@ -8,8 +8,8 @@ use rustix::event::{EventfdFlags, epoll, eventfd};
 use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::AcqRel};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// The key of a notification. The one above it belongs to `polling`.
@@ -18,7 +18,7 @@ const BELL: usize = usize::MAX - 1;
 const EVENTS_MAX: usize = 64;
 
 pub struct Poller {
-    inner: Arc<polling::Poller>,
+    inner: polling::Poller,
     /// Edge-triggered, so that nobody has to read or rearm it.
     bell: OwnedFd,
     is_notified: AtomicBool,
@@ -37,17 +37,7 @@ impl Poller {
         // SAFETY: `drop` deletes the bell.
         unsafe { inner.add_with_mode(&bell, Event::readable(BELL), PollMode::Edge) }?;
         let events = polling::Events::with_capacity(EVENTS_MAX.try_into().expect("it is not 0"));
-        Ok(Poller {
-            inner: Arc::new(inner),
-            bell,
-            is_notified: AtomicBool::new(false),
-            waiter: Mutex::new(events),
-        })
-    }
-
-    /// Its notifications end a wait too, at the cost of more system calls.
-    pub fn inner(&self) -> &Arc<polling::Poller> {
-        &self.inner
+        Ok(Poller { inner, bell, is_notified: AtomicBool::new(false), waiter: Mutex::new(events) })
     }
 
     /// See [`polling::Poller::add_with_mode`].
@@ -82,32 +72,27 @@ impl Poller {
 
     /// Waits for events, a notification or the timeout. Replaces `events`, and returns their number.
     /// It may return early, and does so at once while another thread waits.
-    pub fn wait(&self, events: &mut Events, mut timeout: Option<Duration>) -> io::Result<usize> {
+    pub fn wait(&self, events: &mut Events, timeout: Option<Duration>) -> io::Result<usize> {
         events.clear();
         let Ok(mut timed) = self.waiter.try_lock() else { return Ok(0) };
         let mut note = |key| match key {
             // The swap makes visible what the notifiers wrote, also those that found the flag set.
             BELL => _ = self.is_notified.swap(false, AcqRel),
-
-            _ => _ = events.0.push(key), // a reactor has fewer sources
+            usize::MAX => {}             // the timer of an earlier wait
+            _ => _ = events.0.push(key), // neither kind of wait returns more than fit
         };
-        if timeout.is_none_or(|timeout| timeout.is_zero()) {
+        if timeout.is_some_and(|timeout| !timeout.is_zero()) {
+            timed.clear();
+            self.inner.wait(&mut timed, timeout)?;
+            timed.iter().for_each(|event| note(event.key));
+        } else {
             let mut ready = [MaybeUninit::<epoll::Event>::uninit(); EVENTS_MAX];
-            let ready =
-                match epoll::wait(&*self.inner, &mut ready, timeout.map(|_| Default::default()).as_ref()) {
-                    Err(rustix::io::Errno::INTR) => return Ok(0),
-                    result => result?.0,
-                };
-            let keys = ready.iter().map(|event| { event.data }.u64() as usize);
-            keys.clone().filter(|key| *key != usize::MAX).for_each(&mut note);
-            if keys.clone().all(|key| key != usize::MAX) {
-                return Ok(events.0.len());
+            match epoll::wait(&self.inner, &mut ready, timeout.map(|_| Default::default()).as_ref()) {
+                Ok((ready, _)) => ready.iter().for_each(|event| note({ event.data }.u64() as usize)),
+                Err(rustix::io::Errno::INTR) => {}
+                Err(error) => return Err(error.into()),
             }
-            timeout = Some(Duration::ZERO); // only `polling` can rearm its notifier
         }
-        timed.clear();
-        self.inner.wait(&mut timed, timeout)?;
-        timed.iter().for_each(|event| note(event.key));
         Ok(events.0.len())
     }
 }

@@ -1,7 +1,8 @@
 //! Wakes a task when a learner has work. The library knows no runtime, so a thread watches.
 
 use crate::embed::{Failure, lock, spawn};
-use polling::{Event, Events, Poller};
+use paxos_engine::poller::Poller;
+use polling::{Event, Events};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::task::Waker;
@@ -14,7 +15,7 @@ pub struct Readiness {
 }
 
 struct Watch {
-    poller: Poller,
+    poller: polling::Poller,
     waker: Mutex<Option<Waker>>,
     is_closed: AtomicBool,
 }
@@ -22,7 +23,7 @@ struct Watch {
 impl Readiness {
     /// `source` is readable whenever the learner has work.
     pub fn watch(source: &Arc<Poller>) -> Result<Readiness, Failure> {
-        let poller = Poller::new().map_err(Failure::system)?;
+        let poller = polling::Poller::new().map_err(Failure::system)?;
         // SAFETY: this value keeps the source open, and makes the poller forget it when it is dropped.
         unsafe { poller.add(&**source, Event::none(0)) }.map_err(Failure::system)?;
         let shared = Arc::new(Watch { poller, waker: Mutex::default(), is_closed: AtomicBool::new(false) });

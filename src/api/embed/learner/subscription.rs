@@ -199,8 +199,8 @@ impl Subscription {
     }
 
     /// With this another thread ends a wait.
-    pub fn poller(&self) -> &Arc<polling::Poller> {
-        self.poller.inner()
+    pub fn poller(&self) -> &Arc<Poller> {
+        &self.poller
     }
 }
 
