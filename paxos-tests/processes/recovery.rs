@@ -83,7 +83,14 @@ fn positions_and_backups_cross_a_migration_or_fail_with_the_reason() {
     let before = fs::read(&file).expect("it was written");
     refuses(backup(&old, &[&file]).ends(), 66, "has moved");
     refuses(backup(&new, &[&file]).ends(), 66, "before the migration");
+    refuses(backup(&new, &[&file, "--log-only"]).ends(), 65, "would lack");
     assert_eq!(fs::read(&file).expect("it is kept"), before);
+
+    let drill = durable();
+    drill.role("restore", 1, &[&file]).succeeds();
+    let _drill_servers = start(&drill);
+    drill.client(7, "only a drill", &[]).succeeds();
+    prints(until_now(&drill, &[]), "a\nb\nonly a drill\n");
 
     drop(new_servers);
     let _forgetful = start(&new);
@@ -141,6 +148,34 @@ fn positions_survive_a_restore_and_a_recovery_unless_their_values_were_lost() {
     cluster.client(1, "a\nb\nc\nd\n", &["--resume"]).succeeds();
     prints(until_now(&cluster, &["--after", &a]), "b\nc\nd\n");
     refuses(until_now(&cluster, &["--after", &lost]), 65, "lost in a recovery");
+}
+
+#[test]
+fn a_backup_goes_to_stdout_or_comes_from_a_directory_and_replaces_only_its_own_kind() {
+    let (cluster, other) = (durable(), Cluster::with("1", TIMES));
+    let (servers, _other_servers) = (start(&cluster), start(&other));
+    let (file, data) = (path(&cluster, "backup"), path(&cluster, "d1"));
+    submit(&cluster, "a");
+    cluster.write("backup", "a key");
+    refuses(backup(&cluster, &[&file]).ends(), 65, "is no backup");
+    fs::write(&file, backup(&cluster, &["-"]).succeeds().stdout).expect("it is ours");
+    let described = cluster.run(&["backup", "--verify"], file.as_ref(), &[], Stdio::null()).succeeds().stdout;
+    assert!(described.starts_with(b"cluster ") && String::from_utf8_lossy(&described).contains("\ntime  "));
+    refuses(backup(&other, &[&file]).ends(), 65, "does not continue");
+    backup(&other, &[&file, "--force"]).succeeds();
+    submit(&cluster, "b");
+    refuses(backup(&cluster, &[&file, "--data", &data]).ends(), 1, "stop it first");
+    drop(servers);
+
+    let segment = || fs::read(format!("{data}/00000001.log")).expect("it exists");
+    let before = segment();
+    backup(&cluster, &[&file, "--data", &data]).succeeds();
+    cluster.role("recover", 1, &[]).succeeds();
+    assert!(segment() == before, "looking has changed the log");
+    fs::remove_dir_all(&data).expect("it is ours");
+    cluster.role("restore", 1, &[&file]).succeeds();
+    let _servers = start(&cluster);
+    prints(until_now(&cluster, &[]), "a\nb\n");
 }
 
 /// Counts commands.

@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
-# run_life_cycle.sh DIR COUNT [SEED [LAYOUT]]: random sequences of operator procedures, JOBS at once. DIR is not used.
+# run_life_cycle.sh DIR COUNT [SEED [LAYOUT [--procedures]]]: random sequences of operator procedures, JOBS at once. DIR is not used.
 # ci: scenario 2 8
 # ci: scenario 1 7 nodes
+# ci: scenario 1 0 nodes --procedures
+# long: scenario 100 0 nodes --procedures
 # long: scenario 100 0
 # long: scenario 100 100
 # long: scenario 60 200 nodes

@@ -1,18 +1,20 @@
 //! Takes a service through a random sequence of operations, and compares it with a plain model.
 //!
-//! Each operation follows the manual, so nothing may be lost. Only a restore takes the model back, to
-//! the time of the backup. The seed determines the operations, but not the timing of the processes.
+//! Each operation follows the manual, so nothing may be lost. Only a restore or a recovery takes the
+//! model back. The seed determines the operations, but not the timing of the processes.
 
 mod deployment;
 mod health;
+mod procedures;
 
+use crate::layout::Layout;
 use crate::layout::Member::{self, Acceptor, Replica};
-use crate::layout::{Layout, Roles};
 use crate::process::{self, Process, command, wait_for};
 use crate::sandbox;
 use crate::service::{Connection, KEYS, State};
-use deployment::{Deployment, KEEP, LEARNER, OUTPUT, REPLICAS, SERVERS, everything};
+use deployment::{Deployment, KEEP, OUTPUT, REPLICAS, SERVERS, everything};
 use fastrand::Rng;
+use procedures::Uncertain;
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::time::Duration;
@@ -35,6 +37,12 @@ const STEPS: [Step; 13] = [
     ("follow the advice", Sequence::examine),
 ];
 const LENGTH: usize = 6;
+/// A short sequence takes its steps from these.
+const PROCEDURES: [Step; 3] = [
+    ("back up, or restore", Sequence::back_up_or_restore),
+    ("recover", Sequence::recover),
+    ("back up, or restore", Sequence::back_up_or_restore),
+];
 /// Bytes of a value that is there to fill the log.
 const PADDING: usize = 32 << 10;
 
@@ -46,6 +54,9 @@ pub struct Batch {
     seed: u32,
     #[arg(default_value = "separate")]
     layout: Layout,
+    /// Take only two steps, each a backup, a restore or a recovery
+    #[arg(long)]
+    procedures: bool,
     /// Sequences that run side by side, with up to 2 GiB of memory each [default: one for each core]
     #[arg(long)]
     jobs: Option<std::num::NonZeroUsize>,
@@ -55,11 +66,13 @@ impl Batch {
     pub fn run(&self) -> bool {
         if sandbox::is_inside() {
             sandbox::enter();
-            run(self.seed.into(), self.layout);
+            run(self.seed.into(), self.layout, self.procedures);
             return true;
         }
         let (results, layout) = (sandbox::prepare("results"), format!("{:?}", self.layout).to_lowercase());
-        let job = |seed: u32| (results.join(seed.to_string()), format!("life-cycles 1 {seed} {layout}"));
+        let option = if self.procedures { " --procedures" } else { "" };
+        let job =
+            |seed: u32| (results.join(seed.to_string()), format!("life-cycles 1 {seed} {layout}{option}"));
         let jobs = Vec::from_iter((self.seed..).take(self.count as usize).map(job));
         let width = self.jobs.map_or(sandbox::cores(), usize::from);
         let failures = sandbox::run_all(&jobs, width, Duration::from_secs(900));
@@ -74,11 +87,12 @@ impl Batch {
     }
 }
 
-fn run(seed: u64, layout: Layout) {
+fn run(seed: u64, layout: Layout, only_procedures: bool) {
     let mut sequence = Sequence::new(seed, layout);
     // Any thirteen seeds in a row take every step. Most faults show only once the log is trimmed.
-    let mut steps = vec![STEPS[seed as usize % STEPS.len()]];
-    steps.extend((1..LENGTH).map(|_| STEPS[sequence.random.usize(..STEPS.len())]));
+    let (all, length) = if only_procedures { (&PROCEDURES[..], 2) } else { (&STEPS[..], LENGTH) };
+    let mut steps = vec![all[seed as usize % all.len()]];
+    steps.extend((1..length).map(|_| all[sequence.random.usize(..all.len())]));
     if sequence.random.bool() {
         steps.insert(0, ("trim", Sequence::trim));
     }
@@ -107,7 +121,7 @@ struct Sequence {
     random: Rng,
     cluster: Deployment,
     model: Model,
-    backup: Option<Model>,
+    backup: Option<Uncertain>,
     /// Where in the model's order the learner's file begins.
     output_start: usize,
 }
@@ -297,65 +311,11 @@ impl Sequence {
         self.cluster.migrate(&mut self.random);
     }
 
-    /// Two acceptors lose their disks. The third has every decision, so nothing is lost.
-    fn recover(&mut self) {
-        self.leave_old_release();
-        self.compare();
-        self.await_equal_acceptors();
-        let survivor = self.random.u16(1..=3);
-        self.cluster.kill(&everything());
-        self.cluster.lose_disks(&[Acceptor(survivor % 3 + 1), Acceptor((survivor + 1) % 3 + 1)]);
-        process::run(&format!("paxos recover {survivor} {} --yes", self.cluster.conf()));
-        self.cluster.start(&everything());
-    }
-
     fn await_equal_acceptors(&mut self) {
         wait_for("all acceptors to hold every decision", || {
             let decided = self.cluster.of_acceptors("decided_until");
             decided.iter().all(|until| *until == decided[0]).then_some(())
         });
-    }
-
-    fn back_up_or_restore(&mut self) {
-        self.leave_old_release();
-        self.compare();
-        if let Some(backup) = self.backup.take() {
-            return self.restore(backup);
-        }
-        process::run(&format!("paxos backup {} disks/backup", self.cluster.conf()));
-        process::run("paxos backup --verify disks/backup");
-        self.backup = Some(self.model.clone());
-    }
-
-    /// All acceptors and replicas lose their disks.
-    fn restore(&mut self, backup: Model) {
-        self.write();
-        let seen = self.output();
-        let lost = [&SERVERS[..], &REPLICAS].concat();
-        self.cluster.kill(&everything());
-        self.cluster.lose_disks(&lost);
-        let acceptor = self.random.u16(1..=3);
-        let disk = self.cluster.disk(Replica(self.random.u16(1..=3))).path.clone();
-        self.cluster.disk(Acceptor(acceptor));
-        process::run(&format!(
-            "paxos restore {acceptor} {} disks/backup --state {disk}/data",
-            self.cluster.conf()
-        ));
-        fs::remove_file("disks/backup").unwrap();
-        self.model = backup;
-        let restored = self.model.order.len();
-        self.cluster.start(&lost);
-        self.write();
-
-        // The learner has written values that no longer exist, and must not mix the two histories.
-        let status = self.cluster.spawn(&Roles(vec![LEARNER])).wait();
-        assert_eq!(status.code(), Some(65), "exit status of a learner that is ahead of the backup");
-        assert!(fs::read(OUTPUT).unwrap() == seen, "the learner has changed its file");
-        self.cluster.lose_disks(&[LEARNER]);
-        self.cluster.start(&[LEARNER]);
-        self.output_start = self.model.order.len().saturating_sub(self.output().len());
-        assert!(self.output_start <= restored, "the new learner has skipped values");
-        self.compare();
     }
 
     /// Restarts the servers one by one with this release, and raises the protocol level.
