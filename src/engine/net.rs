@@ -14,5 +14,3 @@ pub mod sockets;
 pub mod tcp;
 
 pub use error::NetError;
-
-pub(crate) use paxos_core::health::hearing;

@@ -94,7 +94,7 @@ impl LogReader {
             None if self.progress.1.elapsed() < self.timeout => return Ok(()),
             None => {
                 "the cluster does not answer; start its proposers and acceptors first, and let their answers through the \
-                 firewall"
+                 firewall. If they run, `paxos status` says whether only `paxos recover` helps"
             }
         };
         Err(CommandError { status: ExitStatus::Incomplete, ..self.error(sentence) })

@@ -7,7 +7,8 @@ impl Adversary {
     /// The faults of the last storm stay, and a replica may fail or hang, too.
     pub(super) fn examine(&mut self, world: &World) {
         // The simulator never runs both clusters of a move. No tool can tell which twin should stay.
-        if world.is_moving() || world.has_twins() {
+        // Learners that save on demand only imitate replicas, and send no reports as such.
+        if world.is_moving() || world.has_twins() || self.cluster.learners_save {
             return;
         }
         self.disks_return(world);

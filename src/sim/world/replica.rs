@@ -440,6 +440,7 @@ impl World {
                 let bytes = replica.store.save(image.head(position), |to| image.write(to)).ok();
                 replica.core.snapshot_written(local, bytes);
                 replica.has_failed_to_save |= bytes.is_none();
+                replica.core.save_problem = if bytes.is_some() { "" } else { "the disk is full" }.into();
                 let disk = self.service.disk(replica.id);
                 disk.promised = disk.promised.max(bytes.map_or(0, |_| image.state.count));
                 let event = if bytes.is_some() { "saved" } else { "save failed" };

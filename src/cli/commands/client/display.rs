@@ -120,7 +120,12 @@ impl Display {
         }
         if self.acceptors.len() - missing.len() - blank.len() < majority {
             let reason = if missing.is_empty() { forgetful } else { format!("{forgetful}, {silent}") };
-            return format!("no majority of the acceptors can vote: {reason}");
+            let remedy = if blank.len() >= majority {
+                ". If they have lost their disks, only `paxos recover` helps"
+            } else {
+                ""
+            };
+            return format!("no majority of the acceptors can vote: {reason}{remedy}");
         }
         match missing.len() {
             0 => "the leader hears every acceptor; it is busy or cannot reach them".into(),

@@ -51,10 +51,8 @@ impl World {
             }
             Remedy::StartReplicas => {
                 self.count("advice: start replicas");
-                let saves = |id: u16| self.is_replica(id) || self.conditions.view.saves;
-                let savers = self.places.iter().filter(|(role, id)| *role == Role::Learner && saves(*id));
-                for (role, id) in savers.copied().collect::<Vec<_>>() {
-                    self.bring_up(role, id)?;
+                for id in 1..=self.service.replicas {
+                    self.bring_up(Role::Learner, id)?;
                 }
             }
             Remedy::RestartReplica(id) => {
