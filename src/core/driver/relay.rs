@@ -266,7 +266,7 @@ mod tests {
     fn under_load_one_or_two_copies_leave_and_everybody_gets_one() {
         for count in 1..40 {
             let mut tree = RelayTree::new();
-            tree.arrange((1..=count).map(listener), count.into());
+            tree.arrange((1..=count).map(listener), core::iter::empty(), count.into());
             assert!(asks(&mut tree, S).is_empty(), "nothing was sent yet");
             tree.sends(S, MUCH as usize);
             let asked = asks(&mut tree, S);

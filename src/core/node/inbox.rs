@@ -81,14 +81,17 @@ mod tests {
 
     #[test]
     fn packets_keep_their_order_and_what_does_not_fit_is_counted() {
-        let from = SocketAddr::from(([127, 0, 0, 1], 1));
+        let arrival = Arrival { from: ([127, 0, 0, 1], 1).into(), group: None, is_local: false };
         let mut inbox = Inbox::new(3 * cost(1000) as usize);
         let capacity = inbox.bytes.capacity();
-        (0..4).for_each(|number| inbox.push(from, None, &[number; 1000]));
+        inbox.push(arrival, &[&[9; 1000][..]; 4]);
         assert_eq!(inbox.drops, 1);
+        assert!(inbox.pop(&mut 2).is_none(), "a run stays whole");
+        assert_eq!(inbox.pop(&mut 3).unwrap().1, [9; 3000]);
+        (0..3).for_each(|number| inbox.push(arrival, &[&[number; 1000]]));
         for number in 0..200 {
-            assert_eq!(inbox.pop().unwrap().1, [number; 1000]);
-            inbox.push(from, None, &[number + 3; 1000]);
+            assert_eq!(inbox.pop(&mut 1).unwrap().1, [number; 1000]);
+            inbox.push(arrival, &[&[number + 3; 1000]]);
         }
         assert_eq!((inbox.drops, inbox.bytes.capacity()), (1, capacity));
     }

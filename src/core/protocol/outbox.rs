@@ -535,7 +535,7 @@ mod tests {
         let mut held = vec![b'x'; 4 * 100];
         for (at, length) in [(0, 100), (100, 100), (300, 80)] {
             let packet = &mut held[at..at + length];
-            out.send_in_place(group, &Submit::new(9, at as u64), packet, at);
+            out.send_in_place(group, 0, &Submit::new(9, at as u64), (packet, at));
         }
         out.send(group, &Submit::new(9, 1), &[&[b'x'; 44]]);
         let runs: Vec<_> = out.runs(&held).map(|(_, bytes, segment)| (bytes.len(), segment)).collect();
@@ -558,7 +558,7 @@ mod tests {
             let mut held = vec![b'x'; 200];
             let (first, second) = held.split_at_mut(100);
             for (at, packet) in [(0, first), (100, second)] {
-                out.send_in_place(To::Group(Role::Proposer), &Submit::new(9, 3), packet, at);
+                out.send_in_place(To::Group(Role::Proposer), 0, &Submit::new(9, 3), (packet, at));
             }
             let runs: Vec<_> =
                 out.runs(&held).map(|(_, bytes, segment)| (bytes.as_ptr(), bytes.len(), segment)).collect();

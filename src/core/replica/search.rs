@@ -94,7 +94,8 @@ mod tests {
 
     #[test]
     fn a_search_lasts_while_a_peer_is_busy() {
-        let (mut search, peers) = (PeerSearch::new(Stop::Done), [SocketAddr::from(([127, 0, 0, 1], 1))]);
+        let (mut search, peers) =
+            (PeerSearch::new(Some(Stop::Done)), [SocketAddr::from(([127, 0, 0, 1], 1))]);
         for now in (0..5 * SEARCH_TIME).step_by(50 * MS as usize) {
             match search.next(now, &peers) {
                 Some(_) => search.met_busy_peer(),
