@@ -234,6 +234,24 @@ static void closing_completes_pending_calls(void) {
     assert(p.kind == PAXOS_KIND_CLOSED && p.outcome == PAXOS_OUTCOME_NOT_SUBMITTED);
 }
 
+static void a_new_node_joins(void) {
+    paxos_member_list list;
+    paxos_node *first = paxos_node_open_text("acceptors unicast 1=127.0.0.1:7300\nproposers unicast 1=127.0.0.1:7301\n"
+        "clients unicast\nlearners unicast\nheartbeat 20ms\nsuspect 500ms\ncluster members\nkeep 16MiB\ncache 4MiB\n", 1, "first");
+    paxos_members *members = paxos_node_members(first);
+    assert(members && !paxos_members_open("missing.conf"));
+    assert(paxos_members_remove(members, 1, LONG, &list) == PAXOS_UNSUPPORTED);
+    assert(paxos_members_replace(members, 1, "no host", LONG, &list) == PAXOS_CONFIGURATION);
+    OK(paxos_members_add(members, "127.0.0.1:7302", LONG, &list));
+    assert(list.count == 2 && list.id == 2 && !list.nodes[1].votes && !strcmp(list.nodes[1].address, "127.0.0.1:7302"));
+    paxos_node *second = paxos_node_join(list.seed, 2, "second", NULL, LONG);
+    assert(second);
+    UNTIL(paxos_members_list(members, LONG, &list) == PAXOS_OK && list.nodes[1].votes);
+    OK(paxos_members_lead(members, 2, LONG, &list));
+    assert(list.leader == 2);
+    paxos_members_close(members), paxos_node_close(second), paxos_node_close(first);
+}
+
 int main(void) {
     paxos_set_logger(PAXOS_LOG_INFO, note, &messages);
     paxos_node *node = paxos_node_open_text(CONF, 1, "node");
@@ -243,6 +261,7 @@ int main(void) {
     a_client_and_a_learner_share_the_node(node);
     paxos_node_close(node);
     closing_completes_pending_calls();
+    a_new_node_joins();
     paxos_set_logger(0, NULL, NULL);
     assert(messages > 0);
     return puts("whole_api.c: ok"), 0;

@@ -14,6 +14,7 @@ mod health;
 mod leaders;
 mod learners;
 mod levels;
+mod members;
 mod memory;
 mod mistakes;
 mod network;

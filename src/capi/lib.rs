@@ -11,6 +11,7 @@ mod client;
 mod learner;
 mod logger;
 mod machine;
+mod members;
 mod node;
 mod outcome;
 mod replica;

@@ -31,6 +31,12 @@
 // Details for finding a fault.
 #define PAXOS_LOG_DEBUG 4
 
+// The most nodes of a cluster.
+#define PAXOS_MEMBERS_MAX 15
+
+// Room for a host name, a port and the zero byte.
+#define PAXOS_ADDRESS_SIZE 272
+
 // It worked.
 #define PAXOS_OK 0
 
@@ -145,6 +151,11 @@ typedef struct paxos_client paxos_client;
 // Gets all values in their order. One thread at a time can use it.
 typedef struct paxos_learner paxos_learner;
 
+// Lists and changes the nodes of a running cluster. Threads can share it. Each call blocks until the change
+// has taken effect, and can be repeated. PAXOS_UNSUPPORTED means that the cluster refuses the change, and
+// after PAXOS_TIMED_OUT it may still happen.
+typedef struct paxos_members paxos_members;
+
 // An acceptor and a proposer in this process, and with them a replica, or a client and a learner. Threads
 // can share it.
 typedef struct paxos_node paxos_node;
@@ -220,6 +231,30 @@ typedef struct paxos_value {
   // The id of the client.
   uint16_t client;
 } paxos_value;
+
+// A node of a cluster.
+typedef struct paxos_member {
+  // Its id.
+  uint16_t id;
+  // 1 if it votes, and 0 while it joins.
+  int votes;
+  // HOST:PORT. With multicast it is only a label, and may be empty.
+  char address[PAXOS_ADDRESS_SIZE];
+} paxos_member;
+
+// The nodes of a cluster after a call.
+typedef struct paxos_member_list {
+  // How many nodes there are.
+  size_t count;
+  // By ascending id.
+  struct paxos_member nodes[PAXOS_MEMBERS_MAX];
+  // The id of the leader; -1 if none answers.
+  int32_t leader;
+  // The id of the node that the call was about; -1 for none.
+  int32_t id;
+  // What a new node passes to paxos_node_join.
+  char seed[PAXOS_ADDRESS_SIZE];
+} paxos_member_list;
 
 // What a replica does with commands. It calls these functions one at a time, and never during a read.
 // All but `apply` may be null.
@@ -447,6 +482,54 @@ void paxos_learner_close(struct paxos_learner *learner);
 void paxos_set_logger(int level,
                       void (*log)(void *context, int level, const char *message),
                       void *context);
+
+// Opens the members of the cluster in this file, which it does not change. Returns null after an error.
+struct paxos_members *paxos_members_open(const char *conf);
+
+// The same for the cluster of a node.
+struct paxos_members *paxos_node_members(const struct paxos_node *node);
+
+// Lists the nodes.
+int paxos_members_list(const struct paxos_members *members,
+                       int64_t timeout_ms,
+                       struct paxos_member_list *list);
+
+// Adds a node at HOST or HOST:PORT. Then start it there, with paxos_node_join.
+int paxos_members_add(const struct paxos_members *members,
+                      const char *host,
+                      int64_t timeout_ms,
+                      struct paxos_member_list *list);
+
+// Gives the id of a node to a new host. The old one ends, now or when it returns.
+int paxos_members_replace(const struct paxos_members *members,
+                          uint16_t id,
+                          const char *host,
+                          int64_t timeout_ms,
+                          struct paxos_member_list *list);
+
+// Removes a node. It ends, now or when it returns.
+int paxos_members_remove(const struct paxos_members *members,
+                         uint16_t id,
+                         int64_t timeout_ms,
+                         struct paxos_member_list *list);
+
+// Hands the lead to a node, which from then on leads whenever it can.
+int paxos_members_lead(const struct paxos_members *members,
+                       uint16_t id,
+                       int64_t timeout_ms,
+                       struct paxos_member_list *list);
+
+// Frees it. Null is ignored.
+void paxos_members_close(struct paxos_members *members);
+
+// Starts a node that was added, with the configuration of the node at `seed`. The directory keeps that, so
+// later starts do not need the seed. `key` names the cluster's key file, and is null if it has none.
+// Returns null after an error.
+struct paxos_node *paxos_node_join(const char *seed,
+                                   uint16_t id,
+                                   const char *directory,
+                                   const char *key,
+                                   int64_t timeout_ms);
 
 // Starts a node, which keeps its log and its replica's snapshots in this directory. If `conf` is null, it
 // is node 1 of a cluster of one, on the UDP ports 7000 and 7001 of 127.0.0.1. Returns null after an error.

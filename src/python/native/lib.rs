@@ -15,6 +15,7 @@ mod gateway;
 mod learner;
 mod logger;
 mod machine;
+mod members;
 mod node;
 mod pending;
 mod process;
@@ -43,6 +44,7 @@ mod native {
         gateway::Server,
         learner::Learner,
         logger::log_to,
+        members::{Answer, Members},
         node::Node,
         pending::{Inbox, Pending},
         replica::Replica,

@@ -5,6 +5,7 @@ use crate::config::Config;
 use crate::fault::Fault;
 use crate::gate;
 use crate::learner::{Learner, start_after};
+use crate::members::Members;
 use crate::pending::Pending;
 use crate::process::Local;
 use crate::replica::Replica;
@@ -46,6 +47,10 @@ impl Node {
 
     fn learner(&self, py: Python<'_>, after: Option<PositionFields>) -> Result<Learner, Fault> {
         self.with(py, |node| node.learner(start_after(after))).map(Learner::of)
+    }
+
+    fn members(&self) -> Result<Members, Fault> {
+        Ok(Members::of(self.0.get()?.members()))
     }
 
     fn is_leader(&self) -> bool {

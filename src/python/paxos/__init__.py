@@ -30,6 +30,7 @@ from ._errors import (
 from ._gateway import Server, serve
 from ._learner import Learner
 from ._machine import StateMachine
+from ._members import Member, MemberList, Members
 from ._node import Node
 from ._replica import Call, Replica, request_id
 from ._service import Service
@@ -49,6 +50,9 @@ __all__ = [
     "IdReused",
     "Learner",
     "Malformed",
+    "Member",
+    "MemberList",
+    "Members",
     "Node",
     "NotSaved",
     "Outcome",

@@ -14,6 +14,7 @@ from ._config import Config, native_config
 from ._errors import Error
 from ._learner import Learner
 from ._machine import StateMachine
+from ._members import Members, joined_config
 from ._replica import Replica
 from ._service import Service
 from ._values import Path, Position
@@ -41,6 +42,22 @@ class Node(_lifetime.Handle):
         _lifetime.prepare(id)
         self._inner = _native.Node(native_config(conf), id, os.fsdecode(directory))
         _lifetime.register(self)
+
+    @classmethod
+    def join(
+        cls, seed: str, id: int, directory: Path, key: Path | None = None, timeout: float | None = 30
+    ) -> Self:
+        """Starts a node that was added, with the configuration of the node at `seed`.
+
+        The directory keeps that, so later starts do not need the seed. `key` names the cluster's key file.
+        """
+        return cls(joined_config(seed, id, directory, key, timeout), id, directory)
+
+    def members(self) -> Members:
+        """Lists and changes the nodes of this node's cluster."""
+        members = Members.__new__(Members)
+        members._inner = self._inner.members()
+        return members
 
     def replica(self, machine: StateMachine) -> Replica:
         """Starts the node's replica. It takes the places of the node's client and learner."""
