@@ -11,7 +11,9 @@ from machines import LONG, Counter, value
 def test_the_replies_come_in_the_order_of_the_commands(node: paxos.Node) -> None:
     with node.replica(Counter()) as replica:
         assert replica.call_many([]) == []
-        assert replica.call_many((bytearray() for _ in range(999)), LONG) == [b"%d" % n for n in range(1, 1000)]
+        assert replica.call_many((bytearray() for _ in range(999)), LONG) == [
+            b"%d" % n for n in range(1, 1000)
+        ]
         assert asyncio.run(replica.acall_many([b"", b""], LONG)) == [b"1000", b"1001"]
         with pytest.raises(paxos.TooLong) as refused:
             replica.call_many([b"", bytes(2 << 20)], LONG)
