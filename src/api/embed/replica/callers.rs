@@ -47,6 +47,10 @@ pub struct CallerState {
     pub has_news: bool,
     /// Calls have overlapped since the replica was last idle.
     is_pipelined: bool,
+    /// The last call, if no other caller was waiting when it began.
+    lone: Option<CallId>,
+    /// That caller has left. Its command may be in flight, but the next caller is alone too.
+    is_deserted: bool,
     /// A call was queued since the replica's thread last wanted to rest.
     has_callers: bool,
     /// That thread rests, so a caller must wake it.
@@ -134,6 +138,7 @@ impl Callers {
         let (mut wakers, mut state) = (Vec::new(), self.lock());
         group.fail(calls.clone(), |id| CallError::new(state.calls.outcome(id), Error::TimedOut), &mut wakers);
         let _look = state.looks.remove(&calls.start);
+        state.is_deserted |= state.lone == Some(calls.start);
         if let count @ 1.. = state.calls.withdraw(calls.clone()) {
             let index = state.groups.index(calls.start);
             state.groups.settle(index, count);
@@ -232,7 +237,8 @@ impl CallerState {
     /// Decides who submits the calls that are queued next.
     #[inline]
     fn admit(&mut self, group: Arc<Group>) -> Admitted {
-        let is_idle = self.calls.is_idle();
+        let is_idle = mem::take(&mut self.is_deserted) || self.calls.is_idle();
+        self.lone = is_idle.then_some(self.calls.next_id());
         let submission = match (self.is_turn_due, is_idle && !self.is_pipelined) {
             (_, true) => Submission::Turn,
             (false, false) => Submission::Wake,
