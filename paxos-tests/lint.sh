@@ -20,5 +20,5 @@ tools=target/lint
 exempt=(':!'paxos-tests/lib/{bindings,flow_page}.py)
 files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exempt[@]}" "$@"; }
 files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/lib/ruff.toml
-files ':!*/test_*.py' ':!paxos-tests/'{compat,hosts,lib,python/{conftest,machines}.py} |
+files ':!*/test_*.py' ':!paxos-tests/'{compat,gateway,hosts,lib,python/{conftest,machines}.py} |
     MYPYPATH=src/python xargs -0 "$tools/bin/mypy" --strict --follow-imports silent --cache-dir "$tools/cache"

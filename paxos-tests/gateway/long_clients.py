@@ -18,13 +18,15 @@ ROUNDS = 6
 CURL_PRODUCER = f"""
     for ((n = 0; ; n++)); do
         [[ ! -e stop ]] || {{ echo $n >curl.count; exit; }}
-        curl -fsS --retry 100 --retry-all-errors --retry-delay 1 '{URL}/v1/values?producer=71&sequence='$n -d "curl $n" || exit
+        curl -fsS --retry 100 --retry-all-errors --retry-delay 1 \\
+            '{URL}/v1/values?producer=71&sequence='$n -d "curl $n" || exit
     done"""
 CURL_READER = f"""
     : >curl.values
     while :; do
         after=$(tail -n 1 curl.values | cut -d '"' -f 4)
-        curl -fsN "{URL}/v1/values?${{after:+after=$after}}" | grep --line-buffered '"instance":[0-9]*}}$' >>curl.values
+        curl -fsN "{URL}/v1/values?${{after:+after=$after}}" |
+            grep --line-buffered '"instance":[0-9]*}}$' >>curl.values
         sleep 0.1
     done"""
 PYTHON = f"""
@@ -50,16 +52,23 @@ def nginx_conf(cluster):
     for id in cluster.ids:
         text = text.replace(f"db{id}:7080", f"127.0.0.1:{cluster.port(id)}")
     folders = "".join(f"{name}_temp_path .;" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    return f"daemon off; master_process off; pid nginx.pid; events {{}} http {{ access_log off; {folders} {text} }}"
+    head = "daemon off; master_process off; pid nginx.pid; events {}"
+    return f"{head} http {{ access_log off; {folders} {text} }}"
 
 
-@unittest.skipUnless(all(map(shutil.which, ["nginx", "node", "chromium"])), "nginx, node or chromium is missing")
+@unittest.skipUnless(
+    all(map(shutil.which, ["nginx", "node", "chromium"])), "nginx, node or chromium is missing"
+)
 class Clients(unittest.TestCase):
     def behind_nat(self, cluster):
         """Returns the command that runs a program on a host behind a masquerading router."""
-        router, host = (cluster.spawn(name, "unshare", "--net", "sleep", "3600").pid for name in ("router", "host"))
+        router, host = (
+            cluster.spawn(name, "unshare", "--net", "sleep", "3600").pid for name in ("router", "host")
+        )
         own = os.readlink("/proc/self/ns/net")
-        until("they have left", lambda: all(os.readlink(f"/proc/{pid}/ns/net") != own for pid in (router, host)))
+        until(
+            "they have left", lambda: all(os.readlink(f"/proc/{pid}/ns/net") != own for pid in (router, host))
+        )
         at_router, at_host = (f"nsenter --net=/proc/{pid}/ns/net" for pid in (router, host))
         script = f"""
             ip link add proxy type veth peer name outer netns {router}
@@ -84,7 +93,9 @@ class Clients(unittest.TestCase):
         browser.attach()
         browser.ask("Page.navigate", url=URL)
         until("the page is there", lambda: browser.evaluate("document.title").startswith("paxos"))
-        browser.evaluate("seen = []; new EventSource('v1/values').onmessage = (event) => seen.push(event.data); 0")
+        browser.evaluate(
+            "seen = []; new EventSource('v1/values').onmessage = (event) => seen.push(event.data); 0"
+        )
 
         here = ROOT / "paxos-tests/gateway"
         cluster.spawn("curl-producer", *outside, "bash", "-c", CURL_PRODUCER)
@@ -104,7 +115,9 @@ class Clients(unittest.TestCase):
         def read(name):
             return (cluster.path / name).read_text() if (cluster.path / name).exists() else ""
 
-        counts = {name: int(until(f"{name} ends", lambda n=name: read(f"{n}.count"))) for name in ("curl", "python")}
+        counts = {
+            name: int(until(f"{name} ends", lambda n=name: read(f"{n}.count"))) for name in ("curl", "python")
+        }
         lines = cluster.order().decode().splitlines()
         order = [json.loads(line) for line in lines]
         for name, count in counts.items():

@@ -1,5 +1,6 @@
 """Requests that are generated, oversized, endless or slow, and readers that stall or come too late."""
 
+import contextlib
 import json
 import os
 import resource
@@ -46,8 +47,10 @@ class Limits(unittest.TestCase):
 
     def test_schemathesis_finds_no_server_error(self):
         url = f"http://127.0.0.1:{self.port}"
-        checks = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
-        # A reader's response ends only with `limit=0`, which is the example below.
+        checks = (
+            "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
+        )
+        # A reader's response ends only with `limit=0`.
         hooks = self.cluster.path / "hooks.py"
         hooks.write_text(
             "import schemathesis\n@schemathesis.hook\ndef before_call(context, case, kwargs):\n"
@@ -68,10 +71,8 @@ class Limits(unittest.TestCase):
                 endless.sendall(b"10000\r\n" + b"x" * 0x10000 + b"\r\n")
         slow = self.connect(head + b"Content-Length: 100\r\n\r\nx")
         for _ in range(100):  # Each stops one byte short of the longest body.
-            try:
+            with contextlib.suppress(OSError):  # It may be refused with 429 while it sends.
                 self.connect(head + b"Content-Length: 4194304\r\n\r\n" + b"x" * (4 * MIB - 1))
-            except OSError:
-                pass  # It was refused with 429 while it was sending.
             self.assertEqual(request(self.port, "/v1/values", b"small").status, 200)
         self.assertTrue(slow.recv(100).startswith(b"HTTP/1.1 408"))
         for _ in range(6000):  # More than the gateway keeps.

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # run.sh TEST...: tests the gateway with real processes. A TEST is a module in this directory, or one of its tests, such as
 # test_requests.Producers. PAXOS_BIN names the program. The page's screenshots go to RESULTS, if that is set.
+# `run.sh bench` compares single posts with the puts of etcd, on the disk of TMPDIR. It needs wrk and etcd.
 # ci: plain test_requests test_page
 # long: plain long_clients long_limits
 set -euo pipefail
@@ -16,7 +17,8 @@ if [[ -z ${PAXOS_TESTS_OUTSIDE-} && " $* " == *" long_limits"* ]]; then # where 
 fi
 required=1 enter_private_net
 # Syncs would be most of the time on a disk.
-if mount -t tmpfs -o size=4g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
+if [[ $1 != bench ]] && mount -t tmpfs -o size=4g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
 cd "$here"
 # The PID namespace ends every process that a failed test leaves behind.
-PYTHONPATH=$suite/lib exec unshare --pid --fork --kill-child --mount-proc python3 -B -m unittest -v "$@"
+[[ $1 == bench ]] || set -- unittest -v "$@"
+PYTHONPATH=$suite/lib exec unshare --pid --fork --kill-child --mount-proc python3 -B -m "$@"

@@ -51,7 +51,9 @@ class Page(unittest.TestCase):
         shows_the_leader()
 
         for scheme, width in ("light", 1200), ("dark", 1200), ("light", 360):
-            browser.ask("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+            browser.ask(
+                "Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}]
+            )
             size = {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": width < 500}
             browser.ask("Emulation.setDeviceMetricsOverride", **size)
             browser.picture(cluster.path / f"{scheme}-{width}.png")

@@ -37,11 +37,15 @@ class Values(unittest.TestCase):
         for port in near, far:
             self.assertEqual(request(port, f"/v1/values?limit={count}").body, order)
         read = list(islice(remote.Remote(f"http://127.0.0.1:{far}").values(), count))[-len(values) :]
-        self.assertEqual([(one.position, one.bytes) for one in read], list(zip(positions, values, strict=True)))
+        self.assertEqual(
+            [(one.position, one.bytes) for one in read], list(zip(positions, values, strict=True))
+        )
 
     def test_events_resume_at_another_gateway(self):
         first, second, third = request(near, "/v1/values", lines("a", "b", "c"), MANY).json()["positions"]
-        text = request(far, f"/v1/values?after={first}&limit=1", headers={**EVENTS, "Last-Event-ID": second}).body
+        text = request(
+            far, f"/v1/values?after={first}&limit=1", headers={**EVENTS, "Last-Event-ID": second}
+        ).body
         retry, event, rest = text.decode().split("\n\n")
         name, data = event.split("\n")
         self.assertEqual((retry, name, rest), ("retry: 500", f"id: {third}", ""))
@@ -107,7 +111,9 @@ class Guards(unittest.TestCase):
         make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=test"
         make += " -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.pem"
         subprocess.run(make.split(), cwd=cluster.path, check=True, capture_output=True)
-        port = cluster.gateway(3, "--tokens=tokens", "--tls-cert=tls.pem", "--tls-key=tls.key", host="0.0.0.0")
+        port = cluster.gateway(
+            3, "--tokens=tokens", "--tls-cert=tls.pem", "--tls-key=tls.key", host="0.0.0.0"
+        )
         tls = ssl.create_default_context(cafile=cluster.path / "tls.pem")
 
         def status(token):

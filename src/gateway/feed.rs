@@ -3,7 +3,7 @@
 use crate::limits::TIMEOUT;
 use crate::recent::{Event, Origin, RecentValues};
 use crate::{Problem, lock};
-use paxos_broadcast::{Config, Error, Learner, Position};
+use paxos_broadcast::{Config, Error, Learner, LearnerOptions, Position};
 use std::collections::HashMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -122,9 +122,6 @@ impl Feed {
 
 /// A learner that delays nobody. Without a position it begins with the oldest value that is kept.
 pub fn open_learner(config: &Config, from: Option<Position>) -> Result<Learner, Error> {
-    let id = 40_000 + (std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), 0) % 9000) as u16;
-    match from {
-        Some(from) => Learner::open(config, id, from),
-        None => Learner::open_oldest(config, id),
-    }
+    let options = LearnerOptions::new().passive(true);
+    Learner::open_with(config, from.map_or(options.oldest(), |from| options.from(from)))
 }

@@ -4,7 +4,7 @@ use crate::feed::{Feed, TICK};
 use crate::recent::{Origin, digest};
 use crate::{Problem, lock};
 use axum::http::StatusCode;
-use paxos_broadcast::{Client, Error, FailureKind, Position};
+use paxos_broadcast::{Client, Error, Failure, FailureKind, Position};
 use std::borrow::Cow;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
@@ -42,14 +42,15 @@ impl Session {
     fn open_blocking(feed: Arc<Feed>, producer: Option<u16>, deadline: Instant) -> Result<Session, Problem> {
         let has_time = || Instant::now() < deadline && !feed.must_stop.load(Ordering::Relaxed);
         loop {
-            let id = producer.unwrap_or(50_000 + (std::process::id() % 9000) as u16);
-            let client = Client::open(&feed.config(), id)?;
+            let config = feed.config();
+            let client =
+                producer.map_or_else(|| Client::open_auto(&config), |id| Client::open(&config, id))?;
             let mut former = client.resume_after(TICK);
             while former == Err(Error::TimedOut) && has_time() {
                 former = client.resume_after(TICK);
             }
-            match (former, client.failure().map(|failure| failure.kind())) {
-                (Ok(former), None) => {
+            match (former, client.id(), client.failure()) {
+                (Ok(former), Some(id), None) => {
                     return Ok(Session {
                         feed,
                         client,
@@ -58,21 +59,21 @@ impl Session {
                         next: Mutex::new(former),
                     });
                 }
-                (Err(error), None) => return Err(error.into()),
+                (Err(error), _, None) => return Err(error.into()),
                 // Another gateway releases the id once the producer is idle there.
                 _ if has_time() => std::thread::sleep(TICK / 2),
-                (_, Some(FailureKind::DuplicateId)) => {
-                    return Err(Problem::unavailable(format!(
-                        "another process submits as client {id}; give each producer an id of its own"
-                    )));
+                (.., Some(failure)) if failure.kind() == FailureKind::DuplicateId => {
+                    return Err(Problem::unavailable(
+                        "another process submits with this id; give each producer its own",
+                    ));
                 }
-                _ => return Err(Error::TimedOut.into()),
+                (.., failure) => return Err(failure.map_or(Error::TimedOut, Failure::into_error).into()),
             }
         }
     }
 
     pub fn is_open(&self) -> bool {
-        self.client.failure().is_none()
+        self.client.id() == Some(self.id)
     }
 
     pub fn next_sequence(&self) -> u64 {

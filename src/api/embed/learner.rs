@@ -81,8 +81,8 @@ impl Learner {
     /// # Errors
     /// [`Error::TimedOut`] when the cluster makes no progress for `timeout`. Otherwise as [`Learner::open`].
     pub fn find_end(config: &Config, timeout: Duration) -> Result<Position, Error> {
-        let id = 40_000 + (paxos_engine::clock::random() % 9000) as u16;
-        let mut subscription = Subscription::open(config, id, Some(HEAD)).map_err(Failure::into_error)?;
+        let mut learner = Learner::open_with(config, LearnerOptions::new().from(HEAD).passive(true))?;
+        let subscription = learner.subscription.get_mut().map_err(Failure::into_error)?;
         let mut progress = (0, Instant::now());
         while let Some(left) = timeout.checked_sub(progress.1.elapsed()) {
             subscription.turn(Some(left))?;

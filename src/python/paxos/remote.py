@@ -52,7 +52,7 @@ class Unavailable(RemoteError):
 
 
 class OutcomeUnknown(RemoteError):
-    """The request may take effect, now or later. Repeat a command with `key`, and a producer's values as they are."""
+    """The request may still take effect. Repeat a command with `key`, and a producer's values as they are."""
 
     key: str | None = None
 
@@ -83,15 +83,19 @@ class Remote:
         tls: ssl.SSLContext | None = None,
     ) -> None:
         self._gateways = [urlsplit(url) for url in ([gateways] if isinstance(gateways, str) else gateways)]
-        if not self._gateways or any(url.scheme not in ("http", "https") or not url.hostname for url in self._gateways):
+        if not self._gateways or any(
+            url.scheme not in ("http", "https") or not url.hostname for url in self._gateways
+        ):
             raise ValueError("name each gateway with a URL such as http://db1:7080")
-        self._read, self._write = ({"Authorization": f"Bearer {token}"} if token else {} for token in (read_token, write_token))
+        self._read, self._write = (
+            {"Authorization": f"Bearer {token}"} if token else {} for token in (read_token, write_token)
+        )
         self._timeout, self._tls = timeout, tls
         self._current = 0
         self._idle = threading.local()
 
     def command(self, command: Any, *, key: str | None = None) -> Any:
-        """Applies a command once, and returns its reply. Bytes stay bytes, and anything else travels as JSON."""
+        """Applies a command once, and returns its reply. Anything but bytes travels as JSON."""
         key = key or str(uuid.uuid4())
         try:
             return self._call("/v1/commands", command, {**self._write, "Idempotency-Key": key})
@@ -111,11 +115,11 @@ class Remote:
         return str(self._post([value], {})["positions"][0])
 
     def producer(self, id: int, sequence: int = 0) -> Producer:
-        """Submits values once each. `sequence` counts the earlier values of this client id, which nobody else may use."""
+        """Submits each value once. Nobody else may use the id. `sequence` counts its earlier values."""
         return Producer(self, id, sequence)
 
     def values(self, after: str | None = None, *, oldest: bool = False) -> Iterator[RemoteValue]:
-        """Follows the order after a position, or else from its start, or from the `oldest` value that is kept."""
+        """Follows the order after a position, from its start, or from the `oldest` value that is kept."""
         while True:
             query = urlencode({"after": after} if after else {"from": "oldest" if oldest else "start"})
             connection, response, _ = self._send("GET", f"/v1/values?{query}", None, self._read, repeats=True)
@@ -139,7 +143,9 @@ class Remote:
         lines = ({"value": value} if isinstance(value, str) else {"bytes": value.hex()} for value in values)
         body = "\n".join(json.dumps(line, ensure_ascii=False) for line in lines).encode()
         headers = {**self._write, "Content-Type": "application/x-ndjson"}
-        return json.loads(self._send("POST", f"/v1/values?{urlencode(query)}", body, headers, repeats=bool(query))[2])
+        return json.loads(
+            self._send("POST", f"/v1/values?{urlencode(query)}", body, headers, repeats=bool(query))[2]
+        )
 
     def _send(
         self, method: str, path: str, body: bytes | None, headers: dict[str, str], *, repeats: bool
