@@ -87,7 +87,7 @@ fn request_keys(count: u64) -> bool {
         let cost = cpu_each(count / 10, |at| {
             let key = tenth * count / 10 + at;
             refused += u64::from(call(key, key) != (Ok(()), true));
-            if key % 4 == 0 {
+            if key.is_multiple_of(4) {
                 twice += u64::from(call(key - scramble(!key) % in_window.min(key + 1), key).1);
             }
         });

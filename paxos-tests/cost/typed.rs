@@ -122,7 +122,7 @@ fn with_replica<M: StateMachine>(machine: impl Fn() -> M, run: impl FnOnce(&Repl
 fn free_address() -> String {
     loop {
         let address = UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr()).unwrap();
-        if address.port() % 2 == 0 && UdpSocket::bind((address.ip(), address.port() + 1)).is_ok() {
+        if address.port().is_multiple_of(2) && UdpSocket::bind((address.ip(), address.port() + 1)).is_ok() {
             return address.to_string();
         }
     }

@@ -192,6 +192,7 @@ impl Simulation {
 
 impl<S: Service> Step<'_, S> {
     /// The command with its reply or its rejection. `None` for a value that is no command.
+    #[allow(clippy::type_complexity)] // An alias would hide from the reference what the caller gets.
     pub fn call(&self) -> Option<(S::Command, Result<S::Reply, CallError>)> {
         Some((typed::decode_command::<S>(self.command?).ok()?, typed::decode(self.reply)))
     }

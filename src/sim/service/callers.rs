@@ -25,6 +25,9 @@ pub struct Caller {
     visible: usize,
 }
 
+/// A command, and its request id if it has one.
+pub type Submission = (Option<RequestId>, Vec<u8>);
+
 impl Caller {
     /// `time` is the true time of day at `now`. A call comes with its request id and its command.
     pub fn new(
@@ -32,7 +35,7 @@ impl Caller {
         (now, time): (Nanos, Nanos),
         chance: &mut Chance,
         model: &mut Model,
-    ) -> (Caller, Option<(Option<RequestId>, Vec<u8>)>) {
+    ) -> (Caller, Option<Submission>) {
         let mut caller = Caller { ask, id: 0, began: now, visible: model.visible };
         match ask {
             Ask::Read => return (caller, None),
