@@ -341,8 +341,12 @@ typedef struct paxos_status {
   int save_failed;
   // Whether it has timers, but the cluster has no agreed clock.
   int lacks_time;
+  // Whether its state machine has not returned for 5 s. It is not ready then.
+  int is_stuck;
+  // Whether it cannot hand its state to new replicas and backups. The log tells why.
+  int transfers_fail;
   // Zero. Later releases may put fields here.
-  int reserved[9];
+  int reserved[7];
 } paxos_status;
 
 #ifdef __cplusplus

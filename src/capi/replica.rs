@@ -40,8 +40,12 @@ pub struct paxos_status {
     pub save_failed: c_int,
     /// Whether it has timers, but the cluster has no agreed clock.
     pub lacks_time: c_int,
+    /// Whether its state machine has not returned for 5 s. It is not ready then.
+    pub is_stuck: c_int,
+    /// Whether it cannot hand its state to new replicas and backups. The log tells why.
+    pub transfers_fail: c_int,
     /// Zero. Later releases may put fields here.
-    pub reserved: [c_int; 9],
+    pub reserved: [c_int; 7],
 }
 
 impl paxos_replica {
@@ -148,7 +152,9 @@ pub unsafe extern "C" fn paxos_replica_status(
             },
             save_failed: status.snapshot_error.is_some().into(),
             lacks_time: status.lacks_time.into(),
-            reserved: [0; 9],
+            is_stuck: status.is_stuck.into(),
+            transfers_fail: status.transfer_error.is_some().into(),
+            reserved: [0; 7],
         });
         replica.failure().map_or(Ok(()), |failure| Err(failure.into()))
     })
