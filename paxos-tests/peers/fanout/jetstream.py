@@ -62,7 +62,8 @@ class JetStream(System):
         for at, host in enumerate(stage.servers):
             conf = work / f"nats{at}.conf"
             conf.write_text(
-                f'server_name: n{at}\nlisten: {host.address}:{_PORT}\njetstream {{ store_dir: "{work}/nats{at}" }}\n'
+                f"server_name: n{at}\nlisten: {host.address}:{_PORT}\n"
+                f'jetstream {{ store_dir: "{work}/nats{at}" }}\n'
                 f"cluster {{ name: fanout, listen: {host.address}:{_ROUTE_PORT}, routes: [ {routes} ] }}\n"
             )
             stage.lan.start(host, [program, "-c", str(conf)], log, DEVNULL, DEVNULL)

@@ -81,6 +81,15 @@ class Load:
     # Some servers compress what they send each other, so the values are noise.
     _noise: bytes = field(default_factory=lambda: base64.b85encode(os.urandom(1 << 20)))
 
+    def open_window(self, seconds: float) -> None:
+        """Starts slowly, as TCP does. A whole window for each subscriber would queue for seconds."""
+        full = self.window
+        for size in (1, 2, 4, 16):
+            self.window = min(full, size)
+            self.warm_up(seconds / 8)
+        self.window = full
+        self.warm_up(seconds / 2)
+
     def warm_up(self, seconds: float) -> None:
         deadline = time.monotonic() + 20
         while min(self.system.progress()) == 0:
@@ -99,7 +108,7 @@ class Load:
         sent, busy = stage.lan.sent_bytes(stage.servers) - sent, busy_seconds() - busy
         if min(after) == min(before) or not self._latencies:
             raise TimeoutError("the slowest subscriber has received nothing")
-        slowest = min(new - old for new, old in zip(after, before)) * stage.size
+        slowest = min(new - old for new, old in zip(after, before, strict=True)) * stage.size
         p99 = sorted(self._latencies)[len(self._latencies) * 99 // 100]
         return Result(slowest * 8 / took / 1e6, p99 * 1e3, sent / max(slowest, 1), busy / took)
 

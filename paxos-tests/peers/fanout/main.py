@@ -75,7 +75,7 @@ def measure(options: argparse.Namespace, log: IO[bytes]) -> Iterator[Row]:
             with tempfile.TemporaryDirectory() as work:
                 try:
                     load = Load(start(name, stage, options, Path(work), log), stage, options.in_flight)
-                    load.warm_up(2)
+                    load.open_window(3)
                     yield Row(str(count), name, load.measure(options.seconds))
                     for case, result in disturb(load, options.seconds) if count == most else ():
                         yield Row(f"{count}{case}", name, result)
@@ -101,9 +101,10 @@ def main() -> None:
         for one in (options.paxos, options.nats)
     )
     text = (
-        f"{' and '.join(versions)}, on {os.cpu_count()} cores. Each process has a link of {options.link} Mbit/s.\n"
-        f"Values have {options.size} bytes, at most {options.in_flight} are in flight, and a measurement takes "
-        f"{options.seconds:g} s.\n\n{table(rows)}\n"
+        f"{' and '.join(versions)}, on {os.cpu_count()} cores. "
+        f"Each process has a link of {options.link} Mbit/s.\n"
+        f"Values have {options.size} bytes, at most {options.in_flight} are in flight, and "
+        f"a measurement takes {options.seconds:g} s.\n\n{table(rows)}\n"
     )
     (options.results / "fanout.md").write_text(text)
     (options.results / "fanout.svg").write_text(plot(rows, options.link))

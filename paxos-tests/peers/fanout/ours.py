@@ -6,6 +6,7 @@ import fcntl
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
 from subprocess import DEVNULL, PIPE
 from typing import IO
@@ -26,7 +27,7 @@ class Ours(System):
         self._stage, self._program, self._log, self._conf = stage, program, log, work / "paxos.conf"
         self._spare: subprocess.Popen[bytes] | None = None
         groups = _GROUPS + "interface eth0\n" if is_multicast else _listed(stage.servers)
-        self._conf.write_text(groups + "data none\n")
+        self._conf.write_text(groups + "data none\nheartbeat 200ms\nsuspect 1s\n")
         for number, host in enumerate(stage.servers, 1):
             self._start(host, ["node", str(number)], DEVNULL, DEVNULL)
         step = max(len(stage.subscribers) // _READ, 1)
@@ -39,6 +40,8 @@ class Ours(System):
         assert stdin is not None
         fcntl.fcntl(stdin, fcntl.F_SETPIPE_SZ, 1 << 20)
         self._stdin = stdin
+        # The leader uses relays only if its peers are near, and a busy start makes them look far.
+        time.sleep(0 if is_multicast else 3)
 
     def publish(self, values: list[bytes]) -> None:
         self._stdin.write(b"\n".join([*values, b""]))

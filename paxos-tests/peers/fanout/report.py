@@ -45,7 +45,8 @@ def plot(rows: list[Row], link_mbit: int) -> str:
             label = f"{result.mbit_per_s:.1f} Mbit/s, p99 {result.p99_ms:.0f} ms"
             parts += [
                 f'<text x="{_LEFT - 8}" y="{y}" text-anchor="end">{row.system}</text>',
-                f'<rect x="{_LEFT}" y="{y - 12}" width="{length:.1f}" height="15" fill="{COLOURS[row.system]}"/>',
+                f'<rect x="{_LEFT}" y="{y - 12}" width="{length:.1f}" height="15"',
+                f' fill="{COLOURS[row.system]}"/>',
                 f'<text x="{_LEFT + length + 6:.1f}" y="{y}">{label}</text>',
             ]
     head = [
