@@ -125,7 +125,8 @@ impl RelayTree {
         if (copies, places.min(relays + leaves)) != (self.copies, self.listeners.len())
             || !self.listeners.iter().zip(ordered.clone()).all(is_same)
         {
-            (self.arrangement, self.copies, self.asked) = (self.arrangement.wrapping_add(1), copies, 0);
+            // The next round of questions tells the relays. One for each newcomer would cost their square.
+            (self.arrangement, self.copies) = (self.arrangement.wrapping_add(1), copies);
             self.listeners.clear();
             self.listeners.extend(ordered.clone().take(places));
             self.relays.clear();
