@@ -202,8 +202,11 @@ impl<'a> Operator<'a> {
             "first.conf".into()
         };
         let line = format!("paxos node {id} {conf} --data {}", data(host));
-        let status = Node::start(self.network, host, line).process.wait();
-        assert_eq!(status.code(), Some(REMOVED), "the former node {id} has returned");
+        let mut process = Node::start(self.network, host, line).process;
+        // With multicast it may meet its replacement before it hears the list.
+        let is_fenced = process.wait().code() == Some(REMOVED)
+            || process.messages().contains("another process with this role and id");
+        assert!(is_fenced, "the former node {id} has ended for another reason");
     }
 
     /// Repeats a command until it succeeds, and returns what it prints.

@@ -129,7 +129,7 @@ fn describe(command: &MemberCommand, conf: &Conf, outcome: &MemberOutcome) -> St
         MemberCommand::Remove { .. } if !outcome.has_changed => format!("The cluster has no node {id}.\n"),
         MemberCommand::Remove { .. } if voters.is_multiple_of(2) => {
             format!(
-                "Removed node {id}. The {voters} nodes that vote survive no more failures than {}.\n",
+                "Removed node {id}. The {voters} nodes that vote survive no more failures than {} would.\n",
                 voters - 1
             )
         }

@@ -78,13 +78,16 @@ fn shown(name: &str, value: &str, bytes: &[u8]) -> String {
     let number = || bytes.iter().fold(0u64, |number, byte| number << 8 | u64::from(*byte));
     let raw = || bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":");
     match name {
-        "magic" | "bytes" | "padding" | "conf" | "beyond" | "reserved" | "host" | "problem" => raw(),
+        "magic" | "bytes" | "padding" | "conf" | "beyond" | "reserved" | "host" | "problem" | "list"
+        | "reason" | "service" => raw(),
         "role" | "status" => number().to_string(),
-        "flags" | "heard" | "blank" | "state" => format!("0x{:0width$x}", number(), width = bytes.len() * 2),
+        "flags" | "heard" | "blank" | "state" | "terms" => {
+            format!("0x{:0width$x}", number(), width = bytes.len() * 2)
+        }
         "ballot" | "refused" | "promised" => value.split('/').next().unwrap_or(value).into(),
         "tag" | "cluster" | "log" | "incarnation" | "session" | "life" | "answered" | "joiner" | "former"
         | "remembers" | "remembered" | "holds" | "acceptor_ids" | "digest" | "digest_8" | "digest_14"
-        | "digest_20" | "successor" => {
+        | "digest_20" | "successor" | "nonce" | "fingerprint" => {
             format!("0x{value}")
         }
         _ => value.into(),
@@ -103,6 +106,7 @@ fn every_field_of_every_kind_is_shown_as_it_is() {
             let group = part.title.split(' ').next().unwrap_or_default();
             let group = match group {
                 "entry" | "ack" | "range" | "run" | "member" | "known" | "heard" | "listener"
+                | "accepted"
                     if part.title.contains(' ') =>
                 {
                     format!("{group}.")

@@ -73,6 +73,9 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "C2 health",
         "A2 keys",
         "L1 service",
+        "L1 hello",
+        "P1 admission",
+        "A2 members",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();
