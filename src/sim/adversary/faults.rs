@@ -28,7 +28,7 @@ pub(crate) enum Area {
 }
 
 /// All kinds, with their names. Each run has some of them, and always the last one.
-pub(crate) const FAULTS: [(&str, Area, Move); 61] = [
+pub(crate) const FAULTS: [(&str, Area, Move); 63] = [
     ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
     ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
     ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),
@@ -63,9 +63,11 @@ pub(crate) const FAULTS: [(&str, Area, Move); 61] = [
     ("the cluster moves", Area::Sessions, Adversary::cluster_moves),
     ("a client dies within a value", Area::Sessions, Adversary::client_dies_within_value),
     ("a crowd of clients submits", Area::Sessions, Adversary::crowd_arrives),
+    ("clients draw their ids", Area::Sessions, Adversary::auto_clients_arrive),
     ("a client misses packets", Area::Sessions, Adversary::client_misses_packets),
     ("a process restarts again and again", Area::CatchUp, Adversary::anybody_restarts_again_and_again),
     ("a learner restarts", Area::CatchUp, Adversary::learner_restarts),
+    ("learners draw their ids", Area::CatchUp, Adversary::auto_learners_arrive),
     ("a learner is cut off within a value", Area::CatchUp, Adversary::learner_misses_rest_of_value),
     ("an operator releases the log", Area::CatchUp, Adversary::log_is_released),
     ("a process is paused", Area::CatchUp, Adversary::anybody_sleeps),

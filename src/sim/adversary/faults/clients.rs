@@ -4,6 +4,8 @@ use super::Adversary;
 use crate::world::World;
 use wire::Role;
 
+const FEW_IDS: &str = "ids are drawn from 900 to 963";
+
 impl Adversary {
     /// A client, most often the latest one, which is probably at work.
     pub(super) fn client(&mut self) -> u64 {
@@ -54,6 +56,24 @@ impl Adversary {
             let values =
                 self.chance.pick(&["1 value", "2 values of 3000 bytes at 1/s", "3 values of 1400 bytes"]);
             (0..20).for_each(|_| self.next_client(values));
+        }
+    }
+
+    /// They draw from few ids, so that many collide, and ids are used again.
+    pub(super) fn auto_clients_arrive(&mut self, _: &World) {
+        let (count, values) =
+            (self.chance.between(1, 5), self.chance.pick(&["1 value", "3 values", "10 values at 20/s"]));
+        self.say(FEW_IDS);
+        self.say(format!("{count} auto clients submit {values}"));
+    }
+
+    /// Now and then they are a crowd, which servers treat differently.
+    pub(super) fn auto_learners_arrive(&mut self, world: &World) {
+        if world.alive().filter(|role| role.me.role == Role::Learner).count() < 8 && !self.cluster.is_long {
+            self.draw_view(world);
+            let count = self.chance.pick(&[1, 2, 2, 3, 3, 3, 17]);
+            self.say(FEW_IDS);
+            self.say(format!("{count} auto learners"));
         }
     }
 
@@ -144,6 +164,8 @@ impl Adversary {
     pub(in crate::adversary) fn draw_view(&mut self, world: &World) {
         let format = self.chance.pick(&["lines", "lines", "json"]);
         self.say(format!("learners print {format}"));
+        let how = self.chance.pick(&["active", "active", "passive"]);
+        self.say(format!("learners are {how}"));
         if self.chance.percent(40) {
             let back = self.chance.pick(&[5, 30, world.frontier() + 1]);
             let instance = world.frontier().saturating_sub(self.chance.below(back));
