@@ -249,7 +249,7 @@ impl<W: Sink> Backup<W> {
     }
 
     /// Takes the first complete state of each service that the copied log continues.
-    fn place_states(&mut self, now: Nanos, learner: &Learner, has_timed_out: bool) {
+    fn place_states(&mut self, now: Nanos, learner: &mut Learner, has_timed_out: bool) {
         for id in Vec::from_iter(self.transfers.keys().copied()) {
             let Some(transfer) = self.transfers.get_mut(&id) else { continue };
             let Some(state) = transfer.state else { continue };
@@ -260,7 +260,8 @@ impl<W: Sink> Backup<W> {
                         self.accept(now, state, reached_at);
                     }
                 }
-                Place::Future if !has_timed_out => {}
+                // Without a leader nobody else would tell the learner that the log goes that far.
+                Place::Future if !has_timed_out => learner.copy_until(state.position.instance + 1),
                 _ => {
                     let reason =
                         format!("the kept log does not continue its state at position {}", state.position);

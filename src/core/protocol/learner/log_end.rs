@@ -73,6 +73,11 @@ impl LogEnd {
 }
 
 impl Learner {
+    /// Asks for the instances below this one, which a replica has applied.
+    pub fn copy_until(&mut self, until: u64) {
+        self.learned.hears_decided(until);
+    }
+
     /// For a backup of a cluster that decides nothing, as with full disks: asks for all that the acceptors
     /// know to be decided. Once that is copied, returns how many more instances may have been chosen.
     pub fn copy_what_acceptors_have(&mut self) -> Option<u64> {

@@ -222,7 +222,8 @@ impl Proposer {
         complete.get(self.acceptors.set.majority() - 1).copied().unwrap_or(0)
     }
 
-    /// Hands a whole request to an acceptor, which sends only what it knows to be decided.
+    /// Hands a whole request to an acceptor, which sends only what it knows to be decided. No acceptor may
+    /// have heard of the last decisions, so this proposer sends those itself.
     fn delegate_all(
         &mut self,
         now: Nanos,
@@ -236,6 +237,13 @@ impl Proposer {
         self.repairs.next_source();
         if let Some(helper) = sure {
             out.send(To::Peer(helper.address), &Fetch::new(Ballot::ZERO, from), &[ranges.as_bytes()]);
+            return;
+        }
+        let asked = RangeRecord::all(ranges).flat_map(|range| range.first..range.until);
+        for repair in asked.take(REPAIR_BURST as usize).filter_map(|at| self.proposals.repair(at)) {
+            if out.room() >= 128 {
+                repair.send(To::Peer(from), out);
+            }
         }
     }
 
