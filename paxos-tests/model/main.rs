@@ -209,6 +209,12 @@ fn every_planted_fault_leads_to_two_decisions() {
 }
 
 #[test]
+fn one_of_two_acceptors_may_be_blind_in_phase_1() {
+    let shape = Shape { acceptors: 2, ..LOSSY };
+    check(shape, &[a_later_ballot_keeps_what_an_earlier_one_chose(), a_rejoined_acceptor_voted()]);
+}
+
+#[test]
 fn a_blind_acceptor_counts_again_when_it_has_learned_what_it_forgot() {
     let mut sometimes = lives_matter();
     sometimes.extend([an_acceptor_knows_what_is_decided(), a_blind_acceptor_sees_again()]);

@@ -178,10 +178,11 @@ impl Proposers {
         outcomes.quorums.insert(quorum);
     }
 
-    /// A second, plain statement of the rule. For each instance there is a majority that reported
-    /// no ballot above the proposed one. None of its lives is over, as far as these 1b tell, and
-    /// none is blind there. Some acceptor reported the proposed ballot itself. (A 1b that begins
-    /// above an instance speaks of it too, if the acceptor has accepted nothing that high.)
+    /// A second, plain statement of the rule. A majority has promised. For each instance at least
+    /// half of the acceptors reported no ballot above the proposed one, and none of those is blind
+    /// there. No life among them is over, as far as these 1b tell. Some acceptor reported the proposed
+    /// ballot itself. (A 1b that begins above an instance speaks of it too, if the acceptor has accepted
+    /// nothing that high.)
     fn permits<'a>(&self, quorum: &Quorum, promises: impl Iterator<Item = wire::Packet<'a>> + Clone) -> bool {
         let bodies = || {
             promises.clone().map(|packet| match packet.body {
@@ -201,6 +202,8 @@ impl Proposers {
             let run = runs.iter().find(|run| run.range().contains(instance as u64));
             run.map_or(Ballot::ZERO, |run| run.ballot.get())
         };
+        let promised = bodies().filter(|(id, body, ..)| body.life.get() >= latest[id]);
+        let promised: BTreeSet<u16> = promised.map(|(id, ..)| id).collect();
         (quorum.from..self.shape.instances).all(|instance| {
             let best = quorum.best[instance];
             let voters = bodies().filter(|(id, body, _, runs)| {
@@ -209,7 +212,8 @@ impl Proposers {
                 tells && sees && body.life.get() >= latest[id] && told(runs, instance) <= best
             });
             let voters: BTreeSet<u16> = voters.map(|(id, ..)| id).collect();
-            voters.len() >= self.acceptors.majority()
+            promised.len() >= self.acceptors.majority()
+                && 2 * voters.len() >= self.acceptors.len()
                 && (best.is_zero() || bodies().any(|(.., runs)| told(runs, instance) == best))
         })
     }
