@@ -63,7 +63,13 @@ impl Adversary {
         }
         let (count, id) = (self.cluster.acceptors, self.acceptor());
         let has_only_state = self.cluster.awaits_saves() || self.cluster.layout.has_replicas;
-        let may_leave = count > 1 && !(has_only_state && id == 1 && self.cluster.learners == 1);
+        // The leader rightly refuses to remove the only replica of a second service.
+        let is_only_replica = world.has_log_state(|log| {
+            let is_alone = |service| log.saved.of(service).all(|(replica, _)| u64::from(replica) == id);
+            log.saved.services().any(is_alone)
+        });
+        let may_leave =
+            count > 1 && !is_only_replica && !(has_only_state && id == 1 && self.cluster.learners == 1);
         let add = |id| [Reshuffle::Command("is added", id), Reshuffle::Finish, Reshuffle::Join(id)];
         let remove = |id| [Reshuffle::Command("is removed", id), Reshuffle::Finish];
         let mut steps: Vec<Reshuffle> = match self.chance.below(7) {
