@@ -5,6 +5,7 @@
 #   --record  writes that file
 # COUNTS_BIN names the program. By default --check and --record take the one that all.sh has built, and otherwise this
 # script builds a release. If PROFILES names an empty directory, it gets the files for callgrind_annotate.
+# ci: plain --check
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
@@ -14,6 +15,7 @@ command -v valgrind >/dev/null || skip "valgrind is missing"
 mode=${1-} baseline=$suite/cost/counts.txt
 if [[ $mode == --check || $mode == --record ]]; then
     : "${COUNTS_BIN:=$suite/../target/debug/counts}"
+    [[ $mode == --record || -f $baseline ]] || die "$baseline is missing; write it with --record"
     set -- 1x64 256x64 256x1024
 elif [[ -z ${COUNTS_BIN-} ]]; then
     (cd "$suite" && cargo build --release --bin counts)
