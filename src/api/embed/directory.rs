@@ -110,7 +110,8 @@ mod tests {
         let (mut store, _) = load(path.path()).unwrap();
         assert_eq!(SnapshotDirectory::lock(path.path()).unwrap_err().kind(), ErrorKind::ResourceBusy);
         store.save(POSITION.next(), |_| Err(ErrorKind::Other.into())).unwrap_err();
-        assert_eq!(store.install(POSITION, |_| Ok(())).unwrap_err().kind(), ErrorKind::AlreadyExists);
+        assert_eq!(store.install(POSITION.next(), |_| Ok(())).unwrap_err().kind(), ErrorKind::AlreadyExists);
+        store.install(POSITION, |_| panic!("a repeated restore finds its snapshot there")).unwrap();
         drop(store);
         assert_eq!(load(path.path()).unwrap().1, "first");
     }

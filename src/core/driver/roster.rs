@@ -376,7 +376,7 @@ impl Roster {
             let is_twin = |known: &RosterEntry| name(known) == name(&new);
             let is_successor =
                 |known: &RosterEntry| known.address == new.address && known.sender.role.is_guest();
-            self.heard.retain(|known| !is_successor(known) && !(is_twin(known) && known.rivalled.is_some()));
+            self.heard.retain(|known| !(is_successor(known) || is_twin(known) && known.rivalled.is_some()));
             for twin in self.heard.iter_mut().filter(|known| is_twin(known)) {
                 twin.rivalled = Some(new.at);
                 probe(twin.sender.role, twin.sender.id, twin.address, out);

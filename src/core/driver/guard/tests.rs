@@ -342,7 +342,10 @@ fn as_many_clients_as_a_leader_serves_all_stay_known() {
         let mut here = Receiver::new();
         let ids = (0..crate::limits::CLIENTS_MAX as u16).map(|at| at * step);
         let mut clients: Vec<Sender> = ids.map(|id| Sender::new(Role::Client, id, 1)).collect();
-        clients.iter_mut().for_each(|client| here.meets(client));
+        for client in &mut clients {
+            here.now += crate::limits::MS; // a server challenges newcomers at a bounded rate
+            here.meets(client);
+        }
         let known =
             clients.iter_mut().map(|client| here.hears(&client.speaks())).filter(Result::is_ok).count();
         assert_eq!(known, clients.len(), "ids in steps of {step}");

@@ -77,6 +77,9 @@ impl Bench {
         let mut submits = Vec::new();
         for (to, bytes) in self.out.queued(self.role.send_buffer()) {
             let packet = Packet::parse(bytes).expect("only what can be read is sent");
+            if matches!(packet.body, Body::Hello(..)) {
+                continue; // it asks whether another client has its id
+            }
             let to = match to {
                 To::Group(role) => {
                     assert_eq!(role, Role::Proposer);

@@ -152,8 +152,12 @@ fn an_ack_to_one_client_goes_to_it_alone_until_an_entry_comes_again() {
     assert_eq!(bench.acks_go_to(), [To::Peer(address(1))]);
     bench.decided(1, 5, 0);
     bench.acks_go_to();
+    for _ in 0..DIRECT_ANSWERS {
+        bench.comes(1, 4, &[0]);
+        assert_eq!(bench.acks_go_to(), [To::Peer(address(1))], "a rival must not take it for its own");
+    }
     bench.comes(1, 4, &[0]);
-    assert_eq!(bench.acks_go_to(), [group], "an earlier start is known by its id alone");
+    assert_eq!(bench.acks_go_to(), [group], "an earlier start may hear only its group");
 }
 
 #[test]
