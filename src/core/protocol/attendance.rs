@@ -33,6 +33,8 @@ pub(super) struct Attendance {
     admitted: Option<(ProcessId, u8)>,
     /// The leader is asking another holder of this id whether it runs.
     pub is_pending: bool,
+    /// The leader that has given the latest verdict.
+    judge: Option<ProcessId>,
     /// Some server cannot admit guests, as far as this one can tell without an admission.
     has_old_servers: bool,
     started: Nanos,
@@ -58,6 +60,7 @@ impl Attendance {
             leader: None,
             admitted: None,
             is_pending: false,
+            judge: None,
             has_old_servers: false,
             started: 0,
             hurried: 0,
@@ -112,6 +115,8 @@ impl Attendance {
     /// The leader of the highest ballot was heard.
     #[inline]
     pub fn hears_leader(&mut self, now: Nanos, leader: ProcessId) {
+        // A leader of an earlier release would never end the wait that its predecessor began.
+        self.is_pending &= self.judge == Some(leader);
         if self.leader.replace((leader, now)).is_some_and(|(before, _)| before != leader) {
             self.hurried = now;
         }
@@ -129,7 +134,7 @@ impl Attendance {
             return false;
         };
         let is_newcomer = self.admitted.is_none();
-        self.is_pending = verdict == IdVerdict::Pending;
+        (self.is_pending, self.judge) = (verdict == IdVerdict::Pending, Some(leader));
         match verdict {
             IdVerdict::Granted => {
                 (self.admitted, self.has_old_servers) = (Some((leader, body.terms)), false);
