@@ -64,6 +64,10 @@ pub(super) struct SaveSchedule {
     /// Attempts that failed since the last success.
     failures: u32,
     not_before: Nanos,
+    /// The last snapshot has failed, and the next one is due at this time. A database saves without one
+    /// meanwhile, but reports the failure until a snapshot succeeds.
+    snapshot_retry: Option<Nanos>,
+    owes_snapshot: bool,
 }
 
 impl SaveSchedule {
@@ -86,6 +90,8 @@ impl SaveSchedule {
             writing: None,
             failures: 0,
             not_before: 0,
+            snapshot_retry: None,
+            owes_snapshot: false,
         }
     }
 
@@ -119,7 +125,8 @@ impl SaveSchedule {
         if self.writing.is_some() {
             return false;
         }
-        let has_reason = is_wanted || self.failures > 0 || self.has_outgrown_snapshot();
+        self.owes_snapshot = self.snapshot_retry.is_some_and(|due| now >= due);
+        let has_reason = is_wanted || self.failures > 0 || self.owes_snapshot || self.has_outgrown_snapshot();
         let is_time = now >= self.not_before && !self.is_closing;
         let is_due = core::mem::take(&mut self.is_requested) || has_reason && is_time;
         is_due && prefix.until.is_some() && (self.saved != prefix.until || self.wants_snapshot(prefix))
@@ -130,7 +137,9 @@ impl SaveSchedule {
         match self.persistence {
             Persistence::Unknown | Persistence::Volatile => true,
             Persistence::Snapshots => !self.has_snapshot_of(prefix),
-            Persistence::Database => !self.has_snapshot_of(prefix) && self.has_outgrown_snapshot(),
+            Persistence::Database => {
+                !self.has_snapshot_of(prefix) && (self.owes_snapshot || self.has_outgrown_snapshot())
+            }
         }
     }
 
@@ -142,6 +151,7 @@ impl SaveSchedule {
         capture: Capture,
     ) -> Result<Option<Position>, NoSave> {
         (self.growth, self.has_new_values) = (0, false);
+        self.snapshot_retry.take_if(|_| self.owes_snapshot);
         if matches!(self.persistence, Persistence::Unknown | Persistence::Volatile) {
             // A state machine with both may keep its position only in its snapshots.
             self.persistence = match capture {
@@ -175,6 +185,7 @@ impl SaveSchedule {
 
     pub fn written(&mut self, now: Nanos, bytes: Option<u64>) {
         let (last, saved) = self.writing.take().expect("a write was begun");
+        self.snapshot_retry = bytes.is_none().then_some(now + PAUSE_MAX);
         let Some(bytes) = bytes else { return self.failed(now) };
         self.snapshot = Some((last, bytes));
         if self.persistence == Persistence::Snapshots {
@@ -259,6 +270,17 @@ mod tests {
         assert_eq!(due(&mut saves), Some(40));
         assert_eq!(saves.captured(0, prefix, NOTHING), Err(NoSave::Declined));
         assert_eq!((due(&mut saves), saves.saved), (Some(80), None));
+    }
+
+    #[test]
+    fn a_database_saves_without_its_failed_snapshot_and_then_tries_that_again() {
+        let (mut saves, prefix) = (resumed(None), Prefix { last: at(5), until: at(9) });
+        saves.captured(0, prefix, Capture { committed: at(5), ..SNAPSHOT }).unwrap();
+        saves.written(0, None);
+        assert!(saves.is_due(100 * MS, prefix, false) && !saves.wants_snapshot(prefix));
+        saves.captured(100 * MS, prefix, Capture { committed: at(5), ..NOTHING }).unwrap();
+        assert_eq!((saves.saved, saves.is_due(PAUSE_MAX - 1, prefix, false)), (at(9), false));
+        assert!(saves.is_due(PAUSE_MAX, prefix, false) && saves.wants_snapshot(prefix));
     }
 
     #[test]
