@@ -300,12 +300,12 @@ impl ClusterView {
         let (mut lost, mut gone) = (Vec::new(), Vec::new());
         for (key, process) in &self.observed {
             let silence = now.saturating_sub(process.last.at);
-            let is_client = process.sender.role == Role::Client;
+            let is_transient = process.is_transient();
             if process.has_ended() {
-                if is_client || silence > FORGET_ENDED_AFTER {
+                if is_transient || silence > FORGET_ENDED_AFTER {
                     gone.push(*key);
                 }
-            } else if is_client && process.is_silent(now)
+            } else if is_transient && process.is_silent(now)
                 || silence > FORGET_AFTER.max(2 * process.patience())
             {
                 lost.push(*key);

@@ -203,6 +203,13 @@ impl ObservedProcess {
         self.is(state::ENDING)
     }
 
+    /// Whether nobody misses it once it is silent. A client has done its work, and a learner that has drawn
+    /// its id comes back under another one.
+    pub fn is_transient(&self) -> bool {
+        let has_drawn_id = self.replica.is_none() && crate::limits::AUTO_IDS.contains(&self.sender.id);
+        self.sender.role == wire::Role::Client || self.sender.role == wire::Role::Learner && has_drawn_id
+    }
+
     pub fn silence(&self, now: Nanos) -> Duration {
         Duration::from_nanos(now.saturating_sub(self.last.at))
     }

@@ -73,6 +73,7 @@ impl ClusterJudge<'_> {
             matches!(process.sender.role, Role::Proposer | Role::Learner)
                 && process.is_silent(self.now)
                 && !process.has_ended()
+                && !process.is_transient()
                 && (process.sender.role != Role::Learner || cluster.halted(process.sender.id).is_none())
                 && !cluster.other_starts(process).any(|other| !other.is_silent(self.now))
         };
