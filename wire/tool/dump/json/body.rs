@@ -117,7 +117,9 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             });
         }
         Body::Admission(body) => {
-            fields(object, declared, bytes, &["verdict", "address", "port"]);
+            fields(object, declared, bytes, &["incarnation", "verdict", "address", "port"]);
+            // The header has an `incarnation` too.
+            object.quoted("guest", format_args!("{:016x}", body.incarnation.get()));
             object.quoted("verdict", body.verdict().map_or("", |verdict| verdict.name()));
             object.quoted("holder", body.holder());
         }
