@@ -43,11 +43,12 @@ done
 
 # start_unit ROLE ID: the command line of its unit.
 start_unit() {
-    local line
+    local line cluster
     line=$(sed -n 's/^ExecStart=//p' "$place/units/paxos-$1@.service")
     line=${line//%i/$2}
     line=${line//\$\$/\$}
-    (cd "$place/state" && OPTIONS='' exec setsid -- "${as_nobody[@]}" sh -c "exec $line") </dev/null >>"$RESULTS/logs/$1$2.log" 2>&1 8<&- &
+    cluster=$(sed -n 's/^Environment=CLUSTER=//p' "$place/units/paxos-$1@.service")
+    (cd "$place/state" && OPTIONS='' CLUSTER=$cluster exec setsid -- "${as_nobody[@]}" sh -c "exec $line") </dev/null >>"$RESULTS/logs/$1$2.log" 2>&1 8<&- &
     pid[$1$2]=$!
     role[$1$2]=$1
     groups+=("$!")

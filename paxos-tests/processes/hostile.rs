@@ -211,7 +211,8 @@ fn floods_of_sessions_ids_askers_and_far_instances_take_no_memory_beyond_the_bou
     let (mut forge, mut random) = (Forge::new(&load.samples, sprayer.address()), Random::new(4715));
     let processes: Vec<&Proc> = load.servers.iter().chain(&load.learners).collect();
     let holds = || processes.iter().map(|process| process.holds()).collect::<Vec<_>>();
-    flood(&load, &mut sprayer, &mut forge, &mut random, count());
+    // The first flood fills the tables of senders, which have room for 4,096 clients and learners.
+    flood(&load, &mut sprayer, &mut forge, &mut random, 4 * count());
     let before = holds();
     flood(&load, &mut sprayer, &mut forge, &mut random, count());
     for (before, after) in before.iter().zip(holds()) {

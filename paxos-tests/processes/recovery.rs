@@ -240,9 +240,12 @@ fn a_backup_of_a_trimmed_log_brings_back_the_state_and_the_sessions() {
 
 #[test]
 fn a_trimmed_log_of_level_1_is_no_backup_without_a_state() {
-    let [unused, cluster] = [(); 2].map(|()| Cluster::with("1", "heartbeat 100ms\nsuspect 1s\nkeep 16MiB\n"));
-    let (_servers, file) = ((start(&unused), start(&cluster)), path(&cluster, "backup"));
-    migrate(&unused, &cluster, &[]).succeeds(); // both logs stay at level 1
+    let cluster = Cluster::with("1", "heartbeat 100ms\nsuspect 1s\nkeep 16MiB\n");
+    let (_servers, file) = (start(&cluster), path(&cluster, "backup"));
+    // A leader that has heard the client of `paxos migrate` leaves a new log at level 1.
+    let migration = paxos::Client::start(&Config::load(cluster.conf()).unwrap(), wire::MIGRATION).unwrap();
+    migration.resume_after(PATIENCE).unwrap();
+    drop(migration);
     let filler = ("x".repeat(99_999) + "\n").repeat(250);
     until(|| {
         cluster.client(1, &filler, &[]).succeeds();

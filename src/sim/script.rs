@@ -65,7 +65,7 @@
 //! back up the disk of acceptor 2                             (stops that acceptor)
 //! there are two services        clocks may step              (before the replicas; the even ones are the second service)
 //! clocks are 60s fast           clocks are 3s slow           clocks are right         (all of them, from now on)
-//! state machines have version 2 (and all below, from their next start on)             replica 1 upgrades
+//! state machines have version 2   (and all below, from their next start on)           replica 1 upgrades
 //! expect replicas answer within 9s                           expect replicas rest within 9s
 //! judge the verdicts            follow the advice            (of `status` and `ready`; both end all but the lasting faults)
 //! expect status finds no-leader                              expect status finds no problem

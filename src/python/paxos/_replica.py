@@ -235,9 +235,9 @@ class Replica(_lifetime.Handle):
         self._explained(pending.result)
 
     def upgrade(self, version: int, timeout: float | None = None) -> None:
-        """Switches the service to a later version, at one position in the order. Until then the former release
-        can come back. Raises Unsupported while a running replica lacks the version. After TimedOut the switch
-        may still happen. A repeated call does nothing."""
+        """Switches the service to a later version, at one position in the order. Until then the former
+        release can come back. Raises Unsupported while a running replica lacks the version. After TimedOut
+        the switch may still happen. A repeated call does nothing."""
         pending = self._start_upgrade(version, timeout)
         wait(pending, math.inf)
         self._explained(pending.result)

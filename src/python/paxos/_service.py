@@ -7,7 +7,7 @@ import functools
 import hashlib
 import sys
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, NoReturn, TypeVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
 
 from . import _state
 from ._commands import Command, Method, Query
@@ -28,7 +28,9 @@ DIGEST_BUDGET = 32 << 10
 
 
 class _NoTimers:
-    def __get__(self, service: object, owner: type | None = None) -> NoReturn:
+    def __get__(self, service: object, owner: type | None = None) -> _NoTimers:
+        if service is None:  # Tools that list a class's attributes must be able to get each.
+            return self
         raise AttributeError("a service has timers only if it defines on_timer(), or sets timers = Timers()")
 
 

@@ -225,7 +225,7 @@ fn malformed_packets_are_flagged_with_the_reason() {
         (change(&|p| p[3] = 99), "unknown kind 99"),
         (change(&|p| p[6] = 9), "unknown role 9"),
         (change(&|p| p[6] = 3), "a acceptor does not send 2a"),
-        (change(&|p| p[7] = 1), "reserved bits set in flags"),
+        (change(&|p| p[7] = 2), "reserved bits set in flags"),
         (change(&|p| p.truncate(50)), "body of 2a has a wrong length"),
         (change(&|p| p.truncate(p.len() - 1)), "body of 2a has a wrong length: an entry that is not whole"),
         (change(&|p| p.truncate(70)), "body of 2a has a wrong length: a record that is not whole"),

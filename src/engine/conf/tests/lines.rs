@@ -42,7 +42,7 @@ fn an_unknown_key_gets_the_list_of_keys() {
     refused(
         "colour blue",
         "1: `colour` is not a key; the keys are clients, proposers, acceptors, learners, interface, ttl, \
-         mtu, heartbeat, suspect, rate, buffer, status, reserve, keep, cache, data, key, encrypt, cluster, continues",
+         mtu, heartbeat, suspect, rate, buffer, status, reserve, keep, cache, data, key, encrypt, cluster, continues, founders",
     );
 }
 
@@ -125,7 +125,7 @@ paxos.conf:1:18: 0 is not a port; write a number from 1 to 65535, as in `clients
 paxos.conf:1:20: x is one word too many; write an address and a port only, as in `clients 239.0.0.1 5000`
 paxos.conf:2:5: 0 is not a ttl; write a number of hops from 1 to 255, as in `ttl 1`
 paxos.conf:3:1: `é` is not a key; the keys are clients, proposers, acceptors, learners, interface, ttl, mtu, \
-heartbeat, suspect, rate, buffer, status, reserve, keep, cache, data, key, encrypt, cluster, continues
+heartbeat, suspect, rate, buffer, status, reserve, keep, cache, data, key, encrypt, cluster, continues, founders
 paxos.conf:5:11: suspect, 5s by default, is not longer than heartbeat, 6s; \
 write for example `suspect 15s`, or `heartbeat 2s`
 paxos.conf:6:10: 239.0.0.1 6000 is the group of `proposers` already, in line 4; \

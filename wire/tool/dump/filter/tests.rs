@@ -21,7 +21,7 @@ fn kinds_and_senders_are_alternatives_and_both_must_hold() {
     let kinds = vec![Kind::Hello, Kind::Nack];
     assert_eq!(
         wanted(&Filter { kinds: kinds.clone(), ..Filter::default() }),
-        ["L1 hello", "A2 hello", "O258 hello", "A2 nack", "A2 hello"]
+        ["L1 hello", "A2 hello", "O258 hello", "A2 nack", "L1 hello", "A2 hello"]
     );
     let from = vec![SenderId { role: Role::Acceptor, id: 2 }, SenderId { role: Role::Acceptor, id: 1 }];
     assert_eq!(wanted(&Filter { kinds, from, ..Filter::default() }), ["A2 hello", "A2 nack", "A2 hello"]);
