@@ -60,6 +60,11 @@ impl ClusterClock {
         is_due
     }
 
+    /// The voters have changed. One wrong clock must not count under both its old and its new index.
+    pub fn forget_readings(&mut self) {
+        (self.readings, self.ask_at) = Default::default();
+    }
+
     /// At level 3, takes note of the service's base and of the cluster time that it has reached.
     pub fn follow(&mut self, now: Nanos, base: TimeBase, reached: Nanos) {
         let reached = reached.saturating_sub(now);
@@ -134,6 +139,14 @@ mod tests {
             clock.hears(now, index, 3, ClockReading { asked_ns: now.into(), unix_ns: (offset + now).into() });
         }
         clock.offset
+    }
+
+    #[test]
+    fn a_wrong_clock_whose_index_changes_is_no_majority() {
+        let mut clock = ClusterClock::default();
+        assert_eq!(after(&mut clock, 0, &[TRUE, TRUE, TRUE + HOUR]), Some(TRUE));
+        clock.forget_readings();
+        assert_eq!(after(&mut clock, MS, &[TRUE, TRUE + HOUR]), Some(TRUE));
     }
 
     #[test]

@@ -117,6 +117,9 @@ impl Replica {
         if has_level_3 {
             self.clock.follow(now, self.needs.base, self.needs.now);
         }
+        if core::mem::take(&mut link.has_new_voters) {
+            self.clock.forget_readings();
+        }
         while let Some((index, reading)) = link.readings.pop() {
             self.clock.hears(now, index, link.acceptors(), reading);
         }

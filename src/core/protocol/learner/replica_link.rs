@@ -25,6 +25,8 @@ pub struct ReplicaLink {
     pub asks_clocks: Option<Nanos>,
     /// Their answers, each with the acceptor's index. What finds no room is lost like any packet.
     pub readings: heapless::Vec<(usize, ClockReading), LIVES_MAX>,
+    /// The voters have changed, so the indexes of earlier readings mean other acceptors now.
+    pub has_new_voters: bool,
     /// Reports of other replicas, with their ids.
     pub reports: heapless::Vec<(u16, ServiceReport), REPLICAS>,
     /// The leader, if it was heard lately.
@@ -45,6 +47,7 @@ impl ReplicaLink {
             tells_peers: false,
             asks_clocks: None,
             readings: heapless::Vec::new(),
+            has_new_voters: false,
             reports: heapless::Vec::new(),
             leader: None,
             hears_majority: false,
@@ -65,6 +68,7 @@ impl ReplicaLink {
             |id: u16| self.acceptors.iter().find(|(known, _)| *known == id).and_then(|(_, heard)| *heard);
         self.acceptors = voters.ids().iter().map(|id| (*id, heard(*id))).collect();
         self.readings.clear();
+        self.has_new_voters = true;
     }
 
     /// `leader` is that of the highest ballot heard of.
