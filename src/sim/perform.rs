@@ -150,13 +150,17 @@ impl World {
                 let learner = learner_of(&mut process.node);
                 learner.request(Control::release(service, learner.delivered_until()))
             }),
-            Sentence::Save(who) => self.instruct(*who, |process| match &mut process.replica {
-                Some(replica) => replica.core.request_save(),
-                None if process.io.state(Role::Learner).program == Program::Plain => {
-                    save(learner_of(&mut process.node))
-                }
-                None => {}
-            }),
+            Sentence::Save(who) => {
+                // Beside real replicas, a plain learner that saved would be a service that never saves again.
+                let imitates = self.service.replicas == 0 || who.id.is_some();
+                self.instruct(*who, |process| match &mut process.replica {
+                    Some(replica) => replica.core.request_save(),
+                    None if imitates && process.io.state(Role::Learner).program == Program::Plain => {
+                        save(learner_of(&mut process.node))
+                    }
+                    None => {}
+                })
+            }
             Sentence::SaveOnDemand => self.conditions.view.saves = true,
             Sentence::Examine(examination) => self.examine(examination)?,
             Sentence::Heal => {

@@ -71,7 +71,7 @@
 //! expect status finds no-leader                              expect status finds no problem
 //! expect node 2 ready           expect node 2 not ready      replica 2 fails
 //! node 4 is added               node 2 is replaced           node 1 is removed     node 3 takes the lead
-//! node 4 joins                  the member command is killed (it starts again)     the member command gives up
+//! node 4 joins                  the member command is killed  (it starts again)    the member command gives up
 //! expect the members changed within 9s                       expect the change refused within 9s
 //! expect 5 voters within 9s     the cluster has a name       (without multicast, before anybody starts)
 //! heal                          calm

@@ -40,7 +40,7 @@ impl Adversary {
                 self.approach_seal();
             }
             Reshuffle::Finish => {
-                self.all_nodes_return(world);
+                self.everybody_returns(world);
                 if self.cluster.layout.has_replicas {
                     self.say("expect clients done within 120s");
                     self.say("replicas save");
@@ -48,7 +48,7 @@ impl Adversary {
                 self.say("expect the members changed within 120s");
             }
             Reshuffle::Settle(count) => {
-                self.all_nodes_return(world);
+                self.everybody_returns(world);
                 self.say(format!("expect {count} voters within 120s"));
             }
         }
@@ -101,13 +101,6 @@ impl Adversary {
         self.say(format!("wait for {kind} at most 1s"));
         for _ in 0..self.chance.pick(&[0, 2, 5, 10, 20, 40]) {
             self.say("wait for members at most 100ms");
-        }
-    }
-
-    fn all_nodes_return(&mut self, world: &World) {
-        self.everybody_returns(world);
-        if world.is_node(self.cluster.acceptors as u16 + 1) {
-            self.say(format!("revive acceptor {}", self.cluster.acceptors + 1));
         }
     }
 }

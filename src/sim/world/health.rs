@@ -181,7 +181,8 @@ impl World {
         self.submit(id, Input { values: 1, shape: Shape::Named { bytes: 0 }, per_second: None })?;
         let has_ended =
             self.until(self.now + self.call_time(), |world| !world.is_running(Role::Client, Some(id)))?;
-        Ok(has_ended && self.ended.iter().all(|ended| ended.who.id != id || ended.stop == Stop::Done))
+        let mut ends = self.ended.iter().filter(|ended| (ended.who.role, ended.who.id) == (Role::Client, id));
+        Ok(has_ended && ends.all(|ended| ended.stop == Stop::Done))
     }
 
     fn has_latent_problem(&mut self) -> Result<bool, Failure> {
