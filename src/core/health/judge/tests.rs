@@ -201,6 +201,17 @@ fn a_process_that_stops_is_silent_and_a_client_that_ends_is_not_missed() {
 }
 
 #[test]
+fn a_learner_that_has_drawn_its_id_is_not_missed() {
+    let mut scene = Scene::healthy();
+    let key = (Role::Learner, crate::limits::AUTO_IDS.start, 1);
+    scene.join(key, |_| {});
+    scene.silence(key);
+    scene.pass(12 * S);
+    assert_eq!(scene.problems(), [""; 0]);
+    assert!(scene.cluster.processes().all(|process| process.key() != key));
+}
+
+#[test]
 fn who_was_stopped_is_not_missed_for_a_minute() {
     let mut scene = Scene::healthy();
     for key in [scene.key(Role::Learner, 1), scene.key(Role::Acceptor, 3)] {
