@@ -100,7 +100,9 @@ class Clients(unittest.TestCase):
         here = ROOT / "paxos-tests/gateway"
         cluster.spawn("curl-producer", *outside, "bash", "-c", CURL_PRODUCER)
         cluster.spawn("curl-reader", *outside, "bash", "-c", CURL_READER)
-        cluster.spawn("python", *outside, "env", f"PYTHONPATH={here}:{here}/../lib", sys.executable, "-B", "-c", PYTHON)
+        cluster.spawn(
+            "python", *outside, "env", f"PYTHONPATH={here}:{here}/../lib", sys.executable, "-B", "-c", PYTHON
+        )
         cluster.spawn("node", *outside, "sh", "-c", f"exec node {here}/follow.mjs {URL} >node.values")
         chance = random.Random(1)
         for round in range(ROUNDS):

@@ -78,7 +78,7 @@ function showReaders(status, gateway) {
     let state = [one.replica ? "replica" : "learner"];
     if (one.silent) state = ["not heard", "problem"];
     else if (one.replica && !one.replica.ready) state = ["replica, not ready", "warning"];
-    return [one.id, state, [whole(one.values_per_s ?? 0), "number"], [whole(one.lag), "number"]];
+    return [one.id, state, [whole(one.decided_per_s ?? 0), "number"], [whole(one.lag), "number"]];
   }));
   const hidden = readers.length > ROWS ? `${whole(readers.length - ROWS)} more lag no further. ` : "";
   byId("more-readers").textContent = `${hidden}Lag counts instances. HTTP readers of this gateway: ${whole(gateway.readers)}.`;
