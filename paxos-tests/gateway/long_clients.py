@@ -1,4 +1,4 @@
-"""curl, Python, Node and Chromium use three gateways through nginx and NAT, while nodes are killed."""
+"""curl, Python, Node and Chromium use gateways through nginx and NAT, while nodes die, join and leave."""
 
 import json
 import os
@@ -9,7 +9,7 @@ import sys
 import time
 import unittest
 
-from cluster import LONG, ROOT, Cluster, is_ready, until
+from cluster import LONG, PAXOS, ROOT, Cluster, is_ready, until
 
 PROXY = "10.77.1.1"
 URL = f"http://{PROXY}:8080"
@@ -112,6 +112,11 @@ class Clients(unittest.TestCase):
             time.sleep(chance.uniform(0, 2))
             cluster.start(victim)
             until("it is back", lambda victim=victim: is_ready(cluster.port(victim)))
+        cluster.run("member", "add", "paxos.conf", f"127.0.0.1:{cluster.first + 6}")
+        cluster.spawn(4, PAXOS, "node", "4", "--join", f"127.0.0.1:{cluster.first}", "--key", "paxos.key")
+        cluster.run("ready", "4", "paxos.conf", "--wait", "50s")
+        cluster.run("member", "remove", "paxos.conf", "1")  # nginx prefers its gateway.
+        time.sleep(2)
         (cluster.path / "stop").touch()
 
         def read(name):
