@@ -13,11 +13,12 @@ built=${BUILT:-$root/target/debug}
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} && ! (-x $built/examples/counter && -f $built/libpaxos_python.so) ]]; then
     (cd "$root" && cargo build --workspace --lib --example counter)
 fi
+command -v curl >/dev/null || skip "curl is missing"
 required=1 # the tutorial uses the usual ports
 TIME_LIMIT=${TIME_LIMIT:-240}
 begin "$@" 1
 
-export HOME=$RESULTS/home PYTHONPATH=$RESULTS/python
+export HOME=$RESULTS/home PYTHONPATH=$RESULTS/python no_proxy='*'
 mkdir -p "$HOME" "$RESULTS"/{bin,repository/target}
 mount -t tmpfs home "$HOME"
 mkdir "$HOME/paxos-tutorial"
@@ -45,9 +46,12 @@ ln -s "$HOME/paxos-tutorial/messages" "$RESULTS/logs/nodes.log"
 }
 export -f highest counting_continues shows
 
+# A busy test machine pauses processes for longer than the `suspect` that `paxos init` writes, so the script raises it.
 python3 -B "$here/page_script.py" "$root/docs/start/tutorial.md" | sed -E '
     /^(python3 -m venv|pip install|cargo build) /d
-    /^shows .*P2 leads/a counting_continues counts
+    /^paxos init /a sed -i "s/^suspect .*/suspect 2s/" paxos.conf
+    /^shows .*"leader":"P2"/a counting_continues counts
+    /^shows .*v1.ready/a curl -fsS localhost:7080 -o page.html; grep -q id=.findings page.html
     /^paxos -q backup /i highest counts >before-backup
     /^paxos -q backup /a highest counts >after-backup; counting_continues counts
     /^shows .*restored/a counting_continues restored' >"$RESULTS/commands"
