@@ -116,6 +116,17 @@ fn newcomers_beyond_the_limit_are_refused_and_the_others_go_on() {
 }
 
 #[test]
+fn a_learner_that_draws_its_id_again_keeps_the_beginning_of_a_long_value() {
+    sweep(6, |_| {
+        "ids are drawn from 900 to 902; 3 acceptors; 1 proposer; start learner 900; wait 1s; \
+         learners hear no admission; 1 auto learners; client 1 submits 1 value of 1000000 bytes; \
+         wait for ack at most 1s; wait for 2b at most 1s; proposers hear no submit; wait 300ms; heal; \
+         proposers hear no submit; wait 2s; heal; expect all delivered within 9s"
+            .into()
+    });
+}
+
+#[test]
 fn a_newcomer_never_ousts_the_holder_of_its_id() {
     let script = |seed: u64| {
         let pick = |bit: u32, sentence| if seed >> bit & 1 == 1 { sentence } else { "" };

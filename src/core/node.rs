@@ -147,6 +147,9 @@ impl<M: Medium> Node<M> {
             out.sent();
         }
         out.farewell();
+        if let HostedRole::Learner(Some(learner)) = &mut slot.role {
+            learner.leave(out);
+        }
         if let Some(process) = slot.role.process() {
             env.acted(role, process, out);
         }

@@ -210,6 +210,11 @@ impl Learner {
         self.learned.take_state()
     }
 
+    /// It may go on with another outbox, under a new id.
+    pub(crate) fn leave(&mut self, out: &mut Outbox) {
+        self.learned.leave(out.output());
+    }
+
     /// How the session of a client stands, as far as values are delivered.
     pub fn session(&self, client: u16) -> &Session {
         self.learned.session(client)

@@ -102,6 +102,11 @@ impl Deliver {
         }
     }
 
+    /// Takes the unfinished value back from an output that will be dropped.
+    pub fn leave(&mut self, held: &[u8], output: &mut LineOutput) {
+        output.take_unfinished(held, |owner, bytes| self.tails.of(owner).extend_from_slice(bytes));
+    }
+
     /// Drops the unfinished value of a client whose session is over.
     fn forget(&mut self, client: u16, held: &[u8], output: &mut LineOutput) {
         if output.awaits(client) {

@@ -233,6 +233,11 @@ impl LearnedLog {
         self.begins
     }
 
+    /// See [`Deliver::leave`].
+    pub fn leave(&mut self, output: &mut LineOutput) {
+        self.deliver.leave(self.window.memory(), output);
+    }
+
     /// The part of the log that was delivered.
     pub fn extent(&self) -> Extent {
         Extent { log_id: self.log_id(), trimmed_end: self.skipped_end, until: self.delivered_until() }
