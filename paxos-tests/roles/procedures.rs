@@ -64,6 +64,15 @@ fn a_replica_that_is_ahead_of_a_recovery_continues_from_its_older_snapshot() {
 }
 
 #[test]
+fn a_new_leader_does_not_read_the_log_again_when_the_recovered_acceptor_answers_late() {
+    run("suspicion after 1000ms; leaders propose 16 instances ahead; 3 durable acceptors; 2 proposers; \
+         1 replicas; client 11 submits 400 values of 1400 bytes; expect clients done within 60s; replicas save; \
+         pass 1s; recover from acceptor 3; acceptors hear no value; revive acceptor 1; revive acceptor 2; \
+         revive acceptor 3; revive proposer 1; revive proposer 2; pass 3s; begin counting; \
+         pause acceptor 3 for 200ms; end proposer 1; expect one leader within 5s; expect at most 250 packets");
+}
+
+#[test]
 fn two_acceptors_go_on_when_one_loses_its_disk_under_load() {
     sweep(3, |_| {
         "nodes 1 2; 2 durable acceptors; 1 learner; client 11 submits 300 values at 100/s; pass 1s; \

@@ -237,10 +237,13 @@ impl Proposals {
         over
     }
 
-    /// Gives up this proposer's ballot.
+    /// Gives up this proposer's ballot, and with it a rewind.
     pub fn step_down(&mut self) {
         self.ballots.step_down();
         self.open = false;
+        if self.reader.is_none() {
+            self.window.go_to(self.decided_until());
+        }
     }
 
     /// An acceptor votes.
@@ -374,6 +377,11 @@ impl Proposals {
         let Some((complete, _)) = self.phase1.complete_until() else { return Preparation::Waits };
         let complete = complete.max(self.epoch_start()); // earlier epochs are decided
         self.window.heard(complete);
+        if complete > frontier && frontier < self.applied {
+            // It went back before this acceptor answered, and need not read again what it has applied.
+            self.window.go_to(complete.min(self.applied));
+            return Preparation::ReadsAnew;
+        }
         if complete > frontier {
             return Preparation::Waits; // learn first
         }
