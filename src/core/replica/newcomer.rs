@@ -2,7 +2,8 @@
 //!
 //! The old commands may have been applied by older code. So when the first command that it gets was decided
 //! before it came, the replica looks at the end of the log. If a peer has saved a state with that command, the
-//! replica asks for that. Otherwise, or if no peer answers for a few seconds, it replays the log after all.
+//! replica asks for that. Otherwise it replays the log after all. It also does if the leader knows of no peer
+//! that runs, or if none answers for a few seconds.
 
 use super::search::PeerSearch;
 use super::{Action, Phase, Replica};
@@ -46,6 +47,7 @@ impl Replica {
         let mut saved = sessions.saved.of(self.needs.identity.name);
         let is_hopeless = has_end
             && (sessions.level < level::MEMBERS
+                || learner.is_only_replica() && learner.peers().is_empty()
                 || !saved.any(|(id, until)| id != learner.id() && has_first(until)));
         let search = self.search.as_mut().expect("the phase began with a search");
         if let Some(peer) = search.next(now, if has_end && !is_hopeless { learner.peers() } else { &[] }) {

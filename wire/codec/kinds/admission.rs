@@ -26,7 +26,8 @@ body! {
         pub verdict: u8,
         /// Bit 0: there are too many clients and learners to greet each other. Bit 1: a proposer or
         /// acceptor is below level 3, and needs a greeting with every heartbeat. Bit 2: flow control
-        /// has no room for this learner, so it need not report.
+        /// has no room for this learner, so it need not report. Bit 3: the receiver is a replica, and no
+        /// other one runs.
         pub terms: u8 as Bits,
         /// How many clients and learners the cluster serves at most.
         pub limit: U16,
@@ -67,6 +68,8 @@ impl Admission {
     pub const MIXED: u8 = 2;
     /// See [`Admission::CROWDED`].
     pub const UNWATCHED: u8 = 4;
+    /// See [`Admission::CROWDED`].
+    pub const ALONE: u8 = 8;
 
     /// Without terms.
     pub fn new(guest: ProcessId, verdict: IdVerdict, holder: SocketAddr, limit: u16) -> Admission {

@@ -30,6 +30,11 @@ impl Learner {
         self.attendance.traits & traits::PASSIVE != 0
     }
 
+    /// Whether the leader has said that no other replica runs.
+    pub fn is_only_replica(&self) -> bool {
+        self.attendance.has_term(Admission::ALONE)
+    }
+
     fn set_trait(&mut self, bit: u8, is_set: bool) {
         self.attendance.traits = self.attendance.traits & !bit | if is_set { bit } else { 0 };
     }

@@ -14,7 +14,7 @@ use super::Proposer;
 use crate::limits::{ACCEPTORS_MAX, CROWD, GUEST_LEASE, MS, PATIENCE};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
-use wire::{Admission, Body, Hello, IdVerdict, MIGRATION, Packet, ProcessId, flags, level, traits};
+use wire::{Admission, Body, Hello, IdVerdict, MIGRATION, Packet, ProcessId, Role, flags, level, traits};
 
 /// How often a holder is asked at least before it counts as dead, even if this process has paused.
 const QUESTIONS_MIN: u32 = 4;
@@ -28,6 +28,9 @@ pub(super) struct GuestList {
     holders: Vec<Holder>,
     limit: usize,
     lease: Nanos,
+    suspect: Nanos,
+    /// When the first guest came. Those that ran before greet only with their next heartbeat.
+    first_claim: Option<Nanos>,
     random: Random,
 }
 
@@ -68,6 +71,8 @@ impl GuestList {
             holders: Vec::with_capacity(limit + 2 * (ACCEPTORS_MAX + 1)),
             limit,
             lease: GUEST_LEASE.max(3 * setup.heartbeat),
+            suspect: setup.suspect,
+            first_claim: None,
             random: Random::new(setup.seed.rotate_left(32)),
         }
     }
@@ -79,6 +84,18 @@ impl GuestList {
 
     pub fn is_passive(&self, guest: ProcessId) -> bool {
         self.place(guest).is_ok_and(|at| self.holders[at].traits & traits::PASSIVE != 0)
+    }
+
+    /// Whether this guest is a replica, and all others have left or were silent for the suspicion time.
+    fn is_only_replica(&self, now: Nanos, guest: ProcessId) -> bool {
+        let is_replica =
+            |holder: &Holder| holder.start.role == Role::Learner && holder.traits & traits::PLAIN == 0;
+        let is_peer = |holder: &Holder| {
+            holder.start.id != guest.id && is_replica(holder) && now < holder.heard + self.suspect
+        };
+        self.place_of_start(guest).is_some_and(|at| is_replica(&self.holders[at]))
+            && self.first_claim.is_some_and(|first| now >= first + self.suspect)
+            && !self.holders.iter().any(is_peer)
     }
 
     pub fn forget_silent(&mut self, now: Nanos) {
@@ -104,6 +121,7 @@ impl GuestList {
         out: &mut Outbox,
     ) -> (IdVerdict, SocketAddr) {
         let Greeter { start, address, .. } = guest;
+        self.first_claim.get_or_insert(now);
         let traits = guest.traits.unwrap_or(0);
         let new = Holder { start, address, traits, heard: now, tied_until: now + TIE, contest: None };
         let holder = match self.place(start) {
@@ -244,7 +262,8 @@ impl Proposer {
         let term = |term, holds| if holds { term } else { 0 };
         let terms = term(Admission::CROWDED, self.guests.is_crowded())
             | term(Admission::MIXED, self.levels.has_older_server(now.saturating_sub(self.guests.lease)))
-            | term(Admission::UNWATCHED, !self.leader.flow.has_room_for(guest.start));
+            | term(Admission::UNWATCHED, !self.leader.flow.has_room_for(guest.start))
+            | term(Admission::ALONE, self.guests.is_only_replica(now, guest.start));
         let body =
             Admission { terms, ..Admission::new(guest.start, verdict, holder, self.guests.limit as u16) };
         out.send(To::Peer(guest.address), &body, &[]);
