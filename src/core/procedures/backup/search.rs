@@ -84,10 +84,23 @@ impl StateSearch {
 
     fn retry_at(&self, peer: &Peer) -> Option<Nanos> {
         match peer.attempt {
-            _ if !self.is_expected => None,
             Attempt::Running | Attempt::Done => None,
+            Attempt::Nothing if !self.is_expected => None,
             Attempt::Nothing => Some(peer.heard + PAUSE_AFTER_NOTHING).filter(|at| *at < self.deadline),
             Attempt::Failed => (peer.failures < FAILURES_MAX).then_some(peer.heard + PAUSE_AFTER_FAILURE),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_whose_transfer_broke_is_asked_again_although_the_log_names_no_replica() {
+        let (mut search, peer) = (StateSearch::new(false, 0), SocketAddr::from(([127, 0, 0, 1], 1)));
+        assert_eq!(search.next(0, &[peer]), Some(peer));
+        search.note(0, peer, Attempt::Failed);
+        assert_eq!(search.next(PAUSE_AFTER_FAILURE, &[peer]), Some(peer));
     }
 }
