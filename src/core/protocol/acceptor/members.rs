@@ -64,15 +64,21 @@ impl Acceptor {
     /// The end of a turn, after the progress is in the frame.
     pub(super) fn review_members(&mut self, now: Nanos, out: &mut Outbox) {
         let Some(list) = self.state.membership().list() else { return };
-        if list.ends.is_some() {
-            let epoch = list.epoch;
+        let (epoch, is_sealed) = (list.epoch, list.ends.is_some());
+        // First, because it may be blank in the next epoch, and could no longer say what it holds.
+        self.report_members(out);
+        if is_sealed {
             let change = self.state.pass_seal(now, &self.setup, out);
             self.changed(now, change, out);
             if self.state.membership().epoch() != epoch {
                 self.vote_timing.set_ballot(self.state.promised());
+                self.report_members(out);
                 out.again();
             }
         }
+    }
+
+    fn report_members(&mut self, out: &mut Outbox) {
         let Some(list) = self.state.membership().list() else { return };
         let news = (list.version, list.ends.is_some_and(|ends| self.state.holds_until() >= ends));
         if core::mem::take(&mut self.reports.is_due)
