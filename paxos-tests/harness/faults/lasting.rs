@@ -6,7 +6,7 @@ use super::{Fault, Kind};
 use crate::check::progress::{self, Stream};
 use crate::cluster::{Cluster, Host};
 use crate::options::Workload;
-use crate::process::{Process, command};
+use crate::process::{Process, TIMEOUT, command};
 use crate::sandbox::say;
 use rustix::process::Signal;
 use std::fs;
@@ -28,8 +28,11 @@ pub fn run(cluster: &mut Cluster, kind: Kind) {
     cluster.hosts[struck].is_struck = true;
     fault.strike(cluster);
     if kind == Kind::Clock {
-        cluster.pass(Duration::from_secs(3));
+        // On a busy machine an acceptor needs seconds to read its journal. The others must hear both starts.
+        await_return(cluster);
+        cluster.pass(Duration::from_secs(3).saturating_sub(from.elapsed()).max(Duration::from_secs(1)));
         fault.repair(cluster);
+        await_return(cluster);
     } else if kind == Kind::FillDisk && cluster.hosts[struck].roles.is("acceptor") {
         // An acceptor has made its segment ahead. What fills that is no part of the load.
         submit(cluster, 4, ("x".repeat(60_000) + "\n").repeat(1150));
@@ -65,6 +68,10 @@ pub fn run(cluster: &mut Cluster, kind: Kind) {
     } else if cluster.options.workload != Workload::Lines {
         fault.repair(cluster); // The states of all replicas will be compared.
     }
+}
+
+fn await_return(cluster: &mut Cluster) {
+    require(cluster.wait_up_to(TIMEOUT, Cluster::is_whole), "never back", "the acceptor is no member again");
 }
 
 #[track_caller]
