@@ -21,7 +21,13 @@ ROOT = HERE.parent.parent
 RESULTS = HERE / "results.tsv"
 NOT_FOUND = "not found"
 # A bug is searched for in the layouts that the first matching prefix of its name selects.
-OPTIONS = {"service-": "--service", "nodes-": "--nodes", "members-": "--members", "": "--roles"}
+OPTIONS = {
+    "service-": "--service",
+    "nodes-": "--nodes",
+    "members-": "--members",
+    "life-": "--life-cycles",
+    "": "--roles",
+}
 # These names plant nothing, and so must find nothing.
 CONTROLS = [*OPTIONS]
 
