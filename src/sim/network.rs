@@ -93,6 +93,8 @@ pub struct Network {
     pub islands: Vec<Vec<Who>>,
     /// These hear each other, whatever else is cut.
     connected: Vec<Who>,
+    /// These do not count among them, although their role does.
+    excepted: Vec<Who>,
     /// By sender's and receiver's place: a burst of losses goes on (Gilbert 1960).
     bursting: Vec<Vec<bool>>,
 }
@@ -104,10 +106,14 @@ impl Network {
     }
 
     /// Lets these processes hear each other. Other links stay broken if they lose all kinds of packets.
-    pub fn connect(&mut self, some: &[Who]) {
+    pub fn connect(&mut self, some: &[Who], except: Vec<Who>) {
         self.weather = Weather::default();
         self.cuts.retain(|cut| cut.kind.is_none());
-        self.connected = some.to_vec();
+        (self.connected, self.excepted) = (some.to_vec(), except);
+    }
+
+    fn is_connected(&self, who: ProcessId) -> bool {
+        lives_on(&self.connected, who) && !lives_on(&self.excepted, who)
     }
 
     /// Nothing is cut any more.
@@ -118,11 +124,11 @@ impl Network {
 
     /// Whether a process is on an island.
     pub fn cut_off(&self, who: ProcessId) -> bool {
-        self.islands.iter().any(|island| lives_on(island, who)) && !lives_on(&self.connected, who)
+        self.islands.iter().any(|island| lives_on(island, who)) && !self.is_connected(who)
     }
 
     pub fn passes(&self, hop: &Hop) -> bool {
-        if lives_on(&self.connected, hop.from) && lives_on(&self.connected, hop.to) {
+        if self.is_connected(hop.from) && self.is_connected(hop.to) {
             return true;
         }
         let parted = |island: &Vec<Who>| lives_on(island, hop.from) != lives_on(island, hop.to);

@@ -185,7 +185,10 @@ impl World {
     }
 
     fn recover(&mut self, some: &[Who]) {
-        self.network.connect(some);
+        // The learner of a node recovers only with that node.
+        let hosted = self.conditions.nodes.iter().map(|id| Who { role: Role::Learner, id: Some(*id) });
+        let except = hosted.filter(|learner| !some.contains(learner)).collect();
+        self.network.connect(some, except);
         self.release();
         self.doomed.clear();
         for who in some {

@@ -107,8 +107,11 @@ impl ClusterShape {
     pub fn within(scope: Scope, chance: &mut Chance, focus: Option<Area>, layout: Layout) -> ClusterShape {
         loop {
             let shape = ClusterShape::new(chance, focus, layout);
-            if !scope.changes_members || shape.durable && !shape.beyond && !shape.is_mixed {
-                return ClusterShape { changes_members: scope.changes_members, ..shape };
+            let may_change =
+                layout.hosts == Hosts::Nodes && shape.durable && !shape.beyond && !shape.is_mixed;
+            let changes_members = may_change && (scope.changes_members || chance.percent(15));
+            if changes_members || !scope.changes_members {
+                return ClusterShape { changes_members, ..shape };
             }
         }
     }

@@ -156,11 +156,9 @@ impl Adversary {
         survivors.extend((1..=acceptors).filter(is_needy).filter(|_| self.chance.percent(60)));
         let mut names: Vec<String> = survivors.iter().map(|id| format!("acceptor {id}")).collect();
         let nodes = self.cluster.nodes.clone();
-        let apart =
-            |role, count| (1..=count).filter(|id| !nodes.contains(id)).map(move |id| format!("{role} {id}"));
-        names
-            .extend(apart("proposer", self.cluster.proposers).chain(apart("learner", self.cluster.learners)));
-        self.say(format!("{}, clients recover", names.join(", ")));
+        let apart = (1..=self.cluster.proposers).filter(|id| !nodes.contains(id));
+        names.extend(apart.map(|id| format!("proposer {id}")));
+        self.say(format!("{}, learners, clients recover", names.join(", ")));
         for id in 1..=acceptors {
             if survivors.contains(&id) {
                 self.revive("acceptor", id..=id);

@@ -107,6 +107,12 @@ impl World {
             self.begin_backup()?;
             self.until(self.now + TIME_MAX, has_ended)?;
         }
+        // Promises may use up the reserve of a full disk. The error then advises to read a stopped node's disk.
+        let is_stopped = |id: &u16| !self.is_running(Role::Acceptor, Some(*id));
+        let stopped: Vec<u16> = self.acceptors.iter().copied().filter(is_stopped).collect();
+        if self.backups.stored.is_none() && 2 * stopped.len() >= self.acceptors.len() {
+            return self.back_up_disk(stopped[0]);
+        }
         let reason = match &self.backups {
             Backups { running: None, stored: Some(_), .. } => return Ok(()),
             Backups { running: None, failure: Some(failure), .. } => failure,

@@ -118,9 +118,14 @@ impl World {
         }
         let (since, end) = (self.now, self.now + self.call_time());
         let mut replicas = self.replica_hosts(Who { role: Role::Learner, id: None });
+        // The replica of a node gets all that it needs from that node.
+        let is_served =
+            |role: RoleView<'_>| role.me.role == Role::Proposer && self.are_linked(role.me, OUTSIDE);
+        let is_hosted = |start: &usize| self.processes[*start].iter().any(|host| host.roles().any(is_served));
+        let has_hosted = replicas.iter().any(is_hosted);
         replicas.retain(|start| self.is_heard_outside(*start));
         let has_service = self.service.replicas > 0 && self.has_log_state(|log| log.saved.iter().len() > 0);
-        hold!(!has_service || !replicas.is_empty(), Health, "a healthy service has no replica");
+        hold!(!has_service || has_hosted || !replicas.is_empty(), Health, "a healthy service has no replica");
         for start in replicas {
             while let Some(replica) = self.replica_mut(start).filter(|replica| replica.read_at < Some(since))
             {

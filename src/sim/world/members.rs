@@ -77,6 +77,11 @@ impl World {
             .map_or(&self.acceptors, |(_, ids)| ids)
     }
 
+    /// Whether this id belonged to a node that was added and removed again.
+    pub(super) fn has_left(&self, id: u16) -> bool {
+        self.members.founders.is_some() && !self.acceptors.contains(&id)
+    }
+
     /// Whether a command has yet to succeed.
     pub(crate) fn is_changing_members(&self) -> bool {
         self.members.change.is_some()

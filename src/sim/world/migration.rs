@@ -137,7 +137,8 @@ impl World {
         self.conditions.packet_length = self.chance.pick(&LENGTHS);
         self.migration = Some(Migration::Continuing { old, step: None, is_reserved: false });
         let acceptors = self.acceptors.iter().map(|id| (Role::Acceptor, *id));
-        let proposers = self.places.iter().copied().filter(|(role, _)| *role == Role::Proposer);
+        let is_proposer = |(role, id): &(Role, u16)| *role == Role::Proposer && !self.has_left(*id);
+        let proposers = self.places.iter().copied().filter(is_proposer);
         for (role, id) in acceptors.chain(proposers).collect::<Vec<_>>() {
             if !self.is_running(role, Some(id)) {
                 self.start(role, id, None)?;
