@@ -140,9 +140,8 @@ impl Adversary {
         }
         self.say("pass 9s");
         self.say("wait for 2a at most 3s");
-        self.chance.pick(&[Adversary::learner_restarts, Adversary::proposer_restarts, Adversary::relieve])(
-            self, world,
-        );
+        let faults = [Adversary::learner_restarts, Adversary::proposer_restarts, Adversary::relieve];
+        self.chance.pick(&faults)(self, world);
         self.say("pass 22s");
     }
 

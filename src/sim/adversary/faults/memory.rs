@@ -150,7 +150,7 @@ impl Adversary {
     pub(super) fn disk_fills_up(&mut self, _: &World) {
         if self.cluster.durable {
             let one = format!("acceptor {}", self.acceptor());
-            let whose = self.chance.pick(&[&one, "acceptors"]).to_owned();
+            let whose = self.chance.pick(&[one.as_str(), "acceptors"]).to_owned();
             self.say(format!("disk of {whose} is full"));
             self.next_client("50 values of 1400 bytes");
             self.say("wait 100ms");
