@@ -33,6 +33,7 @@ use error::CommandError;
 use log::LevelFilter;
 use logger::{LogFormat, Logger, complain};
 use paxos_engine::conf::Conf;
+use paxos_engine::system::IS_LINUX;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -203,6 +204,10 @@ fn log_level(cli: &CommandLine) -> LevelFilter {
     }
 }
 
+fn needs_linux(command: &str) -> String {
+    format!("`paxos {command}` needs Linux, and a build without the feature `posix`")
+}
+
 fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
     match &cli.command {
         PaxosCommand::Node(args) => node::run(args),
@@ -212,6 +217,8 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Client(args) => client::run(args),
         PaxosCommand::Gateway(args) => gateway::run(args),
         PaxosCommand::Sim(args) => Ok(sim::run(args, cli.quiet > 0)?),
+        PaxosCommand::Bench(_) if !IS_LINUX => Err(needs_linux("bench").into()),
+        PaxosCommand::Doctor(_) if !IS_LINUX => Err(CommandError::not_examined(needs_linux("doctor").into())),
         PaxosCommand::Bench(args) => Ok(bench::run(args)?),
         PaxosCommand::Doctor(args) => doctor::run(args).map_err(CommandError::not_examined),
         PaxosCommand::Status(args) => watch::status(args).map_err(CommandError::not_examined),

@@ -6,8 +6,8 @@
 
 #![cfg_attr(not(test), no_std)]
 
-#[cfg(not(all(target_os = "linux", target_pointer_width = "64")))]
-compile_error!("paxos supports only 64-bit Linux");
+#[cfg(not(all(any(target_os = "linux", target_os = "macos"), target_pointer_width = "64")))]
+compile_error!("paxos supports only 64-bit Linux and macOS");
 
 extern crate alloc;
 

@@ -1,13 +1,9 @@
 //! The timer that ends a reactor's wait.
 
+use crate::system::timer::Timer;
 use paxos_core::protocol::Nanos;
-use rustix::time::{
-    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
-};
 use std::io;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-
-const SECOND: Nanos = 1_000_000_000;
+use std::os::fd::{AsFd, BorrowedFd};
 
 /// A descriptor that becomes readable at a deadline, or earlier.
 ///
@@ -15,14 +11,13 @@ const SECOND: Nanos = 1_000_000_000;
 /// above all in a virtual machine. So the alarm is put off only when it is about to ring. If no turn
 /// comes until then, it rings early, which costs an empty turn.
 pub struct Alarm {
-    timer: OwnedFd,
+    timer: Timer,
     rings_at: Nanos,
 }
 
 impl Alarm {
     pub fn new() -> io::Result<Alarm> {
-        let timer = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?;
-        Ok(Alarm { timer, rings_at: 0 })
+        Ok(Alarm { timer: Timer::new()?, rings_at: 0 })
     }
 
     /// Makes sure that it rings by `deadline`. An alarm that has rung stays readable until this call.
@@ -31,9 +26,7 @@ impl Alarm {
         if now + after / 4 < self.rings_at && self.rings_at <= deadline {
             return Ok(());
         }
-        let it_value = Timespec { tv_sec: (after / SECOND) as _, tv_nsec: (after % SECOND) as _ };
-        let once = Itimerspec { it_interval: Timespec::default(), it_value };
-        timerfd_settime(&self.timer, TimerfdTimerFlags::empty(), &once)?;
+        self.timer.set(after)?;
         self.rings_at = deadline;
         Ok(())
     }
@@ -48,7 +41,7 @@ impl AsFd for Alarm {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rustix::event::{PollFd, PollFlags, poll};
+    use rustix::event::{PollFd, PollFlags, Timespec, poll};
     use std::time::Duration;
 
     fn rings_within(alarm: &Alarm, ms: u64) -> bool {
@@ -63,7 +56,7 @@ mod tests {
             alarm.ring_by(0, deadline).unwrap();
         }
         assert!(rings_within(&alarm, 10_000));
-        alarm.ring_by(900, 1000 * SECOND).unwrap();
+        alarm.ring_by(900, 1_000_000_000_000).unwrap();
         assert!(!rings_within(&alarm, 5));
         alarm.ring_by(2000, 0).unwrap();
         assert!(rings_within(&alarm, 10_000), "a deadline in the past");

@@ -1,10 +1,10 @@
 //! Time, random numbers, and the number that identifies a start of a process.
 
 use paxos_core::protocol::Nanos;
-use rustix::rand::{GetRandomFlags, getrandom};
 use std::hash::{BuildHasher, RandomState};
-use std::io;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+pub use crate::system::process::fill_random;
 
 /// Monotonic time since this clock was started. Setting the system's clock does not change it.
 #[derive(Clone, Copy, Debug)]
@@ -58,15 +58,6 @@ pub fn random() -> u64 {
         Ok(()) => u64::from_ne_bytes(bytes),
         Err(_) => RandomState::new().hash_one(std::process::id()), // a sandbox refuses the system call
     }
-}
-
-/// Fills up to 256 bytes with random ones that nobody can guess.
-pub fn fill_random(bytes: &mut [u8]) -> io::Result<()> {
-    let (length, taken) = (bytes.len(), getrandom(bytes, GetRandomFlags::empty())?);
-    if taken == length {
-        return Ok(());
-    }
-    Err(io::Error::other(format!("it gave {taken} of {length}")))
 }
 
 #[cfg(test)]

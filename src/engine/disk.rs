@@ -2,7 +2,6 @@
 
 pub mod acceptor_start;
 pub mod conversion;
-pub mod device;
 pub(crate) mod direct_file;
 pub mod files;
 pub mod history;

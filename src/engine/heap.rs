@@ -3,8 +3,11 @@
 mod cgroup;
 
 use crate::conf::size_text;
+use crate::system::memory;
 use cgroup::{ControlGroup, number_after};
 use std::fs::File;
+
+pub use memory::touch;
 
 /// Makes the allocator take every block of 128 KiB or more from the system, and return it when it
 /// is freed. Benchmarks that drop processes need that, or later rounds would find their memory ready.
@@ -30,30 +33,12 @@ pub fn keep_freed_blocks() {
     }
 }
 
-/// Makes the system provide memory for these new bytes at once, because they will be written soon.
-/// That takes two thirds of the time that it takes page by page. An older system provides it page
-/// by page.
-pub fn touch(bytes: &mut [u8]) {
-    let page = rustix::param::page_size();
-    let range = bytes.as_mut_ptr_range();
-    let (begin, end) = (range.start.addr().next_multiple_of(page), range.end.addr() / page * page);
-    if begin < end {
-        // SAFETY: the pages from `begin` to `end` lie within `bytes`, which is mutably borrowed,
-        // and their content does not change.
-        #[cfg(target_os = "linux")]
-        unsafe {
-            libc::madvise(range.start.with_addr(begin).cast(), end - begin, libc::MADV_POPULATE_WRITE);
-        }
-    }
-}
-
 /// The most memory that this process can ever have, in bytes: that of the host, or the lowest limit
 /// of its control groups.
 pub fn most() -> usize {
-    let host = rustix::system::sysinfo();
     let groups = ControlGroup::of_this_process();
     let limits = groups.iter().filter_map(ControlGroup::limit);
-    limits.fold(host.totalram.saturating_mul(host.mem_unit.into()), u64::min) as usize
+    limits.fold(memory::total(), u64::min) as usize
 }
 
 /// Measures how much more memory this process can get. Measuring does not allocate.
@@ -72,11 +57,7 @@ impl MemoryGauge {
     pub fn available(&self) -> u64 {
         let host = match self.meminfo.as_ref().and_then(|file| number_after(file, "MemAvailable:")) {
             Some(kib) => kib << 10,
-            // Too little, because the kernel would give up its page cache as well.
-            None => {
-                let host = rustix::system::sysinfo();
-                (host.freeram + host.bufferram).saturating_mul(host.mem_unit.into())
-            }
+            None => memory::unused(),
         };
         self.groups.iter().filter_map(ControlGroup::available).fold(host, u64::min)
     }

@@ -19,6 +19,7 @@ pub mod stats;
 pub mod status;
 pub mod stdio;
 pub mod supervisor;
+pub mod system;
 pub mod trace;
 
 pub use paxos_core::text;

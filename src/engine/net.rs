@@ -11,6 +11,5 @@ pub mod probe_sockets;
 pub(crate) mod read_policy;
 pub(crate) mod refusals;
 pub mod sockets;
-pub mod tcp;
 
 pub use error::NetError;

@@ -9,7 +9,5 @@ use std::os::fd::AsFd;
 
 /// Gives a pipe a larger buffer, if the file is a pipe and the system allows it.
 pub fn widen_pipe(fd: impl AsFd) {
-    if rustix::pipe::fcntl_getpipe_size(&fd).is_ok_and(|size| size < PIPE) {
-        let _ = rustix::pipe::fcntl_setpipe_size(fd, PIPE);
-    }
+    crate::system::pipes::widen(fd, PIPE);
 }

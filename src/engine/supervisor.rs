@@ -11,7 +11,6 @@ use std::env;
 use std::ffi::OsStr;
 use std::fmt::{self, Display, Write};
 use std::io;
-use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
@@ -57,7 +56,7 @@ impl Supervisor {
     /// When nobody is there.
     pub fn at(name: &OsStr, patience_us: Option<u64>) -> io::Result<Supervisor> {
         let address = match name.as_bytes() {
-            [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
+            [b'@', name @ ..] => crate::system::process::abstract_address(name)?,
             _ => SocketAddr::from_pathname(name)?,
         };
         let socket = UnixDatagram::unbound()?;
@@ -172,7 +171,9 @@ mod tests {
     }
 
     #[test]
+    #[cfg(linux_layer)]
     fn without_a_watchdog_only_the_line_is_told_and_a_longer_one_is_cut() {
+        use std::os::linux::net::SocketAddrExt;
         let name = format!("paxos-test-{}-{}", std::process::id(), crate::clock::random());
         let manager = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
         let mut supervisor = Supervisor::at(OsStr::new(&format!("@{name}")), None).unwrap();

@@ -16,6 +16,11 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use zeroize::{Zeroize, Zeroizing};
 
+// SAFETY: this is its declaration on Linux and macOS. It takes nothing, and cannot fail.
+unsafe extern "C" {
+    safe fn geteuid() -> u32;
+}
+
 /// The most keys in a file: the current, the previous and the next key, and one to spare.
 pub const KEYS_MAX: usize = 4;
 /// Bytes of a key.
@@ -107,8 +112,8 @@ impl Keys {
         }
         let mut file = File::open(path).map_err(failed)?;
         let metadata = file.metadata().map_err(failed)?;
-        // Whoever owns the file can exchange the keys. /proc/self belongs to this process's user.
-        let me = std::fs::metadata("/proc/self").map_or(metadata.uid(), |process| process.uid());
+        // Whoever owns the file can exchange the keys.
+        let me = geteuid();
         if metadata.uid() != 0 && metadata.uid() != me {
             return Err(format!(
                 "{name}: belongs to another user ({}), who can exchange the keys; take it over: chown {me} {word}",

@@ -5,13 +5,16 @@
 //! interface, with UDP_GRO. Without UDP_GRO the kernel would split each run of packets, and the
 //! sender would pay for that.
 
+#[cfg(target_os = "linux")]
+mod linux;
+
+#[cfg(target_os = "linux")]
+use linux::join;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use socket2::{Domain, InterfaceIndexOrAddress, Protocol, Socket, Type};
 use std::fs;
 use std::io::{self, Read};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6, UdpSocket};
-use std::os::fd::AsRawFd;
+use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,8 +25,6 @@ use wire::syntax::conf::{self, InterfaceSelector};
 const KEYS: [&str; 4] = ["clients", "proposers", "acceptors", "learners"];
 /// Bytes of the longest datagram that UDP over IPv4 can carry.
 const DATAGRAM_MAX: usize = 65_535 - HEADERS;
-/// Bytes of receive buffer to request. The kernel may grant less.
-const BUFFER: usize = 4 << 20;
 /// How many datagrams are read from a socket before the next socket has its turn.
 const TURN: usize = 16;
 /// The longest wait for packets. ^C interrupts a wait, but if it comes just before, it is noticed
@@ -163,58 +164,14 @@ fn read(text: &str) -> Result<LiveConf, String> {
     Ok(LiveConf { groups: [clients, proposers, acceptors, learners], interface, key: keys })
 }
 
-/// A socket that receives the packets of a group on an interface.
-fn join(group: SocketAddr, interface: &InterfaceSelector) -> io::Result<UdpSocket> {
-    let domain = Domain::for_address(group);
-    let socket = Socket::new(domain, Type::DGRAM.nonblocking().cloexec(), Some(Protocol::UDP))?;
-    let index = |name: &str| rustix::net::netdevice::name_to_index(&socket, name);
-    socket.set_reuse_address(true)?;
-    socket.set_recv_buffer_size(BUFFER)?;
-    take_runs(&socket);
-    match group.ip() {
-        IpAddr::V4(ip) => {
-            let by = match interface {
-                InterfaceSelector::Address(IpAddr::V4(address)) => InterfaceIndexOrAddress::Address(*address),
-                InterfaceSelector::Address(_) => {
-                    return Err(io::Error::other("the group needs an IPv4 address"));
-                }
-                InterfaceSelector::Loopback => InterfaceIndexOrAddress::Address(Ipv4Addr::LOCALHOST),
-                InterfaceSelector::Named(name) => InterfaceIndexOrAddress::Index(index(name)?),
-            };
-            socket.set_multicast_all_v4(false)?;
-            socket.bind(&group.into())?;
-            socket.join_multicast_v4_n(&ip, &by)?;
-        }
-        IpAddr::V6(ip) => {
-            let by = match interface {
-                InterfaceSelector::Address(_) => 0, // the system chooses
-                InterfaceSelector::Loopback => index("lo")?,
-                InterfaceSelector::Named(name) => index(name)?,
-            };
-            socket.set_multicast_all_v6(false)?;
-            socket.bind(&SocketAddrV6::new(ip, group.port(), 0, by).into())?;
-            socket.join_multicast_v6(&ip, by)?;
-        }
-    }
-    Ok(socket.into())
-}
-
-/// Asks for runs of packets (UDP_GRO). Kernels without it deliver single packets, which works as
-/// well.
-fn take_runs(socket: &Socket) {
-    let on: libc::c_int = 1;
-    // SAFETY: the kernel reads one int, which lives until after the call.
-    let _ = unsafe {
-        let length = size_of_val(&on) as libc::socklen_t;
-        libc::setsockopt(socket.as_raw_fd(), libc::SOL_UDP, libc::UDP_GRO, (&raw const on).cast(), length)
-    };
+#[cfg(not(target_os = "linux"))]
+fn join(_group: SocketAddr, _interface: &InterfaceSelector) -> io::Result<UdpSocket> {
+    Err(io::Error::other("--live needs Linux; record a process with --trace, or capture with tcpdump"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capture::Capture;
-    use std::io::Write;
 
     const CONF: &str = "clients 239.0.0.1 5000 # a comment\n\nproposers 239.0.0.1 6000\nacceptors 239.0.0.1 7000 0 1 2\n\
                         learners 239.0.0.1 8000\nmtu 9000\n";
@@ -235,7 +192,10 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn what_is_sent_to_a_group_comes_as_a_capture() {
+        use crate::capture::Capture;
+        use std::{io::Write, net::Ipv4Addr};
         let [_, high, mid, low] = std::process::id().to_be_bytes();
         let address = Ipv4Addr::new(239, 128 | high & 63, mid, low);
         let path = std::env::temp_dir().join(format!("wire-live-{}.conf", std::process::id()));

@@ -19,12 +19,13 @@ use paxos_core::replica::SILENCE_MAX;
 use paxos_core::replica::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use paxos_engine::clock;
 use paxos_engine::conf::Conf;
-use paxos_engine::net::tcp;
+use paxos_engine::system::tcp;
 use rustix::net::sockopt;
 use rustix::net::{Shutdown, shutdown};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -85,6 +86,7 @@ impl Secrets {
 #[derive(Debug)]
 pub struct Server {
     listener: TcpListener,
+    is_closed: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -97,15 +99,18 @@ impl Server {
         snapshot: impl Fn() -> Option<(SnapshotHead, Snapshot)> + Send + Sync + 'static,
     ) -> io::Result<Server> {
         let (own, threads) = (listener.try_clone()?, Arc::clone(&uploads.0));
+        let is_closed = Arc::new(AtomicBool::new(false));
+        let seen = Arc::clone(&is_closed);
         let thread = thread::Builder::new().name("paxos listener".into());
-        let thread = thread.spawn(move || serve(own, secrets, &threads, snapshot))?;
-        Ok(Server { listener, thread: Some(thread) })
+        let thread = thread.spawn(move || serve(own, &seen, secrets, &threads, snapshot))?;
+        Ok(Server { listener, is_closed, thread: Some(thread) })
     }
 }
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let _ = shutdown(&self.listener, Shutdown::Both); // which ends the thread
+        self.is_closed.store(true, Ordering::Release);
+        tcp::interrupt_accept(&self.listener);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -143,16 +148,17 @@ struct Connections {
 
 fn serve(
     listener: TcpListener,
+    is_closed: &AtomicBool,
     secrets: SharedSecrets,
     threads: &UploadThreads,
     snapshot: impl Fn() -> Option<(SnapshotHead, Snapshot)> + Send + Sync + 'static,
 ) {
     let connections = Arc::new(Mutex::new(Connections::default()));
     let shared = Arc::new((secrets, snapshot));
-    for stream in listener.incoming() {
-        let stream = match stream {
-            Ok(stream) => Arc::new(stream),
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => return, // it was shut down
+    while !is_closed.load(Ordering::Acquire) {
+        let stream = match tcp::accept(&listener) {
+            Ok(Some(stream)) => Arc::new(stream),
+            Ok(None) => continue,
             // The process may have run out of descriptors for a while.
             Err(_) => {
                 thread::sleep(Duration::from_millis(100));

@@ -2,7 +2,8 @@
 
 use super::check_interrupt;
 use super::namespace::Namespace;
-use rustix::process::{Pid, Signal, getppid, kill_process, set_parent_process_death_signal};
+use paxos_engine::system::process::die_with;
+use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
@@ -105,12 +106,6 @@ impl ChildProcess {
         let last = if last.is_empty() { "none".into() } else { last };
         format!("`paxos {}` {what}; its last messages:\n  {last}", self.name)
     }
-}
-
-fn die_with(parent: Pid) -> io::Result<()> {
-    set_parent_process_death_signal(Some(Signal::KILL))?;
-    // The parent may have died before that call.
-    if getppid() == Some(parent) { Ok(()) } else { Err(io::ErrorKind::BrokenPipe.into()) }
 }
 
 impl Drop for ChildProcess {

@@ -43,7 +43,7 @@ impl Feeder {
         shared: &Arc<RunShared>,
     ) -> Result<Feeder, String> {
         // A short pipe only costs speed.
-        let _ = rustix::pipe::fcntl_setpipe_size(&pipe, PIPE);
+        paxos_engine::system::pipes::widen(&pipe, PIPE);
         let (go, start) = channel();
         let submitted = Arc::new(OnceLock::new());
         let feed = FeederThread {
@@ -96,7 +96,7 @@ struct FeederThread {
 
 impl FeederThread {
     fn run(mut self, start: &Receiver<()>, submitted: &OnceLock<u64>) {
-        pace::be_punctual();
+        paxos_engine::system::process::be_punctual();
         // A write fails if the client has died, which the bench notices elsewhere.
         if self.write(1).is_none() || start.recv().is_err() {
             return;

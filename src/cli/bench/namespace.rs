@@ -1,6 +1,6 @@
 //! Network namespaces: private networks that disappear with the processes in them.
 
-use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space, unshare_unsafe};
+use paxos_engine::system::process::{enter_network, unshare_network, unshare_user_and_network};
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::{AsFd, AsRawFd};
@@ -15,7 +15,7 @@ impl Namespace {
     /// Makes a network with nothing but a loopback interface that is down.
     pub fn new() -> io::Result<Namespace> {
         let made = within(|| {
-            unshare(UnshareFlags::NEWNET)?;
+            unshare_network()?;
             Namespace::present()
         });
         made?
@@ -39,7 +39,7 @@ impl Namespace {
     /// Moves the calling thread into this network. This is one system call, so a child can do it
     /// between fork and exec.
     pub fn enter(&self) -> io::Result<()> {
-        Ok(move_into_link_name_space(self.0.as_fd(), Some(LinkNameSpaceType::Network))?)
+        enter_network(self.0.as_fd())
     }
 
     /// Calls `what` in this network. Sockets opened there stay there.
@@ -86,22 +86,16 @@ pub fn with_loss(percent: f64) -> Result<(), String> {
 }
 
 fn left() -> io::Result<()> {
-    if unshare(UnshareFlags::NEWNET).is_ok() {
+    if unshare_network().is_ok() {
         return Ok(());
     }
     // Every user can be root in a user namespace, and make a network there.
     let (user, group) = (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
-    unshare(UnshareFlags::NEWUSER | UnshareFlags::NEWNET)?;
+    unshare_user_and_network()?;
     let map = |name: &str, text: String| fs::write(Path::new("/proc/self").join(name), text);
     map("setgroups", "deny".into())?;
     map("uid_map", format!("0 {user} 1"))?;
     map("gid_map", format!("0 {group} 1"))
-}
-
-fn unshare(flags: UnshareFlags) -> io::Result<()> {
-    // SAFETY: unshare is unsafe because it can detach descriptors or memory that others use. These
-    // flags only name network and user namespaces.
-    Ok(unsafe { unshare_unsafe(flags) }?)
 }
 
 /// Runs a command line, and returns its output. `why`: the option or command that needs it.

@@ -49,7 +49,7 @@ impl OutputReader {
         pipe: ChildStdout,
         shared: &Arc<RunShared>,
     ) -> Result<OutputReader, String> {
-        let _ = rustix::pipe::fcntl_setpipe_size(&pipe, PIPE); // A short pipe only costs speed.
+        paxos_engine::system::pipes::widen(&pipe, PIPE); // A short pipe only costs speed.
         let progress = Arc::new(OutputProgress::default());
         let (shown, shared) = (Arc::clone(&progress), Arc::clone(shared));
         let thread = std::thread::Builder::new()

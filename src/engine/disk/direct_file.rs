@@ -6,8 +6,8 @@
 //! when a frame ends within a page, the cache would write the whole page again with the next frame.
 //! Without the cache no durable byte is written twice.
 
+use crate::system::disk::set_direct;
 use paxos_core::journal::aligned::{ALIGNMENT, Aligned};
-use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
@@ -65,16 +65,6 @@ impl DirectFile {
     }
 }
 
-/// Switches `O_DIRECT` on or off.
-///
-/// # Errors
-/// EINVAL where the file system does not know it.
-fn set_direct(file: &File, direct: bool) -> io::Result<()> {
-    let mut flags = fcntl_getfl(file)?;
-    flags.set(OFlags::DIRECT, direct);
-    Ok(fcntl_setfl(file, flags)?)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,6 +101,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(target_os = "linux")]
     fn a_disk_that_is_full_says_so() {
         let full = File::options().write(true).open("/dev/full").unwrap();
         let error = DirectFile::new(full).write_all_at(&[0; 512], 0).unwrap_err();

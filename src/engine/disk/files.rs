@@ -16,7 +16,7 @@ use super::segment_deleter::SegmentDeleter;
 use paxos_core::journal::{
     Features, Medium, OpenError, Owner, SECTOR, SegmentSource, format_of, is_readable, owner_of,
 };
-use rustix::fs::{Access, Advice, FlockOperation, access, fadvise, flock};
+use rustix::fs::{Access, FlockOperation, access, flock};
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Seek, Write};
@@ -296,7 +296,7 @@ impl SegmentSource for Files {
         let path = path(&self.directory, segment);
         let mut file = writable(&path).map_err(|error| named(&path, error))?;
         file.sync_data().map_err(|error| named(&path, error))?;
-        let _ = fadvise(&file, 0, None, Advice::DontNeed); // some file systems have nothing to drop
+        crate::system::disk::drop_cache(&file);
         read_all(&mut file).map_err(|error| named(&path, error))
     }
 }

@@ -172,10 +172,11 @@ fn make(directory: &Path, segment: u64, length: u64, stopped: &AtomicBool) -> io
 
 fn fill(path: &Path, length: u64, stopped: &AtomicBool) -> io::Result<()> {
     let file = create_private(path)?;
-    super::device::overwrite_in_place(&file);
+    crate::system::disk::overwrite_in_place(&file);
     // Reserve the space first, so that a full disk says so at once and the file lies in one piece.
     match fallocate(&file, FallocateFlags::empty(), 0, length) {
-        Err(Errno::OPNOTSUPP) => {} // then the writes notice a full disk
+        // Then the writes notice a full disk. The two codes differ on macOS.
+        Err(code) if [Errno::OPNOTSUPP, Errno::NOTSUP].contains(&code) => {}
         result => result?,
     }
     let mut file = DirectFile::new(file);

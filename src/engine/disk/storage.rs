@@ -1,8 +1,9 @@
 //! Opens an acceptor's journal and logs what it found.
 
+use super::conversion;
 use super::files::{Files, Segments};
-use super::{conversion, device};
 use crate::clock::{Clock, random};
+use crate::system::disk;
 use crate::text::grouped;
 use paxos_core::journal::{Journal, LogFault, OpenError, Owner, ScanReport};
 use paxos_core::limits::SEGMENT;
@@ -42,8 +43,8 @@ pub fn open(directory: &Path, owner: Owner, memory: &mut Memory) -> Result<Journ
     }
     let mut files = Files::open(directory, SEGMENT, &who)
         .map_err(|error| Unopened { sentence: format!("{place}: {error}"), for_good: false })?;
-    files.set_physical_sector(device::physical_sector(directory));
-    if let Some(warning) = device::reservation_warning(directory) {
+    files.set_physical_sector(disk::physical_sector(directory));
+    if let Some(warning) = disk::reservation_warning(directory) {
         log::warn!(target: "paxos", "data: {place}: {warning}");
     }
     conversion::convert(&mut files, owner).map_err(unopened)?;

@@ -12,6 +12,7 @@ use super::lookup::Lookup;
 use super::placement::{Placement, mtu_problem};
 use super::sockets::{self, Port};
 use crate::conf::Conf;
+use crate::system::udp;
 use paxos_core::driver::roster::{PROPOSALS, Roster};
 use paxos_core::limits::MS;
 use paxos_core::protocol::{Nanos, listens_to};
@@ -123,7 +124,7 @@ impl Endpoints {
         own: Option<Own>,
     ) -> sockets::Result<Endpoints> {
         // Before anything is opened, so that no change is missed.
-        let changes = interface::changes().inspect_err(|error| {
+        let changes = udp::interface_changes().inspect_err(|error| {
             log::info!(target: "paxos", "the system does not tell of changed addresses ({error}): checking every second");
         });
         let lookup = Lookup::start(conf, NAMES_GRACE)?;

@@ -8,9 +8,8 @@ use nix::net::if_::if_nametoindex;
 use nix::sys::socket::SockaddrStorage;
 use std::ffi::c_int;
 use std::fmt;
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6, UdpSocket};
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::AsRawFd;
 
 /// A network interface that multicast is joined on and sent through.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,20 +112,6 @@ pub fn is_there(interface: &Interface) -> Result<bool> {
             && listed.has(libc::IFF_UP)
     };
     Ok(addresses()?.iter().any(same))
-}
-
-/// A socket that becomes readable whenever an interface or one of its addresses comes, goes or
-/// changes (rtnetlink(7)). The reader can ignore what it reads.
-///
-/// # Errors
-/// Those of the system. A sandbox may forbid this.
-pub fn changes() -> io::Result<OwnedFd> {
-    use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, netlink, socket_with};
-    let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
-    let socket = socket_with(AddressFamily::NETLINK, SocketType::RAW, flags, None)?;
-    let groups = (libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR) as u32;
-    bind(&socket, &netlink::SocketAddrNetlink::new(0, groups))?;
-    Ok(socket)
 }
 
 /// The MTU of an interface: the longest IP packet that it takes now, in bytes.
@@ -299,7 +284,7 @@ mod tests {
     #[test]
     fn loopback_takes_the_longest_packets_and_is_of_no_use_to_others() {
         let socket = sockets::unicast(&loopback(), 1, 65_536).expect("a socket");
-        assert_eq!(mtu(&loopback(), &socket), Some(65_536));
+        assert_eq!(mtu(&loopback(), &socket), Some(if cfg!(target_os = "macos") { 16_384 } else { 65_536 }));
         let nowhere = Interface { name: "no such".into(), ..loopback() };
         assert_eq!(mtu(&nowhere, &socket), None);
         let all = addresses().expect("a list");

@@ -1,11 +1,13 @@
 //! Sockets with which `paxos doctor` examines a network.
 
 use super::NetError;
-use super::interface::Interface;
-use super::sockets::{Result, open, refused, set_option};
-use socket2::{Domain, Protocol, SockFilter, SockRef, Socket, Type};
+use super::sockets::{Result, open, refused};
+use crate::system::probes::never_fragment;
+use socket2::SockRef;
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
+
+pub use crate::system::probes::{igmp, observers};
 
 /// A socket that receives what is sent to this broadcast address and port. Broadcasts reach the
 /// hosts of the network where multicast does not. Non-blocking. Other processes may open the same
@@ -22,12 +24,8 @@ pub fn neighbours(at: SocketAddr) -> Result<UdpSocket> {
 /// than cut into fragments. Non-blocking. The sockets that send share the address of the first one.
 pub fn member(at: SocketAddr, to: Option<SocketAddr>) -> Result<UdpSocket> {
     let socket = open(at)?;
-    let (level, option, probe) = match at {
-        SocketAddr::V4(_) => (libc::IPPROTO_IP, libc::IP_MTU_DISCOVER, libc::IP_PMTUDISC_PROBE),
-        SocketAddr::V6(_) => (libc::IPPROTO_IPV6, libc::IPV6_MTU_DISCOVER, libc::IPV6_PMTUDISC_PROBE),
-    };
     let share = || socket.set_reuse_port(true);
-    let ready = set_option(&socket, level, option, &probe).and_then(|()| match to {
+    let ready = never_fragment(&socket, at).and_then(|()| match to {
         // A process that runs shares its address, too, but only with itself.
         None => socket.bind(&at.into()).and_then(|()| share()),
         Some(_) => share().and_then(|()| socket.bind(&at.into())),
@@ -42,49 +40,4 @@ pub fn member(at: SocketAddr, to: Option<SocketAddr>) -> Result<UdpSocket> {
 /// Lets a socket send to broadcast addresses.
 pub fn allow_broadcast(socket: &UdpSocket) -> io::Result<()> {
     SockRef::from(socket).set_broadcast(true)
-}
-
-/// A socket that sends and receives IGMP messages on this interface, IP headers included.
-/// Non-blocking. It is a raw socket, but can be read and written like a UDP socket.
-///
-/// # Errors
-/// PermissionDenied without root or CAP_NET_RAW.
-pub fn igmp(via: &Interface) -> io::Result<UdpSocket> {
-    /// Router alert (RFC 2113), which every IGMP message since version 2 carries.
-    const ROUTER_ALERT: [u8; 4] = [0x94, 4, 0, 0];
-    let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(libc::IPPROTO_IGMP)))?;
-    socket.set_nonblocking(true)?;
-    socket.bind_device(Some(via.name.as_bytes()))?;
-    socket.set_multicast_ttl_v4(1)?;
-    socket.set_multicast_loop_v4(false)?;
-    set_option(&socket, libc::IPPROTO_IP, libc::IP_OPTIONS, &ROUTER_ALERT)?;
-    Ok(socket.into())
-}
-
-/// A socket that sees the observers' packets to this address that the host's firewall lets in, on
-/// all ports, IP headers included. Non-blocking. It is a raw socket, but can be read like a UDP
-/// socket.
-///
-/// # Errors
-/// PermissionDenied without root or CAP_NET_RAW.
-pub fn observers(via: &Interface) -> io::Result<UdpSocket> {
-    /// Finds where the UDP packet begins: behind the IP header, which says how many words of 4
-    /// bytes it has.
-    const UDP: u16 = (libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH) as u16;
-    const BYTE: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_IND) as u16;
-    const EQUALS: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
-    const TAKE: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
-    let role = 8 + std::mem::offset_of!(wire::Header, role) as u32;
-    let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::UDP))?;
-    // Without a filter the leader's host would copy a hundred thousand other packets a second.
-    socket.attach_filter(&[
-        SockFilter::new(UDP, 0, 0, 0),
-        SockFilter::new(BYTE, 0, 0, role),
-        SockFilter::new(EQUALS, 0, 1, wire::Role::Observer as u32),
-        SockFilter::new(TAKE, 0, 0, u32::MAX),
-        SockFilter::new(TAKE, 0, 0, 0),
-    ])?;
-    socket.set_nonblocking(true)?;
-    socket.bind(&SocketAddr::from((via.address, 0)).into())?;
-    Ok(socket.into())
 }

@@ -11,15 +11,15 @@
 
 use super::NetError;
 use super::interface::Interface;
+use crate::system::udp;
 use paxos_core::limits::PORT_SPACE;
-use socket2::{Domain, InterfaceIndexOrAddress, Protocol, SockRef, Socket, Type};
+use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::ffi::c_int;
 use std::io;
-use std::mem::offset_of;
 use std::net::{IpAddr, SocketAddr, SocketAddrV6, UdpSocket};
-use std::os::fd::AsRawFd;
-use std::ptr;
-use wire::{Header, Kind};
+use wire::Kind;
+
+pub use crate::system::udp::coalesces;
 
 pub type Result<T> = std::result::Result<T, NetError>;
 
@@ -57,16 +57,13 @@ pub fn group(group: SocketAddr, interface: &Interface, buffer: usize) -> Result<
     let socket = open(group)?;
     let prepared = socket
         .set_reuse_address(true)
-        .and_then(|()| match group {
-            SocketAddr::V4(_) => socket.set_multicast_all_v4(false),
-            SocketAddr::V6(_) => socket.set_multicast_all_v6(false),
-        })
+        .and_then(|()| udp::hear_only_own_groups(&socket, group))
         .and_then(|()| prepare_to_receive(&socket, buffer));
     prepared.map_err(refused("prepare a socket for the group", group))?;
     let joined = match group.ip() {
         IpAddr::V4(ip) => {
             socket.bind(&group.into()).map_err(refused("bind to the group", group))?;
-            socket.join_multicast_v4_n(&ip, &InterfaceIndexOrAddress::Index(interface.index))
+            udp::join_v4(&socket, ip, interface)
         }
         IpAddr::V6(ip) => {
             // A group of the link, ff02::/16, exists on each interface by itself.
@@ -109,7 +106,7 @@ pub fn unicast_at(interface: &Interface, port: Port, ttl: u8, buffer: usize) -> 
     });
     let socket = open(own)?;
     let prepared = prepare_to_receive(&socket, buffer)
-        .and_then(|()| socket.set_send_buffer_size(clamped(buffer)))
+        .and_then(|()| set_buffer(buffer, |size| socket.set_send_buffer_size(size)))
         .and_then(|()| optional("the multicast options", prepare_to_multicast(&socket, interface, ttl)));
     prepared.map_err(gone_or_refused("prepare a socket to send from", own, interface))?;
     let taken = |error: &io::Error| error.raw_os_error() == Some(libc::EADDRINUSE);
@@ -132,32 +129,11 @@ pub fn split_off(own: &UdpSocket, at: SocketAddr, kinds: &[Kind], buffer: usize)
         Ok(socket)
     };
     let socket = second()?;
-    // The first socket was bound without this option. So nobody else had the port, and each process of this
-    // program that wants it later is refused.
-    let sorted = own
-        .set_reuse_port(true)
-        .and_then(|()| socket.set_reuse_port(true))
-        .and_then(|()| socket.bind(&at.into()))
-        .and_then(|()| sort_by_kind(&own, kinds));
-    if let Err(error) = sorted {
+    if let Err(error) = udp::share_by_kind(&own, &socket, at, kinds) {
         log::info!("the kernel does not sort packets ({error}); each one wakes the process");
         return Ok(second()?.into());
     }
     Ok(socket.into())
-}
-
-/// Of the two sockets at one address, the second gets the packets of these kinds, and the first all others.
-fn sort_by_kind(socket: &Socket, kinds: &[Kind]) -> io::Result<()> {
-    const BYTE: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_ABS) as u16;
-    const EQUALS: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
-    const TAKE: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
-    let step = |code, jt, k| libc::sock_filter { code, jt, jf: 0, k };
-    let mut steps = vec![step(BYTE, 0, offset_of!(Header, kind) as u32)];
-    let to_the_end = (1..=kinds.len() as u8).rev();
-    steps.extend(to_the_end.zip(kinds).map(|(steps, kind)| step(EQUALS, steps, *kind as u32)));
-    steps.extend([step(TAKE, 0, 0), step(TAKE, 0, 1)]);
-    let program = libc::sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };
-    set_option(socket, libc::SOL_SOCKET, libc::SO_ATTACH_REUSEPORT_CBPF, &program)
 }
 
 /// Limits the send buffer of a process that sends several copies of a packet, see [`PORT_SPACE`]. If the
@@ -172,13 +148,7 @@ fn prepare_to_multicast(socket: &Socket, interface: &Interface, ttl: u8) -> io::
         IpAddr::V4(address) => {
             socket.set_multicast_ttl_v4(u32::from(ttl))?;
             socket.set_multicast_loop_v4(true)?;
-            // By index: two interfaces may have the same address, and socket2 only takes an address.
-            let multicast_if = libc::ip_mreqn {
-                imr_multiaddr: libc::in_addr { s_addr: 0 },
-                imr_address: libc::in_addr { s_addr: address.to_bits().to_be() },
-                imr_ifindex: interface.index as c_int,
-            };
-            set_option(socket, libc::IPPROTO_IP, libc::IP_MULTICAST_IF, &multicast_if)
+            udp::set_multicast_interface_v4(socket, address, interface.index)
         }
         IpAddr::V6(_) => {
             socket.set_multicast_hops_v6(u32::from(ttl))?;
@@ -216,45 +186,16 @@ pub fn receive_space(socket: &UdpSocket) -> usize {
     SockRef::from(socket).recv_buffer_size().unwrap_or(212_992)
 }
 
-/// How full the receive queue is now, and what it has dropped so far. A kernel older than 4.12
-/// cannot say. Then the queue seems empty, and nothing dropped.
+/// How full the receive queue is now, and what it has dropped so far. Only Linux 4.12 and later
+/// can say. Elsewhere the queue seems empty, and nothing dropped.
 pub fn queue(socket: &UdpSocket) -> ReceiveQueue {
-    /// SK_MEMINFO_VARS of Linux 4.12. A later kernel cuts its answer to the room that it finds.
-    const VARIABLES: usize = 9;
-    let mut answer = [0_u32; VARIABLES];
-    let mut length = size_of_val(&answer) as libc::socklen_t;
-    // SAFETY: `answer` has `length` bytes, any of which the kernel may write, and every bit pattern
-    // is a u32.
-    let result = unsafe {
-        let answer = answer.as_mut_ptr().cast();
-        libc::getsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, libc::SO_MEMINFO, answer, &mut length)
-    };
-    if result != 0 || (length as usize) < size_of_val(&answer) {
-        return ReceiveQueue { limit: receive_space(socket), ..ReceiveQueue::default() };
-    }
-    ReceiveQueue {
-        allocated: answer[libc::SK_MEMINFO_RMEM_ALLOC as usize] as usize,
-        limit: answer[libc::SK_MEMINFO_RCVBUF as usize] as usize,
-        drops: answer[libc::SK_MEMINFO_DROPS as usize],
-    }
+    udp::queue(socket)
+        .unwrap_or_else(|_| ReceiveQueue { limit: receive_space(socket), ..ReceiveQueue::default() })
 }
 
 /// The effective `SO_SNDBUF` in bytes of truesize, like [`receive_space`].
 pub fn send_space(socket: &UdpSocket) -> usize {
     SockRef::from(socket).send_buffer_size().unwrap_or(212_992)
-}
-
-/// Whether the socket reads a run of packets as one datagram (UDP_GRO).
-pub fn coalesces(socket: &UdpSocket) -> bool {
-    let mut on: c_int = 0;
-    let mut length = size_of_val(&on) as libc::socklen_t;
-    // SAFETY: `on` has `length` bytes, any of which the kernel may write, and every bit pattern is
-    // an int.
-    let result = unsafe {
-        let on = ptr::from_mut(&mut on).cast();
-        libc::getsockopt(socket.as_raw_fd(), libc::SOL_UDP, libc::UDP_GRO, on, &mut length)
-    };
-    result == 0 && on != 0
 }
 
 pub(crate) fn open(at: SocketAddr) -> Result<Socket> {
@@ -267,10 +208,9 @@ pub(crate) fn open(at: SocketAddr) -> Result<Socket> {
 
 /// Sets the buffer, the drop counter, and coalesced reads, which the kernel has since 5.0.
 fn prepare_to_receive(socket: &Socket, buffer: usize) -> io::Result<()> {
-    socket.set_recv_buffer_size(clamped(buffer))?;
-    let on: c_int = 1;
-    optional("SO_RXQ_OVFL", set_option(socket, libc::SOL_SOCKET, libc::SO_RXQ_OVFL, &on))?;
-    if let Err(error) = set_option(socket, libc::SOL_UDP, libc::UDP_GRO, &on) {
+    set_buffer(buffer, |size| socket.set_recv_buffer_size(size))?;
+    optional("SO_RXQ_OVFL", udp::count_drops(socket))?;
+    if let Err(error) = udp::coalesce(socket) {
         log::info!(
             "the kernel does not coalesce received packets (UDP_GRO: {error}); each is read by itself"
         );
@@ -290,18 +230,16 @@ fn optional(name: &str, result: io::Result<()>) -> io::Result<()> {
     }
 }
 
-/// Limits a buffer size to what setsockopt accepts. That is an int, and the kernel doubles it.
-fn clamped(buffer: usize) -> usize {
-    buffer.min(c_int::MAX as usize / 2)
-}
-
-pub(crate) fn set_option<T: Copy>(socket: &Socket, level: c_int, name: c_int, value: &T) -> io::Result<()> {
-    // SAFETY: `value` is valid to read for its size during the call; the kernel copies it.
-    let result = unsafe {
-        let value = ptr::from_ref(value).cast();
-        libc::setsockopt(socket.as_raw_fd(), level, name, value, size_of::<T>() as libc::socklen_t)
-    };
-    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+/// Asks for a buffer of this size. Linux grants less by itself, but macOS may refuse a size above
+/// `kern.ipc.maxsockbuf`.
+fn set_buffer(size: usize, mut set: impl FnMut(usize) -> io::Result<()>) -> io::Result<()> {
+    let mut size = size.min(c_int::MAX as usize / 2); // it is an int, and Linux doubles it
+    loop {
+        match set(size) {
+            Err(error) if error.raw_os_error() == Some(libc::ENOBUFS) && size > wire::PACKET_MAX => size /= 2,
+            result => return result,
+        }
+    }
 }
 
 #[cfg(test)]
@@ -310,7 +248,6 @@ mod tests {
     use crate::conf::InterfaceSelector;
     use crate::net::interface::{self, IpVersion};
     use std::io::ErrorKind;
-    use std::iter;
     use std::net::Ipv4Addr;
     use std::time::Duration;
 
@@ -357,7 +294,10 @@ mod tests {
     }
 
     #[test]
+    #[cfg(linux_layer)]
     fn a_second_socket_at_the_same_address_gets_the_packets_of_its_kinds() {
+        use std::{iter, mem::offset_of};
+        use wire::Header;
         let via = loopback();
         let own = unicast(&via, 1, 65_536).unwrap();
         let at = own.local_addr().unwrap();
@@ -378,6 +318,19 @@ mod tests {
         assert_eq!(came(&second), patient.iter().map(|kind| *kind as u8).collect::<Vec<_>>());
         let third = unicast_at(&via, Port::Only(at.port()), 1, 65_536);
         assert!(matches!(third, Err(NetError::PortInUse(_))), "nobody else gets the port");
+    }
+
+    #[test]
+    fn a_buffer_that_the_system_refuses_is_halved_until_it_fits() {
+        let refusal = || Err(io::Error::from_raw_os_error(libc::ENOBUFS));
+        let mut granted = 0;
+        let grant = |size| {
+            granted = size;
+            if size > 3 << 20 { refusal() } else { Ok(()) }
+        };
+        set_buffer(16 << 20, grant).unwrap();
+        assert_eq!(granted, 2 << 20);
+        assert!(set_buffer(usize::MAX, |_| refusal()).is_err());
     }
 
     #[test]
@@ -417,6 +370,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(linux_layer)]
     fn the_space_is_what_the_kernel_gave_and_the_queue_shows_what_waits() {
         let (via, ours) = (loopback(), free_group(35));
         let receiver = group(ours, &via, 65_536).unwrap();

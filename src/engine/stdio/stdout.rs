@@ -73,10 +73,7 @@ impl Stdout {
     /// Whether the reader has gone: it has closed the other end of the pipe or socket, or the
     /// terminal was hung up.
     pub fn is_closed(&self) -> bool {
-        // A TCP peer that only stopped sending looks the same, but readers do not do that.
-        let gone = PollFlags::ERR | PollFlags::HUP | PollFlags::RDHUP | PollFlags::NVAL;
-        let mut polled = [PollFd::new(&self.file, PollFlags::RDHUP)];
-        poll(&mut polled, Some(&Timespec::default())).is_ok() && polled[0].revents().intersects(gone)
+        crate::system::pipes::is_reader_gone(&self.file)
     }
 
     /// Prints the values of one turn. `held` is the memory that holds their batches.
@@ -215,10 +212,10 @@ mod tests {
     #[test]
     fn files_and_dev_null_are_never_closed() {
         let poller = Poller::new().unwrap();
-        for path in ["/dev/null", "/proc/self/exe"] {
-            let stdout = Stdout::new(File::open(path).unwrap());
+        for path in ["/dev/null".into(), std::env::current_exe().unwrap()] {
+            let stdout = Stdout::new(File::open(&path).unwrap());
             stdout.watch(&poller, 7);
-            assert!(!stdout.is_closed(), "{path}");
+            assert!(!stdout.is_closed(), "{path:?}");
         }
     }
 

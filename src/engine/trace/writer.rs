@@ -147,7 +147,7 @@ impl Writer {
     }
 
     fn run(mut self, blocks: Receiver<(TraceBlock, bool)>, done: &SyncSender<TraceBlock>) {
-        yield_to_others();
+        crate::system::process::yield_to_others();
         let mut result = self.write_header();
         while result.is_ok()
             && let Ok((mut block, behind)) = blocks.recv()
@@ -209,15 +209,6 @@ impl Writer {
         self.length += bytes.len();
         Ok(())
     }
-}
-
-/// Lets this thread wake up without interrupting others. Interrupting a turn costs more than a
-/// block that waits.
-fn yield_to_others() {
-    let parameters = libc::sched_param { sched_priority: 0 };
-    // SAFETY: the kernel reads the parameters, which outlive the call. 0 is the calling thread. If
-    // the kernel refuses, the thread runs like any other.
-    let _ = unsafe { libc::sched_setscheduler(0, libc::SCHED_BATCH, &raw const parameters) };
 }
 
 /// Creates a file and locks it while it is being written.

@@ -7,6 +7,7 @@
 //! - A thread takes the GIL only through [`gate`], which shuts when the interpreter exits.
 
 mod batch;
+mod bell;
 mod client;
 mod config;
 mod fault;

@@ -39,7 +39,7 @@ impl Log for SocketLogger {
         // SAFETY: `log_to` stored an open socket before it installed this logger, and nobody closes it.
         let socket = unsafe { BorrowedFd::borrow_raw(SOCKET.load(SeqCst)) };
         // If Python is hundreds of messages behind, losing one is better than stalling the cluster.
-        let _ = send(socket, message.as_bytes(), SendFlags::DONTWAIT | SendFlags::NOSIGNAL);
+        let _ = send(socket, message.as_bytes(), SendFlags::DONTWAIT);
     }
 
     fn flush(&self) {}

@@ -1,13 +1,13 @@
 //! An operation in flight, for which threads and event loops can wait.
 
+use crate::bell::Bell;
 use crate::fault::Fault;
 use crate::process::Local;
 use crate::{gate, lock};
 use paxos::Error;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
-use rustix::event::{EventfdFlags, eventfd};
-use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::os::fd::{AsRawFd, RawFd};
 use std::panic::{self, AssertUnwindSafe};
 use std::pin::Pin;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -70,7 +70,7 @@ pub struct Inbox(Local<Arc<Tokens>>);
 
 struct Tokens {
     due: Mutex<Vec<u64>>,
-    readable: OwnedFd,
+    bell: Bell,
 }
 
 impl Pending {
@@ -224,18 +224,17 @@ impl Wake for Signal {
 impl Inbox {
     #[new]
     fn new() -> io::Result<Inbox> {
-        let readable = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-        Ok(Inbox(Local::new(Arc::new(Tokens { due: Mutex::default(), readable }))))
+        Ok(Inbox(Local::new(Arc::new(Tokens { due: Mutex::default(), bell: Bell::new()? }))))
     }
 
     /// A descriptor that is readable while tokens are due.
     fn fileno(&self) -> PyResult<RawFd> {
-        Ok(self.0.get()?.readable.as_raw_fd())
+        Ok(self.0.get()?.bell.as_raw_fd())
     }
 
     fn take(&self) -> PyResult<Vec<u64>> {
         let tokens = self.0.get()?;
-        let _ = rustix::io::read(&tokens.readable, &mut [0; 8]); // first, so that no later push goes unseen
+        tokens.bell.clear(); // first, so that no later push goes unseen
         Ok(mem::take(&mut lock(&tokens.due)))
     }
 }
@@ -246,7 +245,7 @@ impl Tokens {
         due.push(token);
         if due.len() == 1 {
             drop(due);
-            let _ = rustix::io::write(&self.readable, &1_u64.to_ne_bytes()); // a full counter is readable, too
+            self.bell.ring();
         }
     }
 }

@@ -7,6 +7,7 @@ import logging
 import os
 import select
 import socket
+import sys
 import threading
 
 from . import _native
@@ -27,6 +28,9 @@ def start() -> None:
         if _ends is None:
             reader, writer = socket.socketpair(type=socket.SOCK_DGRAM)
             reader.setblocking(False)
+            if sys.platform == "darwin":  # where a message may have only 2 KiB, and 4 KiB may wait
+                writer.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _LONGEST_MESSAGE)
+                reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * _LONGEST_MESSAGE)
             _ends = reader.detach(), writer.detach()
             thread = threading.Thread(target=_forward, args=_ends[:1], name="paxos log", daemon=True)
             with contextlib.suppress(RuntimeError):  # during exit, which then flushes

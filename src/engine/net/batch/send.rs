@@ -1,18 +1,14 @@
 //! Sending many packets with one system call.
 
-use super::message::{
-    Control, NO_IOVEC, Name, RUN_BYTES_MAX, SEGMENT_CONTROL_BYTES, SEGMENTS_MAX, no_header,
-};
+use super::{MESSAGES, RUN_BYTES_MAX, SEGMENTS_MAX};
+use crate::system::datagrams::{Writer, check_segmentation};
 use paxos_core::driver::Transmit;
 use std::io;
 use std::mem;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd;
-use std::ptr;
 use std::time::{Duration, Instant};
 
-/// Messages per sendmmsg.
-pub(super) const MESSAGES: usize = 64;
 /// How long to wait for room in the send buffer. The kernel calls it writable when less than half
 /// is taken. By default that is when 3 of 7 runs of 64 kB are left: after 2 ms at 1 Gbit/s, after
 /// 22 ms at 100 Mbit/s.
@@ -63,19 +59,13 @@ pub struct BatchSender {
     mode: SendMode,
     /// Hosts whose path has refused a run, and when.
     narrow: Vec<(IpAddr, Instant)>,
-    iovecs: Box<[libc::iovec]>,
-    headers: Box<[libc::mmsghdr]>,
-    names: Box<[Name]>,
-    controls: Box<[Control]>,
+    writer: Writer,
     /// False for the rest of a `send` in which waiting for room in the send buffer did not help.
     patient: bool,
     complaint: Option<Instant>,
     /// Packets refused since the last complaint.
     unmentioned: u64,
 }
-
-// SAFETY: outside of a call nobody reads what its pointers lead to.
-unsafe impl Send for BatchSender {}
 
 impl BatchSender {
     /// A sender in the best mode that the kernel knows. The kernel or the device may still refuse
@@ -91,10 +81,7 @@ impl BatchSender {
         BatchSender {
             mode,
             narrow: Vec::with_capacity(NARROW_MAX),
-            iovecs: vec![NO_IOVEC; MESSAGES].into(),
-            headers: vec![no_header(); MESSAGES].into(),
-            names: vec![Name::from(PacketRun::NOTHING.to); MESSAGES].into(),
-            controls: vec![Control::EMPTY; MESSAGES].into(),
+            writer: Writer::new(),
             patient: true,
             complaint: None,
             unmentioned: 0,
@@ -170,7 +157,7 @@ impl BatchSender {
         while next < messages.len() {
             let message = &messages[next];
             sent.system_calls += 1;
-            let error = match self.sendmmsg(socket, &messages[next..]) {
+            let error = match self.writer.write(socket, &messages[next..]) {
                 Ok(taken) => {
                     messages[next..][..taken].iter().for_each(|message| {
                         sent.count(message);
@@ -205,38 +192,6 @@ impl BatchSender {
                 }
             }
         }
-    }
-
-    /// Hands messages to the kernel. Returns how many it took, at least one, or why it refused the
-    /// first.
-    fn sendmmsg(&mut self, socket: &UdpSocket, messages: &[PacketRun]) -> io::Result<usize> {
-        for (index, message) in messages.iter().enumerate() {
-            self.names[index] = message.to.into();
-            let base = message.bytes.as_ptr().cast_mut().cast();
-            self.iovecs[index] = libc::iovec { iov_base: base, iov_len: message.bytes.len() };
-            let header = &mut self.headers[index].msg_hdr;
-            header.msg_name = ptr::from_mut(&mut self.names[index]).cast();
-            header.msg_namelen = Name::length(Some(message.to));
-            header.msg_iov = &mut self.iovecs[index];
-            header.msg_iovlen = 1;
-            header.msg_control = ptr::null_mut();
-            header.msg_controllen = 0;
-            if message.packet_count() > 1 {
-                // Below RUN_BYTES_MAX, because a message holds more than one packet.
-                self.controls[index] = Control::segment(message.segment as u16);
-                header.msg_control = ptr::from_mut(&mut self.controls[index]).cast();
-                header.msg_controllen = SEGMENT_CONTROL_BYTES as _;
-            }
-        }
-        let count = messages.len();
-        let headers = self.headers[..count].as_mut_ptr();
-        // SAFETY: the first `count` headers were written above. They point to the names, iovecs and
-        // control blocks with the same index, which `self` owns and which are mutably borrowed for
-        // the call. They also point to the bytes of `messages`, borrowed for longer than the call.
-        // The kernel only reads these, so the cast to a mutable pointer is sound. It writes
-        // `msg_len`.
-        let taken = unsafe { libc::sendmmsg(socket.as_raw_fd(), headers, count as _, 0) };
-        usize::try_from(taken).map_err(|_| io::Error::last_os_error())
     }
 
     /// Waits up to `ROOM_WAIT_MS` for room in the send buffer. Returns false if there is none, now
@@ -287,9 +242,6 @@ impl BatchSender {
 }
 
 impl PacketRun<'_> {
-    const NOTHING: PacketRun<'static> =
-        PacketRun { to: SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0), bytes: &[], segment: 1 };
-
     /// One run for each recipient.
     pub fn copies(transmit: Transmit<'_>) -> impl Iterator<Item = PacketRun<'_>> {
         let Transmit { bytes, segment, .. } = transmit;
@@ -301,7 +253,7 @@ impl PacketRun<'_> {
         self.bytes.chunks(self.segment.max(1))
     }
 
-    fn packet_count(&self) -> u64 {
+    pub(crate) fn packet_count(&self) -> u64 {
         self.bytes.len().div_ceil(self.segment) as u64
     }
 }
@@ -313,22 +265,13 @@ impl SendCounts {
     }
 }
 
-/// Whether the kernel knows UDP_SEGMENT, as since Linux 4.18. An older one ignores it in a message.
 fn supports_segmentation(socket: &UdpSocket) -> bool {
-    let mut value: libc::c_int = 0;
-    let mut length = size_of_val(&value) as libc::socklen_t;
-    // SAFETY: `value` has `length` bytes, which the kernel may write, and any bytes are an int.
-    let result = unsafe {
-        let value = ptr::from_mut(&mut value).cast();
-        libc::getsockopt(socket.as_raw_fd(), libc::SOL_UDP, libc::UDP_SEGMENT, value, &mut length)
-    };
-    if result != 0 {
-        let error = io::Error::last_os_error();
+    let checked = check_segmentation(socket).inspect_err(|error| {
         log::info!(
             "the kernel does not cut runs into packets (UDP_SEGMENT: {error}); sending single packets"
         );
-    }
-    result == 0
+    });
+    checked.is_ok()
 }
 
 /// Errors by which a kernel or a device refuses to cut runs. Some have other causes as well: EIO

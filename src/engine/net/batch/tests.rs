@@ -1,17 +1,17 @@
 //! Whatever the mode, packets arrive whole and in order.
 
-use super::send::MESSAGES;
 use super::*;
 use crate::conf::InterfaceSelector;
 use crate::net::interface::{self, Interface, IpVersion};
 use crate::net::sockets;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
-use std::os::fd::AsRawFd;
-use std::ptr;
 use std::time::{Duration, Instant};
 
 const BUFFER: usize = 212_992;
+#[cfg(linux_layer)]
 const MODES: [SendMode; 2] = [SendMode::Gso, SendMode::Mmsg];
+#[cfg(not(linux_layer))]
+const MODES: [SendMode; 1] = [SendMode::Mmsg];
 
 fn loopback() -> Interface {
     interface::find(&InterfaceSelector::Loopback, IpVersion::V4).expect("tests run where loopback is up")
@@ -75,6 +75,7 @@ fn all_arrive_in_order(mode: SendMode, group: SocketAddr, lengths: &[(usize, usi
         let got = receive(&mut receiver, listener, expect.len());
         assert!(got.packets == expect, "{mode:?}: {} of {} packets", got.packets.len(), expect.len());
         let calls = match mode {
+            _ if !crate::system::IS_LINUX => expect.len(),
             SendMode::Gso => 1,
             SendMode::Mmsg => expect.len().div_ceil(MESSAGES),
         };
@@ -83,6 +84,13 @@ fn all_arrive_in_order(mode: SendMode, group: SocketAddr, lengths: &[(usize, usi
             assert!(got.coalesced > 0 && got.datagrams < expect.len(), "runs arrive as runs");
         }
     }
+}
+
+/// Without checksums the kernel refuses UDP_SEGMENT with EINVAL.
+#[cfg(linux_layer)]
+fn refuse_runs(socket: &UdpSocket) {
+    crate::system::udp::set_option(&socket2::SockRef::from(socket), libc::SOL_SOCKET, libc::SO_NO_CHECK, &1)
+        .unwrap();
 }
 
 #[test]
@@ -100,6 +108,7 @@ fn small_packets_arrive_whole_and_in_order_in_every_mode() {
 }
 
 #[test]
+#[cfg(linux_layer)]
 fn many_small_runs_leave_in_one_system_call_each_with_its_own_packet_length() {
     let (via, group) = (loopback(), free_group(44));
     let listener = sockets::group(group, &via, BUFFER).unwrap();
@@ -133,18 +142,12 @@ fn runs_go_to_the_destinations_they_name() {
 }
 
 #[test]
+#[cfg(linux_layer)]
 fn a_kernel_that_refuses_segmentation_makes_the_mode_fall_and_nothing_is_lost() {
     let (via, group) = (loopback(), free_group(47));
     let listener = sockets::group(group, &via, BUFFER).unwrap();
     let socket = sockets::unicast(&via, 1, BUFFER).unwrap();
-    let on: libc::c_int = 1;
-    // SAFETY: an int, read during the call. Without checksums the kernel refuses UDP_SEGMENT with
-    // EINVAL.
-    let result = unsafe {
-        let value = ptr::from_ref(&on).cast();
-        libc::setsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, libc::SO_NO_CHECK, value, 4)
-    };
-    assert_eq!(result, 0);
+    refuse_runs(&socket);
     let mut sender = BatchSender::new(&socket);
     assert_eq!(sender.mode(), SendMode::Gso);
     let content = bytes(64 * 150 + 9, 1);
@@ -157,9 +160,10 @@ fn a_kernel_that_refuses_segmentation_makes_the_mode_fall_and_nothing_is_lost() 
 }
 
 #[test]
+#[cfg(linux_layer)]
 fn a_path_that_refuses_runs_does_not_slow_down_the_others() {
     let [refusing, sound] = [(); 2].map(|()| sockets::unicast(&loopback(), 1, BUFFER).unwrap());
-    sockets::set_option(&socket2::SockRef::from(&refusing), libc::SOL_SOCKET, libc::SO_NO_CHECK, &1).unwrap();
+    refuse_runs(&refusing);
     let [narrow, wide] = ["127.0.0.2:0", "127.0.0.3:0"].map(|at| UdpSocket::bind(at).unwrap());
     let mut sender = BatchSender::new(&sound);
     let mut messages = |from: &UdpSocket, to: &UdpSocket| {
@@ -197,6 +201,7 @@ fn a_refusal_for_other_reasons_costs_the_packets_and_not_the_mode() {
 }
 
 #[test]
+#[cfg(linux_layer)]
 fn a_receiver_with_a_small_buffer_says_how_much_it_dropped() {
     let (via, group) = (loopback(), free_group(49));
     let listener = sockets::group(group, &via, 4096).unwrap();
@@ -220,6 +225,7 @@ fn a_receiver_with_a_small_buffer_says_how_much_it_dropped() {
 }
 
 #[test]
+#[cfg(linux_layer)]
 fn of_a_run_that_is_cut_off_the_first_packet_comes_and_of_a_lone_one_as_much_as_was_asked_for() {
     let (via, group) = (loopback(), free_group(52));
     let listener = sockets::group(group, &via, BUFFER).unwrap();
@@ -240,6 +246,20 @@ fn of_a_run_that_is_cut_off_the_first_packet_comes_and_of_a_lone_one_as_much_as_
     assert_eq!(receiver.packets_mut().map(|(_, packet)| packet.len()).collect::<Vec<_>>(), [0]);
     sender.send(&socket, [PacketRun { to: group, bytes: &content, segment: 1000 }].into_iter());
     assert_eq!(receive(&mut receiver, &listener, 10).packets.len(), 10, "the next read is of all");
+}
+
+#[test]
+fn a_read_keeps_to_its_limit() {
+    let [listener, socket] = [(); 2].map(|()| sockets::unicast(&loopback(), 1, BUFFER).unwrap());
+    for length in [101, 100, 7] {
+        socket.send_to(&bytes(length, 1), listener.local_addr().unwrap()).unwrap();
+    }
+    let (mut receiver, mut came, begun) = (BatchReceiver::new(), Vec::new(), Instant::now());
+    while came.len() < 3 && begun.elapsed() < Duration::from_secs(10) {
+        assert!(receiver.read_up_to(&listener, ReadLimit { datagrams: 2, bytes: 100 }).unwrap() <= 2);
+        came.extend(receiver.datagrams().map(|datagram| (datagram.bytes.len(), datagram.truncated)));
+    }
+    assert_eq!(came, [(100, true), (100, false), (7, false)]);
 }
 
 #[test]

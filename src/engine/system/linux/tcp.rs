@@ -1,8 +1,22 @@
-//! What the kernel knows about the peer of a TCP connection.
+//! TCP: a listener that can be stopped, and what the kernel knows about a peer.
 
-use std::net::TcpStream;
+use std::io;
+use std::net::{TcpListener, TcpStream};
 use std::os::fd::AsRawFd;
 use std::time::Duration;
+
+/// Waits for a connection. Returns `None` soon after [`interrupt_accept`], and perhaps before.
+pub fn accept(listener: &TcpListener) -> io::Result<Option<TcpStream>> {
+    match listener.accept() {
+        Err(error) if error.kind() == io::ErrorKind::InvalidInput => Ok(None), // it was shut down
+        result => result.map(|(stream, _)| Some(stream)),
+    }
+}
+
+/// Ends the present and all later waits of [`accept`]. The listener is of no use afterwards.
+pub fn interrupt_accept(listener: &TcpListener) {
+    let _ = rustix::net::shutdown(listener, rustix::net::Shutdown::Both);
+}
 
 /// Whether the peer's host has acknowledged nothing for this long, although it was asked again. A program
 /// that only does not read is no such case, because its kernel answers the window probes (RFC 9293, 3.8.6.1).

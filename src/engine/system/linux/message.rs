@@ -4,14 +4,6 @@ use std::mem;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6};
 use std::ptr;
 
-/// Packets in a run as the kernel takes it: UDP_MAX_SEGMENTS before Linux 6.9, twice that since.
-pub const SEGMENTS_MAX: usize = 64;
-/// Bytes in a run or in a packet: what the length field of an IPv4 header leaves after IP and UDP
-/// headers.
-pub const RUN_BYTES_MAX: usize = 65_535 - 20 - 8;
-/// No UDP datagram over IPv4 is longer, coalesced or not.
-pub const DATAGRAM_MAX: usize = 65_536;
-
 /// Room for two control messages of up to 8 bytes, aligned as their headers need it.
 #[derive(Clone, Copy)]
 #[repr(C, align(8))]
@@ -31,7 +23,6 @@ pub const SEGMENT_CONTROL_BYTES: usize = {
 const _: () = assert!(align_of::<Control>() >= align_of::<libc::cmsghdr>());
 const _: () = assert!(2 * (size_of::<libc::cmsghdr>() + 8) <= size_of::<Control>());
 const _: () = assert!(SEGMENT_CONTROL_BYTES <= size_of::<Control>());
-const _: () = assert!(RUN_BYTES_MAX <= u16::MAX as usize);
 
 impl Control {
     pub const EMPTY: Control = Control([0; 64]);

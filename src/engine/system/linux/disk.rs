@@ -1,8 +1,12 @@
 //! What the journal must know of the file system and the device under it.
 
 use paxos_core::journal::SECTOR;
-use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags, major, minor, statfs};
+use rustix::fs::{
+    Advice, IFlags, OFlags, fadvise, fcntl_getfl, fcntl_setfl, ioctl_getflags, ioctl_setflags, major, minor,
+    statfs,
+};
 use std::fs::{self, File};
+use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
@@ -30,7 +34,7 @@ pub fn physical_sector(directory: &Path) -> u64 {
 }
 
 /// Turns copy-on-write off for an empty file, so that overwriting it needs no new space.
-pub(super) fn overwrite_in_place(file: &File) {
+pub fn overwrite_in_place(file: &File) {
     if let Ok(flags) = ioctl_getflags(file) {
         let _ = ioctl_setflags(file, flags | IFlags::NOCOW); // most file systems never copy, and refuse
     }
@@ -42,6 +46,21 @@ pub fn reservation_warning(directory: &Path) -> Option<&'static str> {
         "ZFS cannot reserve space within a file, so the acceptor exits when the pool is full; give the log a \
          dataset with a `refreservation`",
     )
+}
+
+/// Switches `O_DIRECT` on or off.
+///
+/// # Errors
+/// EINVAL where the file system does not know it.
+pub fn set_direct(file: &File, direct: bool) -> io::Result<()> {
+    let mut flags = fcntl_getfl(file)?;
+    flags.set(OFlags::DIRECT, direct);
+    Ok(fcntl_setfl(file, flags)?)
+}
+
+/// Drops a synced file from the page cache, so that the next read shows what is on the disk.
+pub fn drop_cache(file: &File) {
+    let _ = fadvise(file, 0, None, Advice::DontNeed); // some file systems have nothing to drop
 }
 
 fn is_on(directory: &Path, file_system: u32) -> bool {

@@ -1,0 +1,121 @@
+//! Options of UDP sockets.
+
+use crate::net::interface::Interface;
+use crate::net::sockets::ReceiveQueue;
+use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, netlink, socket_with};
+use socket2::{InterfaceIndexOrAddress, Socket};
+use std::ffi::c_int;
+use std::io;
+use std::mem::offset_of;
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::ptr;
+use wire::{Header, Kind};
+use zerocopy::FromBytes;
+
+/// Keeps out the packets of groups that only other sockets have joined.
+pub fn hear_only_own_groups(socket: &Socket, group: SocketAddr) -> io::Result<()> {
+    match group {
+        SocketAddr::V4(_) => socket.set_multicast_all_v4(false),
+        SocketAddr::V6(_) => socket.set_multicast_all_v6(false),
+    }
+}
+
+pub fn join_v4(socket: &Socket, group: Ipv4Addr, via: &Interface) -> io::Result<()> {
+    socket.join_multicast_v4_n(&group, &InterfaceIndexOrAddress::Index(via.index))
+}
+
+/// Makes multicast leave through the interface with this address and index.
+pub fn set_multicast_interface_v4(socket: &Socket, address: Ipv4Addr, index: u32) -> io::Result<()> {
+    // By index: two interfaces may have the same address, and socket2 only takes an address.
+    let multicast_if = libc::ip_mreqn {
+        imr_multiaddr: libc::in_addr { s_addr: 0 },
+        imr_address: libc::in_addr { s_addr: address.to_bits().to_be() },
+        imr_ifindex: index as c_int,
+    };
+    set_option(socket, libc::IPPROTO_IP, libc::IP_MULTICAST_IF, &multicast_if)
+}
+
+/// Makes each datagram carry the socket's count of drops.
+pub fn count_drops(socket: &Socket) -> io::Result<()> {
+    set_option::<c_int>(socket, libc::SOL_SOCKET, libc::SO_RXQ_OVFL, &1)
+}
+
+/// Makes the socket read a run of packets as one datagram (UDP_GRO).
+pub fn coalesce(socket: &Socket) -> io::Result<()> {
+    set_option::<c_int>(socket, libc::SOL_UDP, libc::UDP_GRO, &1)
+}
+
+/// Whether the socket reads a run of packets as one datagram.
+pub fn coalesces(socket: &UdpSocket) -> bool {
+    option::<c_int>(socket, libc::SOL_UDP, libc::UDP_GRO).is_ok_and(|on| on != 0)
+}
+
+pub fn queue(socket: &UdpSocket) -> io::Result<ReceiveQueue> {
+    // SK_MEMINFO_VARS of Linux 4.12. A later kernel cuts its answer to the room that it finds.
+    let answer: [u32; 9] = option(socket, libc::SOL_SOCKET, libc::SO_MEMINFO)?;
+    Ok(ReceiveQueue {
+        allocated: answer[libc::SK_MEMINFO_RMEM_ALLOC as usize] as usize,
+        limit: answer[libc::SK_MEMINFO_RCVBUF as usize] as usize,
+        drops: answer[libc::SK_MEMINFO_DROPS as usize],
+    })
+}
+
+/// Binds `second` to the address of `first`, and gives it the packets of these kinds.
+pub fn share_by_kind(first: &Socket, second: &Socket, at: SocketAddr, kinds: &[Kind]) -> io::Result<()> {
+    // The first socket was bound without this option. So nobody else had the port, and each process of this
+    // program that wants it later is refused.
+    first.set_reuse_port(true)?;
+    second.set_reuse_port(true)?;
+    second.bind(&at.into())?;
+    sort_by_kind(first, kinds)
+}
+
+/// A socket that becomes readable whenever an interface or one of its addresses comes, goes or
+/// changes (rtnetlink(7)). The reader can ignore what it reads.
+///
+/// # Errors
+/// Those of the system. A sandbox may forbid this.
+pub fn interface_changes() -> io::Result<OwnedFd> {
+    let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
+    let socket = socket_with(AddressFamily::NETLINK, SocketType::RAW, flags, None)?;
+    let groups = (libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR) as u32;
+    bind(&socket, &netlink::SocketAddrNetlink::new(0, groups))?;
+    Ok(socket)
+}
+
+/// Of the two sockets at one address, the second gets the packets of these kinds, and the first all others.
+fn sort_by_kind(socket: &Socket, kinds: &[Kind]) -> io::Result<()> {
+    const BYTE: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_ABS) as u16;
+    const EQUALS: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
+    const TAKE: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
+    let step = |code, jt, k| libc::sock_filter { code, jt, jf: 0, k };
+    let mut steps = vec![step(BYTE, 0, offset_of!(Header, kind) as u32)];
+    let to_the_end = (1..=kinds.len() as u8).rev();
+    steps.extend(to_the_end.zip(kinds).map(|(steps, kind)| step(EQUALS, steps, *kind as u32)));
+    steps.extend([step(TAKE, 0, 0), step(TAKE, 0, 1)]);
+    let program = libc::sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };
+    set_option(socket, libc::SOL_SOCKET, libc::SO_ATTACH_REUSEPORT_CBPF, &program)
+}
+
+pub(crate) fn set_option<T: Copy>(socket: &Socket, level: c_int, name: c_int, value: &T) -> io::Result<()> {
+    // SAFETY: `value` is valid to read for its size during the call; the kernel copies it.
+    let result = unsafe {
+        let value = ptr::from_ref(value).cast();
+        libc::setsockopt(socket.as_raw_fd(), level, name, value, size_of::<T>() as libc::socklen_t)
+    };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+/// Reads an option. It is an error if the kernel's answer is shorter than a `T`.
+pub(super) fn option<T: FromBytes>(socket: &UdpSocket, level: c_int, name: c_int) -> io::Result<T> {
+    let (mut value, mut length) = (T::new_zeroed(), size_of::<T>() as libc::socklen_t);
+    // SAFETY: `value` has `length` bytes, any of which the kernel may write, and any bytes are a `T`.
+    let result =
+        unsafe { libc::getsockopt(socket.as_raw_fd(), level, name, (&raw mut value).cast(), &mut length) };
+    match result {
+        0 if length as usize == size_of::<T>() => Ok(value),
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
