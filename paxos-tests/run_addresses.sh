@@ -97,6 +97,6 @@ await_quiet learn1 learn2
 cmp "$RESULTS/learn1" "$RESULTS/learn2" || problem "the learners differ"
 cmp <(cat "$RESULTS/prop1" "$RESULTS/prop2") "$RESULTS/learn1" || problem "not every value is there once"
 for id in 1 3; do
-    [[ $(grep -c 'without memory of a log' "$RESULTS/logs/acceptor$id.log") -le 1 ]] || problem "acceptor $id lost its memory"
+    [[ $(grep -c 'has no log' "$RESULTS/logs/acceptor$id.log") -le 1 ]] || problem "acceptor $id lost its memory"
 done
 finish

@@ -25,9 +25,9 @@ at=$("$paxos" log dump "$RESULTS/data1" | awk -F '[: ]+' '!f && $1 == 1 && $2 > 
 byte=$(od -An -tu1 -j "$at" -N 1 "$log")
 printf '%b' "\\x$(printf %x $((byte ^ 1)))" | dd of="$log" bs=1 seek="$at" conv=notrunc status=none
 start_durable 1
-await said acceptor1 '] member of log .*: remembered'
-await said acceptor1 'the disk has lost old values'
-await said acceptor1 'the log on the disk is whole again'
+await said acceptor1 'resumed as a member of log'
+await said acceptor1 'cannot read some values from its disk'
+await said acceptor1 'has repaired the log on its disk'
 sed -n 's/.*data: \(.*\), recovered in .*/acceptor 1 read \1, found a damaged byte before that, and healed it/p' \
     "$RESULTS/logs/acceptor1.log" | while read -r line; do say "$line"; done
 stop acceptor3

@@ -187,7 +187,7 @@ await_doctors
 
 well firewall h1 h2 h3
 finds port h1 h2 h3 group-blocked "h2 hears nothing through the group of the acceptors .*, not even its own packets"
-finds direct h1 h2 h3 direct-blocked "h2 lets in nothing that h1 and h3 send to it alone at port $acceptors, where its processes receive answers"
+finds direct h1 h2 h3 direct-blocked "h2 blocks the unicast packets that h1 and h3 send to its port $acceptors, where its processes receive answers"
 for net in port direct; do
     grep -qF "as root on h2: \`iptables -I INPUT -p udp -m multiport --dports $acceptors -j ACCEPT\`" "$RESULTS/$net/h1.out" ||
         problem "$net/h1: no line that opens the port"
@@ -219,7 +219,7 @@ well buffer h2 h3
 finds configuration h1 h3 other-configuration 'h2 has another configuration: `learners` is .* 8999 there, .* here$'
 finds configuration h2 other-configuration 'h[13] has another configuration: `learners` is .* there, .* 8999 here$'
 finds route h2 reverse-path 'this host dropped [0-9]+ packets because its route to their sender leads through another interface'
-finds route h1 h3 unheard 'h2 hears nothing at all of '
+finds route h1 h3 unheard 'h2 hears nothing at all from '
 finds down h3 interface-unusable 'interface eth0 is down$'
 well down h1 h2
 
@@ -249,9 +249,9 @@ net=snooping
 examine 4.5 h1 h2 h3
 await_doctors
 
-finds filter h1 h2 h3 no-multicast 'h2 hears no multicast of any other host, though '
+finds filter h1 h2 h3 no-multicast 'h2 hears no multicast from any other host, though '
 finds snooping h1 h2 h3 snooping-without-querier 'for [0-9.]+ s no multicast of others reached h.* a switch snoops on IGMP without a querier'
-finds bridge hub snooping-without-querier 'bridge br0 snoops on IGMP \(multicast_snooping 1\) and is no querier \(multicast_querier 0\)'
+finds bridge hub snooping-without-querier 'bridge br0 snoops on IGMP \(multicast_snooping 1\) and is not a querier \(multicast_querier 0\)'
 well bridge h1
 grep -q '^warning no-querier: ' "$RESULTS/bridge/h1.out" || problem "bridge/h1: does not say that there is no querier"
 
@@ -300,11 +300,11 @@ well lossy h2
 grep -qE '^acceptor 3 +10\.77\.0\.3:7103 +it runs ' "$RESULTS/running/h2.out" || problem "running/h2: acceptor 3 does not answer"
 grep -qE '^acceptor 3 +10\.77\.0\.3:7103 +a doctor there ' "$RESULTS/before/h2.out" || problem "before/h2: no doctor answers for acceptor 3"
 finds closed h2 unheard 'no answer from acceptor 3 \(10\.77\.0\.3:7103\)$'
-grep -q '^warning not-running: .* nothing has the port of proposer 1 ' "$RESULTS/closed/h2.out" || problem "closed/h2: does not say that proposer 1 does not run"
+grep -q '^warning not-running: .* nothing listens on the port of proposer 1 ' "$RESULTS/closed/h2.out" || problem "closed/h2: does not say that proposer 1 does not run"
 finds tunnel h1 h2 path-mtu 'packets of 1420 bytes do not arrive at acceptor 3 \(.*\), while those of 1400 bytes do; `mtu` is 1500$'
 finds tunnel h3 path-mtu 'packets of 1420 bytes do not arrive at acceptor 1 .*, acceptor 2 .*, proposer 1 .* and proposer 2 '
-finds lossy h1 loss '[0-9.]+ % of the questions to acceptor 3 '
-finds lossy h3 loss '[0-9.]+ % of the questions to (acceptor|proposer) 1 '
+finds lossy h1 loss '[0-9.]+ % of the probes to acceptor 3 '
+finds lossy h3 loss '[0-9.]+ % of the probes to (acceptor|proposer) 1 '
 
 say "the findings of $checks doctors, on 19 networks of which 15 are broken"
 exit "$failed"

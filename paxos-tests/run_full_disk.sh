@@ -31,7 +31,7 @@ start_learners 1 2
 start_clients 1
 await learned "$n" learn1 learn2
 await clients_ended
-await said acceptor1 'no space is left'
+await said acceptor1 'has no space left and refuses'
 report "$n" "of 60,000 bytes on both learners, while the disk of acceptor 1 filled up" learn1 learn2
 
 stop acceptor3
@@ -45,13 +45,13 @@ done
 empty acceptor1
 restart_clock
 await learned $((n + 100)) learn1 learn2
-await said acceptor1 'there is space again'
+await said acceptor1 'this acceptor has space again'
 await clients_ended
 report 100 "more when there was space again, without acceptor 3" learn1 learn2
 
 stop acceptor1
 start_durable 1 "${disk_of[acceptor1]}/data"
-await said acceptor1 '] member of log .*: remembered'
+await said acceptor1 'resumed as a member of log'
 await_quiet learn1 learn2
 stop_all
 discard_disks

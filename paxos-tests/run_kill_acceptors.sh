@@ -36,7 +36,7 @@ say "longest silence $(awk -v us="$longest_silence" 'BEGIN { printf "%.2f s", us
 start_learners 3
 await learned $((2 * n)) learn3
 cmp -s "$RESULTS/learn1" "$RESULTS/learn3" || problem "learner 3, started afterwards, prints something else"
-for id in 1 2 3; do await said "acceptor$id" '] member of log .*: remembered'; done # they may still be starting
+for id in 1 2 3; do await said "acceptor$id" 'resumed as a member of log'; done # they may still be starting
 stop acceptor1 acceptor2 acceptor3
 for id in 1 2 3; do
     "$paxos" log verify "$RESULTS/data$id" >>"$RESULTS/logs/verify.log" ||

@@ -256,7 +256,7 @@ install again
 inside setpriv --reuid 65534 --regid 65534 --clear-groups paxos client 4 /etc/paxos/paxos.conf --rate 2500 <"$RESULTS/input" >>"$RESULTS/logs/client.log" 2>&1 &
 client=$!
 # shellcheck disable=SC2317 # called by until_true
-is_member() { [[ $(property "$1" StatusText) == @(member of log|caught up with instance)* ]]; }
+is_member() { [[ $(property "$1" StatusText) == *@(member of log|caught up to instance)* ]]; }
 for unit in "${servers[@]}"; do
     inside systemctl restart "paxos-$unit"
     if [[ $unit == acceptor@* ]]; then until_true 20 "$unit is not whole again" is_member "$unit"; fi
@@ -276,7 +276,7 @@ inside chmod 755 /root /root/paxos-former
 install next
 inside systemctl restart paxos-acceptor@3 # as if it were the same wire
 # shellcheck disable=SC2317 # called by until_true
-named() { inside journalctl --no-pager -p warning -u "paxos-$1" | grep -q "of another version of the wire, $2; this program speaks $3"; }
+named() { inside journalctl --no-pager -p warning -u "paxos-$1" | grep -q "with packet format version $2, .*; this program uses version $3"; }
 until_true 20 "acceptor 1 does not name the other version" named acceptor@1 $((version + 1)) "$version"
 until_true 20 "proposer 1 does not name the other version" named proposer@1 $((version + 1)) "$version"
 until_true 20 "acceptor 3 does not name the other version" named acceptor@3 "$version" $((version + 1))

@@ -17,7 +17,7 @@ deaths=0 leaders=0 slowest=0
 # whole ID: the acceptor's log says, in what came since it was started, that nothing of what it forgot is missing any more.
 whole() {
     tail -c "+$((said[$1] + 1))" -- "$RESULTS/logs/acceptor$1.log" |
-        grep -Eq 'joined, nothing was missed|everything that was forgotten is known again'
+        grep -Eq 'and missed nothing|has recovered everything that it had lost'
 }
 
 declare -A said

@@ -48,7 +48,7 @@ await learned "$n" learn1 learn2
 await clients_ended
 await finds
 inside watcher "$paxos" status "$CONF" >"$RESULTS/healthy.txt" || fail "a healthy cluster is not found healthy"
-grep -q '^all is well; 4 processes have the same below instance' "$RESULTS/healthy.txt" ||
+grep -q '^all is well; 4 processes agree below instance' "$RESULTS/healthy.txt" ||
     fail "learners and proposers were not compared: $(tail -n 1 "$RESULTS/healthy.txt")"
 
 service exporter "$paxos" exporter "$CONF"

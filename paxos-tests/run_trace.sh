@@ -34,7 +34,7 @@ traced proposer1 proposer 1 "$traces/proposer1.pcapng"
 start_learners 1 2
 start_clients 1 2
 await learned $((2 * n)) learn1 learn2
-await said acceptor1 'the trace ends here, the process goes on'
+await said acceptor1 'tracing has stopped, and the process continues'
 await clients_ended
 await_quiet learn1 learn2
 report $((2 * n)) "of 1,000 bytes on both learners, while the disk of a trace filled up" learn1 learn2

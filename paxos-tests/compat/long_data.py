@@ -116,7 +116,7 @@ class Data(unittest.TestCase):
                 store(cluster, FIRST, count)
                 begin = time.monotonic()
                 process = Path(f"/proc/{cluster.start(CURRENT, 'acceptor', 1).pid}")
-                cluster.says("acceptor1", b"is converted")
+                cluster.says("acceptor1", b"to the current format")
                 seconds = time.monotonic() - begin
                 busy = sum(map(int, (process / "stat").read_text().split()[13:15])) / 100
                 peak = int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1]) >> 10
@@ -133,7 +133,7 @@ class Data(unittest.TestCase):
             shutil.copytree(data, original)
             begin = time.monotonic()
             cluster.start(CURRENT, "acceptor", 1)
-            cluster.says("acceptor1", b"is converted")
+            cluster.says("acceptor1", b"to the current format")
             duration = time.monotonic() - begin
             cluster.stop()
             expected = self.votes(cluster, FIRST, "original")
@@ -178,7 +178,7 @@ class Data(unittest.TestCase):
             for free in 0, 70, 140:
                 leave(free)
                 result = cluster.run(CURRENT, "paxos acceptor 1 paxos.conf", status=1)
-                self.assertIn(b"no space for its copy", result.stderr)
+                self.assertIn(b"no space for the converted copy", result.stderr)
                 self.assertEqual(contents(cluster.path / "d1"), before)
             self.continues(cluster, FIRST)
             leave(193)
@@ -193,7 +193,7 @@ class Data(unittest.TestCase):
                 with open(cluster.path / "input") as values:
                     cluster.start(build, "client", 1, stdin=values)
                 cluster.says("acceptor1", b"No space left on device")
-                cluster.says("proposer1", b"unfit to lead")
+                cluster.says("proposer1", b"unfit to lead" if build is PREVIOUS else b"made no progress")
                 cluster.stop(how=signal.SIGKILL)
                 leave(0)
                 (cluster.path / "paxos.conf").write_text(ALONE + "keep 16MiB\n")

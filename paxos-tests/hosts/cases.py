@@ -148,7 +148,7 @@ def power_off(lab):
         host.sh("ip neighbour flush dev eth0")  # as the kernel does within a minute
     off = longest_pause(hosts[2], conf, learner, 7)
     print(f"longest pause: {killed} ms with two acceptors killed, {off} ms with their hosts off")
-    assert all("packets not sent" not in member.err.read_text() for member in members)
+    assert all("could not send" not in member.err.read_text() for member in members)
 
 
 CASES = [neighbour, old_neighbour, named, spelling, upgrade, silent_resolver, link_local, power_off]

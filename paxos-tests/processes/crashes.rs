@@ -65,7 +65,7 @@ fn a_leader_that_is_told_to_end_hands_over_at_once() {
     let mut leader = cluster.role("proposer", 1, &[]);
     leader.says("leading in ballot");
     let mut next = cluster.role("proposer", 2, &[]);
-    next.says("following P1");
+    next.says("following proposer 1");
     let mut learners = cluster.learners([1]);
     let input = unique(1, 300);
     let mut client = cluster.client(1, &input, &["--rate", "300"]);

@@ -22,7 +22,8 @@ fn log(cluster: &Cluster, what: &str, directory: &Path) -> (bool, String) {
 fn an_acceptor_remembers_beside_the_configuration_and_its_log_can_be_verified_meanwhile() {
     let cluster = Cluster::with("", "data votes/%i\n");
     let mut first = cluster.role("acceptor", 1, &[]);
-    first.says("/votes/1 is new");
+    first.says("created an empty journal in ");
+    first.says("/votes/1 (");
     first.serves();
     let file = fs::metadata(votes(&cluster, 1).join("00000001.log")).expect("it was made");
     assert_eq!(file.permissions().mode() & 0o007, 0, "everybody may read the values");
@@ -47,7 +48,7 @@ fn the_option_names_another_directory_or_none() {
     assert!(!votes(&cluster, 1).exists() && !none.stderr().contains("data:"));
     let elsewhere = cluster.conf().with_file_name("elsewhere-%i");
     let mut other = cluster.role("acceptor", 2, &["--data", elsewhere.to_str().expect("a path of ours")]);
-    other.says("elsewhere-2 is new");
+    other.says("elsewhere-2 (");
     assert!(cluster.conf().with_file_name("elsewhere-2").join("00000001.log").exists());
     assert!(!votes(&cluster, 2).exists());
 }
@@ -61,12 +62,15 @@ fn a_directory_of_another_acceptor_or_cluster_is_refused_and_left_alone() {
     first.terminates();
     let before = fs::read(directory.join("00000001.log")).expect("it was made");
     let ended = cluster.role("acceptor", 2, &[]).fails();
-    let words =
-        "this is the memory of acceptor 1, not of acceptor 2; give each acceptor a directory of its own";
+    let words = "this directory holds the log of acceptor 1, not of acceptor 2; give each acceptor a directory of its own";
     assert!(ended.stderr.contains(words), "{}", ended.stderr);
     let other = cluster.write("other.conf", cluster.text("", "data votes\nmtu 9000\n"));
     let ended = cluster.run(&["acceptor", "1"], &other, &[], Stdio::null()).fails();
-    assert!(ended.stderr.contains("this is the memory of acceptor 1 of cluster "), "{}", ended.stderr);
+    assert!(
+        ended.stderr.contains("this directory holds the log of acceptor 1 of cluster "),
+        "{}",
+        ended.stderr
+    );
     assert!(before == fs::read(directory.join("00000001.log")).expect("it is still there"));
 }
 
@@ -86,7 +90,7 @@ fn a_damaged_log_is_told_and_set_aside_and_the_acceptor_starts_without_memory() 
         "{text}"
     );
     let mut again = cluster.role("acceptor", 1, &[]);
-    again.says("it starts without memory");
+    again.says("it starts with an empty log");
     again.serves();
     let aside = fs::read_dir(votes(&cluster, 1))
         .expect("it is there")

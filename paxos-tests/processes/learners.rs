@@ -54,7 +54,10 @@ fn a_learner_until_now_prints_what_was_decided_when_it_started_and_ends() {
     let text = String::from_utf8(ended.stdout).expect("text");
     assert!(text.starts_with(&input), "{} lines", text.lines().count());
     let ended = Cluster::quick().role("learner", 1, &["--until-now"]).fails();
-    assert!(ended.code == Some(75) && ended.stderr.contains("nobody of the cluster was heard"), "{ended:?}");
+    assert!(
+        ended.code == Some(75) && ended.stderr.contains("no process of the cluster answered"),
+        "{ended:?}"
+    );
 }
 
 /// People use it for backups.
@@ -66,14 +69,17 @@ fn a_learner_until_idle_says_so_when_it_cannot_know_that_it_printed_everything()
         assert!(ended.code == Some(75) && ended.stderr.contains(words), "{ended:?}");
         ended.stdout
     };
-    assert!(incomplete("nobody of the cluster was heard").is_empty());
+    assert!(incomplete("no process of the cluster answered").is_empty());
     let (_acceptors, mut proposers) = cluster.servers();
     cluster.client(1, "x\n", &[]).succeeds();
     let mut learner = cluster.role("learner", 2, &["--until-idle", "2"]);
     learner.prints(1);
     proposers.iter_mut().for_each(Proc::kill);
     let ended = learner.fails();
-    assert!(ended.code == Some(75) && ended.stderr.contains("no leader says how far"), "{ended:?}");
+    assert!(
+        ended.code == Some(75) && ended.stderr.contains("no leader confirms where the order ends"),
+        "{ended:?}"
+    );
     assert_eq!(ended.stdout, b"x\n");
 }
 

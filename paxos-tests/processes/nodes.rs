@@ -282,7 +282,7 @@ fn a_wrong_id_or_directory_is_refused_with_its_cause() {
     let first = open(cluster.conf(), 1);
     assert_eq!(refusal(1).kind(), FailureKind::Storage);
     drop(first);
-    assert!(refusal(2).to_string().contains("the memory of acceptor 1"), "{}", refusal(2));
+    assert!(refusal(2).to_string().contains("the log of acceptor 1"), "{}", refusal(2));
     assert_eq!(refusal(2).kind(), FailureKind::Configuration);
 }
 

@@ -106,7 +106,7 @@ fn a_proposer_still_forwards_clients_when_the_old_acceptors_forget_the_move() {
     migrate(&old, &new, &[]).succeeds();
     drop(acceptor);
     let _forgetful = old.role("acceptor", 1, &[]);
-    proposer.says("forgotten the move");
+    proposer.says("lost the record of the migration");
     old.client(1, "b", &[]).succeeds();
     prints(until_now(&new, &["--from", "0"]), "b\n");
 

@@ -103,13 +103,13 @@ fn keys_are_replaced_under_a_running_cluster_and_no_value_is_a_second_late() {
     };
     // The second one is quiet, and turns its keys like the others.
     let (mut busy, mut quiet) = (paced("1"), paced("2"));
-    quiet.client.says("sealing with key 1"); // until then SIGHUP would end it
+    quiet.client.says("authenticating packets with key 1"); // until then SIGHUP would end it
     busy.until(&learners[0], |busy| busy.printed >= 200);
     let steps = [
-        ([line(1, 1), line(2, 2)].concat(), "sealing with key 1, and accepting key 2"),
-        ([line(2, 2), line(1, 1)].concat(), "sealing with key 2, and accepting key 1"),
-        ("2 no key at all".into(), "the keys from before stay in use"),
-        (line(2, 2), "sealing with key 2\n"),
+        ([line(1, 1), line(2, 2)].concat(), "authenticating packets with key 1, and accepting key 2"),
+        ([line(2, 2), line(1, 1)].concat(), "authenticating packets with key 2, and accepting key 1"),
+        ("2 no key at all".into(), "the previous keys stay in use"),
+        (line(2, 2), "authenticating packets with key 2\n"),
     ];
     for (text, said) in steps {
         write_keys(&cluster, &text);
@@ -417,6 +417,6 @@ fn a_file_of_keys_that_others_may_read_or_that_is_none_is_refused_with_what_to_d
         std::os::unix::fs::chown(&path, Some(0), None).expect("root can");
     }
     let mut acceptor = cluster.role("acceptor", 1, &[]);
-    acceptor.says("sealing with key 1, and accepting key 7");
+    acceptor.says("authenticating packets with key 1, and accepting key 7");
     until(|| if acceptor.runs() { Ok(()) } else { Err("it has ended".into()) });
 }

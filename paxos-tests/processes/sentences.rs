@@ -133,7 +133,7 @@ fn check_says_what_of_a_configuration_this_host_does_not_have() {
     let cases = [
         ("interface nowhere0\n", "`interface` on this host: ", "nowhere0"),
         ("key missing.key\n", "`key`: ", "copy it from another host of the cluster"),
-        ("data /dev/null/%i\n", "`data`: /dev/null/1: ", "is no directory"),
+        ("data /dev/null/%i\n", "`data`: /dev/null/1: ", "is not a directory"),
     ];
     for (line, key, words) in cases {
         let path = cluster.write("elsewhere.conf", cluster.text("", line));

@@ -129,7 +129,7 @@ fn a_process_that_hangs_gives_no_sign_of_life() {
 fn a_manager_that_cannot_be_reached_is_named_and_stops_nobody() {
     let cluster = Cluster::new();
     let mut process = cluster.role_in("proposer", 1, |_| vec![("NOTIFY_SOCKET", "/nowhere/at/all".into())]);
-    process.says("cannot tell the service manager at NOTIFY_SOCKET=/nowhere/at/all that we are ready");
+    process.says("cannot notify the service manager at NOTIFY_SOCKET=/nowhere/at/all that this process");
     process.serves();
     process.terminates();
 }
@@ -146,7 +146,7 @@ fn lines_for_the_journal_have_a_priority_and_no_time() {
     let mut process = cluster.role_in("proposer", 1, journal);
     process.says("proposer 1 on ");
     let said = process.terminates().stderr;
-    assert!(said.starts_with("<6>proposer 1 on "), "{said}");
+    assert!(said.starts_with("<6>started proposer 1 on "), "{said}");
     assert!(said.lines().all(|line| line.starts_with("<6>") && !line.contains('\x1b')), "{said}");
 
     cluster.write("paxos.conf", "clients 1\nproposers 2\n");
@@ -240,10 +240,8 @@ fn packets_of_another_version_are_counted_and_named_by_every_role_and_harm_none(
         sprayer.send_all(&older);
     }
     for process in &mut processes {
-        process.says(&format!(
-            "of another version of the wire, {}; this program speaks {VERSION}; ",
-            VERSION - 1
-        ));
+        process.says(&format!("with packet format version {}, the last from ", VERSION - 1));
+        process.says(&format!("; this program uses version {VERSION}. "));
     }
     for _ in 0..100 {
         sprayer.send_all(&newer);

@@ -134,10 +134,11 @@ fn a_trace_without_space_ends_and_the_process_goes_on() {
     learner.serves();
     cluster.client(1, "a\nb\n", &more).succeeds();
     learner.prints(2);
-    let words = "/dev/full: No space left on device (os error 28): the trace ends here, the process goes on";
+    let words =
+        "/dev/full: No space left on device (os error 28); tracing has stopped, and the process continues";
     for acceptor in &mut acceptors {
         acceptor.says(words);
-        assert_eq!(acceptor.terminates().stderr.matches("the trace ends here").count(), 1);
+        assert_eq!(acceptor.terminates().stderr.matches("tracing has stopped").count(), 1);
     }
 }
 
@@ -148,7 +149,7 @@ fn what_cannot_be_traced_to_is_said_at_the_start() {
     let said = fails(&["--trace", "/nowhere/a1.pcapng"]);
     assert!(said.contains("--trace /nowhere/a1.pcapng: No such file or directory"), "{said}");
     let said = fails(&["--trace", "/tmp", "--trace-max", "10MiB"]);
-    assert!(said.contains("--trace /tmp: a directory; name a file in it"), "{said}");
+    assert!(said.contains("--trace /tmp: this is a directory; name a file in it"), "{said}");
     assert!(fails(&["--trace", "a", "--trace-max", "10"]).contains("1MiB to 1048576MiB"));
     assert!(fails(&["--trace", "a", "--trace-snap", "20"]).contains("from 68 to 65535, or 0"));
     assert!(fails(&["--trace-snap", "0"]).contains("--trace <FILE>"));

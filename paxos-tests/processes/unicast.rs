@@ -50,5 +50,5 @@ fn two_processes_with_one_id_do_not_fit_a_host() {
     let _first = cluster.role("acceptor", 1, &[]);
     std::thread::sleep(Duration::from_millis(100)); // it has its port by then, or the second one does
     let ended = cluster.role("acceptor", 1, &[]).ends();
-    assert!(ended.stderr.contains("is in use, perhaps by the same process"), "{}", ended.stderr);
+    assert!(ended.stderr.contains("is in use, perhaps by a process with the same role"), "{}", ended.stderr);
 }

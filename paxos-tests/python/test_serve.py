@@ -43,6 +43,6 @@ def test_a_state_machine_takes_bytes_and_only_loopback_is_open(node):
     replica = node.replica(Counter())
     with paxos.serve(replica, "127.0.0.1:0") as server:
         assert Remote(server.url).command(b"x") == b"1"
-    for address, advice in [("0.0.0.0:0", "tokens"), ("7080", "no address")]:
+    for address, advice in [("0.0.0.0:0", "tokens"), ("7080", "not an address")]:
         with pytest.raises(paxos.WrongConfiguration, match=advice):
             paxos.serve(replica, address)

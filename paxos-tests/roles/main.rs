@@ -22,6 +22,7 @@ mod nodes;
 mod procedures;
 mod services;
 mod storms;
+mod warnings;
 
 use paxos_sim::{Script, Story, World};
 

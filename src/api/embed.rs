@@ -63,7 +63,7 @@ use std::thread::{self, JoinHandle};
 /// Starts a thread that may run the program's callbacks. Its name begins with that of this crate.
 fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, Failure> {
     let thread = thread::Builder::new().name(format!("paxos {name}")).stack_size(stack_size()).spawn(work);
-    thread.map_err(|error| Failure::new(FailureKind::System, format!("the system refuses a thread: {error}")))
+    thread.map_err(|error| Failure::new(FailureKind::System, format!("cannot start a thread: {error}")))
 }
 
 /// As much as a thread of C or Python gets, and at least 8 MiB. Rust's default of 2 MiB would crash code

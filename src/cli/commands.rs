@@ -67,7 +67,7 @@ pub struct CommandLine {
 enum PaxosCommand {
     /// Run a node: an acceptor and a proposer in one process
     Node(node::NodeArgs),
-    /// Run an acceptor, which votes and remembers; a majority of them must run
+    /// Run an acceptor, which votes on values and stores them; a majority of them must run
     Acceptor(acceptor::AcceptorArgs),
     /// Run a proposer, which leads or stands by to lead; at least one must run
     Proposer(roles::RoleArgs),
@@ -130,9 +130,9 @@ enum PaxosCommand {
     ///
     /// Run it for one acceptor only. If it fails or is killed, run it again.
     Restore(restore::RestoreArgs),
-    /// Revive a cluster from the memory of one acceptor, after a majority lost theirs for good
+    /// Recover a cluster from the log of one acceptor, after a majority lost their data for good
     ///
-    /// Says what is kept, what is doubtful and what is lost. Changes nothing without --yes.
+    /// The command reports what is kept, what is doubtful and what is lost. It changes nothing without --yes.
     Recover(recover::RecoverArgs),
     /// List, add, replace or remove the nodes of a running cluster, or hand the lead over
     ///
@@ -140,11 +140,11 @@ enum PaxosCommand {
     /// status is 1 if the cluster refuses the change, and 75 if it is not complete in time.
     #[command(subcommand)]
     Member(member::MemberCommand),
-    /// Move a running cluster to other groups, keys or packets
+    /// Move a running cluster to other groups, keys or packet sizes
     ///
-    /// The proposers and acceptors of the new cluster must run already, beside the old ones. The order goes
-    /// on in the new cluster. Clients, learners and replicas go there by themselves, and hardly notice. If
-    /// this command fails or is killed, run it again.
+    /// The proposers and acceptors of the new cluster must run already, beside the old ones. The order
+    /// continues in the new cluster. Clients, learners and replicas switch automatically. If this command
+    /// fails or is killed, run it again.
     Migrate(migrate::MigrateArgs),
     /// Raise the protocol level of a running cluster, after every process runs this release
     ///

@@ -26,16 +26,19 @@ pub const OUTPUT: usize = 1004;
 pub const ALARM: usize = 1005;
 
 /// Who runs a reactor.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReactorOwner {
     /// A program of its own. It ends with SIGTERM and SIGINT, reads its keys again with SIGHUP, and
     /// reports to its service manager.
     Program,
+    /// A program of its own, like `Program`, whose role is only a means: `paxos backup` runs a learner.
+    Tool,
     /// Another program.
     Embedder,
 }
 
 pub struct EventLoop {
+    pub owner: ReactorOwner,
     pub poller: Arc<Poller>,
     pub clock: Clock,
     alarm: Alarm,
@@ -55,7 +58,7 @@ impl EventLoop {
     pub fn open(owner: ReactorOwner) -> Result<EventLoop, StartError> {
         let poller = Arc::new(Poller::new().map_err(StartError::system("wait for packets"))?);
         let (mut supervisor, mut signals) = (None, None);
-        if matches!(owner, ReactorOwner::Program) {
+        if owner != ReactorOwner::Embedder {
             supervisor = Supervisor::of_environment();
             // Before the process says that it is there, or a signal right after that would end it like a failure.
             let caught = catch_signals(supervisor.is_some()).and_then(|signals| {
@@ -67,6 +70,7 @@ impl EventLoop {
         let alarm = Alarm::new().map_err(StartError::system("set timers"))?;
         watch(&poller, &alarm.as_fd(), ALARM).map_err(StartError::system("set timers"))?;
         Ok(EventLoop {
+            owner,
             poller,
             clock: Clock::start(),
             alarm,

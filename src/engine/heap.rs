@@ -68,8 +68,8 @@ pub fn unaffordable(reserve: usize) -> Option<String> {
     let most = most();
     (reserve > most).then(|| {
         format!(
-            "{} is more than the {}MiB of memory that processes have on this host; write less, or remove the line: \
-             then an acceptor takes memory when it needs it",
+            "{} is more than the {}MiB of memory that processes have on this host; write a smaller size, \
+             or remove the line so that an acceptor allocates memory on demand",
             size_text(reserve),
             most >> 20
         )
@@ -83,7 +83,7 @@ mod tests {
     #[test]
     fn no_more_can_be_reserved_than_there_is() {
         assert_eq!(unaffordable(0), None);
-        assert!(unaffordable(1 << 60).is_some_and(|what| what.contains("write less")));
+        assert!(unaffordable(1 << 60).is_some_and(|what| what.contains("write a smaller size")));
     }
 
     #[test]

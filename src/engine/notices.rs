@@ -16,6 +16,8 @@ const WARNINGS_MAX: usize = 16;
 pub struct NoticeLog {
     /// Whether the process keeps a journal on a disk.
     durable: bool,
+    /// The level of notices that are no warnings; by default `Info`.
+    routine: Option<Level>,
     /// Warnings that have not ended.
     warnings: heapless::Vec<Notice, WARNINGS_MAX>,
     /// Recent lines, each counted as 1/[`LINES_PER_S`] seconds. Passing time reduces it.
@@ -29,11 +31,16 @@ impl NoticeLog {
         NoticeLog { durable, ..NoticeLog::default() }
     }
 
+    /// Logs the notices that are no warnings at this level.
+    pub fn at_level(self, routine: Level) -> NoticeLog {
+        NoticeLog { routine: Some(routine), ..self }
+    }
+
     pub fn write(&mut self, now: Nanos, notice: Notice) {
         let level = self.level(notice);
         if let Some(left_out) = self.allow_line(now) {
             if left_out > 0 {
-                log::log!(target: "paxos", level, "{left_out} more lines like the last ones were left out");
+                log::log!(target: "paxos", level, "suppressed {left_out} messages to limit the log rate");
             }
             log::log!(target: "paxos", level, "{notice}");
         }
@@ -50,7 +57,7 @@ impl NoticeLog {
             }
             let _ = self.warnings.push(notice); // there is room
         }
-        if warns || ended { Level::Warn } else { Level::Info }
+        if warns || ended { Level::Warn } else { self.routine.unwrap_or(Level::Info) }
     }
 
     /// Returns `None` if no more lines may be written now, and otherwise how many were left out
@@ -83,7 +90,8 @@ mod tests {
         assert_eq!(log.level(Notice::Returned { proposer: 2 }), Level::Info, "another one");
         assert_eq!([log.level(back), log.level(back)], [Level::Warn, Level::Info]);
         for (warning, end) in [
-            (Notice::Unfit, Notice::Fit),
+            (Notice::NoMajority { heard: 1, acceptors: 3 }, Notice::Fit),
+            (Notice::Stalled, Notice::Fit),
             (Notice::Full, Notice::Room),
             (Notice::Silent { role: Role::Acceptor, id: 3 }, Notice::Keeping { role: Role::Acceptor, id: 3 }),
         ] {

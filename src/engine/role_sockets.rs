@@ -61,6 +61,8 @@ pub struct RoleSockets {
     overflowed: u64,
     refusals: Refusals,
     notices: NoticeLog,
+    /// The level of the lines about its start and its end.
+    routine: log::Level,
     hearing: Hearing,
     is_unicast: bool,
     print_packets: bool,
@@ -207,10 +209,4 @@ impl Drop for RoleSockets {
 /// The smallest receive buffer, in bytes as the kernel counts them.
 fn space(sockets: &[UdpSocket]) -> usize {
     sockets.iter().map(sockets::receive_space).min().unwrap_or(0)
-}
-
-/// The level of messages about the network. The user of a client cares about values, so there they
-/// are only for debugging.
-fn chatty(role: Role) -> log::Level {
-    if role == Role::Client { log::Level::Debug } else { log::Level::Info }
 }

@@ -44,7 +44,11 @@ impl Supervisor {
         let patience_us = number("WATCHDOG_USEC").filter(|us| ours && *us > 0);
         let warn = |error: &io::Error| {
             let name = name.display();
-            log::warn!(target: "paxos", "cannot tell the service manager at NOTIFY_SOCKET={name} that we are ready: {error}");
+            log::warn!(
+                target: "paxos",
+                "cannot notify the service manager at NOTIFY_SOCKET={name} that this process is ready: \
+                 {error}"
+            );
         };
         Supervisor::at(&name, patience_us).inspect_err(warn).ok()
     }

@@ -188,7 +188,10 @@ impl PacketTrace {
         let new = self.counts.left_out - self.reported;
         if new > 0 {
             if self.reported == 0 {
-                log::warn!(target: "paxos", "the trace's disk does not keep up: packets are left out of it, and it says how many");
+                log::warn!(
+                    target: "paxos",
+                    "the disk is too slow for the trace, so the trace omits packets and records how many"
+                );
             }
             self.reported = self.counts.left_out;
             let comment =
@@ -220,7 +223,10 @@ impl Drop for PacketTrace {
         self.submit_block();
         self.blocks.wait_until_written(deadline);
         if left_out > 0 {
-            log::warn!(target: "paxos", "the trace has {traced} packets; {left_out} are left out, for its disk did not keep up");
+            log::warn!(
+                target: "paxos",
+                "the trace has {traced} packets and omits {left_out}, because the disk was too slow"
+            );
         }
     }
 }

@@ -110,7 +110,7 @@ fn admit_local(request: &Request, hosts: &[String], holds_data: bool) -> Result<
         (None, None) => false,
     };
     if is_foreign && holds_data {
-        return Err(forbidden("the gateway refuses requests that pages of other sites make".into()));
+        return Err(forbidden("the gateway refuses cross-site requests from browsers".into()));
     }
     Ok(())
 }

@@ -36,7 +36,7 @@ impl BodyBudget {
             let mut received = ReceivedBody { bytes: Vec::new(), permits: Vec::new() };
             while let Some(piece) = pieces.next().await {
                 let piece =
-                    piece.map_err(|error| Problem::malformed(format!("the body is broken: {error}")))?;
+                    piece.map_err(|error| Problem::malformed(format!("cannot read the body: {error}")))?;
                 let length = received.bytes.len() + piece.len();
                 if length > limit {
                     return Err(too_large());

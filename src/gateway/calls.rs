@@ -218,7 +218,7 @@ fn open_reply(reply: Vec<u8>) -> Answer {
 }
 
 fn undecodable(what: &str, error: &serde_json::Error) -> Problem {
-    Problem::malformed(format!("the body is no {what} of this service: {error}"))
+    Problem::malformed(format!("the body is not a valid {what} of this service: {error}"))
 }
 
 pub async fn command(

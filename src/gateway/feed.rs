@@ -61,7 +61,7 @@ impl Feed {
             self.restart(None);
             if error != Error::TimedOut {
                 if reported.as_ref() != Some(&error) {
-                    log::warn!(target: "paxos", "the gateway starts its learner again: {error}");
+                    log::warn!(target: "paxos", "the gateway is restarting its learner: {error}");
                 }
                 reported = Some(error);
                 std::thread::sleep(TICK);
@@ -79,7 +79,7 @@ impl Feed {
             if self.must_reload.swap(false, Ordering::Relaxed)
                 && let Err(error) = learner.reload_keys()
             {
-                log::warn!(target: "paxos", "the gateway keeps its keys: {error}");
+                log::warn!(target: "paxos", "the gateway keeps using the previous keys: {error}");
             }
             while events.len() < GROUP {
                 match learner.receive(if events.is_empty() { TICK } else { Duration::ZERO }) {

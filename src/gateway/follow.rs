@@ -117,7 +117,7 @@ fn problem_event(problem: &Problem) -> String {
 }
 
 fn position(text: &str) -> Result<Position, Problem> {
-    text.parse().map_err(|error| Problem::malformed(format!("{text:?} is no position: {error}")))
+    text.parse().map_err(|error| Problem::malformed(format!("{text:?} is not a position: {error}")))
 }
 
 impl Reader {

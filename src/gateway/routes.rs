@@ -91,7 +91,12 @@ fn finish(routes: Router) -> Router {
                 "the header Allow lists this path's methods",
             )
         })
-        .fallback(async || Problem::not_found("this server has no such path"))
+        .fallback(async || {
+            Problem::not_found(
+                "this server has no such path; `paxos gateway` serves /v1/values, and a gateway inside a \
+                 service's program serves /v1/commands",
+            )
+        })
         .layer(map_response(protect))
 }
 

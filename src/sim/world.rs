@@ -70,6 +70,8 @@ pub struct Counts {
     pub arrivals: u64,
     /// Ballots that proposers began.
     pub campaigns: u64,
+    /// Notices that a process with a disk logs as warnings.
+    pub warnings: u64,
     /// Packets lost because a receive buffer was full.
     pub overflowed: u64,
     /// Damaged packets, by why they were refused.
@@ -84,6 +86,7 @@ impl Default for Counts {
             events: 0,
             sent: [0; Kind::ALL.len() + 1],
             campaigns: 0,
+            warnings: 0,
             datagrams: 0,
             arrivals: 0,
             overflowed: 0,

@@ -108,7 +108,7 @@ impl Keys {
         };
         // Opening a pipe would wait for somebody who writes to it.
         if !std::fs::metadata(path).map_err(failed)?.is_file() {
-            return Err(format!("{name}: not a file; write the name of a file with keys"));
+            return Err(format!("{name}: this is not a file; name a key file"));
         }
         let mut file = File::open(path).map_err(failed)?;
         let metadata = file.metadata().map_err(failed)?;
@@ -116,7 +116,8 @@ impl Keys {
         let me = geteuid();
         if metadata.uid() != 0 && metadata.uid() != me {
             return Err(format!(
-                "{name}: belongs to another user ({}), who can exchange the keys; take it over: chown {me} {word}",
+                "{name}: this key file belongs to another user ({}), who could replace the keys; run: \
+                 chown {me} {word}",
                 metadata.uid()
             ));
         }
@@ -125,16 +126,19 @@ impl Keys {
         if metadata.mode() & 0o077 & !lent != 0 {
             let mode = metadata.mode() & 0o777;
             return Err(format!(
-                "{name}: others than its owner may use this file of keys (mode {mode:04o}); take that away: \
-                 chmod go= {word}"
+                "{name}: other users can access this key file (mode {mode:04o}); run: chmod go= {word}"
             ));
         }
         let mut text = Zeroizing::new(Vec::with_capacity(FILE_MAX + 1));
         (&mut file).take(FILE_MAX as u64 + 1).read_to_end(&mut text).map_err(failed)?;
         if text.len() > FILE_MAX {
-            return Err(format!("{name}: longer than {} KiB, so no file of keys", FILE_MAX / 1024));
+            return Err(format!(
+                "{name}: this is not a key file, because it is longer than {} KiB",
+                FILE_MAX / 1024
+            ));
         }
-        let text = std::str::from_utf8(&text).map_err(|_| format!("{name}: no text, so no file of keys"))?;
+        let text = std::str::from_utf8(&text)
+            .map_err(|_| format!("{name}: this is not a key file, because it is not text"))?;
         Keys::parse(text).map_err(|(line, why)| match line {
             Some(line) => format!("{name}:{line}: {why}"),
             None => format!("{name}: {why}"),
@@ -158,22 +162,28 @@ impl Keys {
                 .map_err(|_| wrong("a line begins with the id of its key, a number from 0 to 255".into()))?;
             let secret = words.next().and_then(secret).ok_or_else(|| {
                 wrong(format!(
-                    "behind its id a key has {} hexadecimal digits, drawn at random: copy the line whole from another host",
+                    "the id must be followed by a key of {} random hexadecimal digits; copy the whole line \
+                     from another host",
                     2 * KEY_LEN
                 ))
             })?;
             if words.next().is_some() {
-                return Err(wrong("more than an id and a key; write each key on a line of its own".into()));
+                return Err(wrong(
+                    "the line has more than an id and a key; write each key on a line of its own".into(),
+                ));
             }
             if keys.get(id).is_some() {
-                return Err(wrong(format!("key {id} is there twice; give each key an id of its own")));
+                return Err(wrong(format!("key {id} is listed twice; give each key an id of its own")));
             }
             keys.0.push(Key { id, secret }).map_err(|_| {
                 wrong(format!("more than {KEYS_MAX} keys; remove those that are no longer used"))
             })?;
         }
         if keys.0.is_empty() {
-            return Err((None, "no key is in it; copy the file from another host of the cluster".into()));
+            return Err((
+                None,
+                "the file holds no key; copy the file from another host of the cluster".into(),
+            ));
         }
         Ok(keys)
     }
@@ -257,14 +267,14 @@ mod tests {
     fn a_line_that_is_wrong_is_named_and_no_key_is_told() {
         for (text, told) in [
             ("256 00", "0 to 255"),
-            ("1", "64 hexadecimal digits"),
-            ("1 abc", "64 hexadecimal digits"),
-            (&format!("1 {}", "0".repeat(64)), "drawn at random"),
+            ("1", "64 random hexadecimal digits"),
+            ("1 abc", "64 random hexadecimal digits"),
+            (&format!("1 {}", "0".repeat(64)), "random hexadecimal"),
             (&format!("1 {ONE} {TWO}"), "a line of its own"),
-            (&format!("1 {}é", &ONE[2..]), "64 hexadecimal digits"),
-            (&format!("1 {ONE}\n1 {TWO}"), "key 1 is there twice"),
+            (&format!("1 {}é", &ONE[2..]), "64 random hexadecimal digits"),
+            (&format!("1 {ONE}\n1 {TWO}"), "key 1 is listed twice"),
             (&format!("1 {ONE}\n2 {ONE}\n3 {ONE}\n4 {ONE}\n5 {ONE}"), "more than 4 keys"),
-            ("# none\n", "no key is in it"),
+            ("# none\n", "holds no key"),
         ] {
             let said = wrong(text);
             assert!(said.contains(told), "{said}");

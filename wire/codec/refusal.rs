@@ -178,8 +178,8 @@ impl fmt::Display for Refusal {
             }
             Refusal::Unanswered { questions } => write!(
                 f,
-                "its sender was asked {questions} times whether it runs, and has not answered: replayed, or the sender does \
-                 not hear this process"
+                "its sender was asked {questions} times whether it runs, and has not answered: it is \
+                 paused or overloaded, it does not hear this process, or the packets are a replay"
             ),
             Refusal::Foreign => f.write_str(
                 "its sender belongs to another cluster, or does not find most acceptors at the addresses that this \

@@ -7,7 +7,7 @@ use crate::sandbox::say;
 use std::time::{Duration, Instant};
 
 const JOINED: &str = "joined";
-const REMEMBERED: &str = "remembered";
+const REMEMBERED: &str = "resumed";
 const RECALLED: &str = "knew again what they had forgotten";
 
 #[derive(Clone, Copy, PartialEq)]
@@ -60,17 +60,21 @@ impl Membership {
         }
         let messages = process.messages();
         let mut lines = messages.split_inclusive('\n').filter(|line| line.ends_with('\n'));
-        let Some(line) = lines.find(|line| line.contains("] member of log ")) else { return };
+        let Some(line) = lines.find(|line| line.contains(" member of log ")) else { return };
         if self.stage == Stage::Joining {
             if let Some(how) = self.expected {
-                assert!(line.contains(&format!(": {how}")), "{} should have {how}: {line}", roles.name());
+                assert!(
+                    line.contains(&format!("acceptor {how} ")),
+                    "{} should have {how}: {line}",
+                    roles.name()
+                );
                 self.milestones.push((how, self.since.elapsed()));
             }
             self.expected = Some(if self.has_disk { REMEMBERED } else { JOINED });
             self.stage = Stage::CatchingUp;
         }
         if line.contains("catching up") {
-            if !messages.contains("everything that was forgotten is known again") {
+            if !messages.contains("has recovered everything that it had lost") {
                 return;
             }
             self.milestones.push((RECALLED, self.since.elapsed()));

@@ -236,7 +236,9 @@ impl ConfigBuilder {
         let is_cut = |text: &str| text.contains(['#', '\n', '\r']);
         let bad = self.settings.iter().filter(|(key, value)| key.is_empty() || is_cut(key) || is_cut(value));
         bad.map(|(key, value)| {
-            format!("{key:?} {value:?} is no setting; write a key and a value without # or line break")
+            format!(
+                "{key:?} {value:?} is not a valid setting; write a key and a value without # or line break"
+            )
         })
         .collect()
     }

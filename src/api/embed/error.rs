@@ -174,7 +174,7 @@ impl Failure {
     }
 
     pub(super) fn system(error: io::Error) -> Failure {
-        Failure::new(FailureKind::System, format!("the system fails: {error}"))
+        Failure::new(FailureKind::System, format!("a system call failed: {error}"))
     }
 
     pub(super) fn of_callback(callback: &Callback, position: Position) -> Failure {
@@ -270,7 +270,7 @@ impl fmt::Display for Error {
             Error::TooOld => {
                 f.write_str("the request id is too old, so the reply to its first try is no longer kept")
             }
-            Error::IdReused => f.write_str("the request id came with another command before"),
+            Error::IdReused => f.write_str("the request id was already used for another command"),
             Error::Overloaded => write!(
                 f,
                 "{} MiB of calls already wait at this replica, or over a million request keys came within a minute; \
@@ -278,7 +278,7 @@ impl fmt::Display for Error {
                 CALL_QUEUE >> 20
             ),
             Error::Reentrant => f.write_str("a replica cannot be used from within its own `apply` or read"),
-            Error::TimedOut => f.write_str("nothing came in time"),
+            Error::TimedOut => f.write_str("the operation timed out"),
             Error::Trimmed { kept_from: 0 } => {
                 f.write_str("the values that are needed next are in an earlier cluster")
             }

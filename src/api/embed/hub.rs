@@ -247,7 +247,7 @@ impl Hub {
     }
 
     fn fail(&self, state: &mut HubState, failure: Failure) {
-        log::error!(target: "paxos", "the node ends: {failure}");
+        log::error!(target: "paxos", "the node has stopped: {failure}");
         self.finish(state, failure);
     }
 

@@ -176,7 +176,7 @@ fn serve(
         let answer = move || {
             let secrets = lock(&shared.0).clone();
             if let Err(error) = answer(&stream, &connections, &secrets, &shared.1) {
-                log::info!(target: "paxos", "no snapshot for {:?}: {error}", stream.peer_addr());
+                log::info!(target: "paxos", "sent no snapshot to {:?}: {error}", stream.peer_addr());
             }
         };
         let mut threads = lock(threads);
@@ -203,7 +203,7 @@ fn answer(
     let _served = Arc::clone(&open.served);
     drop(open);
     allow_silence(stream, CHECK_EVERY)?;
-    let (head, state) = snapshot().ok_or_else(|| refused("there is none"))?;
+    let (head, state) = snapshot().ok_or_else(|| refused("this replica has no snapshot"))?;
     let mut writer = SnapshotWriter::new(Records::new(Upload(stream), cipher), head)?;
     state(&mut writer)?;
     writer.finish().map(|_| ())
@@ -239,7 +239,7 @@ fn prove(mut stream: &TcpStream, secrets: &Secrets) -> io::Result<Option<StreamC
     stream.read_exact(&mut hello)?;
     let (magic, rest) = hello.split_at(16);
     if magic != MAGIC || rest[..4] != secrets.cluster.to_be_bytes() {
-        return Err(refused("it is of another cluster"));
+        return Err(refused("it belongs to another cluster"));
     }
     let own = random()?;
     stream.write_all(&own)?;
@@ -271,7 +271,7 @@ pub fn connect(peer: SocketAddr) -> io::Result<TcpStream> {
 pub fn fetch(stream: TcpStream, secrets: &Secrets, timeout: Duration) -> io::Result<Download> {
     let cipher = greet(&stream, secrets).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock => refused("it does not answer"),
-        ErrorKind::UnexpectedEof => refused("it is of another cluster"),
+        ErrorKind::UnexpectedEof => refused("it belongs to another cluster"),
         _ => error,
     })?;
     allow_silence(&stream, timeout)?;
@@ -353,7 +353,7 @@ impl<S: Read> Records<S> {
         if length == BUSY as usize {
             return Err(io::Error::new(ErrorKind::ResourceBusy, "it is busy with other transfers"));
         } else if length > RECORD {
-            return Err(refused("it sends something else"));
+            return Err(refused("its answer is not a snapshot"));
         }
         self.record.resize(length, 0);
         self.taken = 0;

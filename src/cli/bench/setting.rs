@@ -43,13 +43,13 @@ pub struct Setting {
     /// Keep only this many bytes of each packet in a trace; 0 keeps all
     #[arg(long, value_name = "BYTES", default_value_t = TRACE_SNAP, value_parser = conf::trace_snap, requires = "trace")]
     pub trace_snap: usize,
-    /// Seal the packets with a key, to measure what that costs
+    /// Authenticate the packets with a key, to measure what that costs
     #[arg(long)]
     pub key: bool,
-    /// Seal and encrypt the packets
+    /// Authenticate and encrypt the packets
     #[arg(long)]
     pub encrypt: bool,
-    /// Send to each process by itself, as in a network without multicast
+    /// Send a separate copy to each process, as in a network without multicast
     #[arg(long)]
     pub unicast: bool,
     /// Bytes of a value without its newline.

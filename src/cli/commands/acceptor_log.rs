@@ -24,8 +24,8 @@ use std::time::Duration;
 pub enum LogCommand {
     /// Check the whole log for damage
     ///
-    /// Prints each damage with advice, and a summary. The exit status is 1 if there is any damage.
-    /// After a migration a node's directory holds several logs, and all are checked.
+    /// The command lists each damaged place with advice, and prints a summary. The exit status is 1 if there
+    /// is any damage. After a migration a node's directory holds several logs, and all are checked.
     Verify {
         /// Data directory of one acceptor
         dir: PathBuf,
@@ -37,7 +37,7 @@ pub enum LogCommand {
     Dump {
         /// Data directory of one acceptor
         dir: PathBuf,
-        /// Leave out records about earlier instances only
+        /// Skip records that concern only instances before this one
         #[arg(long, value_name = "INSTANCE", default_value_t = 0)]
         from: u64,
     },
@@ -141,7 +141,7 @@ fn findings(report: &ScanReport) -> Vec<Finding> {
             LogFault::TornTail { .. } => (
                 Severity::Warning,
                 "torn-tail",
-                "nothing to do: a crash leaves this, and the acceptor cuts it off",
+                "nothing to do: a crash leaves this, and the acceptor truncates it",
             ),
             LogFault::Body { repaired, .. } => {
                 let advice = match repaired {
@@ -156,7 +156,8 @@ fn findings(report: &ScanReport) -> Vec<Finding> {
             LogFault::Lost(_) => (
                 Severity::Problem,
                 "lost-records",
-                "check the disk. The acceptor starts without memory, and votes again when the others have helped it",
+                "check the disk. The acceptor starts with an empty log, and votes again once it has \
+                 rejoined through the others",
             ),
         };
         findings.add(severity, kind, damage.to_string(), advice);
@@ -183,8 +184,8 @@ fn summary(report: &ScanReport) -> String {
     let owner = report.owner.map_or("nobody yet".to_string(), |owner| owner.to_string());
     let verdict = match report {
         report if report.is_clean() => "clean",
-        report if report.lost() => "records are lost, so the acceptor would start without memory",
-        _ => "damaged, but the acceptor can start with its memory",
+        report if report.lost() => "records are lost, so the acceptor would start with an empty log",
+        _ => "damaged, but the acceptor can start with its promises and votes intact",
     };
     format!("{owner}: {}, {} frames; {verdict}", counts(report), report.frames)
 }

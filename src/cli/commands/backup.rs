@@ -51,7 +51,7 @@ pub struct BackupArgs {
     /// With --data: a snapshot directory to take a state from, beside DATA/replica; may be repeated
     #[arg(long, value_name = "DIR", requires = "data", conflicts_with = "log_only")]
     state: Vec<PathBuf>,
-    /// Replace FILE even if it is no backup, or that of an unrelated log
+    /// Replace FILE even if it is not a backup, or is the backup of an unrelated log
     #[arg(long)]
     force: bool,
     /// Check a backup and describe it, without a cluster; - reads stdin
@@ -156,7 +156,7 @@ fn copy_cluster(
     refused: impl Fn(BackupError) -> CommandError,
 ) -> Result<Contents, CommandError> {
     let open = || {
-        let mut reader = LogReader::open(conf, spare_id(), ReactorOwner::Program, Learner::copying)?;
+        let mut reader = LogReader::open(conf, spare_id(), ReactorOwner::Tool, Learner::copying)?;
         reader.timeout = Duration::MAX; // the backup has its own
         Ok::<_, CommandError>(reader)
     };
@@ -166,7 +166,10 @@ fn copy_cluster(
         match reader.turn() {
             Err(_) if reader.is_overtaken => {
                 backup.overtaken().map_err(&refused)?;
-                log::info!(target: "paxos", "the acceptors have trimmed the log meanwhile: beginning again");
+                log::info!(
+                    target: "paxos",
+                    "the acceptors trimmed the log during the backup, so the backup starts again"
+                );
                 reader = open()?;
             }
             result => result?,

@@ -36,15 +36,14 @@ pub struct BenchArgs {
 enum BenchCommand {
     /// Measure what the machine can do without a protocol
     ///
-    /// That is multicast on loopback, three hops from process to process, and durable writes.
+    /// This measures multicast on loopback, three hops from process to process, and durable writes.
     Raw(CommonArgs),
     /// Measure how long no value is delivered when the leader is killed, and when it returns
     #[command(mut_arg("runs", |runs| runs.default_value("1")))]
     Failover(FailoverArgs),
-    /// Measure how fast a learner catches up that restarts far behind, and what that costs the
-    /// others
+    /// Measure how fast a learner catches up after a restart far behind, and what that costs the others
     CatchUp(CatchUpArgs),
-    /// Measure what programs get from the Rust library, beside what pipes get
+    /// Measure what programs get from the Rust library, compared with pipes
     Library(LibraryArgs),
     /// Measure how soon a new replica has the state of another one, while 200,000 commands come per second
     Snapshot(SnapshotArgs),
@@ -131,7 +130,7 @@ struct FailoverArgs {
     /// Time between two heartbeats
     #[arg(long, value_name = "DURATION", default_value = "50ms", value_parser = conf::heartbeat)]
     heartbeat: Duration,
-    /// Silence after which a proposer counts as dead; longer than the heartbeat
+    /// Silence after which a proposer is presumed down; longer than the heartbeat
     #[arg(long, value_name = "DURATION", default_value = "150ms", value_parser = conf::suspect)]
     suspect: Duration,
     /// Values per second of all clients together

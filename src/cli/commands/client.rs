@@ -36,11 +36,11 @@ pub struct ClientArgs {
     /// client.
     #[arg(long, value_name = "FILE")]
     acked: Option<PathBuf>,
-    /// Leave out the first lines of stdin, as many as earlier starts of this client have got decided
+    /// Skip the lines of stdin that the log already holds from earlier runs of this client
     ///
-    /// So a client that was killed in the middle of a file can be started again with the same file, and
-    /// each line gets into the order once. Give every start of this id this option. The exit status
-    /// is 65 if the input does not begin with the decided lines, and 66 if the cluster cannot tell.
+    /// Restart a client that was killed in the middle of a file with the same file, and each line enters the
+    /// order exactly once. Use this option for every run of this id. The exit status is 65 if the input does
+    /// not begin with the decided lines, and 66 if the cluster cannot tell.
     #[arg(long)]
     resume: bool,
     /// With --resume, skip lines even if the cluster has kept nothing to compare them with

@@ -14,6 +14,7 @@ use paxos_engine::text::{grouped, list};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
+use wire::syntax::shell::quoted;
 use wire::{Control, MIGRATION, Role, ServiceName, level};
 
 #[derive(Args, Debug)]
@@ -142,6 +143,7 @@ fn check_releases(conf: &Conf, log: &mut LogHead) -> Result<(), CommandError> {
 /// A learner that follows the end of the log and delivers nothing.
 struct LogHead {
     reader: LogReader,
+    /// The configuration file, as a word of a command.
     path: String,
     timeout: Duration,
 }
@@ -152,8 +154,7 @@ impl LogHead {
         let mut reader = LogReader::open(conf, MIGRATION, ReactorOwner::Embedder, learner)?;
         // With full disks nobody leads, and the acceptors' word on the end of the log must do.
         reader.timeout = Duration::MAX;
-        let mut log =
-            LogHead { reader, path: conf.path.display().to_string(), timeout: TIMEOUT + conf.suspect };
+        let mut log = LogHead { reader, path: quoted(conf.path.display()), timeout: TIMEOUT + conf.suspect };
         let is_current = log.follow(log.timeout, |learner| learner.lacks() == Lack::Nothing)?;
         if is_current || log.learner().lacks() == Lack::Leader && log.learner().delivered_until() > 0 {
             return Ok(log);

@@ -32,7 +32,7 @@ pub struct GatewayArgs {
 /// Who may use the gateway.
 #[derive(Args, Debug)]
 pub struct GuardArgs {
-    /// Demand tokens from this file, whose lines are `read TOKEN` or `write TOKEN`; SIGHUP rereads it
+    /// Require tokens from this file, whose lines are `read TOKEN` or `write TOKEN`; SIGHUP rereads it
     #[arg(long, value_name = "FILE")]
     tokens: Option<PathBuf>,
     /// Serve TLS with this chain of certificates, in PEM format
@@ -121,7 +121,7 @@ impl WatchedGateway {
             if self.must_reload.swap(false, Ordering::Relaxed)
                 && let Err(error) = self.server.reload()
             {
-                log::warn!(target: "paxos", "{error}; the tokens from before stay in use");
+                log::warn!(target: "paxos", "{error}; the previous tokens stay in use");
             }
         }
         Ok(())

@@ -14,7 +14,8 @@ pub struct KeygenArgs {
     /// Id of the key, 0 to 255; by default 1, and with --append the lowest free id from 1 on
     #[arg(long)]
     id: Option<u8>,
-    /// Add the key to an existing file; processes accept it there, but seal with the first key
+    /// Add the key to an existing file; processes accept it there, but authenticate their own packets with
+    /// the first key
     #[arg(long)]
     append: bool,
 }

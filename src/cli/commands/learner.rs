@@ -29,7 +29,7 @@ pub struct LearnerArgs {
     /// acceptors still keep [default: 0]
     #[arg(long, value_name = "INSTANCE", value_parser = from)]
     from: Option<From>,
-    /// Print only the values behind this position, which `--format json` tells
+    /// Print only the values after this position, as `--format json` prints it
     #[arg(long, value_name = "POSITION", conflicts_with = "from")]
     after: Option<Position>,
     /// Exit successfully after this many seconds without a new value
@@ -37,10 +37,10 @@ pub struct LearnerArgs {
     /// The exit status is 75 if values are missing, or if no leader confirms that none are.
     #[arg(long, value_name = "SECONDS", value_parser = seconds(0.0..=1e9))]
     until_idle: Option<Duration>,
-    /// Exit successfully once everything is printed that was decided at the start
+    /// Exit successfully after printing everything that was decided when the learner started
     ///
-    /// The exit status is 75 if values are missing, or if no leader says how far the order goes.
-    /// Without --from or --after it is 66 if earlier values are in the cluster before a migration.
+    /// The exit status is 75 if values are missing, or if no leader confirms where the order ends. Without
+    /// --from or --after it is 66 if earlier values are in the cluster before a migration.
     #[arg(long, conflicts_with = "until_idle")]
     until_now: bool,
     /// How to print a value
@@ -237,11 +237,12 @@ fn idle_exit_code(end: End, lack: Lack, conf: &Path) -> Result<ExitCode, Command
             until - 1
         ),
         (_, Lack::Nothing | Lack::Leader) => format!(
-            "no leader says how far the order goes, so there may be more; run `paxos status {conf}` to see what is \
-             wrong"
+            "no leader confirms where the order ends, so there may be more values; run `paxos status \
+             {conf}` to see what is wrong"
         ),
         (_, Lack::Cluster) => format!(
-            "nobody of the cluster was heard; check that it runs, and that `interface` in {conf} names its network"
+            "no process of the cluster answered; check that it runs, and that `interface` in {conf} names \
+             its network"
         ),
     };
     Err(CommandError { status: ExitStatus::Incomplete, sentence: format!("incomplete output: {reason}") })

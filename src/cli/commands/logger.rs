@@ -15,7 +15,7 @@ use time::macros::format_description;
 
 #[derive(Clone, Copy, Debug, Default, clap::ValueEnum)]
 pub enum LogFormat {
-    /// Lines for people
+    /// Plain text, one message per line
     #[default]
     Text,
     /// One object per line, with the fields time, level, target and message

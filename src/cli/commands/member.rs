@@ -8,6 +8,7 @@ use paxos_engine::members::{self, MemberChange, MemberError, MemberOutcome};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use wire::syntax::shell::quoted;
 
 #[derive(Subcommand, Debug)]
 pub enum MemberCommand {
@@ -141,13 +142,15 @@ fn describe(command: &MemberCommand, conf: &Conf, outcome: &MemberOutcome) -> St
             )
         }
         _ => {
-            let key =
-                conf.key_file().and_then(|path| Some(format!(" --key {}", path.file_name()?.display())));
+            let key = conf
+                .key_file()
+                .and_then(|path| Some(format!(" --key {}", quoted(path.file_name()?.display()))));
             let (host, seed) = (node.map_or("", |node| &node.host), members::seed(conf, outcome));
             let needs = if key.is_some() { ", with a copy of the key" } else { "" };
             format!(
                 "Node {id} votes once it has caught up. Start it on {host}{needs}:\n\n    \
-                 paxos node {id} --join {seed}{}\n",
+                 paxos node {id} --join {}{}\n",
+                quoted(seed),
                 key.unwrap_or_default()
             )
         }

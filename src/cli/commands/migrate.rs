@@ -20,16 +20,17 @@ use paxos_engine::text::counted;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use wire::syntax::shell::quoted;
 use wire::{Control, Invite, MIGRATION, Role};
 
 #[derive(Args, Debug)]
 pub struct MigrateArgs {
     /// Configuration file of the cluster that runs now
     old: PathBuf,
-    /// Configuration file of the cluster that shall go on, whose proposers and acceptors run already
+    /// Configuration file of the new cluster, whose proposers and acceptors must already run
     new: PathBuf,
-    /// Go on although the new cluster has lost its memory since the old log ended, and with it any
-    /// values that it had decided
+    /// Continue even if the new cluster has lost its data since the old log ended, and with it any values
+    /// that it had decided
     #[arg(long)]
     accept_loss: bool,
 }
@@ -56,7 +57,7 @@ pub fn run(args: &MigrateArgs) -> Result<ExitCode, CommandError> {
             MigrationError::Refused(refusal) => explain(refusal, args).into(),
             MigrationError::Stalled(step) => {
                 let side = if step == MigrationStep::End { &here } else { &there };
-                side.reader.error(format!("the cluster does not take the next step. {AGAIN}"))
+                side.reader.error(format!("the migration makes no progress. {AGAIN}"))
             }
         })?;
         match action {
@@ -107,26 +108,30 @@ fn begin(here: &mut MigrationSide, there: &mut MigrationSide) -> Result<u64, Com
 fn advice(args: &MigrateArgs, new: &Conf) -> String {
     if new.continues {
         return format!(
-            "Nodes that run have gone there by themselves. Give them {} for their next start, with the same data \
-             directories. They still serve the earlier values then, to those who use the old file. Stop a node that \
-             it does not list once the replicas of the others are ready and have saved.",
+            "Running nodes have switched automatically. Give them {} for their next start, with the same \
+             data directories. They then still serve the earlier values to learners that use the old file. \
+             Stop a node that the new file does not list once the replicas of the others are ready and \
+             have saved.",
             args.new.display()
         );
     }
     format!(
-        "Clients, learners and replicas that run go there by themselves. Start everything with the new file from now on. \
-         Stop the old proposers and acceptors once `paxos status {}` shows no clients and learners, and your replicas \
-         have saved their state in the new cluster. Keep the old data: the new cluster does not hold the earlier values. \
-         Old acceptors without a disk must stay stopped, because a restart makes them forget the move.",
-        args.old.display()
+        "Running clients, learners and replicas switch automatically. Start everything with the new file \
+         from now on. Stop the old proposers and acceptors once `paxos status {}` shows no clients and \
+         learners, and your replicas have saved their state in the new cluster. Keep the old data: the new \
+         cluster does not hold the earlier values. Old acceptors without a disk must stay stopped, because \
+         a restart makes them forget the move.",
+        quoted(args.old.display())
     )
 }
 
 fn explain(refusal: MigrationRefusal, args: &MigrateArgs) -> String {
     let (old, new) = (args.old.display(), args.new.display());
+    let (old_word, new_word) = (quoted(&old), quoted(&new));
     match refusal {
         MigrationRefusal::OldIsReserved => format!(
-            "{old}: another cluster is moving there; finish that first. If the files are swapped, run `paxos migrate {new} {old}`"
+            "{old}: another cluster is moving there; finish that first. If the files are swapped, run \
+             `paxos migrate {new_word} {old_word}`"
         ),
         MigrationRefusal::OldAwaitsOrder => format!(
             "{old}: this cluster holds no order yet, because none has moved there. Name the file of the cluster that \
@@ -145,11 +150,13 @@ fn explain(refusal: MigrationRefusal, args: &MigrateArgs) -> String {
              a cluster that no client has used"
         ),
         MigrationRefusal::LevelTooLow => format!(
-            "{new}: the cluster has a lower protocol level than the old one; run `paxos upgrade {new}`, then this command again"
+            "{new}: the cluster has a lower protocol level than the old one; run `paxos upgrade \
+             {new_word}`, then this command again"
         ),
         MigrationRefusal::SuccessorLost { log_id } => format!(
-            "{new}: the order moved to log {log_id:08x}, which this cluster no longer has. Check that its disks are \
-             mounted, or restore a backup of it. To go on without the values decided since the move, add --accept-loss"
+            "{new}: the order moved to log {log_id:08x}, which this cluster no longer has. Check that its \
+             disks are mounted, or restore a backup of it. To continue without the values decided since \
+             the move, add --accept-loss"
         ),
     }
 }
@@ -165,8 +172,8 @@ fn successor(old: &Conf, new: &Conf) -> Result<String, CommandError> {
     let text = new.successor_text(old);
     if text.len() > SUCCESSOR_MAX {
         return Err(CommandError::configuration(format!(
-            "{}: {} bytes without comments, and {SUCCESSOR_MAX} fit a packet; shorten the names of hosts, or \
-             leave out what is a default",
+            "{}: the file has {} bytes without comments, but only {SUCCESSOR_MAX} fit into a packet; \
+             shorten the host names, or remove settings that have their default value",
             new.path.display(),
             text.len()
         )));

@@ -19,7 +19,7 @@ pub struct ReadyArgs {
     /// configuration
     #[arg(long, value_name = "DURATION", value_parser = conf::wait)]
     wait: Option<Duration>,
-    /// Also demand that a quorum remains if any one other node stops, as a rolling restart needs
+    /// Also require that a quorum remains if any one other node stops, as a rolling restart needs
     #[arg(long)]
     spare: bool,
 }

@@ -18,19 +18,19 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use stopped::{StoppedAcceptor, next_steps};
 
-const NEXT: &str = "Nothing was changed. Run this for every acceptor that still has its memory, and choose the one that\n\
-                    remembers most. Stop all processes of the cluster. Then run the same command with --yes.\n";
+const NEXT: &str = "Nothing was changed. Run this for every acceptor that still has its data, and choose the one \
+     with\nthe longest log. Stop all processes of the cluster. Then run the same command with --yes.\n";
 
 #[derive(Args, Debug)]
 pub struct RecoverArgs {
-    /// Id of the acceptor whose memory the cluster will continue with; it must be stopped
+    /// Id of the acceptor whose log the cluster will continue with; it must be stopped
     id: u16,
     /// Configuration file
     conf: PathBuf,
     /// Its data directory, as in `paxos acceptor --data`
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
-    /// Do it; without this option, only say what would be lost
+    /// Perform the recovery; without this option the command only reports what would be lost
     #[arg(long)]
     yes: bool,
 }
@@ -120,7 +120,7 @@ fn describe(id: u16, remains: &Remains) -> String {
     let Remains { log, decided_until, until, ref missing, .. } = *remains;
     let doubtful = until - decided_until - missing.iter().filter(|at| **at >= decided_until).count() as u64;
     let mut text = format!(
-        "Acceptor {id} remembers log {log:08x} up to instance {}.\n\
+        "Acceptor {id} holds log {log:08x} up to instance {}.\n\
          kept      {} instances that it knows to be decided\n\
          doubtful  {} instances that it accepted; from now on they count as decided, whether they were or not\n\
          lost      {} instances in between",

@@ -73,7 +73,8 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
         restore(&mut file, &mut target, &options).map_err(|error| target.explain(error, &args.file))?;
     let mut text = describe(&backup.contents);
     if backup.log.ending.is_some() {
-        text += "\nThe order had moved on from this log. The restored copy is separate, and leads no client there.\n";
+        text += "\nThe order had migrated from this log to another cluster. The restored copy is separate, and \
+             does not\nredirect clients there.\n";
     }
     let has_state = !backup.contents.states.is_empty() && !args.state.is_empty();
     print(format!("{text}\nDone. {}", next_steps(args.id, founding.log_id, has_state)).as_bytes())?;

@@ -62,8 +62,7 @@ pub struct RoleArgs<Id: IdArg = u16> {
 /// What a process records about itself.
 #[derive(Args, Debug)]
 pub struct RecordArgs {
-    /// Write counters (packets, system calls, drops, resends) to a file at the end, as one JSON
-    /// object
+    /// Write counters (packets, system calls, drops, resends) to a file on exit, as one JSON object
     #[arg(long, value_name = "FILE")]
     pub stats: Option<PathBuf>,
     #[command(flatten)]
@@ -108,7 +107,11 @@ impl RecordArgs {
                 return Err(format!("--stats {}: {error}", path.display()).into());
             }
             if !std::mem::replace(&mut warned, true) {
-                log::warn!(target: "paxos", "--stats {}: {error}: waiting for space", path.display());
+                log::warn!(
+                    target: "paxos",
+                    "--stats {}: {error}; the process is waiting for space",
+                    path.display()
+                );
             }
         }
         Ok(())

@@ -45,19 +45,19 @@ pub struct SimArgs {
     /// Stop at the first seed that fails, and print one line about it
     #[arg(long, conflicts_with = "seed")]
     first: bool,
-    /// Draw only clusters with replicas: calls, snapshots, transfers, recoveries, backups
+    /// Generate only clusters with replicas: calls, snapshots, transfers, recoveries, backups
     #[arg(long, conflicts_with = "script")]
     service: bool,
-    /// Draw only clusters with nodes: pending writes, slow applications, and crashes of whole nodes
+    /// Generate only clusters with nodes: pending writes, slow applications, and crashes of whole nodes
     #[arg(long, conflicts_with = "script")]
     nodes: bool,
-    /// Draw only life cycles of a service: backups, restores and recoveries, killed at random steps
+    /// Generate only life cycles of a service: backups, restores and recoveries, killed at random steps
     #[arg(long, conflicts_with_all = ["script", "roles"])]
     life_cycles: bool,
-    /// Draw only clusters of nodes whose members change
+    /// Generate only clusters of nodes whose members change
     #[arg(long, conflicts_with_all = ["script", "roles"])]
     members: bool,
-    /// Draw only clusters of separate roles, without replicas
+    /// Generate only clusters of separate roles, without replicas
     #[arg(long, conflicts_with_all = ["script", "service", "nodes"])]
     roles: bool,
 }

@@ -112,8 +112,9 @@ impl Examination {
         let address = own.local_addr().map_err(|error| ExamineError::Failed(error.to_string()))?;
         let broadcast = host::broadcast(&via).map(|all| SocketAddr::new(all, clients.port()));
         let neighbours = broadcast.and_then(|at| {
-            let socket =
-                probe_sockets::neighbours(at).inspect_err(|error| log::info!("no broadcasts: {error}"));
+            let socket = probe_sockets::neighbours(at).inspect_err(|error| {
+                log::info!("cannot send broadcasts, so the doctor skips that test: {error}")
+            });
             socket.ok().filter(|_| probe_sockets::allow_broadcast(&own).is_ok())
         });
         let cluster = conf.layout().cluster;
@@ -191,7 +192,7 @@ impl Examination {
             }
             self.read_ports();
             for other in self.course.others.iter().skip(known) {
-                log::info!(target: "paxos", "a doctor at {} has joined", other.address);
+                log::info!(target: "paxos", "the doctor at {} has joined", other.address);
             }
             known = known.max(self.course.others.len());
         }

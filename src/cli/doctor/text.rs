@@ -58,13 +58,13 @@ pub fn host(to: &mut impl Write, facts: &Facts) -> fmt::Result {
     buffer(to, "receive", &facts.receive)?;
     buffer(to, "send", &facts.send)?;
     let sending = match facts.sending {
-        SendMode::Gso => "sent in runs (GSO)",
+        SendMode::Gso => "sent in batches (GSO)",
         SendMode::Mmsg => "sent one by one, several in a system call (the kernel refuses GSO)",
     };
     let receiving = match (facts.gro, facts.coalesced) {
         (false, _) => "read one by one (the kernel refuses GRO)".into(),
-        (true, 0) => "read in runs (GRO), of which none came".into(),
-        (true, runs) => format!("read in runs (GRO), of which {runs} came"),
+        (true, 0) => "read in batches (GRO); none arrived".into(),
+        (true, runs) => format!("read in batches (GRO); {runs} arrived"),
     };
     line(to, "batches", format_args!("{sending}; {receiving}"))
 }
@@ -73,7 +73,7 @@ fn querier(to: &mut impl Write, facts: &Facts) -> fmt::Result {
     let querier = match facts.querier {
         Querier::NotNeeded => "not needed on loopback".into(),
         Querier::NotAllowed => "unknown, run this as root to find out (CAP_NET_RAW)".into(),
-        Querier::NotLooked => "unknown, the system does not let us look".into(),
+        Querier::NotLooked => "unknown, because the system does not permit the check".into(),
         Querier::Heard(address) if address.is_unspecified() => {
             "there is one, a bridge or switch without an address".into()
         }

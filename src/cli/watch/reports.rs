@@ -50,6 +50,6 @@ fn any_ready(cluster: &ClusterView, node: Option<u16>, now: Nanos) -> Result<(),
     match node {
         Some(id) => check(id),
         None if cluster.conf.acceptors.iter().any(|id| check(*id).is_ok()) => Ok(()),
-        None => Err("no node works in a quorum; `paxos status` says why".into()),
+        None => Err("no node is part of a working quorum; `paxos status` says why".into()),
     }
 }

@@ -25,5 +25,5 @@ pub fn find(conf: &Conf) -> Result<Conf, String> {
         }
         reader.turn().map_err(|error| error.sentence)?;
     }
-    Err(format!("{}: the old cluster does not hand out the end of its log", conf.path.display()))
+    Err(format!("{}: the old cluster does not send the end of its log", conf.path.display()))
 }

@@ -161,7 +161,7 @@ fn headline(cluster: &ClusterView, now: Nanos) -> String {
 fn all_well(cluster: &ClusterView) -> String {
     match cluster.compared() {
         Some((until, count)) => format!(
-            "all is well; {} have the same below instance {}",
+            "all is well; {} agree below instance {}",
             counted(count as u64, "process", "processes"),
             grouped(until)
         ),
@@ -389,10 +389,7 @@ mod tests {
                 "28.6 MiB"
             ]
         );
-        assert_eq!(
-            *lines.last().expect("some"),
-            "all is well; 4 processes have the same below instance 1,000"
-        );
+        assert_eq!(*lines.last().expect("some"), "all is well; 4 processes agree below instance 1,000");
         let ends: Vec<usize> = lines[2..11].iter().map(|line| line.chars().count()).collect();
         assert!(ends.iter().all(|end| *end == ends[0]), "all rows end at the same column:\n{text}");
     }

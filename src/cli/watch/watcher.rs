@@ -52,7 +52,7 @@ impl Watcher {
 
     fn reload_keys(&mut self) -> Result<(), String> {
         let Some(path) = self.conf.key_file() else { return Ok(()) };
-        let keys = Keys::load(&path).map_err(|error| format!("{error}; the keys from before stay in use"))?;
+        let keys = Keys::load(&path).map_err(|error| format!("{error}; the previous keys stay in use"))?;
         if keys.held()[..] != self.cluster().conf.keys[..] {
             self.tell(log::Level::Info, format!("read the keys {} from {}", keys.ids(), path.display()));
             self.listener.set_keys(keys, self.conf.encrypt);

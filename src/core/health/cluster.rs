@@ -205,7 +205,7 @@ impl ClusterView {
                 let is_client = sender.role == Role::Client;
                 process.history.push_back(if is_client { rates.values } else { rates.decided });
                 if was_silent {
-                    self.event(now, format!("{sender} is heard again"));
+                    self.event(now, format!("{sender} is responding again"));
                 }
             }
             None if is_full => {
@@ -216,7 +216,7 @@ impl ClusterView {
                 let is_restart = self.starts(sender.role, sender.id).next().is_some();
                 let is_new = status.up_ms.get() < 2 * u64::from(status.period_ms.get());
                 let text = match (is_restart, is_new) {
-                    (true, _) => format!("another start of {sender} at {from}"),
+                    (true, _) => format!("a new run of {sender} started at {from}"),
                     (false, true) => format!("{sender} started at {from}"),
                     (false, false) => format!("{sender} runs at {from}"),
                 };
@@ -284,7 +284,7 @@ impl ClusterView {
                 Some(leader) => {
                     format!("{} leads in ballot {}", leader.sender, leader.last.status.ballot.get())
                 }
-                None => "nobody leads any more".into(),
+                None => "the cluster has no leader any more".into(),
             };
             self.leader = key;
             self.event(now, text);

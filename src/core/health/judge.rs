@@ -153,9 +153,14 @@ impl ClusterJudge<'_> {
 
     /// Whether a missing acceptor is likely a node's: others are, and its proposer is missing too.
     fn is_node(&self, id: u16) -> bool {
+        self.has_nodes() && self.cluster.live(Role::Proposer, self.now).all(|one| one.sender.id != id)
+    }
+
+    /// Whether an acceptor shares its process with a proposer.
+    fn has_nodes(&self) -> bool {
         let live = |role| self.cluster.live(role, self.now).map(|process| process.sender);
         let has_sibling = |acceptor| live(Role::Proposer).any(|proposer| are_siblings(acceptor, proposer));
-        live(Role::Acceptor).any(has_sibling) && live(Role::Proposer).all(|proposer| proposer.id != id)
+        live(Role::Acceptor).any(has_sibling)
     }
 
     /// `A1 at 10.0.0.1:4000`
@@ -198,7 +203,7 @@ impl ClusterJudge<'_> {
             } else {
                 ". The key file here must also equal theirs"
             };
-            self.findings.problem("nobody", "no process of this cluster is heard", advice + keys);
+            self.findings.problem("nobody", "no process of this cluster is responding", advice + keys);
             let acceptors = self.cluster.conf.acceptors.iter().map(|id| Remedy::Start(Role::Acceptor, *id));
             self.findings.suggest(acceptors.chain([Remedy::RepairNetwork]));
         }
@@ -221,14 +226,23 @@ impl ClusterJudge<'_> {
     fn spares(&mut self) {
         let mut proposers = self.cluster.live(Role::Proposer, self.now).map(|one| one.sender.id);
         if let (Some(id), None) = (proposers.next(), proposers.next()) {
-            let message = "only one proposer is heard, so nobody takes over if it fails";
+            let message = "only one proposer is running, so nobody takes over if it fails";
             let other = if id == 1 { 2 } else { 1 };
-            let advice =
-                format!("start another one on another host: {}", self.command(Role::Proposer, other));
+            let advice = if !self.has_nodes() {
+                format!("start another one on another host: {}", self.command(Role::Proposer, other))
+            } else if self.cluster.conf.acceptors.len() == 1 {
+                format!(
+                    "add two nodes on other hosts, each with `paxos member add {} HOST`; three nodes survive \
+                     the failure of one",
+                    self.conf()
+                )
+            } else {
+                "start the other nodes, or give a lost one a new host with `paxos member replace`".into()
+            };
             self.findings.warning("no-standby", message, advice);
         }
         if self.cluster.live(Role::Learner, self.now).next().is_none() && !self.has_service() {
-            let message = "no learner is heard, so nobody prints the decided values";
+            let message = "no learner is running, so nobody prints the decided values";
             let advice = format!("start one where you need the values: {}", self.command(Role::Learner, 1));
             self.findings.warning("no-learner", message, advice);
         }

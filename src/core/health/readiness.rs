@@ -35,11 +35,11 @@ pub fn readiness(cluster: &ClusterView, id: u16, demand: Demand, now: Nanos) -> 
         ));
     }
     if cluster.has_moved(now) {
-        return Err("the order has moved on; use the file of the new cluster".into());
+        return Err("the order has migrated; use the configuration file of the new cluster".into());
     } else if cluster.is_joining(id) {
         return Err("it is joining, and votes once it has caught up".into());
     } else if cluster.members.is_some() && !cluster.conf.acceptors.contains(&id) {
-        return Err("it is no member of the cluster; see `paxos member list`".into());
+        return Err("it is not a member of the cluster; see `paxos member list`".into());
     } else if !cluster.conf.acceptors.contains(&id) {
         return Err("the order has moved to a cluster that does not list it".into());
     }

@@ -117,8 +117,8 @@ impl fmt::Display for LogFault {
         match self {
             LogFault::TornTail { bytes } => write!(
                 f,
-                "torn tail: {bytes} bytes behind the end that are no whole frame; nothing was answered that \
-                 depends on them"
+                "torn tail: an incomplete write left {bytes} bytes after the end of the log; nothing that \
+                 was acknowledged depends on them"
             ),
             LogFault::Body { instance, ballot, decided, repaired } => {
                 let known = if *decided { ", known decided," } else { "" };
@@ -128,12 +128,12 @@ impl fmt::Display for LogFault {
                     false => "cannot be read; the other acceptors have it",
                 })
             }
-            LogFault::Padding => f.write_str("damaged: padding; no record is touched"),
+            LogFault::Padding => f.write_str("damaged: padding; no record is affected"),
             LogFault::Summary => {
-                f.write_str("damaged: the summary of the log before this segment; no record is touched")
+                f.write_str("damaged: the summary of the log before this segment; no record is affected")
             }
             LogFault::Unused { bytes } => {
-                write!(f, "unused space holds {bytes} bytes that should be zeros; no record is touched")
+                write!(f, "unused space holds {bytes} bytes that should be zeros; no record is affected")
             }
             LogFault::Lost(loss) => write!(f, "lost: {loss}"),
         }
@@ -146,7 +146,9 @@ impl fmt::Display for Loss {
             Loss::Missing => f.write_str("a segment before this one is missing"),
             Loss::SegmentHeader => f.write_str("the header of the segment is damaged"),
             Loss::Shorter { length } => write!(f, "the segment ends here, and was {length} bytes long"),
-            Loss::OtherEpoch => f.write_str("the segment belongs to another life of this directory"),
+            Loss::OtherEpoch => {
+                f.write_str("the segment belongs to an earlier or later log in this directory")
+            }
             Loss::Frame { number } => write!(f, "frame {number} was written whole, and is damaged"),
             Loss::Record => f.write_str("the header of a record is damaged"),
         }
@@ -177,14 +179,14 @@ impl fmt::Display for OpenError {
         match self {
             OpenError::Foreign { found, expected } if found.cluster == expected.cluster => write!(
                 f,
-                "this is the memory of acceptor {}, not of acceptor {}; give each acceptor a directory of its \
-                 own (`%i` in its name stands for the id)",
+                "this directory holds the log of acceptor {}, not of acceptor {}; give each acceptor a \
+                 directory of its own (`%i` in its name stands for the id)",
                 found.acceptor, expected.acceptor
             ),
             OpenError::Foreign { found, expected } => write!(
                 f,
-                "this is the memory of {found}, and this is {expected}; name another directory, or go back to \
-                 the groups, acceptors and mtu that it was written with"
+                "this directory holds the log of {found}, but this process is {expected}; name another \
+                 directory, or go back to the groups, acceptors and mtu that it was written with"
             ),
             OpenError::Version { found } if *found > super::FORMAT_LEVEL_3 => write!(
                 f,
@@ -198,7 +200,9 @@ impl fmt::Display for OpenError {
                  it, or name another directory",
                 super::segment::FORMAT
             ),
-            OpenError::NoSpace => f.write_str("no space for a log; make some, or name another directory"),
+            OpenError::NoSpace => {
+                f.write_str("there is no space for a log; free some, or name another directory")
+            }
             OpenError::Io(error) => write!(f, "{error}"),
         }
     }

@@ -47,6 +47,8 @@ struct Peer {
     heard: Nanos,
     /// It is silent, or said that it ends.
     gone: bool,
+    /// The member list no longer has its node, so its silence is expected.
+    removed: bool,
     /// The sequence number of its latest heartbeat.
     sequence: u64,
     unfit: bool,
@@ -124,6 +126,7 @@ impl Election {
                 since: now,
                 heard: now,
                 gone: false,
+                removed: false,
                 sequence: 0,
                 unfit: false,
                 ready: true,
@@ -269,6 +272,7 @@ impl Election {
     pub fn follow_members(&mut self, list: &MemberList) {
         self.preferred = list.leader;
         self.peers.iter_mut().filter(|peer| !list.votes(peer.id)).for_each(|peer| peer.unfit = true);
+        self.peers.iter_mut().for_each(|peer| peer.removed = list.node(peer.id).is_none());
         if !list.votes(self.leader.proposer()) {
             (self.led_until, self.may_lead) = (None, false);
         }
@@ -303,7 +307,9 @@ impl Election {
         for peer in self.peers.iter_mut().filter(|peer| !peer.gone) {
             if now.saturating_sub(peer.heard) >= self.suspect {
                 peer.gone = true;
-                out.notice(Notice::Suspected { proposer: peer.id });
+                if !peer.removed {
+                    out.notice(Notice::Suspected { proposer: peer.id });
+                }
             }
         }
         if self.led_until.is_some_and(|until| now >= until) {

@@ -4,7 +4,7 @@ use super::safety::lineage::Place;
 use super::safety::value_list::Position;
 use core::fmt;
 use core::net::SocketAddr;
-use wire::{Ballot, Life, ProcessId, Role};
+use wire::{Ballot, ProcessId, Role};
 
 /// Why a role wants its process to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,8 +62,12 @@ pub enum Notice {
     PassedOver { proposer: u16 },
     /// The leader does not serve everybody.
     Unserved { proposer: u16 },
-    /// No quorum answers this proposer.
-    Unfit,
+    /// This proposer has just started, and only `heard` of the `acceptors` answer so far.
+    AwaitsMajority { heard: usize, acceptors: usize },
+    /// Only `heard` of the `acceptors` answer this proposer, which is no majority.
+    NoMajority { heard: usize, acceptors: usize },
+    /// A majority answers this proposer, but nothing gets decided.
+    Stalled,
     /// This proposer hears no clients, though others do.
     Deaf,
     /// This process was not running for much of the time.
@@ -141,7 +145,8 @@ impl Notice {
             Notice::Suspected { .. }
             | Notice::PassedOver { .. }
             | Notice::Unserved { .. }
-            | Notice::Unfit
+            | Notice::NoMajority { .. }
+            | Notice::Stalled
             | Notice::Deaf
             | Notice::Asleep
             | Notice::Doubted
@@ -170,7 +175,7 @@ impl Notice {
             (Notice::Returned { proposer }, Notice::Suspected { proposer: suspected }) => {
                 proposer == suspected
             }
-            (Notice::Fit, Notice::Unfit | Notice::Deaf | Notice::Asleep)
+            (Notice::Fit, Notice::NoMajority { .. } | Notice::Stalled | Notice::Deaf | Notice::Asleep)
             | (Notice::SaveArrived, Notice::AwaitsSave)
             | (Notice::Room, Notice::Full)
             | (Notice::Healed, Notice::Unreadable { .. })
@@ -191,7 +196,9 @@ impl Notice {
             Notice::Campaign { .. }
                 | Notice::Leading { .. }
                 | Notice::Following { .. }
-                | Notice::Unfit
+                | Notice::AwaitsMajority { .. }
+                | Notice::NoMajority { .. }
+                | Notice::Stalled
                 | Notice::Deaf
                 | Notice::Asleep
                 | Notice::CatchingUp { .. }
@@ -215,77 +222,81 @@ impl fmt::Display for Stop {
             Stop::Moved => f.write_str("the order goes on in another cluster"),
             Stop::SameId { at } => write!(
                 f,
-                "another process with this role and id runs at {at}: give this one another id, or stop the other. \
-                 With the id `auto`, a client or learner takes a free one"
+                "another process with this role and id runs at {at}; give this one another id, or stop the \
+                 other. With the id `auto`, a client or learner takes a free one"
             ),
             Stop::Full { limit } => write!(
                 f,
-                "the cluster has {limit} clients and learners already, which is its limit; stop some, or let threads \
-                 share one. Those that have crashed count for 15 s more"
+                "the cluster has {limit} clients and learners already, which is its limit; stop some, or \
+                 let threads share one. Crashed ones count for another 15 s"
             ),
             Stop::Superseded => f.write_str(
-                "a newer client with this id has taken over, and the remaining values of this one are not submitted; \
-                 give each client an id of its own, or `auto`",
+                "a newer client with this id has taken over, and the remaining values of this one are not \
+                 submitted; give each client an id of its own, or `auto`",
             ),
             Stop::Ended => f.write_str(
-                "the proposers ended this session: a value is longer than 1 MiB, too many clients are sending long \
-                 values at once, or this client was silent for too long in the middle of a value",
+                "the proposers ended this session: a value is longer than 1 MiB, too many clients are \
+                 sending long values at once, or this client was silent for too long in the middle of a \
+                 value",
             ),
             Stop::Trimmed { next, kept_from } => write!(
                 f,
-                "the acceptors keep the log from instance {kept_from} on, and this learner needs it from instance \
-                 {next} on. A larger `keep` in the configuration gives slow learners more time. If a gap is \
-                 acceptable, `--from oldest` prints what is left"
+                "the acceptors keep the log from instance {kept_from} on, but this learner needs it from \
+                 instance {next} on. A larger `keep` in the configuration gives slow learners more time. \
+                 If a gap is acceptable, `--from oldest` prints what is left"
             ),
             Stop::Removed => f.write_str(
-                "this node was removed from the cluster, or replaced by another host. To use this host again, move \
-                 its data directory aside and run `paxos member add`",
+                "this node was removed from the cluster, or replaced by another host. To use this host \
+                 again, move its data directory aside and run `paxos member add`",
             ),
             Stop::Numbers => f.write_str("this process has used up its 2^48 packet numbers; restart it"),
             Stop::OtherLog { own: 0, new } => write!(
                 f,
-                "this acceptor was recovered or restored, but a majority of the acceptors runs log {new:08x}. To \
-                 replace that log, stop them, move their data directories aside, and start all acceptors again. To \
-                 keep it, move this acceptor's directory aside instead"
+                "this acceptor was recovered or restored, but a majority of the acceptors runs log \
+                 {new:08x}. To replace that log, stop them, move their data directories aside, and start \
+                 all acceptors again. To keep it, move this acceptor's directory aside instead"
             ),
             Stop::OtherLog { own, new } => write!(
                 f,
-                "the acceptors began a new log, {new:08x}, because they lost their memory or were recovered or restored; \
-                 this process belongs to the old log, {own:08x}. Restart it to follow the new one. An acceptor needs an \
-                 empty data directory for that: move the present one aside and keep it, as it may be the last copy of \
-                 the old log"
+                "the acceptors began a new log, {new:08x}, because they lost their data or were recovered \
+                 or restored; this process belongs to the old log, {own:08x}. Restart it to follow the new \
+                 one. An acceptor needs an empty data directory for that: move the present one aside and \
+                 keep it, as it may be the last copy of the old log"
             ),
             Stop::Conflict { instance } => write!(
                 f,
-                "instance {instance} has two different values, which must never happen; this process stops before it \
-                 spreads a wrong order. Check whether two clusters share these groups, and whether an acceptor lost \
-                 its memory or had its disk set back to a copy"
+                "instance {instance} has two different values, which must never happen; this process stops \
+                 before it spreads a wrong order. Check whether two clusters share these groups, and \
+                 whether an acceptor lost its data or was started from an old copy of its disk"
             ),
             Stop::Missed { own } => write!(
                 f,
-                "the order has come here from another cluster, and this learner has not printed all that was decided there, \
-                 in log {own:08x}. Start it with the old configuration, or with `--from oldest` to print what came after"
+                "the order has migrated here from another cluster, and this learner has not delivered all \
+                 values of that cluster's log {own:08x}. Start it with the old configuration, or with \
+                 `--from oldest` to print only the later values"
             ),
             Stop::Misplaced { position, place: Place::Lost { kept_until } } => write!(
                 f,
-                "position {position} was lost in a recovery or a restore, which vouches for that log only below instance \
-                 {kept_until}. Keep what was delivered from there on: it may be the last copy of those values"
+                "position {position} was lost in a recovery or a restore, which kept that log only below \
+                 instance {kept_until}. Keep what was delivered from there on: it may be the last copy of \
+                 those values"
             ),
             Stop::Misplaced { position, place: Place::Future } => write!(
                 f,
-                "position {position} lies beyond the end of the log. Check the position, and whether the acceptors' \
-                 disks were set back to copies"
+                "position {position} lies beyond the end of the log. Check the position, and whether the \
+                 acceptors were started from old copies of their disks"
             ),
             Stop::Misplaced { position, .. } => write!(
                 f,
-                "position {position} belongs to a log that this cluster does not continue. Either the configuration \
-                 is that of another cluster, or the acceptors lost their memory and began a new log"
+                "position {position} belongs to a log that this cluster does not continue. Either the \
+                 configuration is that of another cluster, or the acceptors lost their data and began a \
+                 new log"
             ),
             Stop::Forgotten { instance } => write!(
                 f,
-                "a majority of the acceptors has forgotten what was decided for instance {instance}; this process \
-                 stops rather than decide it anew. Check whether acceptors were restored from old copies, or lost \
-                 their memory at the same time"
+                "a majority of the acceptors has lost what was decided for instance {instance}; this \
+                 process stops rather than decide it again. Check whether acceptors were restored from old \
+                 copies, or lost their data at the same time"
             ),
         }
     }
@@ -294,118 +305,182 @@ impl fmt::Display for Stop {
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Notice::Campaign { ballot } => write!(f, "campaigning with ballot {ballot}"),
+            Notice::Campaign { ballot } => write!(f, "campaigning for the lead with ballot {ballot}"),
             Notice::Leading { ballot, from } => {
-                write!(f, "leading in ballot {ballot}, from instance {from} on")
+                write!(f, "leading in ballot {ballot}, starting at instance {from}")
             }
-            Notice::Following { ballot } => write!(f, "following P{} in ballot {ballot}", ballot.proposer()),
-            Notice::Deposed { own, by } => write!(f, "ballot {own} gives way to {by}"),
-            Notice::Fenced { acceptor, own } => {
-                write!(
-                    f,
-                    "acceptor {acceptor} has lost its memory and joins: ballot {own} gives way to a higher one"
-                )
+            Notice::Following { ballot } => {
+                write!(f, "following proposer {}, which leads in ballot {ballot}", ballot.proposer())
             }
-            Notice::Suspected { proposer } => write!(f, "nothing heard from P{proposer}: taking it for dead"),
-            Notice::Returned { proposer } => write!(f, "P{proposer} is there"),
-            Notice::PassedOver { proposer } => {
-                write!(f, "P{proposer} should lead and does not: the next one may try")
+            Notice::Deposed { own, by } => {
+                write!(f, "stepping down: ballot {by} supersedes this proposer's ballot {own}")
             }
-            Notice::Unserved { proposer } => {
-                write!(f, "P{proposer} leads, but a client or learner asks it in vain: the next one may try")
-            }
-            Notice::Asleep => f.write_str(
-                "this process was stopped for much of the time: unfit to lead, the next one may try",
+            Notice::Fenced { acceptor, own } => write!(
+                f,
+                "acceptor {acceptor} is rejoining after it lost its data, so a higher ballot must replace \
+                 ballot {own}"
             ),
-            Notice::Unfit => f.write_str("no quorum answers: unfit to lead, the next one may try"),
-            Notice::Deaf => {
-                f.write_str("others hear clients, and we hear none: unfit to lead, the next one may try")
+            Notice::Suspected { proposer } => write!(
+                f,
+                "proposer {proposer} has been silent for longer than `suspect` and is presumed down; check \
+                 its process and the network"
+            ),
+            Notice::Returned { proposer } => write!(f, "proposer {proposer} is up"),
+            Notice::PassedOver { proposer } => write!(
+                f,
+                "proposer {proposer} did not take the lead in time, so the next proposer may take it"
+            ),
+            Notice::Unserved { proposer } => write!(
+                f,
+                "the leader, proposer {proposer}, does not answer a client or learner, so another proposer \
+                 may take over; check the network between them"
+            ),
+            Notice::Asleep => f.write_str(
+                "this process was paused or starved of CPU time, so it lets another proposer lead; check \
+                 the load of its host",
+            ),
+            Notice::AwaitsMajority { heard, acceptors } => {
+                write!(f, "waiting for a majority of the acceptors: {heard} of {acceptors} can vote so far")
             }
-            Notice::Fit => f.write_str("a quorum answers again: fit to lead"),
+            Notice::NoMajority { heard, acceptors } => write!(
+                f,
+                "this proposer cannot lead, because only {heard} of {acceptors} acceptors answer it and \
+                 can vote; start the others, or check the network"
+            ),
+            Notice::Stalled => f.write_str(
+                "this proposer made no progress within `suspect`, so it lets another proposer lead; `paxos \
+                 status` shows whether acceptors are full, slow or without a log",
+            ),
+            Notice::Deaf => f.write_str(
+                "other proposers hear clients but this one hears none, so it lets another proposer lead; \
+                 check the firewall of its host",
+            ),
+            Notice::Fit => {
+                f.write_str("this proposer reaches a majority of the acceptors and is eligible to lead")
+            }
             Notice::CatchingUp { from, until } => write!(f, "catching up on instances {from}..{until}"),
-            Notice::CaughtUp { until } => write!(f, "caught up with instance {until}"),
-            Notice::OtherConfiguration { sender, at } => {
-                write!(f, "{sender} at {at} has another configuration: its groups, acceptors or mtu differ")
-            }
-            Notice::Slow { role, id } => {
-                write!(f, "{role} {id} does not keep up: going on without waiting for it, it will catch up")
-            }
+            Notice::CaughtUp { until } => write!(f, "caught up to instance {until}"),
+            Notice::OtherConfiguration { sender, at } => write!(
+                f,
+                "ignoring {sender} at {at}, which has another configuration: its groups, acceptors or mtu \
+                 differ. Compare the files with `paxos check`"
+            ),
+            Notice::Slow { role, id } => write!(
+                f,
+                "{role} {id} does not keep up, so the leader no longer waits for it; it will catch up at \
+                 its own pace"
+            ),
             Notice::Silent { role, id } => write!(
                 f,
-                "{role} {id} is silent: going on without it; start it again if it has ended, or look at its host and network"
+                "{role} {id} is silent, so the leader no longer waits for it; restart it if it has exited, \
+                 or check its host and network"
             ),
             Notice::Keeping { role, id } => write!(f, "{role} {id} keeps up again"),
-            Notice::Full => f.write_str("no space is left for accepted values: refusing new ones"),
+            Notice::Full => f.write_str(
+                "this acceptor has no space left and refuses new values; free space on its disk, or give \
+                 it more memory",
+            ),
             Notice::Unreadable { instance } => write!(
                 f,
-                "the disk has lost old values, the first in instance {instance}: asking the others for them; check the disk"
+                "this acceptor cannot read some values from its disk, starting at instance {instance}, and \
+                 is fetching them from the others; check the disk"
             ),
-            Notice::Healed => f.write_str("the log on the disk is whole again"),
-            Notice::Room => f.write_str("there is space again: accepting values"),
-            Notice::Blank => {
-                f.write_str("without memory of a log: not voting before the other acceptors have helped")
-            }
+            Notice::Healed => f.write_str("this acceptor has repaired the log on its disk"),
+            Notice::Room => f.write_str("this acceptor has space again and accepts new values"),
+            Notice::Blank => f.write_str(
+                "this acceptor has no log yet; it votes once the acceptors create one, or it gets theirs",
+            ),
             Notice::Doubted => f.write_str(
-                "another start of this acceptor ran without this memory: asking the others whether it voted",
+                "this acceptor was started without its data in the meantime; it is asking the others \
+                 whether it voted then",
             ),
             Notice::StillBlank { others, blank, helpers, needed } => {
                 write!(
-                f,
-                "still without memory of a log: of {others} other acceptors {blank} have none either, {helpers} of \
-                 {needed} needed help"
-            )?;
+                    f,
+                    "this acceptor still has no log and cannot vote: {blank} of the {others} other \
+                     acceptors have none either, and {helpers} of the {needed} that it needs to rejoin \
+                     have answered"
+                )?;
                 if blank + needed > others && helpers > 0 {
-                    f.write_str(". If a majority has lost its disks, only `paxos recover` helps; see `paxos status`")?;
+                    f.write_str(
+                        ". If a majority has lost its disks, only `paxos recover` helps; see `paxos status`",
+                    )?;
                 }
                 Ok(())
             }
-            Notice::Member { log_id, life, how } => {
-                write!(f, "member of log {log_id:08x} in life {}: ", Life(life))?;
-                match how {
-                    MembershipOrigin::Founded => f.write_str("the log is new"),
-                    MembershipOrigin::Seated { epoch, votes: true } => write!(f, "voting in epoch {epoch}"),
-                    MembershipOrigin::Seated { .. } => f.write_str("copying the log, and voting once it has caught up"),
-                    MembershipOrigin::Resumed => {
-                        f.write_str("its memory counts, for the start in between never voted")
-                    }
-                    MembershipOrigin::Joined { blind_until: 0 } => f.write_str("joined, nothing was missed"),
-                    MembershipOrigin::Joined { blind_until } => write!(
-                        f,
-                        "joined without a memory of its own; catching up below instance {blind_until}. If its disk should \
-                         remember, see that it is mounted"
-                    ),
-                    MembershipOrigin::Remembered { complete_until, blind_until } => {
-                        write!(f, "remembered, complete below instance {complete_until}")?;
-                        if blind_until > complete_until {
-                            write!(f, "; catching up below instance {blind_until}")?;
-                        }
-                        Ok(())
-                    }
+            Notice::Member { log_id, how, .. } => match how {
+                MembershipOrigin::Founded => {
+                    write!(f, "this acceptor is now a voting member of log {log_id:08x}; the log is new")
                 }
-            }
-            Notice::Sees { until } => {
-                write!(f, "caught up with instance {until}: everything that was forgotten is known again")
-            }
+                MembershipOrigin::Seated { epoch, votes: true } => {
+                    write!(f, "this acceptor is now a voting member of log {log_id:08x}, in epoch {epoch}")
+                }
+                MembershipOrigin::Seated { .. } => write!(
+                    f,
+                    "this acceptor is a new member of log {log_id:08x}; it copies the log, and votes \
+                     once it has caught up"
+                ),
+                MembershipOrigin::Resumed => write!(
+                    f,
+                    "this acceptor is a voting member of log {log_id:08x} again; its data is still valid, \
+                     because it never voted while it ran without it"
+                ),
+                MembershipOrigin::Joined { blind_until: 0 } => {
+                    write!(
+                        f,
+                        "this acceptor joined as a voting member of log {log_id:08x}, and missed nothing"
+                    )
+                }
+                MembershipOrigin::Joined { blind_until } => write!(
+                    f,
+                    "this acceptor joined as a member of log {log_id:08x} without any data, and is \
+                     catching up to instance {blind_until}. If it should have data, check that its \
+                     disk is mounted"
+                ),
+                MembershipOrigin::Remembered { complete_until, blind_until } => {
+                    write!(
+                        f,
+                        "this acceptor resumed as a member of log {log_id:08x}; its journal is \
+                         complete below instance {complete_until}"
+                    )?;
+                    if blind_until > complete_until {
+                        write!(f, ", and it is catching up to instance {blind_until}")?;
+                    }
+                    Ok(())
+                }
+            },
+            Notice::Sees { until } => write!(
+                f,
+                "this acceptor has caught up to instance {until} and has recovered everything that it had \
+                 lost"
+            ),
             Notice::EarlierValues { log_id } => write!(
                 f,
-                "the order has migrated here: its earlier values are only in the old cluster, in log {log_id:08x}"
+                "this learner skips the values from before the migration; they are only in log \
+                 {log_id:08x} of the old cluster"
             ),
-            Notice::Unlisted => f.write_str("the cluster has no node with this id: waiting for `paxos member add`"),
+            Notice::Unlisted => f.write_str(
+                "the cluster has no node with this id; this node waits until you run `paxos member add`",
+            ),
             Notice::MoveForgotten => f.write_str(
-                "the acceptors have forgotten the move to another cluster: still sending clients there. Stop this \
-                 cluster, or restart all its proposers to begin a separate order",
+                "the acceptors have lost the record of the migration to another cluster, but this proposer \
+                 still redirects clients there. Stop this cluster, or restart all its proposers to begin a \
+                 separate order",
             ),
-            Notice::Moved { log_id } => write!(f, "the acceptors follow log {log_id:08x}: following it too"),
+            Notice::Moved { log_id } => {
+                write!(f, "switching to log {log_id:08x}, which the acceptors now use")
+            }
             Notice::SessionExpired { client } => {
-                write!(f, "client {client} went silent in the middle of a value: session ended")
+                write!(f, "ended the session of client {client}, which went silent in the middle of a value")
             }
             Notice::AwaitsSave => f.write_str(
-                "clients wait, because the log is at its limit and no replica has saved a newer state. Start a \
-                 replica, or check its disk; if the service is retired for good, run `paxos release`",
+                "clients wait, because the log is at its limit and no replica has saved a newer state. \
+                 Start a replica, or check its disk; if the service is retired for good, run `paxos \
+                 release`",
             ),
-            Notice::SaveArrived => f.write_str("the log has room again: clients continue"),
+            Notice::SaveArrived => f.write_str("the log has room again, so clients continue"),
             Notice::SessionEnded { client } => {
-                write!(f, "client {client} sent a value over 1 MiB: session ended")
+                write!(f, "ended the session of client {client}, which sent a value over 1 MiB")
             }
         }
     }

@@ -35,8 +35,8 @@ pub static KEYS: [ConfKey; 21] = [
         name: "clients",
         form: "ADDRESS PORT|unicast [PORT]",
         example: "239.0.0.1 5000",
-        meaning: "Multicast group and port that clients listen to. With unicast every process gets packets of its own; clients \
-                  then use this port of their hosts, if it is free, or any port.",
+        meaning: "Multicast group and port that clients listen to. With unicast, each client uses this \
+                  port of its host if it is free, and otherwise any port.",
         read: ValueReader::Group(Role::Client),
         text: |conf| group_text(conf, Role::Client),
     },
@@ -44,7 +44,8 @@ pub static KEYS: [ConfKey; 21] = [
         name: "proposers",
         form: "ADDRESS PORT|unicast ID=HOST:PORT ...",
         example: "239.0.0.1 6000",
-        meaning: "Those that proposers listen to; with unicast, where each proposer is.",
+        meaning: "Multicast group and port that proposers listen to; with unicast, the address of each \
+                  proposer.",
         read: ValueReader::Group(Role::Proposer),
         text: |conf| group_text(conf, Role::Proposer),
     },
@@ -52,8 +53,9 @@ pub static KEYS: [ConfKey; 21] = [
         name: "acceptors",
         form: "ADDRESS PORT [ID ...]|unicast ID=HOST:PORT ...",
         example: "239.0.0.1 7000",
-        meaning: "Those that acceptors listen to, and the ids of the acceptors, up to 15, if they are not 1 2 3. A majority of \
-                  them decides. With unicast, where each acceptor is.",
+        meaning: "Multicast group and port that acceptors listen to, and the ids of the acceptors, up to \
+                  15, if they are not 1 2 3. A majority of them decides. With unicast, the address of each \
+                  acceptor.",
         read: ValueReader::Group(Role::Acceptor),
         text: |conf| {
             let ids = match conf.group(Role::Acceptor) {
@@ -67,7 +69,8 @@ pub static KEYS: [ConfKey; 21] = [
         name: "learners",
         form: "ADDRESS PORT|unicast [PORT]",
         example: "239.0.0.1 8000",
-        meaning: "Those that learners listen to; with unicast as for clients. No two of the four are the same.",
+        meaning: "Multicast group and port that learners listen to; with unicast, a port as for clients. \
+                  The four groups must all differ.",
         read: ValueReader::Group(Role::Learner),
         text: |conf| group_text(conf, Role::Learner),
     },
@@ -75,8 +78,8 @@ pub static KEYS: [ConfKey; 21] = [
         name: "interface",
         form: "NAME|ADDRESS|loopback",
         example: "eth0",
-        meaning: "Where groups are joined and packets leave: a name, or one of this host's addresses. With loopback nothing \
-                  leaves the host.",
+        meaning: "Network interface for joining groups and sending: its name, or one of this host's \
+                  addresses. With loopback nothing leaves the host.",
         read: Word(|conf, word| value::interface(word).map(|interface| conf.interface = interface)),
         text: |conf| conf.interface.to_string(),
     },
@@ -100,7 +103,7 @@ pub static KEYS: [ConfKey; 21] = [
         name: "heartbeat",
         form: "DURATION",
         example: "2s",
-        meaning: "How often processes say that they live, 1ms to 10m.",
+        meaning: "How often processes send a heartbeat, 1ms to 10m.",
         read: Word(|conf, word| value::heartbeat(word).map(|heartbeat| conf.heartbeat = heartbeat)),
         text: |conf| duration_text(conf.heartbeat),
     },
@@ -108,7 +111,7 @@ pub static KEYS: [ConfKey; 21] = [
         name: "suspect",
         form: "DURATION",
         example: "5s",
-        meaning: "Silence after which a proposer is taken for dead: more than heartbeat, up to 60m.",
+        meaning: "Silence after which a proposer is presumed down: more than heartbeat, up to 60m.",
         read: Word(|conf, word| value::suspect(word).map(|suspect| conf.suspect = suspect)),
         text: |conf| duration_text(conf.suspect),
     },
@@ -132,7 +135,7 @@ pub static KEYS: [ConfKey; 21] = [
         name: "status",
         form: "DURATION|off",
         example: "1s",
-        meaning: "How often a process tells those who watch how it is, 10ms to 60m: see paxos-status(1).",
+        meaning: "How often a process reports its status, 10ms to 60m: see paxos-status(1).",
         read: Word(|conf, word| value::status(word).map(|status| conf.status = status)),
         text: |conf| conf.status.map_or("off".into(), duration_text),
     },
@@ -140,8 +143,8 @@ pub static KEYS: [ConfKey; 21] = [
         name: "reserve",
         form: "SIZE",
         example: "1024MiB",
-        meaning: "Memory that an acceptor takes at its start for what it will accept, up to 65536MiB, so that no vote waits \
-                  for the system to find some.",
+        meaning: "Memory that an acceptor allocates at its start for accepted values, up to 65536MiB, so \
+                  that no vote waits for an allocation.",
         read: Word(|conf, word| value::reserve(word).map(|reserve| conf.reserve = reserve)),
         text: |conf| size_text(conf.reserve),
     },
@@ -149,8 +152,9 @@ pub static KEYS: [ConfKey; 21] = [
         name: "keep",
         form: "SIZE|all",
         example: "1GiB",
-        meaning: "How much of the order an acceptor keeps at least: 16MiB or more, up to 32GiB without data. It forgets the \
-                  oldest values beyond that. With all it keeps the whole order, until its disk or memory is full.",
+        meaning: "How much of the order an acceptor keeps at least: 16MiB or more, up to 32GiB without \
+                  data. It trims the oldest values beyond that. With all it keeps the whole order, until \
+                  its disk or memory is full.",
         read: Word(|conf, word| value::keep(word).map(|keep| conf.keep = keep)),
         text: |conf| if conf.keep == u64::MAX { "all".into() } else { size_text(conf.keep as usize) },
     },
@@ -158,8 +162,8 @@ pub static KEYS: [ConfKey; 21] = [
         name: "cache",
         form: "SIZE",
         example: "256MiB",
-        meaning: "How much of the order an acceptor with data holds in memory, 1MiB to 32GiB. It reads the rest from its disk \
-                  when somebody asks for it.",
+        meaning: "How much of the order an acceptor with data holds in memory, 1MiB to 32GiB. It reads the \
+                  rest from its disk on demand.",
         read: Word(|conf, word| value::cache(word).map(|cache| conf.cache = cache)),
         text: |conf| size_text(conf.cache),
     },
@@ -167,8 +171,9 @@ pub static KEYS: [ConfKey; 21] = [
         name: "data",
         form: "DIRECTORY|none",
         example: "/var/lib/paxos/%i",
-        meaning: "Where acceptors remember what they promised and accepted; %i in its name stands for the id. Each acceptor \
-                  needs one of its own. With none they remember as long as they run.",
+        meaning: "Directory where acceptors store their promises and votes; %i in its name stands for the \
+                  id. Each acceptor needs its own. With none they keep everything in memory, and lose it \
+                  when they exit.",
         read: Word(|conf, word| value::data(word).map(|data| conf.data = data)),
         text: |conf| conf.data.clone().unwrap_or("none".into()),
     },
@@ -176,7 +181,8 @@ pub static KEYS: [ConfKey; 21] = [
         name: "key",
         form: "FILE|none",
         example: "paxos.key",
-        meaning: "The keys that seal all packets: see paxos-keygen(1). All processes have a key, or none has.",
+        meaning: "File with the keys that authenticate all packets: see paxos-keygen(1). All processes \
+                  have a key, or none has.",
         read: Word(|conf, word| value::key(word).map(|key| conf.key = key)),
         text: |conf| conf.key.clone().unwrap_or("none".into()),
     },
@@ -184,7 +190,7 @@ pub static KEYS: [ConfKey; 21] = [
         name: "encrypt",
         form: "yes|no",
         example: "yes",
-        meaning: "Whether what packets carry is encrypted as well. It needs key.",
+        meaning: "Whether packets are also encrypted. It needs key.",
         read: Word(|conf, word| value::yes_or_no(word).map(|encrypt| conf.encrypt = encrypt)),
         text: |conf| if conf.encrypt { "yes" } else { "no" }.into(),
     },

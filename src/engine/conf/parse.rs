@@ -83,7 +83,7 @@ impl Parser {
         let guess = head.or_else(|| key::guessed(word.text));
         let text = match (head, guess) {
             (Some(key), _) => {
-                format!("`{what}` is not a key; write a space behind the key, as in `{}`", key.line())
+                format!("`{what}` is not a key; write a space after the key, as in `{}`", key.line())
             }
             (None, Some(key)) => format!("`{what}` is not a key; did you mean `{}`?", key.name),
             (None, None) => {
@@ -149,7 +149,7 @@ impl Parser {
         }
         let address = self.report(value::group_address(address_word.text), address_word, &example);
         let Some(port_word) = words.get(2) else {
-            let text = format!("`{name}` has no port; write it behind the address, as in `{example}`");
+            let text = format!("`{name}` has no port; write it after the address, as in `{example}`");
             self.problems.add(end, text);
             return None;
         };

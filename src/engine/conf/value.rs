@@ -18,7 +18,7 @@ const SIZE_UNITS: [(&str, usize); 5] =
     [("k", 1000), ("M", 1_000_000), ("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
 
 pub(super) fn acceptor_id(word: &str) -> Result<u16, String> {
-    let todo = "write numbers from 0 to 65535, a space between two";
+    let todo = "write numbers from 0 to 65535, separated by spaces";
     whole(word, 0..=u16::MAX).ok_or_else(|| format!("{} is not an acceptor's id; {todo}", excerpt(word)))
 }
 
@@ -26,7 +26,7 @@ pub(super) fn acceptor_id(word: &str) -> Result<u16, String> {
 pub(super) fn founders(word: &str) -> Result<Vec<u16>, String> {
     let ids: Option<Vec<u16>> = word.split(',').map(|id| whole(id, 0..=u16::MAX)).collect();
     let ids = ids.filter(|ids| ids.len() <= super::ACCEPTORS_MAX && ids.is_sorted_by(|a, b| a < b));
-    let problem = || format!("{} is no list of acceptors; write ascending ids with commas", excerpt(word));
+    let problem = || format!("{} is not a list of acceptors; write ascending ids with commas", excerpt(word));
     ids.or((word == "none").then(Vec::new)).ok_or_else(problem)
 }
 
@@ -116,7 +116,7 @@ pub fn trace_snap(word: &str) -> Result<usize, String> {
 
 /// A size within these bounds. `from_to` is their text.
 fn size(word: &str, bounds: RangeInclusive<usize>, from_to: &str) -> Result<usize, String> {
-    let todo = format!("write a size from {from_to}, in bytes or with k, M, KiB, MiB or GiB behind it");
+    let todo = format!("write a size from {from_to}, in bytes or with the suffix k, M, KiB, MiB or GiB");
     let (number, unit) = split_unit(word);
     let scale = match unit {
         "" => Some(1),
@@ -140,7 +140,7 @@ pub(super) fn data(word: &str) -> Result<Option<String>, String> {
         None => Ok(Some(word.to_string())),
         Some((_, after)) => {
             let what = excerpt(&after.chars().take(1).collect::<String>());
-            Err(format!("%{what} stands for nothing; write `%i` for the acceptor's id, or no %"))
+            Err(format!("%{what} is not a placeholder; write `%i` for the acceptor's id, or no %"))
         }
     }
 }
@@ -205,7 +205,7 @@ fn duration(word: &str, range: RangeInclusive<Duration>) -> Result<Duration, Str
         return Err(format!("{what} is not a duration; write a number and us, ms, s or m"));
     };
     if !span.has_unit {
-        return Err(format!("{what} has no unit; write us, ms, s or m behind the number"));
+        return Err(format!("{what} has no unit; write us, ms, s or m after the number"));
     }
     if !range.contains(&value) {
         let (least, most) = (duration_text(*range.start()), duration_text(*range.end()));

@@ -33,7 +33,8 @@ impl AcceptorStart {
         }
         if let Some(freed) = directory.filter(|directory| markers::is_freed(directory)) {
             return refuse(format!(
-                "{}: the order has moved on, and this log is freed; use the file of the new cluster",
+                "{}: the order has migrated, and this log was deleted; use the configuration file of the \
+                 new cluster",
                 freed.display()
             ));
         }
@@ -44,7 +45,11 @@ impl AcceptorStart {
         let owner = Owner { cluster: conf.layout().cluster, acceptor: id };
         let journal = directory.map(|directory| storage::open(directory, owner, &mut memory)).transpose()?;
         if directory.is_some_and(markers::is_converted) && !conf.has_line("keep") {
-            log::info!(target: "paxos", "this log began with release 0.1.0, and is not trimmed until you write `keep`");
+            log::info!(
+                target: "paxos",
+                "this log was created by release 0.1.0, so it is not trimmed until you set `keep` in the \
+                 configuration"
+            );
             conf.keep = u64::MAX;
         }
         if conf.reserve > 0 {

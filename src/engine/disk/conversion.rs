@@ -42,7 +42,7 @@ pub(super) fn convert(files: &mut Files, owner: Owner) -> Result<(), OpenError> 
         }
     }
     install(directory)?;
-    log::info!(target: "paxos", "data: {} is converted", directory.display());
+    log::info!(target: "paxos", "data: converted {} to the current format", directory.display());
     Ok(files.list_again()?)
 }
 
@@ -126,7 +126,11 @@ fn progress(first: u64, used: u64) -> impl FnMut(ConversionPass, LogPosition) {
         {
             logged = Instant::now();
             let done = if pass == ConversionPass::Copy { "converted" } else { "verified" };
-            log::info!(target: "paxos", "data: {done} {} %", ((segment - first) * 100 / used).min(99));
+            log::info!(
+                target: "paxos",
+                "data: {done} {} % of the log",
+                ((segment - first) * 100 / used).min(99)
+            );
         }
     }
 }
@@ -137,7 +141,10 @@ fn explain(error: OpenError, used: u64, segment_len: u64) -> OpenError {
     let cause = match error {
         OpenError::Io(error) if error.kind() != ErrorKind::StorageFull => error.to_string(),
         OpenError::Io(_) | OpenError::NoSpace => {
-            format!("no space for its copy, which needs up to {needed} MiB; make space and start again")
+            format!(
+                "there is no space for the converted copy, which needs up to {needed} MiB; free some space \
+                 and start again"
+            )
         }
         other => return other,
     };

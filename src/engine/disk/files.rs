@@ -238,7 +238,7 @@ fn lock(directory: &Path, who: &str) -> Result<File, DirectoryError> {
         Err(rustix::io::Errno::WOULDBLOCK) => {
             let mut holder = String::new();
             let _ = file.take(256).read_to_string(&mut holder); // without the text the name is just missing
-            let holder = if holder.trim().is_empty() { "it does not say which" } else { holder.trim() };
+            let holder = if holder.trim().is_empty() { "its process is unknown" } else { holder.trim() };
             return Err(DirectoryError::InUse { holder: holder.into() });
         }
         Err(error) => return Err(refused("lock this directory")(error.into())),
@@ -278,9 +278,9 @@ fn advice(error: &io::Error) -> &'static str {
         }
         ErrorKind::ReadOnlyFilesystem => "; name a directory on another file system with `data`",
         ErrorKind::NotADirectory | ErrorKind::AlreadyExists => {
-            "; something of that name is there and is no directory: name another one with `data`"
+            "; a file of that name exists and is not a directory; name another one with `data`"
         }
-        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "; make space, or name another directory",
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "; free some space, or name another directory",
         _ => "",
     }
 }
@@ -603,7 +603,7 @@ mod tests {
         fs::write(&file, "x").unwrap();
         for directory in [file.clone(), file.join("below")] {
             let error = Files::open(&directory, LENGTH, "acceptor 1").unwrap_err().to_string();
-            assert!(error.contains("is no directory: name another one with `data`"), "{error}");
+            assert!(error.contains("is not a directory; name another one with `data`"), "{error}");
         }
         let error = Files::open(Path::new("/proc/nothing"), LENGTH, "acceptor 1").unwrap_err().to_string();
         assert!(error.starts_with("cannot make this directory"), "{error}");

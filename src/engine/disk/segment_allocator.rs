@@ -140,8 +140,8 @@ fn log_change(directory: &Path, length: u64, error: Option<&io::Error>, logged: 
     match error {
         Some(error) => log::warn!(
             target: "paxos",
-            "{directory}: no next {} MiB for the log: {error}; when what is left is used up new values are refused; \
-             looking again every second",
+            "{directory}: cannot allocate the next {} MiB for the log: {error}. The acceptor retries every \
+             second, and refuses new values once its current segment is full; free some space",
             length >> 20
         ),
         None => log::warn!(target: "paxos", "{directory}: there is space for the log again"),

@@ -52,11 +52,11 @@ pub fn open(directory: &Path, owner: Owner, memory: &mut Memory) -> Result<Journ
     let (journal, report) = Journal::open(files, owner, random(), memory).map_err(unopened)?;
     let ms = begun.now() / 1_000_000;
     if report.is_new() {
-        log::info!(target: "paxos", "data: {place} is new, and begun in {ms} ms");
+        log::info!(target: "paxos", "data: created an empty journal in {place} ({ms} ms)");
     } else {
         let older = match memory.only_on_disk() {
             older if older.is_empty() => String::new(),
-            older => format!("; {} older instances stay on the disk", grouped(older.len())),
+            older => format!("; {} older instances are read from disk on demand", grouped(older.len())),
         };
         log::info!(target: "paxos", "data: {}, recovered in {ms} ms{older}", counts(&report));
     }
@@ -68,19 +68,26 @@ fn log_report(report: &ScanReport, journal: &Journal<Files>) {
     let place = journal.medium.directory().display();
     for finding in report.damage.iter().take(LOGGED_MAX) {
         match finding.what {
-            LogFault::TornTail { .. } => log::info!(target: "paxos", "data: {place}: {finding}; cut off"),
+            LogFault::TornTail { .. } => {
+                log::info!(target: "paxos", "data: {place}: {finding}; the acceptor truncated it")
+            }
             _ => log::warn!(target: "paxos", "data: {place}: {finding}"),
         }
     }
     if let Some(more) = report.damage.len().checked_sub(LOGGED_MAX + 1) {
-        log::warn!(target: "paxos", "data: {place}: and {} more; see `paxos log verify {}`", more + 1, wire::syntax::shell::quoted(&place));
+        log::warn!(
+            target: "paxos",
+            "data: {place}: {} more places are damaged; `paxos log verify {}` lists them all",
+            more + 1, wire::syntax::shell::quoted(&place)
+        );
     }
     if report.lost() {
         let aside = journal.medium.aside().unwrap_or(journal.medium.directory()).display();
         log::warn!(
             target: "paxos",
-            "data: what this acceptor promised and accepted is lost: it starts without memory, and votes again \
-             when the others have told it what it must know; the damaged log is kept in {aside}"
+            "data: this acceptor has lost its promises and votes, so it starts with an empty log, and \
+             votes again once it has rejoined through the other acceptors. The damaged log is kept in \
+             {aside}; check the disk"
         );
     }
 }
@@ -130,8 +137,10 @@ mod tests {
         drop(open(directory.path(), owner, &mut Memory::default()).unwrap());
         let error =
             open(directory.path(), Owner { acceptor: 2, ..owner }, &mut Memory::default()).unwrap_err();
-        let expected =
-            format!("{}: this is the memory of acceptor 1, not of acceptor 2", directory.path().display());
+        let expected = format!(
+            "{}: this directory holds the log of acceptor 1, not of acceptor 2",
+            directory.path().display()
+        );
         assert!(error.sentence.starts_with(&expected) && error.for_good, "{error:?}");
     }
 }

@@ -81,6 +81,7 @@ fn fetch(request: &JoinRequest<'_>, key: Option<&Path>) -> Result<u16, MemberErr
         "{seed} does not answer. Check that a node runs there, that `paxos member add` has run, that the firewall \
          lets UDP through, and that --key names the cluster's key"
     );
+    log::info!(target: "paxos", "asking {seed} for the configuration of the cluster");
     let begun = Instant::now();
     while begun.elapsed() < request.timeout {
         let addresses = (&*host.host, host.port).to_socket_addrs();

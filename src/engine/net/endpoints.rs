@@ -125,7 +125,11 @@ impl Endpoints {
     ) -> sockets::Result<Endpoints> {
         // Before anything is opened, so that no change is missed.
         let changes = udp::interface_changes().inspect_err(|error| {
-            log::info!(target: "paxos", "the system does not tell of changed addresses ({error}): checking every second");
+            log::info!(
+                target: "paxos",
+                "cannot subscribe to address changes ({error}), so this process checks its address every \
+                 second"
+            );
         });
         let lookup = Lookup::start(conf, NAMES_GRACE)?;
         let Placement { interface, members } = Placement::find(conf, &lookup, me)?;
@@ -231,14 +235,14 @@ impl Endpoints {
             sockets::send_copies(&own);
         }
         let address =
-            own.local_addr().map_err(|error| NetError::System("ask for the address of a socket", error))?;
+            own.local_addr().map_err(|error| NetError::System("get the address of a socket", error))?;
         if let Port::Preferred(port) = port
             && port != address.port()
         {
             log::info!(
                 target: "paxos",
-                "another process has port {port} of {}: direct packets come to port {} instead, which a firewall must \
-                 let in as well",
+                "another process uses port {port} of {}, so this one receives unicast packets on port {} \
+                 instead; a firewall must allow that port too",
                 via.address,
                 address.port()
             );
@@ -321,15 +325,18 @@ impl Endpoints {
         match self.bind() {
             Ok(()) => log::warn!(
                 target: "paxos",
-                "now on {} ({}), {}",
+                "reopened the sockets on {} ({}), {}",
                 self.interface.name,
                 self.interface.address,
-                if self.interface.address == former { "as before".into() } else { format!("no longer {former}") }
+                if self.interface.address == former { "with the same address".into() } else { format!("whose address was {former}") }
             ),
             Err(error) => {
                 self.look_at = Some(now + LOOK_EVERY);
                 if open {
-                    log::warn!(target: "paxos", "{error}. Until then nothing is heard or sent");
+                    log::warn!(
+                        target: "paxos",
+                        "{error}. This process cannot send or receive until that is fixed"
+                    );
                 }
             }
         }

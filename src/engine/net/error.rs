@@ -18,11 +18,11 @@ pub enum NetError {
     NotPermitted { doing: &'static str, at: SocketAddr },
     #[error("not permitted to {doing} {at}: ports below 1024 are for root; choose a port from 1024 up")]
     PrivilegedPort { doing: &'static str, at: SocketAddr },
-    #[error("port {} of {} is in use, perhaps by the same process: start one of each id", .0.port(), .0.ip())]
+    #[error("port {} of {} is in use, perhaps by a process with the same role and id; start each id only once", .0.port(), .0.ip())]
     PortInUse(SocketAddr),
     #[error(
-        "port {port} of group {0} is in use by a program that does not share it (no SO_REUSEADDR); end that \
-         program, or give the group another port",
+        "port {port} of group {0} is in use by a program that does not share it (no SO_REUSEADDR); stop \
+         that program, or give the group another port",
         port = .0.port()
     )]
     GroupPortInUse(SocketAddr),
@@ -35,11 +35,11 @@ pub enum NetError {
          `unicast`"
     )]
     Ipv6OnLoopback(SocketAddr),
-    #[error("there is no interface {wanted}; set `interface` to one of those there are: {existing}")]
+    #[error("there is no interface {wanted}; set `interface` to one of these: {existing}")]
     NoInterface { wanted: String, existing: String },
     #[error("interface {0} is down; bring it up (ip link set {0} up), or set `interface` to another")]
     InterfaceDown(String),
-    #[error("interface {0} does not do multicast; set `interface` to one that does")]
+    #[error("interface {0} does not support multicast; set `interface` to one that does")]
     InterfaceWithoutMulticast(String),
     #[error("interface {0} has no {1} address; give it one, or set `interface` to another")]
     InterfaceWithoutAddress(String, IpVersion),
@@ -51,12 +51,12 @@ pub enum NetError {
     #[error("this host does not have the address {0}; start the process there, or correct `{1}s`")]
     OtherHost(IpAddr, Role),
     #[error(
-        "no way to the other processes{}",
+        "cannot reach the other processes{}",
         .0.map_or(String::new(), |ip| format!(": this host has no route to {ip}"))
     )]
     NoRoute(Option<IpAddr>),
-    #[error("no way to the other processes: no interface is up")]
+    #[error("cannot reach the other processes: no interface is up")]
     NoInterfaceUp,
-    #[error("link-local addresses do not say which link they are on; write `interface NAME`")]
+    #[error("link-local addresses need an interface; write `interface NAME`")]
     AmbiguousLink,
 }

@@ -275,7 +275,7 @@ mod tests {
                 .map_err(|error| error.to_string())
         };
         assert!(try_one(multicast, address).unwrap_err().contains("ip link set x0 up"));
-        assert!(try_one(up, address).unwrap_err().contains("does not do multicast"));
+        assert!(try_one(up, address).unwrap_err().contains("does not support multicast"));
         assert!(try_one(up | multicast, None).unwrap_err().contains("has no IPv4 address"));
         let via = try_one(up | multicast, address).unwrap();
         assert_eq!((via.index, Some(via.address), via.loopback), (2, address, false));

@@ -54,7 +54,7 @@ impl KeyFile {
                 Ok(keys)
             }
             Err(error) => {
-                log::error!(target: "paxos", "{error}; the keys from before stay in use");
+                log::error!(target: "paxos", "{error}; the previous keys stay in use");
                 Err(KeyFileError(error))
             }
         }
@@ -77,6 +77,6 @@ impl KeyFile {
             format!(", and accepting key{s} {others}")
         });
         let encrypting = if self.encrypts { "; encrypting" } else { "" };
-        format!("sealing with key {}{others}{encrypting}", keys.first().id())
+        format!("authenticating packets with key {}{others}{encrypting}", keys.first().id())
     }
 }

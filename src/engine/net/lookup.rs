@@ -182,7 +182,7 @@ impl Host {
         let changed = addresses != self.addresses;
         // A resolver that is always slow is logged once.
         if (self.error.take().is_some() || changed) && std::mem::take(&mut self.has_complained) {
-            log::info!(target: "paxos", "the resolver has found {}: {addresses:?}", self.name);
+            log::info!(target: "paxos", "resolved {} to {addresses:?}", self.name);
         }
         (self.addresses, self.waiting) = (addresses, None);
         changed

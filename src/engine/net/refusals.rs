@@ -7,6 +7,9 @@ use wire::{Refusal, VERSION};
 
 /// How often refused packets of each reason are logged.
 const INTERVAL: Nanos = 10_000_000_000;
+/// A busy host leaves its first presence questions unanswered. This many take about five seconds.
+const QUESTIONS_TO_WARN: u32 = 32;
+
 /// Refused packets that are not logged yet.
 #[derive(Default)]
 pub struct Refusals {
@@ -42,15 +45,35 @@ impl Refusals {
             match refusal {
                 Refusal::Version(version) => log::warn!(
                     target: "paxos",
-                    "refused {new} packet{s} of another version of the wire, {version}; this program speaks {VERSION}; the \
-                     last one came from {from}. Is an upgrade under way? Programs of different versions do not hear each \
-                     other: start the same one everywhere"
+                    "refused {new} packet{s} with packet format version {version}, the last from {from}; \
+                     this program uses version {VERSION}. Different versions cannot communicate, so run \
+                     the same release on all hosts"
                 ),
                 _ => {
-                    log::warn!(target: "paxos", "refused {new} packet{s}; the last one, from {from}: {refusal}")
+                    let level = level(refusal);
+                    log::log!(target: "paxos", level, "refused {new} packet{s}; the last one, from {from}: {refusal}");
                 }
             }
             (*last, *logged) = (None, (now + INTERVAL, refused));
         }
+    }
+}
+
+fn level(refusal: Refusal) -> log::Level {
+    match refusal {
+        Refusal::Unanswered { questions } if questions < QUESTIONS_TO_WARN => log::Level::Info,
+        _ => log::Level::Warn,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sender_that_answers_late_is_worth_a_warning_only_after_seconds() {
+        let levels = [4, QUESTIONS_TO_WARN].map(|questions| level(Refusal::Unanswered { questions }));
+        assert_eq!(levels, [log::Level::Info, log::Level::Warn]);
+        assert_eq!(level(Refusal::Foreign), log::Level::Warn);
     }
 }

@@ -130,7 +130,7 @@ pub fn split_off(own: &UdpSocket, at: SocketAddr, kinds: &[Kind], buffer: usize)
     };
     let socket = second()?;
     if let Err(error) = udp::share_by_kind(&own, &socket, at, kinds) {
-        log::info!("the kernel does not sort packets ({error}); each one wakes the process");
+        log::info!("cannot attach a socket filter ({error}), so every packet wakes this process");
         return Ok(second()?.into());
     }
     Ok(socket.into())
@@ -211,9 +211,7 @@ fn prepare_to_receive(socket: &Socket, buffer: usize) -> io::Result<()> {
     set_buffer(buffer, |size| socket.set_recv_buffer_size(size))?;
     optional("SO_RXQ_OVFL", udp::count_drops(socket))?;
     if let Err(error) = udp::coalesce(socket) {
-        log::info!(
-            "the kernel does not coalesce received packets (UDP_GRO: {error}); each is read by itself"
-        );
+        log::info!("the kernel lacks receive offload (UDP_GRO: {error}), so packets are read one by one");
     }
     Ok(())
 }
@@ -223,7 +221,7 @@ fn prepare_to_receive(socket: &Socket, buffer: usize) -> io::Result<()> {
 fn optional(name: &str, result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.raw_os_error() == Some(libc::ENOPROTOOPT) => {
-            log::info!(target: "paxos", "the system lacks {name} ({error}); going on without");
+            log::info!(target: "paxos", "the system lacks {name} ({error}); continuing without it");
             Ok(())
         }
         result => result,

@@ -112,7 +112,7 @@ impl Reactor {
             match open(start) {
                 // It could found an empty log, and clients with the old file would write a separate order.
                 Ok(cluster) if cluster.acceptor().is_none_or(|acceptor| acceptor.log_id() == 0) => {
-                    warn_unserved(&directory, "its acceptor has lost its memory");
+                    warn_unserved(&directory, "its acceptor has lost its data");
                 }
                 Ok(cluster) => {
                     let at = self.earlier.keys.len();
@@ -148,7 +148,12 @@ impl Reactor {
             self.clusters.first().filter(|oldest| self.is_obsolete(oldest, &self.clusters[at]))
             && let Some(directory) = oldest.directory.clone()
         {
-            log::info!(target: "paxos", "freeing the log in {}: the log after it is trimmed", directory.display());
+            log::info!(
+                target: "paxos",
+                "deleting the log from before the migration in {}, because the log that continues it has \
+                 been trimmed",
+                directory.display()
+            );
             self.close_cluster(0, || unreachable!("it has no client and no learner"));
             in_background(directory, history::free);
         }

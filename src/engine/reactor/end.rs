@@ -64,7 +64,7 @@ impl StartError {
 #[derive(Debug, thiserror::Error)]
 pub enum ReactorError {
     /// A system call failed, other than by losing a packet.
-    #[error("the system fails: {0}")]
+    #[error("a system call failed: {0}")]
     System(#[from] io::Error),
     /// The journal could not be written. Packets that depend on it were not sent.
     #[error("{directory}: {error}: {}, then start again", remedy(error))]
@@ -76,7 +76,7 @@ pub enum ReactorError {
     Successor { path: PathBuf, cause: StartError },
     /// Delivered values could not be written to stdout.
     #[error(
-        "stdout: {0}: the values that come next are not printed; look after the file or device that stdout names, \
+        "stdout: {0}: the learner cannot print any more values; check the file or device behind stdout, \
          then start again"
     )]
     Output(io::Error),
@@ -84,7 +84,7 @@ pub enum ReactorError {
 
 fn remedy(journal_error: &io::Error) -> &'static str {
     match journal_error.kind() {
-        io::ErrorKind::StorageFull => "not even a promise fits the log any more; make space",
-        _ => "votes could not be made durable, so none were sent; look after the disk",
+        io::ErrorKind::StorageFull => "the log has no room even for a promise; free some space",
+        _ => "votes could not be made durable, so none were sent; check the disk",
     }
 }

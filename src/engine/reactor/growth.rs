@@ -78,7 +78,7 @@ impl Reactor {
             cluster.node.proposer().is_some_and(|proposer| proposer.awaits_migration())
         };
         if let Some(abandoned) = self.clusters.iter().skip(at + 1).position(is_abandoned) {
-            self.leave(at + 1 + abandoned, "another one continues the order");
+            self.leave(at + 1 + abandoned, "another cluster already continues the order");
         }
         let next = (self.data)(&conf).map(|data| log_directory(&data, &conf, self.id));
         let admission = Admission {

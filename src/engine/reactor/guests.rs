@@ -155,7 +155,8 @@ impl Reactor {
         {
             log::error!(
                 target: "paxos",
-                "the order has moved on, and the cluster of {} does not answer; start this node with the new file",
+                "the order has migrated, but the cluster of {} does not answer; start this node with the \
+                 new file",
                 self.clusters[at].conf.path.display()
             );
         }

@@ -1,9 +1,9 @@
 //! Opening everything that a role needs.
 
-use super::{CHANGES, HANGUPS, RoleSockets, SocketState, chatty, space};
+use super::{CHANGES, HANGUPS, RoleSockets, SocketState, space};
 use crate::clock;
 use crate::conf::Conf;
-use crate::event_loop::{EventLoop, watch};
+use crate::event_loop::{EventLoop, ReactorOwner, watch};
 use crate::net::batch::BatchSender;
 use crate::net::endpoints::Endpoints;
 use crate::net::key_file::KeyFile;
@@ -15,10 +15,11 @@ use crate::status::Reporter;
 use paxos_core::driver::roster::Roster;
 use paxos_core::driver::{Driver, DriverOptions};
 use paxos_core::health::hearing::Hearing;
+use paxos_core::limits::AUTO_IDS;
 use paxos_core::protocol::{LogSizes, Setup, listens_to};
 use std::path::Path;
 use std::sync::Arc;
-use wire::{Keys, ProcessId, Role};
+use wire::{Keys, MIGRATION, ProcessId, Role};
 
 /// What the sockets are opened for.
 pub struct SocketPlan<'a> {
@@ -48,6 +49,11 @@ impl RoleSockets {
         if let Some(key_file) = key_file.as_mut().filter(|_| catches_hangups) {
             key_file.catch_hangups().map_err(StartError::system("catch SIGHUP"))?;
         }
+        // Gateways and commands read the log through learners that the user has not asked for.
+        let is_helper = role == Role::Learner
+            && event_loop.owner != ReactorOwner::Program
+            && (AUTO_IDS.contains(&id) || id == MIGRATION);
+        let level = |is_quiet| if is_quiet { log::Level::Debug } else { log::Level::Info };
         let is_unicast = |group: &Role| conf.group(*group).multicast().is_none();
         let has_socket = |group: &Role| endpoints.groups().any(|read| read == *group);
         let unicast_groups = listens_to(role)
@@ -71,7 +77,9 @@ impl RoleSockets {
             stats: Stats::default(),
             overflowed: 0,
             refusals: Refusals::default(),
-            notices: NoticeLog::new(data.is_some()),
+            notices: NoticeLog::new(data.is_some()).at_level(level(is_helper)),
+            // The user of a client cares about values, not about the network.
+            routine: level(is_helper || role == Role::Client),
             hearing: Hearing::new(conf.heartbeat, role != Role::Client),
             is_unicast: conf.has_unicast(),
             print_packets: log::log_enabled!(log::Level::Debug),
@@ -101,7 +109,7 @@ impl RoleSockets {
         self.watch_sockets().map_err(StartError::system("wait for packets"))?;
         if let Some(changes) = self.endpoints.changes() {
             watch(&self.poller, &changes, self.first_key + CHANGES)
-                .map_err(StartError::system("hear of changed addresses"))?;
+                .map_err(StartError::system("watch for address changes"))?;
         }
         if let Some(KeyFile { hangups: Some(hangups), .. }) = &self.key_file {
             watch(&self.poller, hangups, self.first_key + HANGUPS)
@@ -133,20 +141,21 @@ impl RoleSockets {
         let (ProcessId { role, id, .. }, via) = (self.me, &self.endpoints.interface);
         log::log!(
             target: "paxos",
-            chatty(role),
-            "{role} {id} on {} ({}), cluster {:08x}, receive buffers of {} bytes{}",
+            self.routine,
+            "started {role} {id} on {} ({}), cluster {:08x}, with receive buffers of {} bytes{}",
             via.name,
             via.address,
             self.layout.cluster,
             self.buffer(),
             if via.loopback && !self.conf.is_unicast() {
-                "; nothing leaves this host: write `interface NAME` in the configuration to change that"
+                "; it reaches only this host, so set `interface NAME` in the configuration for a cluster \
+                 of several hosts"
             } else {
                 ""
             }
         );
         if let Some((key_file, keys)) = self.key_file.as_ref().zip(keys) {
-            log::log!(target: "paxos", chatty(role), "{}", key_file.text(keys));
+            log::log!(target: "paxos", self.routine, "{}", key_file.text(keys));
         }
     }
 

@@ -1,6 +1,6 @@
 //! What a role says about itself, while it runs and when it ends.
 
-use super::{RoleSockets, chatty};
+use super::RoleSockets;
 use crate::net::batch::SendMode;
 use crate::net::sockets;
 use crate::stats::Stats;
@@ -8,7 +8,7 @@ use crate::supervisor::StatusLine;
 use crate::trace::{PacketTrace, TraceCounts};
 use paxos_core::health::hearing::Change;
 use paxos_core::protocol::{Nanos, Outbox, Process, To};
-use wire::Role;
+use wire::{ProcessId, Role};
 
 impl RoleSockets {
     /// The counts so far. This asks the kernel about each socket, so it does not belong on the
@@ -62,11 +62,13 @@ impl RoleSockets {
             None => {}
             Some(Change::Lost(silence)) => log::warn!(
                 target: "paxos",
-                "nothing came from other processes for {} s: see that they run, and that `interface` in the configuration names \
-                 their network; `paxos doctor` looks at what is between",
+                "received nothing from other processes for {} s; check that they run, and that `interface` \
+                 in the configuration names their network. `paxos doctor` tests the network",
                 silence.as_secs()
             ),
-            Some(Change::Heard) => log::warn!(target: "paxos", "other processes are heard again"),
+            Some(Change::Heard) => {
+                log::warn!(target: "paxos", "receiving packets from other processes again")
+            }
         }
     }
 
@@ -77,12 +79,13 @@ impl RoleSockets {
 
     /// Logs the counts of a role that ends.
     pub fn log_end(&self, stats: Stats) {
+        let ProcessId { role, id, .. } = self.me;
         let Stats { turns, received, sent, send_calls, unsent, drops, .. } = stats;
         log::log!(
             target: "paxos",
-            chatty(self.me.role),
-            "{turns} turns, {received} packets read, {sent} sent in {send_calls} calls, {unsent} not sent, {drops} drops in \
-             receive buffers"
+            self.routine,
+            "{role} {id} stopped after {turns} turns: {received} packets read, {sent} sent in {send_calls} \
+             calls, {unsent} not sent, {drops} drops in receive buffers"
         );
     }
 }

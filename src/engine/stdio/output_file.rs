@@ -232,7 +232,7 @@ pub fn sync_parent(path: &Path) -> io::Result<()> {
 
 fn open_output(path: &Path) -> io::Result<File> {
     let file = File::options().read(true).append(true).create(true).mode(0o640).open(path)?;
-    if file.metadata()?.is_file() { Ok(file) } else { Err(invalid("it is no regular file".into())) }
+    if file.metadata()?.is_file() { Ok(file) } else { Err(invalid("it is not a regular file".into())) }
 }
 
 /// Locks and reads the `FILE.position` of this output.

@@ -186,7 +186,7 @@ impl Stdin {
                 self.reader = Some(reader);
             }
             Err(error) => {
-                log::warn!(target: "paxos", "stdin: {error}; a thread waits for it");
+                log::warn!(target: "paxos", "cannot poll stdin ({error}), so a separate thread reads it");
                 reader.may_move = false;
                 let _ = self.thread.send(reader);
             }

@@ -124,7 +124,7 @@ impl Stdout {
                     Ok(written) => {
                         IoSlice::advance_slices(&mut left, written);
                         if std::mem::take(&mut self.is_full) {
-                            log::info!(target: "paxos", "stdout has space again: continuing");
+                            log::info!(target: "paxos", "stdout has space again, so the learner continues");
                         }
                         continue;
                     }
@@ -134,7 +134,8 @@ impl Stdout {
                         if !std::mem::replace(&mut self.is_full, true) {
                             log::warn!(
                                 target: "paxos",
-                                "stdout: {error}: waiting for space, then going on where it stopped"
+                                "stdout: {error}; the learner is waiting for space, and then resumes where \
+                                 it stopped"
                             );
                         }
                         FULL_DISK_PAUSE
@@ -161,7 +162,7 @@ impl Stdout {
 impl Drop for Stdout {
     fn drop(&mut self) {
         if let Some(Err(error)) = self.tracker.as_mut().map(OutputFile::sync) {
-            log::warn!(target: "paxos", "the end of the output may not be on the disk: {error}");
+            log::warn!(target: "paxos", "could not sync the output, so its end may not be on disk: {error}");
         }
     }
 }

@@ -99,7 +99,7 @@ pub struct Writer {
 pub enum TraceError {
     #[error("--trace {0}: {1}")]
     File(PathBuf, io::Error),
-    #[error("--trace {0}: a directory; name a file in it")]
+    #[error("--trace {0}: this is a directory; name a file in it")]
     Directory(PathBuf),
     #[error("--trace {0}: another process writes it; give each process a file of its own")]
     InUse(PathBuf),
@@ -162,7 +162,11 @@ impl Writer {
             if self.direct.is_some() {
                 let _ = self.file.set_len(self.length as u64);
             }
-            log::warn!(target: "paxos", "{}: {error}: the trace ends here, the process goes on", self.path.display());
+            log::warn!(
+                target: "paxos",
+                "{}: {error}; tracing has stopped, and the process continues",
+                self.path.display()
+            );
         }
     }
 

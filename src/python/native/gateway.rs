@@ -54,8 +54,9 @@ impl Server {
         }
         let start = move || {
             let resolved = address.to_socket_addrs().ok().and_then(|mut all| all.next());
-            let unknown =
-                || StartError::Configuration(format!("{address:?} is no address like \"127.0.0.1:7080\""));
+            let unknown = || {
+                StartError::Configuration(format!("{address:?} is not an address such as \"127.0.0.1:7080\""))
+            };
             gateway.start(resolved.ok_or_else(unknown)?)
         };
         let server = gate::detach(py, start).map_err(fault)?;

@@ -96,9 +96,7 @@ impl Pending {
         let result = std::future::poll_fn(move |_| lock(&slot).take().map_or(Poll::Pending, Poll::Ready));
         let state = match thread {
             Ok(_) => State::Running(Box::new(Box::pin(result))),
-            Err(error) => {
-                State::Done(Err(Fault::ended("System", format!("the system refuses a thread: {error}"))))
-            }
+            Err(error) => State::Done(Err(Fault::ended("System", format!("cannot start a thread: {error}")))),
         };
         Pending::with(state, signal)
     }

@@ -105,7 +105,7 @@ class Malformed(Error, ValueError):
 
 
 def timed_out(outcome: Outcome | None = None) -> TimedOut:
-    error = TimedOut("nothing came in time")
+    error = TimedOut("the operation timed out")
     error.outcome = outcome
     return error
 

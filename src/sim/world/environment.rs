@@ -80,6 +80,7 @@ impl Environment<Disk> for Surroundings<'_> {
                 Notice::Moved { .. } | Notice::Blank => state.bond.leave(state.me),
                 _ => {}
             }
+            self.world.counts.warnings += u64::from(notice.is_warning(true));
             self.world.tell(format_args!("    {}: {notice}", state.me));
         }
         state.output.extend(out.output().joined(process.send_buffer()));

@@ -32,7 +32,7 @@ impl Span {
             "" | "s" => SECOND,
             "m" | "min" => 60 * SECOND,
             "h" => 3_600 * SECOND,
-            unit => return Err(format!("{unit:?} is no unit of time: h, min, s, ms, us and ns are")),
+            unit => return Err(format!("{unit:?} is not a unit of time; use h, min, s, ms, us or ns")),
         };
         let (nanos, is_exact) = scaled(number.strip_prefix(['+', '-']).unwrap_or(number), scale)
             .ok_or("a time is a number of seconds, or one with a unit, as in 1.5 or 1500ms")?;

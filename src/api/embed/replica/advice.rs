@@ -13,19 +13,24 @@ use wire::Agreement;
 /// Warns of troubles that begin, and with which the replica goes on.
 pub fn log_changes(id: u16, before: Status, now: Status) {
     if now.agreement == Agreement::Disputed && before.agreement != now.agreement {
-        log::warn!(target: "paxos", "replica {id} has another digest than a peer: the state machine is not deterministic");
+        log::warn!(
+            target: "paxos",
+            "the state of replica {id} differs from that of a peer, so the state machine is not \
+             deterministic; `paxos status` shows which replicas agree"
+        );
     }
     if now.clock_offset != before.clock_offset {
         let ahead = Duration::from_nanos(now.clock_offset).as_secs_f64();
         log::warn!(target: "paxos", "the acceptors' clocks have stepped, and cluster time now runs {ahead:.1} s ahead of them");
     }
     if before.version > 0 && now.version != before.version {
-        log::info!(target: "paxos", "replica {id} applies version {} of its service now", now.version);
+        log::info!(target: "paxos", "replica {id} now applies version {} of its service", now.version);
     }
     if now.lacks_time && !before.lacks_time {
         log::warn!(
             target: "paxos",
-            "replica {id} has no cluster time, because no majority of the acceptors' clocks agrees; timers may fire late"
+            "replica {id} has no cluster time, because no majority of the acceptors' clocks agrees; timers \
+             may fire late. Synchronize the clocks"
         );
     }
 }
@@ -60,8 +65,8 @@ pub fn explain(stop: Stop, saver: &Saver, refusals: &BTreeMap<SocketAddr, String
         ),
         Stop::Misplaced { position, .. } => format!(
             "the state continues at {position}, in a log that this cluster does not continue. Either the \
-             configuration names another cluster, or the acceptors have lost their memory. Keep the state; to start \
-             over, use another directory"
+             configuration names another cluster, or the acceptors have lost their data. Keep the state; \
+             to start over, use another directory"
         ),
         _ => return Failure::of_stop(stop, stop.to_string()),
     };

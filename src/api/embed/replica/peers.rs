@@ -70,7 +70,7 @@ impl Peers {
         match secrets(&learner.config()) {
             Ok(secrets) => *lock(&self.secrets) = secrets,
             Err(failure) => {
-                log::error!(target: "paxos", "{failure}; state transfers keep the keys from before")
+                log::error!(target: "paxos", "{failure}; state transfers keep using the previous keys")
             }
         }
         self.listen(address);
@@ -97,7 +97,7 @@ impl Peers {
                 target: "paxos",
                 "{error}. New replicas and backups get no state from this replica until that port is free; trying again"
             ),
-            None => log::info!(target: "paxos", "this replica now hands out its state at {address}"),
+            None => log::info!(target: "paxos", "this replica now serves state transfers at {address}"),
         }
     }
 
@@ -159,7 +159,7 @@ impl Peers {
             Err(error) => (log::Level::Warn, error.to_string()),
         };
         if result.is_err() && self.refusals.get(&peer) != Some(&reason) {
-            log::log!(target: "paxos", level, "no state from {peer}: {reason}");
+            log::log!(target: "paxos", level, "could not fetch the state of the replica at {peer}: {reason}");
         }
         self.refusals.insert(peer, reason);
     }

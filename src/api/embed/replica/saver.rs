@@ -59,7 +59,7 @@ impl Saver {
                     }
                     Job::SetAside(head, state) => {
                         if let Err(error) = lock(&writer).set_aside(head, |to| write(state, to)) {
-                            log::error!(target: "paxos", "the diverged state cannot be written: {error}");
+                            log::error!(target: "paxos", "cannot save the diverged state: {error}");
                         }
                     }
                 }
@@ -73,7 +73,7 @@ impl Saver {
         let path = self.path.display();
         log::warn!(
             target: "paxos",
-            "{path}: the snapshot holds commands that a recovery or restore has not kept for certain. The replica \
+            "{path}: the snapshot holds commands that a recovery or restore may have lost. The replica \
              looks for an earlier state, and will keep that file as `{AHEAD}POSITION`"
         );
         state.is_whole = false;

@@ -429,7 +429,7 @@ impl<M: StateMachine> Worker<M> {
             core.save_problem = error.as_ref().map(Error::to_string).unwrap_or_default();
             match error {
                 Some(error) => log::warn!(target: "paxos", "{error}"),
-                None => log::info!(target: "paxos", "{path}: the state is saved again"),
+                None => log::info!(target: "paxos", "{path}: saving the state works again"),
             }
         }
     }
@@ -437,7 +437,7 @@ impl<M: StateMachine> Worker<M> {
     /// Fails all callers. The thread goes on until the core has saved what it can.
     fn fail(&self, core: &mut Replica, failure: Failure) {
         if self.shared.failure.get().is_none() && failure.kind() != FailureKind::Closed {
-            log::error!(target: "paxos", "replica {} ends: {failure}", self.id);
+            log::error!(target: "paxos", "replica {} has stopped: {failure}", self.id);
         }
         self.shared.fail(failure);
         core.close();

@@ -68,12 +68,16 @@ fn damage_and_a_torn_tail_are_findings_with_their_place() {
     assert_eq!(
         [lines[0], lines[2]],
         [
-            "warning damaged-padding: segment 1, byte 512: damaged: padding; no record is touched",
-            "warning torn-tail: segment 1, byte 2560: torn tail: 8 bytes behind the end that are no whole frame; \
-             nothing was answered that depends on them",
+            "warning damaged-padding: segment 1, byte 512: damaged: padding; no record is affected",
+            "warning torn-tail: segment 1, byte 2560: torn tail: an incomplete write left 8 bytes after the end of the log; \
+             nothing that was acknowledged depends on them",
         ]
     );
-    assert!(!clean && lines[4].ends_with("damaged, but the acceptor can start with its memory"), "{text}");
+    assert!(
+        !clean
+            && lines[4].ends_with("damaged, but the acceptor can start with its promises and votes intact"),
+        "{text}"
+    );
     let mut out = Vec::new();
     verify(directory.path(), true, &mut out).expect("readable");
     let object: Value = serde_json::from_slice(&out).expect("an object");
@@ -92,7 +96,7 @@ fn a_loss_is_told_with_what_it_means() {
                 "problem lost-records: segment 1, byte 1024: lost: frame 2 was written whole, and is damaged\n"
             )
     );
-    assert!(text.ends_with("the acceptor would start without memory\n"), "{text}");
+    assert!(text.ends_with("the acceptor would start with an empty log\n"), "{text}");
 }
 
 #[test]

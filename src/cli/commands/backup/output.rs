@@ -27,7 +27,9 @@ impl Output {
             return Ok((Output::Stdout(io::stdout().as_fd().try_clone_to_owned()?.into()), None));
         }
         let replaces = match path.symlink_metadata() {
-            Ok(existing) if !existing.is_file() => return Err(io::Error::other("this is no regular file")),
+            Ok(existing) if !existing.is_file() => {
+                return Err(io::Error::other("this is not a regular file"));
+            }
             Ok(existing) if existing.len() > 0 && !forced => existing_backup(path)?,
             _ => None,
         };

@@ -93,7 +93,11 @@ impl AckedFile {
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if lacks_space(&error) => {
                     if !std::mem::replace(&mut self.warned, true) {
-                        log::warn!(target: "paxos", "{}: {error}: waiting for space", self.path.display());
+                        log::warn!(
+                            target: "paxos",
+                            "{}: {error}; the client is waiting for space",
+                            self.path.display()
+                        );
                     }
                     return Ok(());
                 }

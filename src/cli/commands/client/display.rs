@@ -114,7 +114,7 @@ impl Display {
         let (missing, blank) = (among(!of.heard), among(of.blank));
         let majority = self.acceptors.len() / 2 + 1;
         let silent = format!("nothing from {}", missing.join(", "));
-        let forgetful = format!("no memory of the log yet at {}", blank.join(", "));
+        let forgetful = format!("no log yet at {}", blank.join(", "));
         if self.acceptors.len() - missing.len() < majority {
             return format!("the leader hears no majority of the acceptors: {silent}");
         }

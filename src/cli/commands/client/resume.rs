@@ -49,7 +49,10 @@ impl DecidedLookup {
 
 /// Hashes those of a client's first `count` values that the acceptors still keep.
 fn read_log(conf: &Conf, client: u16, count: u64) -> Result<InputCheck, CommandError> {
-    log::info!(target: "paxos", "the log has no digest of the earlier input: reading the log to compare");
+    log::info!(
+        target: "paxos",
+        "the log has no digest of the earlier input, so the client reads the log to compare the lines"
+    );
     let learner = |setup| Learner::new(setup, ValueFormat::List, None);
     let mut reader = LogReader::open(conf, spare_id(), ReactorOwner::Embedder, learner)?;
     reader.follows_migration = true;
@@ -92,14 +95,14 @@ impl InputCheck {
         let unverified = counted(self.lines.start, "line", "lines");
         if self.lines.is_empty() && !trusts_input {
             let sentence = format!(
-                "--resume: earlier runs of this client got {unverified} decided, and none can be compared with this \
-                 input: {CAUSE}. Nothing was submitted. Add --trust-input if this is the original input, or give new \
-                 input a client id of its own"
+                "--resume: the log holds {unverified} from earlier runs of this client, and none can be \
+                 compared with this input: {CAUSE}. Nothing was submitted. Add --trust-input if this is \
+                 the original input, or give new input a client id of its own"
             );
             return Err(CommandError { status: ExitStatus::Trimmed, sentence });
         }
         if self.lines.start > 0 {
-            log::warn!(target: "paxos", "skipping the first {unverified} unverified: {CAUSE}");
+            log::warn!(target: "paxos", "skipping the first {unverified} without comparing them: {CAUSE}");
         }
         Ok(self)
     }
@@ -125,8 +128,9 @@ impl InputCheck {
             false => format!("has only {}", grouped(self.seen)),
         };
         let sentence = format!(
-            "--resume: earlier runs of this client got {} decided, and this input {problem}. Nothing was submitted. \
-             Resume with the original input, or give new input a client id of its own",
+            "--resume: the log holds {} from earlier runs of this client, but this input {problem}. \
+             Nothing was submitted. Resume with the original input, or give new input a client id of its \
+             own",
             counted(self.lines.end, "line", "lines")
         );
         Err(CommandError { status: ExitStatus::OrderOver, sentence })

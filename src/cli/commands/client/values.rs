@@ -71,7 +71,11 @@ impl StdinValues {
         if let Some(lookup) = &mut self.lookup {
             let Some(check) = lookup.poll(client).transpose()? else { return Ok(()) };
             let former = check.lines.end;
-            log::info!(target: "paxos", "earlier starts have got {} decided", counted(former, "line", "lines"));
+            log::info!(
+                target: "paxos",
+                "the log already holds {} from earlier runs of this client",
+                counted(former, "line", "lines")
+            );
             (self.skipped, self.check, self.lookup) = (former, Some(check), None);
         }
         let lines = self.lines.get_or_insert_with(|| {
@@ -101,7 +105,8 @@ impl StdinValues {
                     self.refused += 1;
                     let line = self.skipped - skip + client.progress().offered + self.refused;
                     say(&format!(
-                        "line {line}: refused, longer than 1 MiB (1,048,576 bytes); the others go on"
+                        "line {line}: refused, longer than 1 MiB (1,048,576 bytes); the client continues \
+                         with the next line"
                     ));
                 }
                 Some(StdinInput::End(result)) => {

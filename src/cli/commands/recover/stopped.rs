@@ -19,6 +19,7 @@ use paxos_engine::disk::storage;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use wire::syntax::shell::quoted;
 
 pub struct StoppedAcceptor<'a> {
     conf: &'a Conf,
@@ -113,8 +114,9 @@ impl<'a> StoppedAcceptor<'a> {
             }
             RecoverError::Open(error) => error.to_string(),
             RecoverError::Damaged => format!(
-                "damage hides what acceptor {id} has accepted; `paxos log verify {directory}` shows where. Nothing \
-                 was changed. Use the directory of another acceptor, or restore a backup"
+                "damage hides what acceptor {id} has accepted; `paxos log verify {}` shows where. Nothing \
+                 was changed. Use the directory of another acceptor, or restore a backup",
+                quoted(&directory)
             ),
             RecoverError::Nothing(NoRecovery::NoLog) => format!("acceptor {id} remembers no log"),
             RecoverError::Nothing(NoRecovery::Done { .. }) => {

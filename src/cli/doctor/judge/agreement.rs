@@ -150,7 +150,7 @@ fn refused(survey: &Survey, findings: &mut Findings) {
         match refusal {
             Refusal::Version(version) => findings.problem(
                 "other-version",
-                format!("{from} sends packets of version {version}, this program speaks {}", wire::VERSION),
+                format!("{from} sends packets of version {version}, but this program uses version {}", wire::VERSION),
                 "install the same release on all hosts",
             ),
             Refusal::Magic | Refusal::Short { .. } => findings.problem(

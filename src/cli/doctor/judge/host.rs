@@ -24,7 +24,8 @@ fn interface(facts: &Facts, findings: &mut Findings) {
         let choices: Vec<String> =
             link.choices.iter().map(|(name, address)| format!("`interface {name}` ({address})")).collect();
         let advice = if choices.is_empty() {
-            "no interface of this host does multicast; bring one up, and name it in the configuration".into()
+            "no interface of this host supports multicast; bring one up, and name it in the configuration"
+                .into()
         } else {
             format!("for a cluster of several hosts write one of these: {}", choices.join(", "))
         };
@@ -55,8 +56,8 @@ fn interface(facts: &Facts, findings: &mut Findings) {
         findings.problem(
             "link-mtu-small",
             format!(
-                "`mtu` is {mtu}, but {} takes packets of {link_mtu} bytes: longer ones are sent as fragments, \
-                 each of which can be lost, and never in runs",
+                "`mtu` is {mtu}, but {} takes packets of {link_mtu} bytes: longer ones are sent as \
+                 fragments, each of which can be lost, and without segmentation offload",
                 link.name
             ),
             format!(
@@ -133,8 +134,8 @@ fn speed(facts: &Facts, findings: &mut Findings) {
         let name = &facts.link.name;
         findings.warning(
             "segmentation-off",
-            "the kernel sends packets one by one instead of in runs (UDP_SEGMENT), which costs several times the \
-             processor time",
+            "the kernel sends packets one by one without segmentation offload (UDP_SEGMENT), which costs \
+             several times the processor time",
             format!(
                 "use Linux 4.18 or later and an `mtu` that {name} can take, and let {name} compute checksums: \
                  `ethtool -K {name} tx on`"
@@ -144,7 +145,7 @@ fn speed(facts: &Facts, findings: &mut Findings) {
     if !facts.gro {
         findings.warning(
             "coalescing-off",
-            "the kernel delivers packets one by one instead of in runs (UDP_GRO)",
+            "the kernel delivers packets one by one without receive offload (UDP_GRO)",
             "use Linux 5.0 or later",
         );
     }
@@ -160,9 +161,9 @@ pub(super) fn snooping(facts: &Facts, survey: &Survey, findings: &mut Findings) 
         findings.problem(
             "snooping-without-querier",
             format!(
-                "bridge {name} snoops on IGMP (multicast_snooping 1) and is no querier (multicast_querier 0), and \
-                 there is no other querier: nobody renews the memberships. Once they expire, some minutes later, \
-                 bridges and switches cut multicast off"
+                "bridge {name} snoops on IGMP (multicast_snooping 1) and is not a querier \
+                 (multicast_querier 0), and there is no other querier: nobody renews the memberships. Once \
+                 they expire, some minutes later, bridges and switches cut multicast off"
             ),
             format!(
                 "make it a querier: `ip link set {name} type bridge mcast_querier 1`; or stop the snooping: \
@@ -234,9 +235,9 @@ fn clock(facts: &Facts, findings: &mut Findings) {
         findings.problem(
             "clock-step",
             format!(
-                "the clock of this host was set {direction} by {:.3} s meanwhile. A process that starts after a \
-                 step back looks older than its predecessor: a client's values are refused, and of two processes \
-                 with one id the wrong one ends",
+                "the clock of this host was set {direction} by {:.3} s meanwhile. A process that starts \
+                 after a step back looks older than its predecessor: a client's values are refused, and of \
+                 two processes with one id the wrong one exits",
                 step.unsigned_abs() as f64 / 1e9
             ),
             "let only one service set the clock, and slowly (chrony, with `makestep` for the start only); on a \

@@ -9,6 +9,7 @@ use paxos_engine::conf::Conf;
 use paxos_engine::text::list;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use wire::syntax::shell::quoted;
 
 /// Questions after which loss can be judged.
 const ASKED_MIN: usize = 20;
@@ -84,7 +85,7 @@ fn unheard(conf: &Conf, survey: &MemberSurvey, findings: &mut Findings) {
             format!(
                 "check the cable and the addresses of this host, and whether its firewall lets answers in: {LET_ANSWERS_IN}. If \
                  the others do not run yet, run `paxos doctor {}` on them at the same time",
-                conf.path.display()
+                quoted(conf.path.display())
             ),
         );
     }
@@ -99,11 +100,11 @@ fn unheard(conf: &Conf, survey: &MemberSurvey, findings: &mut Findings) {
             let names: Vec<String> = refused.iter().copied().map(name).collect();
             findings.warning(
                 "not-running",
-                format!("host {host} is there, but nothing has the port of {}", list(&names)),
+                format!("host {host} is up, but nothing listens on the port of {}", list(&names)),
                 format!(
                     "start what is missing, or run `paxos doctor {}` there at the same time, which answers for it. A firewall \
                      that rejects packets looks the same{own_firewall}",
-                    conf.path.display()
+                    quoted(conf.path.display())
                 ),
             );
         }
@@ -193,16 +194,14 @@ fn loss(member: &MemberRecord, findings: &mut Findings) {
         return;
     }
     let restarted = match member.answers {
-        Some(Answerer::Process) => {
-            ". A process that was restarted meanwhile also leaves questions unanswered"
-        }
+        Some(Answerer::Process) => ". A process that was restarted meanwhile also leaves probes unanswered",
         _ => "",
     };
     findings.add(
         if lost >= LOSS { Severity::Problem } else { Severity::Warning },
         "loss",
         format!(
-            "{} of the questions to {} or of its answers are lost ({} of {})",
+            "{} of the probes to {} or of its answers are lost ({} of {})",
             percent(lost),
             name(member),
             returned.asked - returned.answered,

@@ -33,7 +33,7 @@ fn row(member: &MemberRecord) -> Vec<String> {
     let answers = match (member.answers, &member.error) {
         (Some(Answerer::Process), _) => "it runs",
         (Some(Answerer::Doctor), _) => "a doctor there",
-        (None, Some(Unreached::Refused)) => "nothing has the port",
+        (None, Some(Unreached::Refused)) => "the port is closed",
         (None, _) => "-",
     };
     let or_none = |cell: Option<String>| cell.unwrap_or("-".into());
@@ -69,7 +69,7 @@ pub fn json(facts: &Facts, survey: &MemberSurvey, findings: &[Finding]) -> Value
             }),
             "cluster": member.cluster.map(|cluster| format!("{cluster:08x}")),
             "error": member.error.as_ref().map(|error| match error {
-                Unreached::Refused => "nothing has the port",
+                Unreached::Refused => "the port is closed",
                 Unreached::Other(error) => error,
             }),
             "asked": returned.asked,

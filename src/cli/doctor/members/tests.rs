@@ -161,7 +161,7 @@ fn a_firewall_and_a_process_that_does_not_run_look_different() {
             (
                 Severity::Warning,
                 "not-running",
-                "host 10.0.0.3 is there, but nothing has the port of acceptor 3 (10.0.0.3:7000)".into()
+                "host 10.0.0.3 is up, but nothing listens on the port of acceptor 3 (10.0.0.3:7000)".into()
             ),
         ]
     );

@@ -48,7 +48,7 @@ fn what_happens_is_told_in_order() {
     let at = |what: &str| events.iter().position(|event| event.contains(what)).expect(what);
     assert!(at("P1 started") < at("P1 leads in ballot 1.P1"));
     assert!(at("P1 leads") < at("C1 has ended"));
-    assert!(at("P1 leads") < at("nobody leads any more"));
+    assert!(at("P1 leads") < at("has no leader any more"));
 }
 
 #[test]

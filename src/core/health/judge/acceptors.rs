@@ -50,7 +50,7 @@ impl ClusterJudge<'_> {
         let (voters, missing) = self.voters();
         let (all, blank) = (self.cluster.conf.acceptors.len(), self.blank());
         let message = format!(
-            "{} of {all} acceptors can vote, {} must; {}",
+            "{} of {all} acceptors can vote, but a majority needs {}; {}",
             voters.len(),
             all / 2 + 1,
             list(&missing.iter().map(|id| self.absence(*id)).collect::<Vec<_>>())
@@ -69,12 +69,13 @@ impl ClusterJudge<'_> {
             };
             format!("start the missing ones: {}. If they run, {network}", list(&commands))
         } else if voters.is_empty() {
-            "new acceptors begin a log once they all hear each other, so check the network. If they had one, mount \
-             their disks and restart them. If all disks are lost, stop everything and run `paxos restore`"
+            "new acceptors create a log once they all hear each other, so check the network. If they had \
+             one, mount their disks and restart them. If all disks are lost, stop everything and run \
+             `paxos restore`"
                 .into()
         } else {
-            "they join once they hear the acceptors that remember. If that takes more than a minute, check the \
-             network, and read their logs"
+            "they rejoin once they hear the acceptors that still have the log. If that takes more than a \
+             minute, check the network, and read their logs"
                 .into()
         };
         self.findings.problem("no-majority", message, advice);
@@ -93,7 +94,7 @@ impl ClusterJudge<'_> {
     fn absence(&self, id: u16) -> String {
         let starts = self.cluster.starts(Role::Acceptor, id);
         let Some(process) = starts.max_by_key(|process| process.last.at) else {
-            return format!("acceptor {id} is not heard");
+            return format!("acceptor {id} is not responding");
         };
         let name = self.full_name(process);
         if process.has_ended() {
@@ -101,7 +102,7 @@ impl ClusterJudge<'_> {
         } else if process.is_silent(self.now) {
             format!("{name} has been silent for {}", span(process.silence(self.now)))
         } else {
-            format!("{name} has no memory of the log")
+            format!("{name} has no log")
         }
     }
 
@@ -120,7 +121,7 @@ impl ClusterJudge<'_> {
             if is_blind && !self.findings.has("needs-recovery") {
                 self.findings.warning(
                     "acceptor-blind",
-                    format!("{name} lost its memory and does not know yet everything that it had accepted"),
+                    format!("{name} lost its data and has not yet recovered everything that it had accepted"),
                     "it catches up by itself; do not restart another acceptor before it has",
                 );
             }
@@ -140,11 +141,20 @@ impl ClusterJudge<'_> {
         };
         for id in missing.into_iter().filter(|id| !ended(*id)).collect::<Vec<_>>() {
             let advice = if self.blank().contains(&id) {
-                "it joins by itself with the help of the others. If it does not, read its log and check the network".into()
+                "it rejoins automatically through the other acceptors. If it does not, read its log and \
+                 check the network"
+                    .into()
             } else if self.cluster.members.is_some() {
                 format!(
                     "restart it. If it runs, check the network. If its host is lost for good, run `paxos member \
                      replace {} {id} HOST`",
+                    self.conf()
+                )
+            } else if self.is_node(id) {
+                format!(
+                    "restart it: {}. If it runs, check the network. If its host is lost for good, run `paxos \
+                     member replace {} {id} HOST`",
+                    self.command(Role::Acceptor, id),
                     self.conf()
                 )
             } else {
@@ -209,7 +219,7 @@ impl ClusterJudge<'_> {
                 span(time)
             );
             let advice = match most {
-                None => "write a size after `keep`, so that it forgets the oldest values".into(),
+                None => "write a size after `keep`, so that it trims the oldest values".into(),
                 Some(most) => {
                     format!("write a smaller `keep`, or give it more room: it may keep {}", bytes(most))
                 }
@@ -231,7 +241,8 @@ impl ClusterJudge<'_> {
             let status = &process.last.status;
             if median(process) >= slow_median || status.sync_p99_us.get() > SYNC_SLOW_US {
                 let message = format!(
-                    "the disk of {} is slow: half of the writes took {} or longer, 1 of 100 {}, the longest {}",
+                    "the disk of {} is slow: half of the writes took {} or longer, 1% took {} or longer, \
+                     and the longest took {}",
                     self.name(process),
                     micros(median(process)),
                     micros(status.sync_p99_us.get()),

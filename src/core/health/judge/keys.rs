@@ -39,7 +39,7 @@ impl ClusterJudge<'_> {
             };
             self.findings.warning(
                 "keys-differ",
-                format!("packets are sealed by {}", sides.into_iter().map(side).collect::<Vec<_>>().join("; ")),
+                format!("packets are authenticated by {}", sides.into_iter().map(side).collect::<Vec<_>>().join("; ")),
                 "this is fine while you replace a key. Finish each step on all processes before you begin the next one",
             );
         }
@@ -87,8 +87,9 @@ impl ClusterJudge<'_> {
             }
             _ => None,
         });
-        let foreign: BTreeSet<String> =
-            foreign.map(|(host, key)| format!("{} seals with {key}", cluster.host(host))).collect();
+        let foreign: BTreeSet<String> = foreign
+            .map(|(host, key)| format!("{} authenticates packets with {key}", cluster.host(host)))
+            .collect();
         let servers = cluster.live(Role::Proposer, self.now).chain(cluster.live(Role::Acceptor, self.now));
         let refusing: Vec<_> = servers.filter(|server| server.new_refusals() > 0).collect();
         let message = if !foreign.is_empty() {

@@ -16,7 +16,7 @@ impl ClusterJudge<'_> {
         if live.is_empty() {
             let advice =
                 format!("start one: {}. If one runs, check the network", self.command(Role::Proposer, 1));
-            self.findings.problem("no-leader", "no proposer is heard", advice);
+            self.findings.problem("no-leader", "no proposer is responding", advice);
             return self.findings.suggest([Remedy::Start(Role::Proposer, 1), Remedy::RepairNetwork]);
         }
         let leaders: Vec<&ObservedProcess> =
@@ -72,8 +72,10 @@ impl ClusterJudge<'_> {
     fn proposer_state(&self, process: &ObservedProcess) -> String {
         let status = &process.last.status;
         let state = match () {
-            () if process.is(state::PREPARING) => format!("prepares ballot {}", status.ballot.get()),
-            () if process.is(state::UNFIT) => "considers itself unfit".into(),
+            () if process.is(state::PREPARING) => {
+                format!("is campaigning with ballot {}", status.ballot.get())
+            }
+            () if process.is(state::UNFIT) => "has declared itself unable to lead".into(),
             () if !process.is(state::READY) => "catches up".into(),
             () => "follows".into(),
         };

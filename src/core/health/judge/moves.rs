@@ -48,7 +48,7 @@ impl ClusterJudge<'_> {
             "keep this cluster running until `paxos migrate {} NEW` has succeeded; run it again if you are unsure. {next}",
             self.conf()
         );
-        self.findings.warning("moved", "the order goes on in another cluster", advice);
+        self.findings.warning("moved", "the order has migrated to another cluster", advice);
         let message = match self.cluster.successor_problems {
             Some(0) => return,
             Some(count) => format!(

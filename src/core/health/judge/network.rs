@@ -178,17 +178,19 @@ impl ClusterJudge<'_> {
                 StrangerReason::Refused(Refusal::Version(version)) => self.findings.problem(
                     "other-version",
                     format!(
-                        "{from} speaks version {version} of the packet format, this program {VERSION}: {packets}"
+                        "{from} uses version {version} of the packet format, but this program uses \
+                         {VERSION}: {packets}"
                     ),
-                    "run the same release on all hosts: versions of the packet format do not understand each other",
+                    "run the same release on all hosts: different packet formats are incompatible",
                 ),
                 StrangerReason::Refused(Refusal::Unanswered { .. } | Refusal::Replayed { .. }) => self.findings.warning(
                     "unanswered",
                     format!(
-                        "{packets} from {from} do not count: their sender does not answer that it runs, so they may be a \
-                         recording"
+                        "{packets} from {from} were ignored: their sender does not answer a liveness \
+                         check, so they may be a replay"
                     ),
-                    "if a process of the cluster runs there it does not hear this host: run `paxos doctor` on both",
+                    "if a process of the cluster runs there, it does not hear this host: run `paxos \
+                     doctor` on both",
                 ),
                 StrangerReason::Refused(refusal @ (Refusal::Sealed { .. } | Refusal::Forged { .. } | Refusal::Unsealed)) => self.findings.warning(
                     "unreadable",

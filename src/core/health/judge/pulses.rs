@@ -42,7 +42,7 @@ impl ClusterJudge<'_> {
                 ),
                 ReplicaCondition::Running if pulse.health.refuses_transfers == 1 => self.findings.problem(
                     "transfers-fail",
-                    format!("{name} cannot hand its state to new replicas and backups: {}", pulse.reason),
+                    format!("{name} cannot send its state to new replicas and backups: {}", pulse.reason),
                     "free that TCP port, and the replica takes it within a second. Or give the learners another port",
                 ),
                 ReplicaCondition::Running => {}
@@ -78,7 +78,7 @@ impl ClusterJudge<'_> {
         if heard == 0 && recorded > 0 {
             self.findings.problem(
                 "no-replica",
-                "no replica is heard, so the service answers no call",
+                "no replica is responding, so the service answers no calls",
                 format!(
                     "start the replicas. If they run, read their logs and check the network. If the service is \
                      retired for good, run `paxos release {}`",
@@ -89,7 +89,7 @@ impl ClusterJudge<'_> {
         } else if heard < recorded {
             self.findings.warning(
                 "replica-missing",
-                format!("{} saved in this log, and only {heard} can be heard", counted(recorded as u64, "replica has", "replicas have")),
+                format!("{} saved in this log, but only {heard} can be reached", counted(recorded as u64, "replica has", "replicas have")),
                 "start the others, or read their logs if they run. The log also counts replicas that you have retired",
             );
         }

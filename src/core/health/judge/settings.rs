@@ -37,7 +37,7 @@ impl ClusterJudge<'_> {
             let sides = versions.iter().map(|(version, who)| format!("{version} in {}", abridged(who)));
             self.findings.warning(
                 "versions-differ",
-                format!("processes are of different releases: {}", sides.collect::<Vec<_>>().join("; ")),
+                format!("processes run different releases: {}", sides.collect::<Vec<_>>().join("; ")),
                 "this is fine during an upgrade; upgrade the rest when you are done",
             );
         }

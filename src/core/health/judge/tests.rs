@@ -76,7 +76,7 @@ fn a_proposer_that_does_not_get_to_lead_says_whom_it_hears() {
     assert_eq!(scene.problems(), ["no-leader"]);
     contains(
         &scene.told("no-leader").0,
-        &["P1 prepares ballot 1.P1", "hears acceptors 1 and 3", "P2 follows"],
+        &["P1 is campaigning with ballot 1.P1", "hears acceptors 1 and 3", "P2 follows"],
     );
 }
 
@@ -89,7 +89,25 @@ fn a_missing_node_is_restarted_as_a_node() {
         scene.join((Role::Proposer, id, tag.stamp(0)), |_| {});
     }
     scene.pass(5 * S);
-    contains(&scene.told("acceptor-missing").1, &["`paxos node 3 paxos.conf`"]);
+    contains(
+        &scene.told("acceptor-missing").1,
+        &["`paxos node 3 paxos.conf`", "`paxos member replace paxos.conf 3 HOST`"],
+    );
+}
+
+#[test]
+fn a_lone_node_is_told_how_to_get_a_standby() {
+    for (acceptors, advice) in
+        [(&[1][..], "`paxos member add 'my conf' HOST`"), (&[1, 2, 3], "`paxos member replace`")]
+    {
+        let mut scene = Scene::empty();
+        (scene.cluster.conf.acceptors, scene.cluster.conf.path) = (acceptors.into(), "my conf".into());
+        let mut tag = crate::node::NodeTag::new(1);
+        scene.join((Role::Acceptor, 1, tag.stamp(0)), |status| status.state = state::MEMBER.into());
+        scene.join((Role::Proposer, 1, tag.stamp(0)), |_| {});
+        scene.pass(5 * S);
+        contains(&scene.told("no-standby").1, &[advice]);
+    }
 }
 
 #[test]
@@ -104,7 +122,10 @@ fn without_a_majority_the_missing_acceptors_are_named_once() {
     let (what, todo) = scene.told("no-majority");
     contains(
         &what,
-        &["1 of 3 acceptors can vote, 2 must", "acceptor 2 at 10.0.0.1:4000 has been silent for 5 s"],
+        &[
+            "1 of 3 acceptors can vote, but a majority needs 2",
+            "acceptor 2 at 10.0.0.1:4000 has been silent for 5 s",
+        ],
     );
     contains(&todo, &["`paxos acceptor 2 paxos.conf` and `paxos acceptor 3 paxos.conf`"]);
 }
@@ -131,7 +152,7 @@ fn an_acceptor_without_memory_does_not_count() {
     scene.change(key, |status| status.state = 0.into());
     scene.pass(S);
     assert_eq!(scene.problems(), ["acceptor-missing"]);
-    contains(&scene.told("acceptor-missing").0, &["acceptor 3", "no memory"]);
+    contains(&scene.told("acceptor-missing").0, &["acceptor 3", "has no log"]);
     scene.change(key, |status| status.state = (state::MEMBER | state::BLIND | state::FULL).into());
     scene.pass(S);
     assert_eq!((scene.problems(), scene.warnings()), (vec!["disk-full"], vec!["acceptor-blind"]));

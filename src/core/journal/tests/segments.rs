@@ -56,12 +56,12 @@ fn a_log_of_another_acceptor_or_cluster_is_refused_and_not_touched() {
     let mut disk = written(MemoryDisk::new(SEGMENT), 9);
     assert_eq!(
         refused(&mut disk, Owner { acceptor: 3, ..OWNER }),
-        "this is the memory of acceptor 2, not of acceptor 3; give each acceptor a directory of its own (`%i` \
+        "this directory holds the log of acceptor 2, not of acceptor 3; give each acceptor a directory of its own (`%i` \
          in its name stands for the id)"
     );
     assert_eq!(
         refused(&mut disk, Owner { cluster: 1, ..OWNER }),
-        "this is the memory of acceptor 2 of cluster c1a57e50, and this is acceptor 2 of cluster 00000001; \
+        "this directory holds the log of acceptor 2 of cluster c1a57e50, but this process is acceptor 2 of cluster 00000001; \
          name another directory, or go back to the groups, acceptors and mtu that it was written with"
     );
 }

@@ -167,7 +167,7 @@ pub struct StateReader<R> {
 impl<R: Read> BackupReader<R> {
     pub fn new(mut from: R) -> io::Result<BackupReader<R>> {
         if read_record::<[u8; 16]>(&mut from)? != MAGIC {
-            return Err(invalid("this is no backup, or one of a later release"));
+            return Err(invalid("this file is not a backup, or a later release wrote it"));
         }
         let (offset, body) = (MAGIC.len() as u64, Vec::new());
         Ok(BackupReader { from, checksum: 0, offset, restarts: 0, batches: 0, kind: 0, body, taken: 0 })
@@ -328,5 +328,5 @@ impl fmt::Display for LaterRelease {
 impl core::error::Error for LaterRelease {}
 
 fn cut_short(error: io::Error) -> io::Error {
-    if error.kind() == ErrorKind::UnexpectedEof { invalid("the backup is cut short") } else { error }
+    if error.kind() == ErrorKind::UnexpectedEof { invalid("the backup is truncated") } else { error }
 }

@@ -5,11 +5,25 @@ use super::super::notice::Notice;
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
 use super::{Nanos, Proposer};
+use crate::limits::MS;
 use wire::Role;
 
 /// A leader that heard no client does not try again for so many suspicion times, unless it hears
 /// one. While it follows, clients have no reason to send to it, so silence says nothing.
 const DEAF: u64 = 8;
+/// The processes of a cluster start one after the other. For this long, a proposer that has never
+/// heard a majority waits for one without a warning.
+const START_GRACE: Nanos = 10_000 * MS;
+
+/// How far a proposer is with finding its first majority of the acceptors.
+#[derive(Clone, Copy, Default)]
+enum FirstContact {
+    #[default]
+    Pending,
+    AwaitedSince(Nanos),
+    /// It has heard a majority, or has warned that it does not.
+    Settled,
+}
 
 #[derive(Default)]
 pub(super) struct Fitness {
@@ -22,6 +36,7 @@ pub(super) struct Fitness {
     failed_at: u64,
     /// When there was last progress, or nothing to do.
     pub progress: Nanos,
+    first_contact: FirstContact,
 }
 
 impl Proposer {
@@ -37,8 +52,13 @@ impl Proposer {
         }
         let alone = !self.hears_majority(now, suspect) && now >= suspect;
         let stuck = now.saturating_sub(self.fitness.progress) >= suspect;
-        if alone || stuck {
-            self.become_unfit(now, Notice::Unfit, out);
+        if self.hears_majority(now, suspect) {
+            self.fitness.first_contact = FirstContact::Settled;
+        }
+        if alone {
+            self.lack_majority(now, out);
+        } else if stuck {
+            self.become_unfit(now, Notice::Stalled, out);
         } else if self.election.sleeps() {
             self.become_unfit(now, Notice::Asleep, out);
         }
@@ -71,6 +91,26 @@ impl Proposer {
             && now.saturating_sub(self.fitness.progress) >= self.setup.suspect / 4;
         let mut heard = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
         is_stuck && heard.any(|said| said.at > self.fitness.progress && said.complete_until > self.frontier())
+    }
+
+    fn lack_majority(&mut self, now: Nanos, out: &mut Outbox) {
+        let (heard, acceptors) =
+            (self.acceptors.count_within(now, self.setup.suspect), self.acceptors.set.len());
+        let warning = Notice::NoMajority { heard, acceptors };
+        let why = match self.fitness.first_contact {
+            FirstContact::Pending => {
+                self.fitness.first_contact = FirstContact::AwaitedSince(now);
+                Notice::AwaitsMajority { heard, acceptors }
+            }
+            FirstContact::AwaitedSince(since) if now >= since + START_GRACE => {
+                self.fitness.first_contact = FirstContact::Settled;
+                out.notice(warning); // It is unfit already, so `become_unfit` says nothing.
+                warning
+            }
+            FirstContact::AwaitedSince(_) => Notice::AwaitsMajority { heard, acceptors },
+            FirstContact::Settled => warning,
+        };
+        self.become_unfit(now, why, out);
     }
 
     fn become_unfit(&mut self, now: Nanos, why: Notice, out: &mut Outbox) {

@@ -97,7 +97,7 @@ impl Recovery {
             };
             let bytes = bytes.filter(|_| self.void_pieces.binary_search(&instance).is_err());
             if bytes.is_none() && instance < self.shared_until() {
-                return Err(io::Error::other("the disk fails to read what it has read before"));
+                return Err(io::Error::other("the disk can no longer read data that it read a moment ago"));
             }
             each(instance, bytes.and_then(Batch::parse).unwrap_or(Batch::NOOP))?;
         }

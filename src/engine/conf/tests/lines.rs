@@ -10,7 +10,7 @@ fn a_group_line_without_address_or_port_is_refused_at_its_end() {
     );
     acceptors_refused(
         "acceptors 239.0.0.1",
-        "20: `acceptors` has no port; write it behind the address, as in `acceptors 239.0.0.1 7000`",
+        "20: `acceptors` has no port; write it after the address, as in `acceptors 239.0.0.1 7000`",
     );
 }
 
@@ -48,8 +48,8 @@ fn an_unknown_key_gets_the_list_of_keys() {
 
 #[test]
 fn a_key_with_an_equals_sign_or_a_colon_is_told_about_the_space() {
-    refused("ttl=3", "1: `ttl=3` is not a key; write a space behind the key, as in `ttl 1`");
-    refused("mtu: 1500", "1: `mtu:` is not a key; write a space behind the key, as in `mtu 1500`");
+    refused("ttl=3", "1: `ttl=3` is not a key; write a space after the key, as in `ttl 1`");
+    refused("mtu: 1500", "1: `mtu:` is not a key; write a space after the key, as in `mtu 1500`");
 }
 
 #[test]

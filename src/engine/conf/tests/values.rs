@@ -6,7 +6,7 @@ use super::*;
 fn a_percent_sign_that_stands_for_nothing_is_refused() {
     for (data, what) in [("/x/%d", "%d"), ("%%i", "%"), ("50%", "%")] {
         let expected = format!(
-            "6: {what} stands for nothing; write `%i` for the acceptor's id, or no %, as in `data \
+            "6: {what} is not a placeholder; write `%i` for the acceptor's id, or no %, as in `data \
              /var/lib/paxos/%i`"
         );
         refused(&format!("data {data}"), &expected);
@@ -76,7 +76,7 @@ fn a_port_that_is_none_is_refused() {
 fn acceptor_ids_that_are_none_are_refused() {
     for id in ["65536", "-1", "1,2,3", "a"] {
         let expected = format!(
-            "28: {id} is not an acceptor's id; write numbers from 0 to 65535, a space between two, \
+            "28: {id} is not an acceptor's id; write numbers from 0 to 65535, separated by spaces, \
              as in `acceptors 239.0.0.1 7000 1 2 3`"
         );
         acceptors_refused(&format!("acceptors 239.0.0.1 7000 7 {id}"), &expected);
@@ -113,8 +113,8 @@ fn numbers_out_of_their_bounds_are_refused() {
 
 #[test]
 fn a_duration_without_a_unit_is_refused() {
-    refused("heartbeat 2", "11: 2 has no unit; write us, ms, s or m behind the number, as in `heartbeat 2s`");
-    refused("suspect 2.5", "9: 2.5 has no unit; write us, ms, s or m behind the number, as in `suspect 5s`");
+    refused("heartbeat 2", "11: 2 has no unit; write us, ms, s or m after the number, as in `heartbeat 2s`");
+    refused("suspect 2.5", "9: 2.5 has no unit; write us, ms, s or m after the number, as in `suspect 5s`");
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn durations_out_of_their_bounds_are_refused() {
 
 #[test]
 fn sizes_that_are_none_or_out_of_bounds_are_refused() {
-    let todo = "write a size from 64KiB to 1024MiB, in bytes or with k, M, KiB, MiB or GiB behind it, \
+    let todo = "write a size from 64KiB to 1024MiB, in bytes or with the suffix k, M, KiB, MiB or GiB, \
                 as in `buffer 4MiB`";
     for text in ["4TiB", "4K", "4mb", "1.5MiB", "MiB", "-1", "99999999999999999999"] {
         refused(&format!("buffer {text}"), &format!("8: {text} is not a size; {todo}"));
@@ -154,7 +154,7 @@ fn sizes_that_are_none_or_out_of_bounds_are_refused() {
     refused("status 9ms", &format!("8: 9ms is out of range; {todo}"));
     let todo = "write a number and us, ms, s or m, or `off`, as in `status 1s`";
     refused("status never", &format!("8: never is not a duration; {todo}"));
-    let todo = "write a size from 0 to 65536MiB, in bytes or with k, M, KiB, MiB or GiB behind it, as in `reserve 1024MiB`";
+    let todo = "write a size from 0 to 65536MiB, in bytes or with the suffix k, M, KiB, MiB or GiB, as in `reserve 1024MiB`";
     refused("reserve 65537MiB", &format!("9: 65537MiB is out of range; {todo}"));
     refused("reserve all", &format!("9: all is not a size; {todo}"));
 }
@@ -195,5 +195,5 @@ fn a_suspicion_no_longer_than_the_heartbeat_is_refused() {
 
 #[test]
 fn a_time_that_was_not_understood_is_not_compared() {
-    refused("suspect 1\n", "9: 1 has no unit; write us, ms, s or m behind the number, as in `suspect 5s`");
+    refused("suspect 1\n", "9: 1 has no unit; write us, ms, s or m after the number, as in `suspect 5s`");
 }

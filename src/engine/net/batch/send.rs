@@ -222,8 +222,9 @@ impl BatchSender {
             self.narrow.push((host, Instant::now()));
         }
         log::warn!(
-            "the kernel refuses runs of {}-byte packets to {} (UDP_SEGMENT: {error}); sending single packets \
-             there, which is slower; `paxos doctor` tells whether `mtu` is too large for that path",
+            "the kernel refuses to send batches of {}-byte packets to {} (UDP_SEGMENT: {error}), so they \
+             are sent one by one, which is slower; `paxos doctor` tells whether `mtu` is too large for \
+             that path",
             message.segment,
             message.to
         );
@@ -235,7 +236,10 @@ impl BatchSender {
         self.unmentioned += packets;
         if self.complaint.is_none_or(|at| at.elapsed() >= COMPLAINT_INTERVAL) {
             let packets = mem::take(&mut self.unmentioned);
-            log::warn!("{packets} packets not sent, the last to {}: {error}; they count as lost", message.to);
+            log::warn!(
+                "could not send {packets} packets, the last to {}: {error}; the protocol treats them as lost",
+                message.to
+            );
             self.complaint = Some(Instant::now());
         }
     }
@@ -268,7 +272,7 @@ impl SendCounts {
 fn supports_segmentation(socket: &UdpSocket) -> bool {
     let checked = check_segmentation(socket).inspect_err(|error| {
         log::info!(
-            "the kernel does not cut runs into packets (UDP_SEGMENT: {error}); sending single packets"
+            "the kernel lacks segmentation offload (UDP_SEGMENT: {error}), so packets are sent one by one"
         );
     });
     checked.is_ok()

@@ -31,8 +31,8 @@ impl NetworkJudge<'_> {
                 findings.problem(
                     "direct-blocked",
                     format!(
-                        "{label} lets in nothing that {} {send} to it alone at port {}, where its processes receive \
-                         answers",
+                        "{label} blocks the unicast packets that {} {send} to its port {}, where its \
+                         processes receive answers",
                         self.labels(&senders),
                         list(&ports)
                     ),
@@ -65,7 +65,7 @@ impl NetworkJudge<'_> {
             findings.warning(
                 "ports-unseen",
                 format!(
-                    "the doctor of {} cannot see whether the firewall lets in packets to single processes",
+                    "the doctor of {} cannot see whether the firewall lets in unicast packets",
                     self.labels(&hosts)
                 ),
                 "run it as root there (or with CAP_NET_RAW)",
@@ -87,7 +87,7 @@ impl NetworkJudge<'_> {
                 continue;
             }
             let (from, to) = (self.survey.label(pair.from), self.survey.label(pair.to));
-            let message = format!("{to} misses {} of what {from} sends to it alone", percent(part));
+            let message = format!("{to} misses {} of what {from} sends to it by unicast", percent(part));
             if heard.looked == 0 || heard.direct.get() > 0 {
                 findings.problem(
                     "direct-blocked",

@@ -28,7 +28,7 @@ pub(super) fn judge(facts: &Facts, survey: &Survey, findings: &mut Findings) {
     for host in survey.hosts.iter().filter(|host| host.at.is_none()) {
         findings.problem(
             "unheard",
-            format!("others hear the doctor of {}, but nothing of it arrives here, not even a broadcast", host.label),
+            format!("others hear the doctor of {}, but nothing from it arrives here, not even a broadcast", host.label),
             "compare addresses and networks of both hosts (`ip address`), and look for VLANs or client isolation in \
              the switch or wireless network between them",
         );
@@ -43,7 +43,7 @@ pub(super) fn judge(facts: &Facts, survey: &Survey, findings: &mut Findings) {
         if !unheard.is_empty() {
             findings.problem(
                 "unheard",
-                format!("{} hears nothing at all of {}, not even a broadcast", host.label, list(&unheard)),
+                format!("{} hears nothing at all from {}, not even a broadcast", host.label, list(&unheard)),
                 format!(
                     "look on {} for a firewall, for `rp_filter` and for a missing route to the others; the doctor \
                      there says more about its own host",

@@ -39,7 +39,7 @@ impl NetworkJudge<'_> {
             findings.problem(
                 "no-multicast",
                 format!(
-                    "{} {hear} no multicast of any other host, though direct packets or broadcasts arrive",
+                    "{} {hear} no multicast from any other host, though direct packets or broadcasts arrive",
                     self.labels(&unreached)
                 ),
                 "the network filters multicast. Possible reasons: a switch that snoops on IGMP without a querier, a \

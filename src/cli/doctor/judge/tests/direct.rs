@@ -9,7 +9,7 @@ fn packets_to_one_host_that_do_not_arrive_are_named() {
     let (names, what) = world.found(0);
     assert_eq!(names, ["direct-blocked"]);
     assert!(
-        what.starts_with("h2 lets in nothing that h1 sends to it alone at port 5000, 6000, 7000 and 8000"),
+        what.starts_with("h2 blocks the unicast packets that h1 sends to its port 5000, 6000, 7000 and 8000"),
         "{what}"
     );
 }
@@ -23,7 +23,7 @@ fn a_port_that_a_firewall_keeps_closed_for_all_but_answers_is_named_with_the_way
         assert_eq!(findings.len(), 1, "{findings:?}");
         assert_eq!(
             findings[0].message,
-            "h2 lets in nothing that h1 and h3 send to it alone at port 7000, where its processes receive answers"
+            "h2 blocks the unicast packets that h1 and h3 send to its port 7000, where its processes receive answers"
         );
         assert!(findings[0].advice.starts_with(
             "as root on h2: `iptables -I INPUT -p udp -m multiport --dports 7000 -j ACCEPT`; where firewalld runs \

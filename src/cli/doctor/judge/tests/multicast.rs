@@ -172,7 +172,7 @@ fn a_host_that_hears_nothing_at_all_is_named_by_those_that_hear_it() {
     world.run(3 * SECOND, |travel| travel.to != 1 || travel.from == 1);
     let (names, what) = world.found(0);
     assert_eq!(names, ["unheard"]);
-    assert!(what.starts_with("h2 hears nothing at all of h1 and h3"), "{what}");
+    assert!(what.starts_with("h2 hears nothing at all from h1 and h3"), "{what}");
     assert_eq!(world.found(1).0, ["alone"]);
 }
 
