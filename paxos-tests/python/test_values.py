@@ -122,7 +122,7 @@ def test_wrong_configurations_say_what_is_wrong(silent):
 def test_messages_reach_logging(silent, caplog):
     caplog.set_level(logging.INFO, "paxos")
     with paxos.Node(silent, 1, "node"):
-        until(lambda: any(record.name == "paxos" and "started" in record.message for record in caplog.records))
+        until(lambda: any(entry.name == "paxos" and "started" in entry.message for entry in caplog.records))
 
 
 def command(*arguments, **options):
