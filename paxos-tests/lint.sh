@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # lint.sh: ruff for Python, and mypy for Python that is not a test. It installs both into target/lint.
+# actionlint checks the workflows, if it is there or micromamba can install it.
 # It also refuses `read` with a timeout in shell scripts.
 # all.sh itself runs rustfmt, clippy, rustdoc and shellcheck.
 # ci: plain
@@ -22,3 +23,10 @@ files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exem
 files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/lib/ruff.toml
 files ':!*/test_*.py' ':!paxos-tests/'{compat,gateway,hosts,lib,python/{conftest,machines}.py} |
     MYPYPATH=src/python xargs -0 "$tools/bin/mypy" --strict --follow-imports silent --cache-dir "$tools/cache"
+
+PATH=$PATH:$PWD/target/actionlint/bin
+if command -v actionlint >/dev/null || timeout 120 micromamba create -y -q -p "$PWD/target/actionlint" -c conda-forge --no-deps actionlint=1.7.12; then
+    actionlint .github/workflows/*.yml
+else
+    echo "lint.sh: the workflows are skipped, because actionlint is missing and micromamba could not install it"
+fi
