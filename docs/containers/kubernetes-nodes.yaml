@@ -7,6 +7,15 @@ kind: ConfigMap
 metadata:
   name: paxos
 data:
+  # The first three pods found the cluster. Each further one adds itself, and joins through any pod.
+  node.sh: |
+    id=${HOSTNAME##*-}
+    if [ "$id" -lt 3 ]; then exec paxos node "$id" /etc/paxos/paxos.conf; fi
+    [ -e /data/cluster.conf ] || paxos member add /etc/paxos/paxos.conf "$HOSTNAME.paxos" --id "$id"
+    exec paxos node "$id" --join paxos --key /etc/paxos-key/paxos.key --data /data
+  ready.sh: |
+    if [ -e /data/cluster.conf ]; then set -- /data/cluster.conf; else set -- /etc/paxos/paxos.conf; fi
+    exec paxos ready "${HOSTNAME##*-}" "$1" --spare --wait 5s
   paxos.conf: |
     clients   unicast 5000
     proposers unicast 0=node-0.paxos:7001 1=node-1.paxos:7001 2=node-2.paxos:7001
@@ -61,10 +70,10 @@ spec:
       containers:
         - name: node
           image: paxos
-          command: [sh, -c, 'exec paxos node "${HOSTNAME##*-}" /etc/paxos/paxos.conf']
+          command: [sh, -e, /etc/paxos/node.sh]
           readinessProbe:
             exec:
-              command: [sh, -c, 'exec paxos ready "${HOSTNAME##*-}" /etc/paxos/paxos.conf --wait 5s']
+              command: [sh, -e, /etc/paxos/ready.sh]
             periodSeconds: 10
             timeoutSeconds: 8
           resources:

@@ -62,7 +62,7 @@ spec:
           command: [sh, -c, 'exec paxos acceptor "${HOSTNAME##*-}" /etc/paxos/paxos.conf']
           readinessProbe:
             exec:
-              command: [sh, -c, 'exec paxos ready "${HOSTNAME##*-}" /etc/paxos/paxos.conf --wait 5s']
+              command: [sh, -c, 'exec paxos ready "${HOSTNAME##*-}" /etc/paxos/paxos.conf --spare --wait 5s']
             periodSeconds: 10
             timeoutSeconds: 8
           resources:
