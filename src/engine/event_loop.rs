@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-// Keys of the poller. Roles have those below `SIGNALS`, and stdin has `stdin::KEY`.
+// Keys of the poller. Roles have those below `SIGNALS`.
 /// SIGTERM or SIGINT came.
 pub const SIGNALS: usize = 1000;
 /// The reader of the output may have closed it.

@@ -5,8 +5,9 @@ use super::resume::{DecidedLookup, InputCheck};
 use paxos_core::protocol::client::Client;
 use paxos_engine::poller::Poller;
 use paxos_engine::reactor::Reactor;
-use paxos_engine::stdio::stdin::{self, Chunk, Stdin, StdinInput, StdinSource};
+use paxos_engine::stdio::stdin::{self, Chunk, Stdin, StdinInput};
 use paxos_engine::text::counted;
+use std::io;
 use std::sync::Arc;
 
 pub struct StdinValues {
@@ -79,9 +80,8 @@ impl StdinValues {
             (self.skipped, self.check, self.lookup) = (former, Some(check), None);
         }
         let lines = self.lines.get_or_insert_with(|| {
-            stdin::start(StdinSource::stdin(), self.rate, self.skipped, Arc::clone(&self.poller))
+            stdin::start(io::stdin(), self.rate, self.skipped, Arc::clone(&self.poller))
         });
-        lines.turn();
         loop {
             if let Some(check) = self.check.take_if(|check| check.is_complete() || self.ended) {
                 client.resume(check.finish()?);
@@ -89,7 +89,6 @@ impl StdinValues {
             if self.taken < self.chunk.len() {
                 self.taken += client.offer(&self.chunk[self.taken..]);
                 if self.taken < self.chunk.len() {
-                    lines.full();
                     return Ok(());
                 }
                 lines.give_back(std::mem::take(&mut self.chunk));

@@ -1,4 +1,4 @@
-//! Every line comes once and in order, whoever reads the pipe.
+//! Every line comes once and in order.
 
 use super::*;
 
@@ -10,7 +10,7 @@ fn read_all(source: &'static [u8], rate: Option<u32>) -> (Vec<u8>, Vec<u64>) {
 }
 
 fn read_behind(source: &'static [u8], rate: Option<u32>, skip: u64) -> (Vec<u8>, Vec<u64>) {
-    let mut taken = Taken::of(StdinSource::Waiting(Box::new(source)), rate, skip);
+    let mut taken = Taken::of(source, rate, skip);
     taken.until(|taken| taken.ended);
     (taken.bytes, taken.refused)
 }
@@ -18,15 +18,17 @@ fn read_behind(source: &'static [u8], rate: Option<u32>, skip: u64) -> (Vec<u8>,
 /// A reactor that keeps all input.
 struct Taken {
     lines: Stdin,
+    poller: Arc<Poller>,
     bytes: Vec<u8>,
     refused: Vec<u64>,
     ended: bool,
 }
 
 impl Taken {
-    fn of(source: StdinSource, rate: Option<u32>, skip: u64) -> Taken {
-        let lines = start(source, rate, skip, Arc::new(Poller::new().unwrap()));
-        Taken { lines, bytes: Vec::new(), refused: Vec::new(), ended: false }
+    fn of(source: impl Read + Send + 'static, rate: Option<u32>, skip: u64) -> Taken {
+        let poller = Arc::new(Poller::new().unwrap());
+        let lines = start(source, rate, skip, Arc::clone(&poller));
+        Taken { lines, poller, bytes: Vec::new(), refused: Vec::new(), ended: false }
     }
 
     /// Takes turns until this holds.
@@ -34,7 +36,6 @@ impl Taken {
         let begun = Instant::now();
         let mut events = Events::new();
         loop {
-            self.lines.turn();
             while let Some(input) = self.lines.take() {
                 self.take(input);
             }
@@ -43,7 +44,7 @@ impl Taken {
             }
             assert!(begun.elapsed() < Duration::from_secs(60), "it does not come");
             events.clear();
-            self.lines.poller.wait(&mut events, Some(Duration::from_secs(1))).unwrap();
+            self.poller.wait(&mut events, Some(Duration::from_secs(1))).unwrap();
         }
     }
 
@@ -65,46 +66,30 @@ impl Taken {
             }
         }
     }
-
-    /// Whether the reactor reads.
-    fn reads(&self) -> bool {
-        self.lines.reader.is_some()
-    }
-}
-
-/// A pipe like that of stdin.
-fn pipe() -> (StdinSource, io::PipeWriter) {
-    let (reader, writer) = io::pipe().unwrap();
-    (StdinSource::Pipe(reopen_nonblocking(reader).expect("it is a pipe")), writer)
 }
 
 #[test]
-fn of_a_pipe_that_is_quiet_the_reactor_reads_lines_by_itself() {
-    let (source, mut writer) = pipe();
+fn a_line_comes_as_soon_as_it_is_whole() {
+    let (source, mut writer) = io::pipe().unwrap();
     let mut taken = Taken::of(source, None, 0);
-    taken.until(Taken::reads);
     for line in 0..100 {
         writer.write_all(b"line ").unwrap();
         writer.write_all(format!("{line}\nand ").as_bytes()).unwrap();
         let end = format!("{line}\n").into_bytes();
         taken.until(|taken| taken.bytes.ends_with(&end));
-        assert!(taken.reads());
     }
     drop(writer);
     taken.until(|taken| taken.ended);
     assert!(taken.bytes.ends_with(b"and line 99\nand \n"));
-    assert!(!taken.reads());
 }
 
 #[test]
 fn what_comes_now_in_plenty_and_now_in_bits_comes_in_order() {
-    let (source, mut writer) = pipe();
+    let (source, mut writer) = io::pipe().unwrap();
     let mut taken = Taken::of(source, None, 0);
     let mut all = Vec::new();
-    for length in
-        [1, READ, 100, 10 * READ, VALUE_MAX, VALUE_MAX + 1, 3, BUSY_READ, BUSY_READ - 1, 2 * VALUE_MAX, 0]
+    for length in [1, READ, 100, 10 * READ, VALUE_MAX, VALUE_MAX + 1, 3, READ / 4, READ - 1, 2 * VALUE_MAX, 0]
     {
-        taken.until(Taken::reads);
         let text = [&vec![b'0' + (length % 10) as u8; length][..], b"\nnext\n"].concat();
         let scope = std::thread::scope(|scope| {
             let written = scope.spawn(|| writer.write_all(&text));
@@ -118,34 +103,6 @@ fn what_comes_now_in_plenty_and_now_in_bits_comes_in_order() {
     taken.until(|taken| taken.ended);
     assert_eq!(taken.refused, [11, 19]);
     assert!(taken.bytes == all);
-}
-
-#[test]
-fn while_no_more_can_be_taken_the_thread_has_the_pipe() {
-    let (source, mut writer) = pipe();
-    let mut taken = Taken::of(source, None, 0);
-    taken.until(Taken::reads);
-    taken.lines.full();
-    assert!(!taken.reads());
-    writer.write_all(b"a line\n").unwrap();
-    taken.until(|taken| taken.bytes == b"a line\n");
-}
-
-#[test]
-fn with_a_rate_and_of_what_is_no_pipe_the_thread_reads() {
-    let (source, writer) = pipe();
-    let mut taken = Taken::of(source, Some(1000), 0);
-    std::thread::sleep(Duration::from_millis(20));
-    taken.until(|_| true);
-    assert!(!taken.reads());
-    drop(writer);
-    taken.until(|taken| taken.ended);
-    assert!(reopen_nonblocking(File::open("/dev/null").unwrap()).is_none());
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("named");
-    rustix::fs::mknodat(rustix::fs::CWD, &path, rustix::fs::FileType::Fifo, 0o600.into(), 0).unwrap();
-    let named = File::options().read(true).write(true).open(path).unwrap();
-    assert!(reopen_nonblocking(named).is_none());
 }
 
 #[test]
