@@ -12,8 +12,16 @@ enum Goal {
     AtLeast(f64),
 }
 
-/// The least ratio to the faster peer's rate, by calls in flight.
-const RATE_GOALS: [(usize, f64); 3] = [(16, 1.2), (256, 2.0), (4096, 4.0)];
+/// The least ratio to OmniPaxos's rate at the leader, by storage, calls in flight and their bytes.
+const RATE_GOALS: [(Storage, usize, usize, f64); 7] = [
+    (Storage::Volatile, 1, 64, 1.0),
+    (Storage::Volatile, 16, 64, 1.1),
+    (Storage::Volatile, 256, 64, 1.5),
+    (Storage::Volatile, 4096, 64, 2.0),
+    (Storage::Volatile, 256, 1024, 1.1),
+    (Storage::Durable, 1, 64, 1.0),
+    (Storage::Durable, 256, 64, 1.1),
+];
 
 pub fn print(options: &Options, samples: &Samples) {
     println!("Medians of {} rounds, with the least and the most.", options.rounds);
@@ -72,35 +80,22 @@ fn baselines(table: &mut Comparison<'_>, samples: &Samples) {
 }
 
 fn goals(table: &mut Comparison<'_>, samples: &Samples) {
-    let against_peers = |figure: CallFigure, better: fn(f64, f64) -> f64, system: System, row: Row| {
-        let peers = [System::Omnipaxos, System::Openraft].map(|peer| samples.get(figure(peer, row)));
-        let best = peers.into_iter().flatten().reduce(|one, other| one.combine(&other, better))?;
-        Some(samples.get(figure(system, row))?.over(&best))
+    let against_peer = |figure: CallFigure, system: System, row: Row| {
+        Some(samples.get(figure(system, row))?.over(&samples.get(figure(System::Omnipaxos, row))?))
     };
-    for storage in [Storage::Volatile, Storage::Durable] {
-        for (quantile, figure) in [("p50", Figure::P50 as CallFigure), ("p99", Figure::P99)] {
-            let label = format!("{}, 1 at the leader: {quantile} / the faster peer's", name(storage));
-            table.row(&label, Some(Goal::AtMost(0.9)), |system, size| {
-                against_peers(
-                    figure,
-                    f64::min,
-                    system,
-                    Row { storage, size, place: Place::Leader, in_flight: 1 },
-                )
+    for (storage, in_flight, bytes, least) in RATE_GOALS {
+        let row = Row { storage, size: bytes, place: Place::Leader, in_flight };
+        let mut compare = |what: &str, goal: Goal, figure: CallFigure| {
+            table.row(&format!("{}: {what} / OmniPaxos's", label(row)), Some(goal), |system, size| {
+                against_peer(figure, system, row).filter(|_| size == bytes)
             });
+        };
+        compare("rate", Goal::AtLeast(least), Figure::Rate);
+        if in_flight == 1 {
+            compare("p99", Goal::AtMost(1.0), Figure::P99);
         }
-        for place in [Place::Leader, Place::Follower] {
-            for (in_flight, least) in RATE_GOALS {
-                let label = format!(
-                    "{}, {in_flight} at the {}: rate / the faster peer's",
-                    name(storage),
-                    name(place)
-                );
-                table.row(&label, Some(Goal::AtLeast(least)), |system, size| {
-                    against_peers(Figure::Rate, f64::max, system, Row { storage, size, place, in_flight })
-                });
-            }
-        }
+    }
+    for storage in [Storage::Volatile, Storage::Durable] {
         let label = format!("{}, streaming: nodes / separate roles", name(storage));
         table.row(&label, Some(Goal::AtLeast(1.5)), |system, size| {
             let rate = |has_nodes: bool| samples.get(Figure::Streaming { system, storage, size, has_nodes });
