@@ -76,8 +76,9 @@ impl AsRawFd for Poller {
 }
 
 impl Events {
+    #[inline]
     pub fn new() -> Events {
-        Events::default()
+        Events(heapless::Vec::new())
     }
 
     #[inline]

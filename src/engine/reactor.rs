@@ -286,6 +286,9 @@ impl Reactor {
     /// The cluster whose members the service depends on: the last that the order has moved into, or else
     /// the first whose log has not ended. An earlier cluster may lack the majority to tell its end.
     fn current(&self) -> Option<usize> {
+        if let [only] = &self.clusters[..] {
+            return (only.node.has(Role::Proposer) && !self.earlier.contains(only)).then_some(0);
+        }
         let members =
             self.clusters.iter().enumerate().filter_map(|(at, cluster)| Some((at, cluster.node.proposer()?)));
         let members = members.filter(|(at, _)| !self.earlier.contains(&self.clusters[*at]));

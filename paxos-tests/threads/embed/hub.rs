@@ -34,7 +34,6 @@ pub struct Hub {
 
 pub struct HubState {
     reactor: Result<Client, Failure>,
-    no_events: Option<Events>,
     wakers: Vec<Waker>,
     /// Tells the cluster how many commands are submitted.
     cluster: Option<Sender<u64>>,
@@ -57,7 +56,6 @@ impl Hub {
             callers.lock().calls.advance(&Session { incarnation: SESSION, ..Session::default() }, &client);
             let state = HubState {
                 reactor: Ok(client),
-                no_events: None,
                 wakers: Vec::new(),
                 cluster: Some(cluster),
                 applied: 0,

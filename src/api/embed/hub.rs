@@ -52,8 +52,6 @@ pub struct HubState {
     pub reactor: Result<Box<Reactor>, Failure>,
     pub client: Option<ClientSlot>,
     pub learner: Option<LearnerSlot>,
-    /// What a turn is told of that no event has caused.
-    no_events: Option<Events>,
     /// To wake once the lock is released.
     pub wakers: Vec<Waker>,
 }
@@ -100,13 +98,8 @@ impl HubOwner {
 
     pub fn without_thread(reactor: Reactor) -> HubOwner {
         let poller = reactor.poller();
-        let state = HubState {
-            reactor: Ok(Box::new(reactor)),
-            client: None,
-            learner: None,
-            no_events: Some(Events::new()),
-            wakers: Vec::new(),
-        };
+        let state =
+            HubState { reactor: Ok(Box::new(reactor)), client: None, learner: None, wakers: Vec::new() };
         let hub = Arc::new(Hub {
             poller,
             state: Mutex::new(state),

@@ -38,7 +38,7 @@ struct LeaseState {
     /// The caller has left a turn to its next wait.
     owes_turn: bool,
     /// Kept for the next wait.
-    tools: Option<Tools>,
+    tools: Option<Box<Tools>>,
 }
 
 /// What a caller needs to poll.
@@ -131,7 +131,7 @@ impl Hub {
     }
 
     /// If this thread has the lease, returns what it needs to poll, and whether it owes a turn.
-    fn begin_wait(&self, now: Instant, deadline: Instant) -> Option<(Tools, bool)> {
+    fn begin_wait(&self, now: Instant, deadline: Instant) -> Option<(Box<Tools>, bool)> {
         let (lease, me) = (&self.lease, thread::current().id());
         let mut state = lock(&lease.state);
         let is_same = state.caller.replace(me) == Some(me);
@@ -153,7 +153,7 @@ impl Hub {
         }
         state.deadline = Some(deadline);
         let waker = || Waker::from(Arc::new(Interrupt(Arc::clone(&self.poller), me)));
-        let new = || Tools { events: Events::new(), waker: waker() };
+        let new = || Box::new(Tools { events: Events::new(), waker: waker() });
         Some((state.tools.take().unwrap_or_else(new), std::mem::take(&mut state.owes_turn)))
     }
 

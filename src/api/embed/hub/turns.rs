@@ -9,11 +9,9 @@ use std::time::Duration;
 impl Hub {
     /// Takes a turn in a thread of the program, and releases the lock.
     pub fn turn(&self, mut state: HubGuard<'_>) {
-        let events = state.no_events.take().unwrap_or_default();
-        if self.take_turn(&mut state, &events) {
+        if self.take_turn(&mut state, &Events::new()) {
             self.wake();
         }
-        state.no_events = Some(events);
         Hub::release(state);
     }
 
@@ -26,9 +24,16 @@ impl Hub {
 
     /// Releases the lock, and then runs the wakers.
     pub fn release(mut state: HubGuard<'_>) {
-        let wakers = std::mem::take(&mut state.wakers);
+        // A single waker leaves the list its memory.
+        let last = state.wakers.pop();
+        let others = (!state.wakers.is_empty()).then(|| std::mem::take(&mut state.wakers));
         drop(state);
-        wakers.into_iter().for_each(Waker::wake);
+        if let Some(others) = others {
+            others.into_iter().for_each(Waker::wake);
+        }
+        if let Some(last) = last {
+            last.wake();
+        }
     }
 
     /// What the hub's thread does.
