@@ -221,6 +221,9 @@ pub const PATIENCE: u64 = 500 * MS;
 /// With fewer undecided instances a batch leaves before it is full.
 pub const NAGLE_INSTANCES: u64 = 4;
 
+/// The roles of a node share the batches of a run from this many bytes on. Shorter ones are cheaper to copy.
+pub const SHARED_RUN_MIN: usize = 2 << 10;
+
 /// How long packets may lie unread, while few come, if the process can do nothing with them yet. It
 /// needs votes or a watermark first, which come sooner. Followers of the log may be late by a
 /// thousandth of the suspicion time. A burst after a silence may stop the leader for this long,

@@ -1,11 +1,12 @@
 //! The roles that one process has in a cluster, without I/O. The reactor and the simulator both run it.
 //!
 //! Each role keeps its own [`Driver`] and address, so on the network a node looks like separate
-//! processes. Inside, the node saves work in three ways:
+//! processes. Inside, the node saves work in four ways:
 //!
 //! - A message for a sibling is a function call. It gets no tag and no seal, and the role reads it where the
 //!   sender wrote it.
 //! - A [run](crate::protocol::run) from the network is read and authenticated once, for all roles.
+//! - The roles have [one log](one_log): a run is stored once, and its votes and sessions are handled once.
 //! - Nobody waits for the disk or the application. A role that does is *busy*: it takes no turn, and
 //!   its packets wait in a bounded inbox, as they would in the socket of a separate process.
 //!
@@ -16,6 +17,7 @@ mod disk;
 mod inbox;
 mod kinship;
 mod lines;
+mod one_log;
 mod routing;
 mod slot;
 
@@ -266,7 +268,8 @@ impl<M: Medium> Node<M> {
             HostedRole::Acceptor(_) => self.prepare_acceptor(slot),
             HostedRole::Learner(Some(learner)) => self.has_replica = learner.feeds_replica(),
             HostedRole::Proposer(proposer) => {
-                proposer.has_replica = self.has_replica && self.has(Role::Learner)
+                proposer.has_replica = self.has_replica && self.has(Role::Learner);
+                self.copy_applied(now, slot);
             }
             _ => {}
         }

@@ -34,6 +34,7 @@ impl Ballot {
     }
 
     /// How often the voters had changed when the ballot was made. Only the voters of that epoch count in it.
+    #[inline]
     pub const fn epoch(self) -> u16 {
         (self.round() / Ballot::EPOCH_ROUNDS) as u16
     }

@@ -198,6 +198,14 @@ pub struct Values<'a> {
     at: usize,
 }
 
+impl<'a> Values<'a> {
+    /// The bytes of the entry from the next value on.
+    #[inline]
+    pub fn rest(&self) -> &'a [u8] {
+        self.rest
+    }
+}
+
 impl<'a> Iterator for Values<'a> {
     type Item = &'a [u8];
 
@@ -330,6 +338,9 @@ impl<'a> Iterator for Entries<'a> {
 
     #[inline]
     fn next(&mut self) -> Option<Entry<'a>> {
+        if self.is_done() {
+            return None;
+        }
         // The batch was checked as a whole when it was parsed, so both steps succeed until the end.
         let usual = EntryHeader::ref_from_prefix(self.0)
             .ok()

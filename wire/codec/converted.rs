@@ -104,6 +104,7 @@ pub fn take_entry<'a>(batch: &mut &'a [u8]) -> Option<Entry<'a>> {
 impl Entry<'_> {
     /// Returns whether this is part of a command for the log. In release 0.1.0, [`MIGRATION`] was
     /// the id of an ordinary client.
+    #[inline]
     pub fn is_migration(&self) -> bool {
         self.client == MIGRATION && self.ends & (LISTED | CONVERTED) != CONVERTED
     }

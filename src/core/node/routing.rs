@@ -3,6 +3,7 @@
 //! The proposer listens to every group of the acceptor and the learner, so with multicast its sockets
 //! serve all three. Without multicast, see [`sharing_role`].
 
+use super::slot::RoleSlot;
 use super::{Environment, Node, index, sharing_role};
 use crate::driver::roster::{Roster, shared_group};
 use crate::driver::{Arrival, Outgoing, Transmit};
@@ -10,6 +11,7 @@ use crate::limits::READ_DELAY;
 use crate::protocol::run::PacketRun;
 use crate::protocol::{Nanos, To, listens_to};
 use alloc::borrow::ToOwned;
+use alloc::boxed::Box;
 use core::mem;
 use core::net::SocketAddr;
 use wire::Role;
@@ -40,6 +42,18 @@ impl Audience {
     #[inline]
     fn has(self, role: Role) -> bool {
         self.roles & 1 << index(role) != 0
+    }
+
+    /// The slots of these roles, in the order of [`Role::GROUPS`].
+    #[inline]
+    pub fn among(self, slots: &mut [Option<Box<RoleSlot>>; 4]) -> [Option<&mut RoleSlot>; 4] {
+        let [client, proposer, acceptor, learner] = slots;
+        [
+            client.as_deref_mut().filter(|_| self.has(Role::Client)),
+            proposer.as_deref_mut().filter(|_| self.has(Role::Proposer)),
+            acceptor.as_deref_mut().filter(|_| self.has(Role::Acceptor)),
+            learner.as_deref_mut().filter(|_| self.has(Role::Learner)),
+        ]
     }
 }
 
@@ -72,7 +86,7 @@ impl<M> Node<M> {
         if !out.is_empty() {
             env.send(sender, outgoing.transmits());
         }
-        if out.siblings.is_empty() {
+        if out.siblings.is_empty() || out.is_untouched() {
             return;
         }
         if env.is_traced() {
@@ -113,22 +127,6 @@ impl<M> Node<M> {
         if self.slots.iter().flatten().any(|slot| audience.has(slot.name())) {
             let arrival = Arrival { from, group: audience.group, is_local: true };
             PacketRun::split(bytes, segment, |run| self.offer(now, audience, &arrival, run, env));
-        }
-    }
-
-    #[inline]
-    pub(super) fn offer(
-        &mut self,
-        now: Nanos,
-        audience: Audience,
-        arrival: &Arrival,
-        run: &PacketRun<'_>,
-        env: &mut impl Environment<M>,
-    ) {
-        for (role, slot) in Role::GROUPS.into_iter().zip(&mut self.slots) {
-            if let Some(slot) = slot.as_mut().filter(|_| audience.has(role)) {
-                slot.offer(now, arrival, run, env);
-            }
         }
     }
 

@@ -49,6 +49,11 @@ impl HostedRole {
             HostedRole::Learner(role) => &mut **role.as_mut()?,
         })
     }
+
+    #[inline]
+    pub(super) fn acceptor_mut(&mut self) -> Option<&mut Acceptor> {
+        if let HostedRole::Acceptor(acceptor) = self { Some(acceptor) } else { None }
+    }
 }
 
 pub struct RoleSlot {
@@ -124,6 +129,12 @@ impl RoleSlot {
         (self.wants_turn || self.timer.is_some_and(|timer| timer <= now)) && self.deadline().is_some()
     }
 
+    /// Whether no packet waits for the role.
+    #[inline]
+    pub fn has_taken_all(&self) -> bool {
+        self.inbox.is_empty()
+    }
+
     /// Hands the role a run now, or else in a later turn.
     pub fn offer<M>(
         &mut self,
@@ -137,9 +148,12 @@ impl RoleSlot {
         if let Some(process) = self.role.process_mut().filter(|_| is_ready) {
             self.taken += count;
             accept(now, &mut self.driver, process, (arrival, packets), env);
-            let is_routine =
-                matches!(packets[0].kind, Kind::Phase2a | Kind::Phase2b) && self.driver.out.is_untouched();
-            self.wants_turn = self.wants_turn || !is_routine || process.needs_turn();
+            let is_routine = match packets[0].kind {
+                Kind::Phase2a | Kind::Phase2b => true,
+                kind => kind == Kind::Ack && arrival.is_local,
+            };
+            self.wants_turn =
+                self.wants_turn || !(is_routine && self.driver.out.is_untouched()) || process.needs_turn();
             return;
         }
         let drops = self.inbox.drops;

@@ -22,6 +22,7 @@ use super::safety::identity::IdentityCheck;
 use super::safety::membership::MembershipChange;
 use super::safety::memory::Memory;
 use super::safety::ranges::records;
+use super::safety::shared_run::SharedRun;
 use super::safety::store::Store;
 use super::{Nanos, Process, Setup};
 use crate::journal::OldBatches;
@@ -176,8 +177,14 @@ impl Acceptor {
     }
 
     /// What was accepted for an instance.
+    #[inline]
     pub fn store(&self) -> &Store {
         self.state.store()
+    }
+
+    /// See [`Store::share`].
+    pub fn share(&mut self, before: u64, packets: &[Packet<'_>]) -> Option<SharedRun> {
+        self.state.share(before, packets)
     }
 
     /// A leader proposes a batch.

@@ -27,7 +27,6 @@ use super::attendance::Attendance;
 use super::notice::Stop;
 use super::outbox::{Outbox, To};
 use super::rto::{PROBE_PACKETS, Rto};
-use super::safety::copy::copy;
 use super::safety::identity::IdentityCheck;
 use super::{Nanos, Process, Setup};
 use crate::limits::{CLIENT_BYTES, MS, NAGLE_INSTANCES};
@@ -104,7 +103,7 @@ pub struct Client {
     bytes: Box<[u8]>,
     /// Where values end in the open entry, as far as they were handed in one by one.
     ends: Vec<u16>,
-    /// The open entry lists that, because a value in it has a newline.
+    /// The open entry lists that, because a value in it may have a newline.
     lists: bool,
     /// Every entry below is decided.
     decided_until: u64,
@@ -219,16 +218,37 @@ impl Client {
         self.take(value, true)
     }
 
+    /// Takes a whole value for which it [has room](Client::has_room_for). The value's end is listed, which
+    /// takes two bytes and spares this process and every learner the search for newlines.
+    #[inline]
+    pub fn offer_listed(&mut self, value: &[u8]) {
+        if self.fits_list(value) {
+            self.ends.push((self.slots[self.slot(self.closed_until)].length + value.len() + 1) as u16);
+            self.append(value, b"\n", 1);
+        } else {
+            assert!(self.cut(value, true, true) > value.len(), "there was room for it");
+        }
+    }
+
+    /// Whether the open entry has a list, and room for this whole value.
+    #[inline]
+    fn fits_list(&self, value: &[u8]) -> bool {
+        let used = self.slots[self.slot(self.closed_until)].length + END * (self.ends.len() + 1);
+        self.lists && used + value.len() < self.value_room()
+    }
+
     /// Takes a piece of a value. It `ends` there, or else the next call hands in more of it.
     fn take(&mut self, value: &[u8], ends: bool) -> usize {
         // An entry with a list takes any value, so one that fits there need not be searched.
-        let used = self.slots[self.slot(self.closed_until)].length + END * (self.ends.len() + 1);
-        let has_newline =
-            self.lists && used + value.len() < self.value_room() || memchr::memchr(b'\n', value).is_some();
+        self.cut(value, ends, self.fits_list(value) || memchr::memchr(b'\n', value).is_some())
+    }
+
+    /// Like [`Client::take`]. `needs_list`: the entries that get the piece must list where values end.
+    fn cut(&mut self, value: &[u8], ends: bool, needs_list: bool) -> usize {
         let mut taken = 0;
         while taken < value.len() + usize::from(ends) && !self.is_full() {
             let slot = &self.slots[self.slot(self.closed_until)];
-            let lists = has_newline || self.lists;
+            let lists = needs_list || self.lists;
             let end = if lists { END } else { 0 };
             // An entry of lines can become one with a list only if every end is known.
             let room = (slot.values == self.ends.len() as u64 || !lists)
@@ -275,6 +295,7 @@ impl Client {
     }
 
     /// Whether a value of this length can be taken as a whole.
+    #[inline]
     pub fn has_room_for(&self, length: usize) -> bool {
         let free = self.slots.len() as u64 - (self.closed_until - self.decided_until);
         // One may be open, and almost full. A value that ends in an entry takes a list of one end.
@@ -301,11 +322,12 @@ impl Client {
     }
 
     /// Appends a piece and its `end` to the open entry. `values`: how many values end in these bytes.
+    #[inline]
     fn append<const N: usize>(&mut self, piece: &[u8], end: &[u8; N], values: usize) {
         let (at, stride) = (self.slot(self.closed_until), self.stride());
         let slot = &mut self.slots[at];
         let (place, behind) = self.bytes[at * stride + FRONT + slot.length..].split_at_mut(piece.len());
-        copy(place, piece);
+        place.copy_from_slice(piece);
         behind[..N].copy_from_slice(end);
         slot.length += piece.len() + N;
         slot.values += values as u64;
@@ -430,6 +452,12 @@ impl Process for Client {
             // another socket, and may be read after the question that followed it.
             self.timer_set &= self.knows_latest;
         }
+    }
+
+    /// After the ack of its last entry it has only a timer to disarm. The next value does that too.
+    fn needs_turn(&mut self) -> bool {
+        let is_drained = self.decided_until == self.closed_until && !self.open();
+        !(is_drained && self.knows_latest && self.timer_set) || self.ended
     }
 
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {

@@ -22,8 +22,10 @@ use super::safety::learned_log::LearnedLog;
 use super::safety::lineage::{Extent, Place};
 use super::safety::log_follower::PacketAdmission;
 use super::safety::log_state::LogState;
+use super::safety::proposals::VoteCount;
 use super::safety::ranges::records;
 use super::safety::sessions::{Session, Sessions};
+use super::safety::shared_run::SharedRun;
 use super::safety::succession::LogPhase;
 use super::safety::value_list::{Position, ValueList};
 use super::{Nanos, Process, Setup};
@@ -298,7 +300,24 @@ impl Learner {
         self.link.get_or_insert_with(|| Box::new(ReplicaLink::new(&self.setup)))
     }
 
+    #[inline]
+    pub(super) fn learned(&self) -> &LearnedLog {
+        &self.learned
+    }
+
+    /// See [`LearnedLog::point_into`].
+    pub fn point_into(&mut self, run: Option<&SharedRun>) {
+        self.learned.point_into(run);
+    }
+
+    /// See [`LearnedLog::hears_count`].
+    #[inline]
+    pub(super) fn hears_count(&mut self, count: VoteCount) {
+        self.learned.hears_count(count);
+    }
+
     /// How many decided instances it has heard of and not delivered.
+    #[inline]
     pub fn lag(&self) -> u64 {
         self.learned.window().known().saturating_sub(self.delivered_until())
     }

@@ -64,8 +64,8 @@ pub trait Process {
         packets.iter().for_each(|packet| self.packet(now, from, packet, out));
     }
 
-    /// Whether the proposals and votes since the last turn have left it anything to do. Any other packet
-    /// causes a turn.
+    /// Whether the proposals, the votes and a sibling's acks since the last turn have left it anything to
+    /// do. Any other packet causes a turn.
     fn needs_turn(&mut self) -> bool {
         true
     }

@@ -9,6 +9,7 @@
 //! - [`controls`], [`levels`], [`retention`]: raise the level, and record what replicas have saved.
 //! - [`forwarding`]: sends clients on after a migration.
 //! - `guests`: gives each id to one client or learner.
+//! - `sibling`: shares work with the learner of its node.
 //! - [`fitness`]: judges whether this proposer had better leave the lead to another one. `heartbeat` tells it.
 //!
 //! A proposer always has the state of all these files. Its [`Stage`] tells what it is at present.
@@ -29,6 +30,7 @@ mod repair;
 mod resend;
 mod retention;
 mod sendings;
+mod sibling;
 
 use super::catch_up::CatchUpTimer;
 use super::election::Election;
@@ -214,23 +216,30 @@ impl Proposer {
 
     /// Whether a packet is of the log that this proposer follows. When a majority of the acceptors
     /// follows another log, the proposer forgets the former one, as if it had just started.
+    #[inline]
     fn belongs(&mut self, now: Nanos, packet: &Packet<'_>, out: &mut Outbox) -> bool {
         match self.log.admit(now, packet, false, out) {
             PacketAdmission::Granted => true,
             PacketAdmission::Refused => false,
             PacketAdmission::Restart => {
-                let proposals = self.proposals.in_another_log(&self.setup);
-                let (space, drops, moved) = (self.space, self.drops, self.take_moved_log(out));
-                *self = Proposer {
-                    continues: self.continues,
-                    ..Proposer::with(self.log.clone(), proposals, self.setup.clone())
-                };
-                (self.fitness.progress, self.candidate.starts_at, self.moved) = (now, now, moved);
-                self.election.start(now);
-                self.receive_space(space, drops);
+                self.restart(now, out);
                 true
             }
         }
+    }
+
+    #[cold]
+    #[inline(never)] // a whole proposer on the stack would slow every packet down
+    fn restart(&mut self, now: Nanos, out: &mut Outbox) {
+        let proposals = self.proposals.in_another_log(&self.setup);
+        let (space, drops, moved) = (self.space, self.drops, self.take_moved_log(out));
+        *self = Proposer {
+            continues: self.continues,
+            ..Proposer::with(self.log.clone(), proposals, self.setup.clone())
+        };
+        (self.fitness.progress, self.candidate.starts_at, self.moved) = (now, now, moved);
+        self.election.start(now);
+        self.receive_space(space, drops);
     }
 
     /// Learns what is decided by now.
@@ -271,8 +280,13 @@ impl Proposer {
             self.leader.since = self.leader.since.map(|_| now);
             self.tell_successor(To::Group(Role::Client), MIGRATION, out);
         }
+        self.note_progress(now, out);
+    }
+
+    /// The frontier has moved.
+    fn note_progress(&mut self, now: Nanos, out: &mut Outbox) {
         (self.fitness.progress, self.candidate.progress) = (now, now);
-        if leads {
+        if self.stage() == Stage::Leading {
             self.become_fit(out);
             self.leader.rto.progress();
         }

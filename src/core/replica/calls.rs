@@ -422,7 +422,8 @@ impl Briefing {
 }
 
 /// Returns the value's number in the session.
+#[inline]
 fn offer(client: &mut Client, value: &[u8]) -> u64 {
-    assert!(client.offer_value(value) > value.len(), "there was room for it");
+    client.offer_listed(value);
     client.progress().offered
 }

@@ -16,6 +16,7 @@ use paxos_core::replica::calls::{Calls, ReplyBatch};
 use paxos_core::replica::{Briefing, Replica, Status};
 use paxos_engine::reactor::Reactor;
 use std::mem;
+use std::ops::ControlFlow;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
@@ -161,35 +162,51 @@ impl Applier {
         learner: &Learner,
         state: &mut MachineState<M>,
     ) -> Result<(), Failure> {
-        let ((values, held), mut cursor) = (learner.values(), ValueCursor::default());
-        if !values.has_next(&cursor) {
+        let (values, held) = learner.values();
+        if !values.has_next(&ValueCursor::default()) {
             return Ok(());
         }
         let (begun, mut commands) = (shared.clock.now(), 0);
-        while let Some((origin, bytes)) = values.next(&mut cursor, held)
-            && !shared.is_closing.load(Relaxed)
-        {
+        let end = values.try_for_each(held, |origin, bytes| {
+            if shared.is_closing.load(Relaxed) {
+                return ControlFlow::Break(Ok(()));
+            }
             commands += 1;
-            self.reply.clear();
-            let verdict = panic::catch_unwind(AssertUnwindSafe(|| {
-                state.service.apply(&origin, bytes, &mut self.reply)
-            }))
-            .map_err(|_| Failure::of_callback(state.service.callback(), origin.position))?
-            .map_err(Failure::unsupported)?;
-            self.core.applied(origin.position, bytes.len());
-            self.unwatched += bytes.len() + size_of::<ValueOrigin>();
-            if origin.client == self.id {
-                self.replies.push(&origin, verdict, &self.reply);
-                if !self.is_nonblocking {
-                    self.answer_in_thread(shared); // the next command may take long
-                }
+            match self.apply_value(shared, state, origin, bytes) {
+                Ok(()) => ControlFlow::Continue(()),
+                failed => ControlFlow::Break(failed),
             }
-            if self.core.wants_digest() {
-                self.core.digested(callback::run("digest", || state.machine().digest())?);
-            }
-        }
+        });
+        end.break_value().transpose()?;
         self.measurement = (commands > 0).then(|| (commands, shared.clock.now() - begun));
         self.core.set_needs(state.service.needs());
+        Ok(())
+    }
+
+    #[inline(always)] // so that the loop keeps its state in registers
+    fn apply_value<M: StateMachine>(
+        &mut self,
+        shared: &Shared<M>,
+        state: &mut MachineState<M>,
+        origin: &ValueOrigin,
+        bytes: &[u8],
+    ) -> Result<(), Failure> {
+        self.reply.clear();
+        let verdict =
+            panic::catch_unwind(AssertUnwindSafe(|| state.service.apply(origin, bytes, &mut self.reply)))
+                .map_err(|_| Failure::of_callback(state.service.callback(), origin.position))?
+                .map_err(Failure::unsupported)?;
+        self.core.applied(origin.position, bytes.len());
+        self.unwatched += bytes.len() + size_of::<ValueOrigin>();
+        if origin.client == self.id {
+            self.replies.push(origin, verdict, &self.reply);
+            if !self.is_nonblocking {
+                self.answer_in_thread(shared); // the next command may take long
+            }
+        }
+        if self.core.wants_digest() {
+            self.core.digested(callback::run("digest", || state.machine().digest())?);
+        }
         Ok(())
     }
 

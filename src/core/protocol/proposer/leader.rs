@@ -52,6 +52,8 @@ pub(super) struct Leader {
     /// Every packet of this leader before this sequence number has reached the acceptor, or is
     /// lost.
     pub heard_until: [u64; ACCEPTORS_MAX],
+    /// By acceptor: when the learner of this node gets a vote again, see [`Proposer::count_for`].
+    pub next_samples: [Nanos; ACCEPTORS_MAX],
     /// Since when the retransmission timer runs; progress puts it off.
     pub waiting_since: Option<Nanos>,
     /// When any client's entry came last.
@@ -82,6 +84,7 @@ impl Leader {
             blocked: false,
             measured_until: 0,
             heard_until: [0; ACCEPTORS_MAX],
+            next_samples: [0; ACCEPTORS_MAX],
             waiting_since: None,
             client_heard: 0,
             early_entries: 0,

@@ -4,6 +4,7 @@ mod giving_way;
 mod helping;
 mod phase1;
 mod phase2;
+mod sibling;
 
 use super::candidate::SETTLE;
 use super::*;

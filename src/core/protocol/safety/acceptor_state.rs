@@ -19,6 +19,7 @@ use super::batch_copy::BatchCopy;
 use super::checkpoint::CheckpointPlace;
 use super::membership::Membership;
 use super::memory::Memory;
+use super::shared_run::SharedRun;
 use super::store::{Store, StoreRefusal};
 use super::trimming::CheckpointIndex;
 use crate::journal::OldBatches;
@@ -137,6 +138,11 @@ impl AcceptorState {
     #[inline]
     pub fn store(&self) -> &Store {
         &self.store
+    }
+
+    /// See [`Store::share`].
+    pub fn share(&mut self, before: u64, packets: &[Packet<'_>]) -> Option<SharedRun> {
+        self.store.share(before, packets)
     }
 
     /// What it accepted in the promised ballot, and does not know decided.

@@ -1,11 +1,11 @@
-//! The bytes of accepted batches, in blocks that grow with the log.
+//! The bytes of accepted batches, in blocks that grow with the log. The other roles of a node
+//! [point into them](super::shared_run).
 
-use alloc::boxed::Box;
-use alloc::vec;
-use alloc::vec::Vec;
-
-use super::copy::copy;
+use crate::limits::SHARED_RUN_MIN;
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use bytes::{Bytes, BytesMut};
+use core::mem::MaybeUninit;
 
 /// Bytes per block. The first block is small, and each is twice as long as the one before. So an
 /// idle acceptor takes little memory, and a busy one soon allocates once in a thousand packets.
@@ -17,22 +17,28 @@ const TOUCH: usize = 128 << 10;
 const FREE: usize = 64;
 /// Bytes of each block that is reserved in advance.
 const RESERVED: usize = 64 << 20;
+const _: () = assert!(RESERVED / SHARED_RUN_MIN < u16::MAX as usize, "a place can name each part");
+/// While other roles point into this many trimmed blocks, nothing more is shared. A proposer's whole window
+/// fills 12 with `mtu 1500`.
+const PINNED_MAX: usize = 32;
 
-/// Makes the system provide the memory for zeroed bytes that will be written soon. The function may
+/// Makes the system provide the memory for bytes that will be written soon. The function may
 /// do nothing. Then the system provides 4 KiB at a time, when they are first written.
-pub type Touch = fn(&mut [u8]);
+pub type Touch = fn(&mut [MaybeUninit<u8>]);
 
 /// Where a batch is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct BatchPlace {
     block: u32,
+    /// An index of [`Block::parts`], or one more for [`Block::rest`].
+    part: u16,
     offset: u32,
     length: u16,
 }
 
 impl BatchPlace {
     /// That of a batch without entries.
-    pub const EMPTY: BatchPlace = BatchPlace { block: 0, offset: 0, length: 0 };
+    pub const EMPTY: BatchPlace = BatchPlace { block: 0, part: 0, offset: 0, length: 0 };
 }
 
 pub struct BatchMemory {
@@ -41,7 +47,9 @@ pub struct BatchMemory {
     /// does.
     freed: u32,
     /// Blocks for later, with memory behind all of them.
-    reserved: Vec<Box<[u8]>>,
+    reserved: Vec<Block>,
+    /// Trimmed blocks that other roles still point into.
+    pinned: Vec<Block>,
     surplus: Surplus,
     /// Bytes of all blocks in use.
     pub allocated: usize,
@@ -56,9 +64,27 @@ pub struct BatchMemory {
 }
 
 struct Block {
-    bytes: Box<[u8]>,
+    /// The bytes that were shared, in their order.
+    parts: Vec<Bytes>,
+    /// The bytes behind them, and the room for more.
+    rest: BytesMut,
+    /// Bytes of the whole block.
+    length: usize,
     /// The highest instance with a batch in it.
     newest: u64,
+}
+
+impl Block {
+    fn new(length: usize) -> Block {
+        Block { parts: Vec::new(), rest: BytesMut::with_capacity(length), length, newest: 0 }
+    }
+
+    /// Forgets its batches. Returns whether it can be used again, because nobody else points into it.
+    fn reclaim(&mut self) -> bool {
+        self.parts.clear();
+        self.rest.clear();
+        self.rest.try_reclaim(self.length)
+    }
 }
 
 /// Finds the free blocks that the system should get back.
@@ -93,6 +119,7 @@ impl BatchMemory {
             blocks: VecDeque::new(),
             freed: 0,
             reserved: Vec::new(),
+            pinned: Vec::new(),
             surplus: Surplus::default(),
             allocated: 0,
             appended: 0,
@@ -107,8 +134,8 @@ impl BatchMemory {
         // The last block is the shortest. It is used last: if a batch did not fit it, the others
         // behind it would wait.
         for begin in (0..bytes).step_by(RESERVED).rev() {
-            let mut block = vec![0; RESERVED.min(bytes - begin)].into_boxed_slice();
-            (self.touch)(&mut block);
+            let mut block = Block::new(RESERVED.min(bytes - begin));
+            (self.touch)(block.rest.spare_capacity_mut());
             self.reserved.push(block);
         }
     }
@@ -119,7 +146,8 @@ impl BatchMemory {
             return &[];
         }
         let block = &self.blocks[place.block.wrapping_sub(self.freed) as usize];
-        &block.bytes[place.offset as usize..][..place.length.into()]
+        let part = block.parts.get(usize::from(place.part)).map_or(&block.rest[..], |part| part);
+        &part[place.offset as usize..][..place.length.into()]
     }
 
     /// The highest instance with a batch in the oldest block, if there are several.
@@ -131,49 +159,68 @@ impl BatchMemory {
     /// acceptor that trims its log needs no more memory from the system.
     pub fn trim(&mut self, instance: u64) {
         while self.blocks.len() > 1 && self.blocks[0].newest < instance {
-            let block = self.blocks.pop_front().expect("there are several");
+            let mut block = self.blocks.pop_front().expect("there are several");
             self.freed = self.freed.wrapping_add(1);
-            self.allocated -= block.bytes.len();
-            self.reserved.push(block.bytes);
+            self.allocated -= block.length;
+            if block.reclaim() { &mut self.reserved } else { &mut self.pinned }.push(block);
         }
     }
 
     /// Stores the batch of an instance. `None` if it does not fit the last block and there `may` be no
     /// other one.
+    #[inline]
     pub fn append(&mut self, instance: u64, bytes: &[u8], may_grow: bool) -> Option<BatchPlace> {
-        let last = self.blocks.back().map_or(0, |block| block.bytes.len());
-        if self.blocks.is_empty() || self.used + bytes.len() > last {
+        if self.blocks.back().is_none_or(|last| self.used + bytes.len() > last.length) {
             if !may_grow {
                 return None;
             }
-            let (block, touched) = match self.reserved.pop_if(|block| block.len() >= bytes.len()) {
-                Some(block) => (block, usize::MAX),
-                None => {
-                    let length = (2 * last).clamp(*BLOCK.start(), *BLOCK.end()).max(bytes.len());
-                    (vec![0; length].into_boxed_slice(), 0)
-                }
-            };
-            if self.surplus.take_one(self.reserved.len(), self.blocks.len())
-                && let Some(free) = self.reserved.iter().position(|block| block.len() <= *BLOCK.end())
-            {
-                self.reserved.swap_remove(free);
-            }
-            (self.allocated, self.used, self.touched) = (self.allocated + block.len(), 0, touched);
-            self.blocks.push_back(Block { bytes: block, newest: instance });
+            self.begin_block(instance, bytes.len());
         }
-        let (at, offset) = (self.blocks.len() - 1, self.used);
-        let Block { bytes: space, newest } = &mut self.blocks[at];
+        let at = self.blocks.len() - 1;
+        let Block { parts, rest, length, newest } = &mut self.blocks[at];
         *newest = instance.max(*newest);
-        self.used += bytes.len();
-        self.appended += bytes.len() as u64;
-        while self.touched < self.used {
-            let next = space.len().min(self.touched + TOUCH);
-            (self.touch)(&mut space[self.touched..next]);
+        while self.touched < self.used + bytes.len() {
+            let next = (self.touched + TOUCH).min(*length);
+            (self.touch)(&mut rest.spare_capacity_mut()[self.touched - self.used..next - self.used]);
             self.touched = next;
         }
-        copy(&mut space[offset..self.used], bytes);
-        let block = self.freed.wrapping_add(at as u32);
-        Some(BatchPlace { block, offset: offset as u32, length: bytes.len() as u16 })
+        let (block, offset) = (self.freed.wrapping_add(at as u32), rest.len() as u32);
+        rest.extend_from_slice(bytes);
+        self.used += bytes.len();
+        self.appended += bytes.len() as u64;
+        Some(BatchPlace { block, part: parts.len() as u16, offset, length: bytes.len() as u16 })
+    }
+
+    /// Returns the last `length` bytes that were appended, without a copy. `None` if they are few, lie in two
+    /// blocks or were shared before, or if too many blocks are pinned.
+    pub fn share(&mut self, length: usize) -> Option<Bytes> {
+        let may_share = length >= SHARED_RUN_MIN && self.pinned.len() < PINNED_MAX;
+        let block = self.blocks.back_mut().filter(|_| may_share)?;
+        let begin = block.rest.len().checked_sub(length)?;
+        let part = block.rest.split().freeze();
+        let shared = part.slice(begin..);
+        block.parts.push(part);
+        Some(shared)
+    }
+
+    /// Begins a block with room for the batch of this instance, which has this length.
+    #[cold]
+    fn begin_block(&mut self, instance: u64, length: usize) {
+        self.reserved.extend(self.pinned.extract_if(.., Block::reclaim));
+        let (block, touched) = match self.reserved.pop_if(|block| block.length >= length) {
+            Some(block) => (block, usize::MAX),
+            None => {
+                let last = self.blocks.back().map_or(0, |block| block.length);
+                (Block::new((2 * last).clamp(*BLOCK.start(), *BLOCK.end()).max(length)), 0)
+            }
+        };
+        if self.surplus.take_one(self.reserved.len(), self.blocks.len())
+            && let Some(free) = self.reserved.iter().position(|block| block.length <= *BLOCK.end())
+        {
+            self.reserved.swap_remove(free);
+        }
+        (self.allocated, self.used, self.touched) = (self.allocated + block.length, 0, touched);
+        self.blocks.push_back(Block { newest: instance, ..block });
     }
 }
 
@@ -186,12 +233,12 @@ mod tests {
     }
 
     fn lengths(memory: &BatchMemory) -> Vec<usize> {
-        memory.blocks.iter().map(|block| block.bytes.len()).collect()
+        memory.blocks.iter().map(|block| block.length).collect()
     }
 
     #[test]
     fn what_was_reserved_is_used_before_more_is_asked_for() {
-        let mut memory = BatchMemory::new(|bytes| bytes[0] = 0);
+        let mut memory = BatchMemory::new(|bytes| _ = bytes[0].write(0));
         memory.reserve(10_000);
         memory.reserve(0);
         assert_eq!((memory.reserved.len(), memory.allocated), (1, 0));
@@ -211,7 +258,7 @@ mod tests {
         let mut memory = BatchMemory::new(|_| {});
         memory.reserve(RESERVED + 10);
         append(&mut memory, &[b'x'; 40]);
-        assert_eq!((memory.blocks[0].bytes.len(), memory.reserved.len()), (RESERVED, 1));
+        assert_eq!((memory.blocks[0].length, memory.reserved.len()), (RESERVED, 1));
     }
 
     #[test]
@@ -231,17 +278,53 @@ mod tests {
     #[test]
     fn memory_is_asked_for_a_piece_at_a_time_before_it_is_written() {
         let mut memory = BatchMemory::new(|bytes| {
-            let clean = bytes.iter().all(|byte| *byte == 0);
-            assert!(bytes.len() <= TOUCH && clean, "touched after it was written");
-            bytes.fill(b'?');
+            assert!(bytes.len() <= TOUCH);
+            bytes.fill(MaybeUninit::new(b'?'));
         });
-        for _ in 0..2000 {
-            append(&mut memory, &[b'x'; 1432]);
+        let places = [(); 2000].map(|()| append(&mut memory, &[b'x'; 1432]));
+        assert!(
+            places.iter().all(|place| memory.bytes(*place) == [b'x'; 1432]),
+            "touched after it was written"
+        );
+        assert!(memory.touched >= memory.used && memory.touched < memory.used + TOUCH);
+        assert!(memory.touched < memory.blocks.back().unwrap().length);
+    }
+
+    /// Appends 4,000 bytes that tell the instance.
+    fn append_for(memory: &mut BatchMemory, instance: u64) -> BatchPlace {
+        memory.append(instance, &instance.to_be_bytes().repeat(500), true).expect("it may grow")
+    }
+
+    #[test]
+    fn only_enough_new_bytes_of_one_block_are_shared_and_their_places_stay_valid() {
+        let mut memory = BatchMemory::new(|_| {});
+        let mut places = vec![append_for(&mut memory, 0), append_for(&mut memory, 1)];
+        assert_eq!(memory.share(8000), None, "the first block takes one batch");
+        places.push(append_for(&mut memory, 2));
+        assert_eq!(memory.share(SHARED_RUN_MIN - 1), None);
+        assert_eq!(memory.share(4000).unwrap(), 2u64.to_be_bytes().repeat(500));
+        assert_eq!(memory.share(4000), None);
+        let short = append(&mut memory, b"short");
+        assert_eq!((memory.bytes(short), memory.blocks.len()), (&b"short"[..], 2));
+        for (instance, place) in (0u64..).zip(places) {
+            assert_eq!(memory.bytes(place), instance.to_be_bytes().repeat(500));
         }
-        let last = &memory.blocks.back().unwrap().bytes;
-        let untouched = last.iter().rev().take_while(|byte| **byte == 0).count();
-        assert_eq!(last.len() - untouched, memory.touched);
-        assert!(memory.touched >= memory.used && memory.touched < memory.used + TOUCH && untouched > 0);
+    }
+
+    #[test]
+    fn shared_bytes_outlive_trimming_and_pin_a_bounded_number_of_blocks() {
+        let (mut memory, mut held) = (BatchMemory::new(|_| {}), Vec::new());
+        for instance in 0..12_000 {
+            append_for(&mut memory, instance);
+            held.extend(memory.share(4000).map(|bytes| (instance, bytes)));
+            memory.trim(instance);
+        }
+        assert_eq!(memory.pinned.len(), PINNED_MAX + 1);
+        assert!(held.iter().all(|(instance, bytes)| *bytes == instance.to_be_bytes().repeat(500)));
+        drop(held);
+        memory.touch = |_| panic!("fresh memory");
+        (12_000..13_000).for_each(|instance| _ = append_for(&mut memory, instance));
+        assert!(memory.pinned.is_empty() && memory.share(4000).is_some());
     }
 
     /// Lets the log grow by so many batches, trims it to 10,000, and returns how many blocks there are.

@@ -10,10 +10,13 @@ use wire::{Ballot, Batch};
 /// Bytes of a batch that are compared. They name the session and the number of its first entry.
 const COMPARED: usize = 64;
 
+/// The length of a batch, and its first bytes.
+type Fingerprint = (usize, [u8; COMPARED]);
+
 #[derive(Default)]
 pub struct ContinuityCheck {
     /// The last delivered batch that was no no-op: its instance and its fingerprint.
-    last: Option<(u64, u64)>,
+    last: Option<(u64, Fingerprint)>,
     /// The ballot of the batch that was delivered last, or waits.
     ballot: Option<Ballot>,
     is_waiting: bool,
@@ -34,7 +37,7 @@ impl ContinuityCheck {
     /// The instance that the learner must fetch again before it delivers more.
     #[inline]
     pub fn wanted(&self) -> Option<u64> {
-        self.last.filter(|_| self.is_waiting).map(|(instance, _)| instance)
+        self.last.as_ref().filter(|_| self.is_waiting).map(|(instance, _)| *instance)
     }
 
     /// Takes a batch that its sender knows to be decided.
@@ -59,7 +62,12 @@ impl ContinuityCheck {
     }
 }
 
-fn fingerprint(batch: Batch<'_>) -> u64 {
-    let bytes = batch.as_bytes();
-    wire::checksum(bytes.len() as u64, &bytes[..bytes.len().min(COMPARED)])
+#[inline]
+fn fingerprint(batch: Batch<'_>) -> Fingerprint {
+    let (bytes, mut head) = (batch.as_bytes(), [0; COMPARED]);
+    match bytes.first_chunk() {
+        Some(first) => head = *first,
+        None => head[..bytes.len()].copy_from_slice(bytes),
+    }
+    (bytes.len(), head)
 }

@@ -49,8 +49,15 @@ impl Deliver {
         }
     }
 
+    #[inline]
     pub fn sessions(&self) -> &Sessions {
         &self.sessions
+    }
+
+    /// The beginning of a client's unfinished value, unless that is at the end of the output.
+    #[inline]
+    pub fn unfinished(&self, client: u16) -> &[u8] {
+        self.tails.get(client)
     }
 
     /// Goes on from a checkpoint.

@@ -10,8 +10,10 @@ use super::lineage::{Ancestor, Extent};
 use super::log_follower::{LogFollower, PacketAdmission};
 use super::log_state::LogState;
 use super::output::LineOutput;
+use super::proposals::VoteCount;
 use super::quorum::{Acceptors, VoteTally};
 use super::sessions::{Session, Sessions};
+use super::shared_run::SharedRun;
 use super::succession::LogPhase;
 use super::value_list::{HEAD, Position, ValueList};
 use super::window::{InstanceWindow, SlotLayout};
@@ -97,6 +99,12 @@ impl LearnedLog {
     #[inline]
     pub fn sessions(&self) -> &Sessions {
         self.deliver.sessions()
+    }
+
+    /// See [`Deliver::unfinished`].
+    #[inline]
+    pub(super) fn unfinished(&self, client: u16) -> &[u8] {
+        self.deliver.unfinished(client)
     }
 
     /// Whether the order goes on in another cluster, or another log.
@@ -208,6 +216,17 @@ impl LearnedLog {
         {
             self.continuity.compare(body.instance.get(), batch);
         }
+    }
+
+    /// See [`InstanceWindow::point_into`].
+    pub fn point_into(&mut self, run: Option<&SharedRun>) {
+        self.window.point_into(run);
+    }
+
+    /// The leader in this node has counted the votes of this log.
+    #[inline]
+    pub fn hears_count(&mut self, count: VoteCount) {
+        self.window.watermark(count.ballot, count.decided_until);
     }
 
     /// Somebody says that every instance below is decided. That is a reason to ask for them.
@@ -365,6 +384,9 @@ impl LearnedLog {
             return false;
         }
         let (tail, held) = (self.window.tail(instance), self.window.memory());
+        if let Some(run) = self.window.run(instance).filter(|_| self.deliver.format == ValueFormat::List) {
+            self.deliver.values.point_into(run);
+        }
         self.deliver.from.log_id = self.log.log_id();
         self.deliver.instance(instance, batch, tail, held, output);
         self.digest.instance(batch);

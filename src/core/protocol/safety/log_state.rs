@@ -220,6 +220,12 @@ impl UnfinishedValues {
         self.of(client).extend_from_slice(if begins { &bytes[bytes.len() - partial..] } else { bytes });
     }
 
+    /// Replaces the unfinished value of a client.
+    #[inline]
+    pub fn set(&mut self, client: u16, bytes: &[u8]) {
+        self.follow(client, bytes, bytes.len());
+    }
+
     /// Drops the unfinished value of a client.
     #[inline]
     pub fn forget(&mut self, client: u16) {

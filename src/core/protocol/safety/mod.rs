@@ -14,7 +14,6 @@
 //! | [`batch_memory`] | the bytes of accepted batches |
 //! | [`checkpoint`] | where a process that starts late begins, instead of instance 0 |
 //! | [`continuity`] | a learner never appends another history to its own |
-//! | [`copy`] | how batches are copied |
 //! | [`deliver`] | which lines the decided entries make |
 //! | [`digest`] | how two processes compare what they know decided |
 //! | [`epochs`] | how the voters change inside one log |
@@ -35,6 +34,7 @@
 //! | [`recovery`] | what `paxos recover` and `paxos restore` write |
 //! | [`saved`] | how far the states of replicas are durable |
 //! | [`sessions`] | each client's entries exactly once, in their order |
+//! | [`shared_run`] | batches that lie once in a node, for all its roles |
 //! | [`store`] | what an acceptor has accepted: one batch per ballot and instance |
 //! | [`succession`] | how the order goes on in another cluster |
 //! | [`trimming`] | how far an acceptor may trim its log |
@@ -50,6 +50,8 @@
 //!   where the batches are held: see [`output`].
 //! - A [node](crate::node) reports a write to [`persist`] only when its job has run, and gives a busy role
 //!   no packet and no turn.
+//! - A node connects a proposer only with a learner of the same log, and shares a run only with the roles
+//!   that are getting its packets.
 //! - Roles hand in only packets that [`identity`] and [`log_follower`] have admitted, each with its
 //!   sender's own index among the acceptors. They start anew in a new log, and stop at a conflict.
 //! - Within one cluster a client never changes an entry that it has sent, and forgets only decided
@@ -62,7 +64,6 @@ pub mod batch_copy;
 pub mod batch_memory;
 pub mod checkpoint;
 pub mod continuity;
-pub mod copy;
 pub mod deliver;
 pub mod digest;
 pub mod epochs;
@@ -83,6 +84,7 @@ pub mod ranges;
 pub mod recovery;
 pub mod saved;
 pub mod sessions;
+pub mod shared_run;
 pub mod store;
 pub mod succession;
 pub mod trimming;

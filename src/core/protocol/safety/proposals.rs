@@ -13,6 +13,9 @@ mod checkpoints;
 mod controls;
 mod entries;
 mod members;
+mod sibling;
+
+pub use sibling::VoteCount;
 
 use super::ballots::{Ballots, Stage};
 use super::batch_copy::BatchCopy;
@@ -23,6 +26,7 @@ use super::phase1::Phase1;
 use super::quorum::{Acceptors, Lives, lives};
 use super::ranges::first_ranges;
 use super::sessions::{EntryVerdict, Session, Sessions};
+use super::shared_run::SharedRun;
 use super::succession::LogPhase;
 use super::window::{InstanceWindow, SlotLayout, VoteNews};
 use crate::protocol::Setup;
@@ -277,6 +281,11 @@ impl Proposals {
         }
     }
 
+    /// See [`InstanceWindow::point_into`].
+    pub fn point_into(&mut self, run: Option<&SharedRun>) {
+        self.window.point_into(run);
+    }
+
     /// Somebody claims that everything below is decided: a reason to ask for it.
     pub fn heard_decided(&mut self, until: u64) {
         self.window.heard(until);
@@ -518,10 +527,7 @@ impl Proposals {
     /// which comes for the first time, to `each`.
     pub fn advance(&mut self, each: impl FnMut(&Entry<'_>, EntryVerdict)) -> bool {
         let Some(instance) = self.window.advance() else { return false };
-        assert!(
-            self.stage() != Stage::Leading || self.window.held(instance) <= Some(self.ballot()),
-            "a leader never learns a decision of a ballot higher than its own"
-        );
+        self.check_decided(instance);
         if self.reader.is_some() {
             self.read_checkpoint(instance);
             return true;
@@ -534,5 +540,13 @@ impl Proposals {
         self.state.instance(batch, self.window.tail(instance), each);
         self.begin_checkpoint();
         true
+    }
+
+    #[inline]
+    fn check_decided(&self, instance: u64) {
+        assert!(
+            self.stage() != Stage::Leading || self.window.held(instance) <= Some(self.ballot()),
+            "a leader never learns a decision of a ballot higher than its own"
+        );
     }
 }

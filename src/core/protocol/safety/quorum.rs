@@ -235,14 +235,21 @@ impl VoteTally {
 
     /// The end of the range, beginning with `instance`, that a majority accepted in `ballot`. All
     /// of that range is chosen [Lamport01 §2.2]. Returns `instance` itself if it is not chosen.
+    #[inline]
     pub fn chosen_until(&mut self, ballot: Ballot, instance: u64) -> u64 {
         if self.chosen.0 == ballot && self.chosen.1.contains(instance) {
             return self.chosen.1.until;
         }
-        let mut ends: heapless::Vec<u64, ACCEPTORS_MAX> = heapless::Vec::new();
-        ends.extend(
-            self.votes.iter().filter_map(|votes| votes.range_at(ballot, instance)).map(|range| range.until),
-        );
+        self.find_chosen(ballot, instance)
+    }
+
+    fn find_chosen(&mut self, ballot: Ballot, instance: u64) -> u64 {
+        let (mut ends, mut count) = ([0; ACCEPTORS_MAX], 0);
+        for range in self.votes.iter().filter_map(|votes| votes.range_at(ballot, instance)) {
+            ends[count] = range.until;
+            count += 1;
+        }
+        let ends = &mut ends[..count];
         if ends.len() < self.majority {
             return instance;
         }

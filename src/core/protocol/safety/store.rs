@@ -4,10 +4,11 @@ use alloc::boxed::Box;
 use alloc::vec;
 
 use super::batch_memory::{BatchMemory, BatchPlace, Touch};
+use super::shared_run::SharedRun;
 use crate::limits::STORE_MAX;
 use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
-use wire::{Ballot, Batch, RUNS_MAX, Range, Run};
+use wire::{Ballot, Batch, Packet, RUNS_MAX, Range, Run};
 
 /// Instances per chunk of the index.
 const CHUNK: u64 = 1024;
@@ -135,6 +136,20 @@ impl Store {
         self.memory.appended.saturating_add(places)
     }
 
+    /// Bytes of all batches that were ever stored.
+    #[inline]
+    pub fn appended(&self) -> u64 {
+        self.memory.appended
+    }
+
+    /// Shares the batches of a run, if it has just stored all of them. Only those packets may have come
+    /// since [`Store::appended`] was `before`.
+    pub fn share(&mut self, before: u64, packets: &[Packet<'_>]) -> Option<SharedRun> {
+        // A packet appends its whole batch or nothing. So if the lengths add up, each has appended its own.
+        let appended = self.memory.appended.checked_sub(before)?;
+        SharedRun::of(packets, |length| (length as u64 == appended).then(|| self.memory.share(length))?)
+    }
+
     /// One past the highest instance stored.
     pub fn top(&self) -> u64 {
         self.top
@@ -147,6 +162,7 @@ impl Store {
         Some(Accepted { ballot: place.ballot, decided: place.decided, bytes })
     }
 
+    #[inline]
     pub fn decided(&self, instance: u64) -> bool {
         self.place(instance).is_some_and(|place| place.decided)
     }

@@ -2,8 +2,11 @@
 
 use alloc::vec::Vec;
 
+use super::shared_run::SharedRun;
 use crate::limits::{OUTPUT_TURN, VALUE_MAX};
+use bytes::Bytes;
 use core::fmt;
+use core::ops::ControlFlow;
 use core::str::FromStr;
 
 /// With this many values the list is full.
@@ -16,6 +19,9 @@ pub struct ValueList {
     runs: Vec<ValueRun>,
     /// Values that came in several entries, put together.
     joined: Vec<u8>,
+    /// The shared runs that have values. The last one may have none yet.
+    shared: Vec<Bytes>,
+    is_last_shared_used: bool,
 }
 
 /// The place of a value in the order, the same for all learners.
@@ -107,8 +113,16 @@ struct ValuePlace {
 struct ValueRun {
     first: ValueOrigin,
     count: u32,
-    /// Whether they are in the memory that holds the batches, and not among the joined ones.
-    is_held: bool,
+    memory: ValueMemory,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum ValueMemory {
+    /// The room of the window's slots.
+    Held,
+    /// An index of [`ValueList::shared`].
+    Shared(u16),
+    Joined,
 }
 
 /// How far a [`ValueList`] has been read.
@@ -126,6 +140,8 @@ impl ValueList {
             values: Vec::with_capacity(FULL + batch),
             runs: Vec::with_capacity(FULL + batch),
             joined: Vec::with_capacity(OUTPUT_TURN + batch + VALUE_MAX),
+            shared: Vec::with_capacity(FULL + 1),
+            is_last_shared_used: false,
         }
     }
 
@@ -146,13 +162,14 @@ impl ValueList {
         self.values.clear();
         self.runs.clear();
         self.joined.clear();
+        self.shared.clear();
     }
 
     /// Returns the value at the cursor, and advances it. `held` is the memory that holds the batches.
     #[inline]
     pub fn next<'a>(&'a self, cursor: &mut ValueCursor, held: &'a [u8]) -> Option<(ValueOrigin, &'a [u8])> {
         let ValuePlace { begin, length } = *self.values.get(cursor.value)?;
-        let ValueRun { first: mut origin, count, is_held } = self.runs[cursor.run];
+        let ValueRun { first: mut origin, count, memory } = self.runs[cursor.run];
         origin.position.index += cursor.within_run;
         origin.sequence = origin.sequence.wrapping_add(cursor.within_run.into());
         cursor.value += 1;
@@ -160,21 +177,66 @@ impl ValueList {
         if cursor.within_run == count {
             (cursor.run, cursor.within_run) = (cursor.run + 1, 0);
         }
-        let memory = if is_held { held } else { &self.joined };
-        Some((origin, &memory[begin as usize..][..length as usize]))
+        Some((origin, &self.memory(memory, held)[begin as usize..][..length as usize]))
     }
 
-    /// Adds values of one entry, each in one piece in the memory that holds the batches. Returns how many.
+    /// Hands `take` all values in their order, until it breaks. This is quicker than [`ValueList::next`].
+    #[inline]
+    pub fn try_for_each<B>(
+        &self,
+        held: &[u8],
+        mut take: impl FnMut(&ValueOrigin, &[u8]) -> ControlFlow<B>,
+    ) -> ControlFlow<B> {
+        let mut places = self.values.iter();
+        for &ValueRun { first: mut origin, count, memory } in &self.runs {
+            let memory = self.memory(memory, held);
+            for &ValuePlace { begin, length } in places.by_ref().take(count as usize) {
+                take(&origin, &memory[begin as usize..][..length as usize])?;
+                origin.position.index += 1;
+                origin.sequence = origin.sequence.wrapping_add(1);
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    #[inline]
+    fn memory<'a>(&'a self, memory: ValueMemory, held: &'a [u8]) -> &'a [u8] {
+        match memory {
+            ValueMemory::Held => held,
+            ValueMemory::Shared(index) => &self.shared[usize::from(index)],
+            ValueMemory::Joined => &self.joined,
+        }
+    }
+
+    /// The next batch lies in this run.
+    #[inline]
+    pub fn point_into(&mut self, run: &SharedRun) {
+        if self.shared.last().is_none_or(|last| last.as_ptr() != run.bytes().as_ptr()) {
+            if !core::mem::take(&mut self.is_last_shared_used) {
+                self.shared.pop();
+            }
+            self.shared.push(run.bytes().clone());
+        }
+    }
+
+    /// Adds values of one entry, which lies in `held` or in the run of [`ValueList::point_into`]. Returns how many.
     #[inline]
     pub fn add_held(&mut self, first: ValueOrigin, values: wire::Values<'_>, held: &[u8]) -> u32 {
-        let before = self.values.len();
+        let (before, address) = (self.values.len(), values.rest().as_ptr());
+        let (memory, base) = match self.shared.last() {
+            Some(run) if run.as_ptr_range().contains(&address) => {
+                (ValueMemory::Shared(self.shared.len() as u16 - 1), run.as_ptr())
+            }
+            _ => (ValueMemory::Held, held.as_ptr()),
+        };
         self.values.extend(values.map(|value| ValuePlace {
-            begin: (value.as_ptr().addr() - held.as_ptr().addr()) as u32,
+            begin: (value.as_ptr().addr() - base.addr()) as u32,
             length: value.len() as u32,
         }));
         let count = (self.values.len() - before) as u32;
         if count > 0 {
-            self.runs.push(ValueRun { first, count, is_held: true });
+            self.is_last_shared_used |= matches!(memory, ValueMemory::Shared(_));
+            self.runs.push(ValueRun { first, count, memory });
         }
         count
     }
@@ -184,7 +246,7 @@ impl ValueList {
     pub fn add_copy(&mut self, origin: ValueOrigin, [head, rest]: [&[u8]; 2]) {
         self.values
             .push(ValuePlace { begin: self.joined.len() as u32, length: (head.len() + rest.len()) as u32 });
-        self.runs.push(ValueRun { first: origin, count: 1, is_held: false });
+        self.runs.push(ValueRun { first: origin, count: 1, memory: ValueMemory::Joined });
         self.joined.extend_from_slice(head);
         self.joined.extend_from_slice(rest);
     }

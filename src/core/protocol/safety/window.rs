@@ -1,7 +1,8 @@
 //! The instance window: which batches a process holds, and which instances are decided.
 //!
-//! The window is a ring of fixed slots, each with room for one batch. It holds each batch with the
-//! ballot in which it was proposed. The *frontier* is the first instance that is not known decided.
+//! The window is a ring of fixed slots. A slot points into a [shared run](super::shared_run), or else has the
+//! batch in its own room. It holds each batch with the ballot in which it was proposed. The *frontier* is the
+//! first instance that is not known decided.
 //! That instance is decided if its batch is held and one of these holds:
 //!
 //! 1. A majority voted for it in the ballot of that batch [Lamport01 §2.2].
@@ -17,7 +18,7 @@ use alloc::vec;
 
 use super::quorum::{Acceptors, VoteTally, lives};
 use super::sessions::last_tail;
-use crate::protocol::safety::copy::copy;
+use super::shared_run::{RunId, RunTable, SharedRun};
 use crate::protocol::safety::ranges::first_ranges;
 use wire::{Ballot, Batch, Body, Packet, Range, RangeRecord, flags};
 use zerocopy::FromZeros;
@@ -29,8 +30,10 @@ struct HeldBatch {
     /// Zero if the slot is empty.
     ballot: Ballot,
     length: u16,
-    /// Bytes of a value that does not end in the batch's last entry.
+    /// Bytes of a value that does not end in the batch's last entry. Only for a batch in the slot's own room.
     tail: u16,
+    /// The run that has the batch. `None`: it is in the slot's own room.
+    run: Option<RunId>,
     decided: bool,
 }
 
@@ -61,7 +64,9 @@ pub struct InstanceWindow {
     /// How many instances from the frontier on are kept.
     ahead: u64,
     slots: Box<[HeldBatch]>,
+    /// The room of all slots.
     bytes: Box<[u8]>,
+    runs: RunTable,
     frontier: u64,
     /// The highest ballot that told a watermark, and that watermark.
     watermark: (Ballot, u64),
@@ -99,6 +104,7 @@ impl InstanceWindow {
             ahead,
             slots: <[HeldBatch]>::new_box_zeroed_with_elems(slots).expect("memory for the window"),
             bytes: vec![0; slots * space.whole()].into_boxed_slice(),
+            runs: RunTable::new(slots),
             frontier: 0,
             watermark: (Ballot::ZERO, 0),
             known: 0,
@@ -110,6 +116,7 @@ impl InstanceWindow {
     /// Forgets everything, for another log.
     pub fn clear(&mut self, acceptors: &Acceptors) {
         self.slots.zero();
+        self.runs.clear();
         (self.frontier, self.watermark, self.known) = (0, (Ballot::ZERO, 0), 0);
         (self.conflict, self.tally) = (None, VoteTally::new(acceptors));
     }
@@ -130,14 +137,26 @@ impl InstanceWindow {
     #[inline]
     pub fn get(&self, instance: u64) -> Option<(Ballot, Batch<'_>)> {
         let slot = self.slot(instance)?;
-        Some((slot.ballot, Batch::again(self.payload(instance, slot.length.into()))))
+        Some((slot.ballot, Batch::again(self.payload(slot))))
     }
 
-    /// The [`last_tail`] of the batch. The window finds it when the batch comes: later its bytes are no
-    /// longer in a processor's cache.
+    /// The [`last_tail`] of the batch. The window finds it when it copies the batch: later those bytes are no
+    /// longer in a processor's cache. Of a shared batch usually only one role needs it.
     #[inline]
     pub fn tail(&self, instance: u64) -> usize {
-        self.slot(instance).expect("its batch is held").tail.into()
+        let slot = self.slot(instance).expect("its batch is held");
+        if slot.run.is_some() { last_tail(Batch::again(self.payload(slot))) } else { slot.tail.into() }
+    }
+
+    /// The shared run that has the batch of an instance, if one has.
+    #[inline]
+    pub fn run(&self, instance: u64) -> Option<&SharedRun> {
+        Some(self.runs.get(self.slot(instance)?.run?))
+    }
+
+    /// The next packets are those of this run, so their batches need no copy. `None` ends that.
+    pub fn point_into(&mut self, run: Option<&SharedRun>) {
+        self.runs.offer(run);
     }
 
     /// The ballot of the batch held for an instance.
@@ -149,13 +168,13 @@ impl InstanceWindow {
     /// The bytes of a batch that is known decided.
     pub fn decided(&self, instance: u64) -> Option<(Ballot, &[u8])> {
         let slot = self.slot(instance)?;
-        slot.decided.then(|| (slot.ballot, self.payload(instance, slot.length.into())))
+        slot.decided.then(|| (slot.ballot, self.payload(slot)))
     }
 
     /// The bytes of the batch held, for sending.
     #[inline]
     pub fn bytes(&self, instance: u64) -> Option<&[u8]> {
-        self.slot(instance).map(|slot| self.payload(instance, slot.length.into()))
+        self.slot(instance).map(|slot| self.payload(slot))
     }
 
     /// The memory of the packet that proposes an instance, and where that begins in
@@ -163,13 +182,27 @@ impl InstanceWindow {
     /// around it.
     #[inline]
     pub fn packet(&mut self, instance: u64) -> Option<(&mut [u8], usize)> {
-        let length = self.slot(instance)?.length;
+        let HeldBatch { length, run, .. } = *self.slot(instance)?;
+        if let Some(run) = run {
+            self.unshare(instance, run);
+        }
         let at = (instance as usize & self.mask) * self.space.whole();
         let length = self.space.front + usize::from(length) + self.space.back;
         Some((&mut self.bytes[at..][..length], at))
     }
 
-    /// The memory of all slots.
+    /// Copies a shared batch to its slot's own room. A new leader needs that to propose the batch again.
+    #[cold]
+    fn unshare(&mut self, instance: u64, run: RunId) {
+        let at = instance as usize & self.mask;
+        let (place, slot) = (self.batch(at), &mut self.slots[at]);
+        let batch = self.runs.get(run).batch(instance, slot.length.into()).expect("the run has it");
+        self.bytes[place..][..batch.len()].copy_from_slice(batch);
+        (slot.run, slot.tail) = (None, last_tail(Batch::again(batch)) as u16);
+        self.runs.release(run);
+    }
+
+    /// The room of all slots.
     #[inline]
     pub fn memory(&self) -> &[u8] {
         &self.bytes
@@ -227,7 +260,7 @@ impl InstanceWindow {
     #[inline]
     pub fn open(&mut self, instance: u64, ballot: Ballot) {
         assert!(self.reaches(instance));
-        self.slots[instance as usize & self.mask] = HeldBatch { instance, ballot, ..HeldBatch::new_zeroed() };
+        self.replace(HeldBatch { instance, ballot, ..HeldBatch::new_zeroed() });
     }
 
     /// Appends entries to a slot that is open, of which the last one has this tail. Returns `false`, and
@@ -235,7 +268,9 @@ impl InstanceWindow {
     #[inline]
     pub fn append(&mut self, instance: u64, pieces: [&[u8]; 2], tail: usize) -> bool {
         let at = instance as usize & self.mask;
-        assert!(self.slots[at].instance == instance && !self.slots[at].decided);
+        assert!(
+            self.slots[at].instance == instance && !self.slots[at].decided && self.slots[at].run.is_none()
+        );
         let mut end = usize::from(self.slots[at].length);
         let room = self.space.batch - if end == 0 { 0 } else { self.space.headroom };
         if end + pieces[0].len() + pieces[1].len() > room {
@@ -243,7 +278,7 @@ impl InstanceWindow {
         }
         for piece in pieces {
             let place = self.batch(at) + end;
-            copy(&mut self.bytes[place..][..piece.len()], piece);
+            self.bytes[place..][..piece.len()].copy_from_slice(piece);
             end += piece.len();
         }
         (self.slots[at].length, self.slots[at].tail) = (end as u16, tail as u16);
@@ -286,7 +321,7 @@ impl InstanceWindow {
 
     /// Takes a leader's watermark. Only that of the highest ballot decides anything.
     #[inline]
-    fn watermark(&mut self, ballot: Ballot, decided_until: u64) {
+    pub(super) fn watermark(&mut self, ballot: Ballot, decided_until: u64) {
         if ballot < self.watermark.0 {
             return; // a later leader knows better
         }
@@ -305,9 +340,20 @@ impl InstanceWindow {
     /// Whether the instance at the frontier is decided.
     #[inline]
     pub fn can_advance(&mut self) -> bool {
-        let instance = self.frontier;
-        let at = instance as usize & self.mask;
-        let slot = self.slots[at];
+        self.is_decided(self.frontier)
+    }
+
+    /// Marks an instance from the frontier on as decided, if it is, and returns whether it is.
+    #[inline]
+    pub(super) fn decide(&mut self, instance: u64) -> bool {
+        let is_decided = self.is_decided(instance);
+        self.slots[instance as usize & self.mask].decided |= is_decided;
+        is_decided
+    }
+
+    #[inline]
+    fn is_decided(&mut self, instance: u64) -> bool {
+        let slot = &self.slots[instance as usize & self.mask];
         if !slot.holds(instance) {
             return false;
         }
@@ -318,11 +364,10 @@ impl InstanceWindow {
     /// Moves the frontier past its instance, if that is decided, and returns the instance.
     #[inline]
     pub fn advance(&mut self) -> Option<u64> {
-        if !self.can_advance() {
+        let instance = self.frontier;
+        if !self.decide(instance) {
             return None;
         }
-        let instance = self.frontier;
-        self.slots[instance as usize & self.mask].decided = true;
         self.frontier += 1;
         Some(instance)
     }
@@ -368,8 +413,18 @@ impl InstanceWindow {
     }
 
     #[inline]
-    fn payload(&self, instance: u64, length: usize) -> &[u8] {
-        &self.bytes[self.batch(instance as usize & self.mask)..][..length]
+    fn payload(&self, slot: &HeldBatch) -> &[u8] {
+        match slot.run {
+            Some(run) => self.runs.get(run).batch(slot.instance, slot.length.into()).expect("the run has it"),
+            None => &self.bytes[self.batch(slot.instance as usize & self.mask)..][..slot.length.into()],
+        }
+    }
+
+    #[inline]
+    fn replace(&mut self, new: HeldBatch) {
+        if let Some(run) = core::mem::replace(&mut self.slots[new.instance as usize & self.mask], new).run {
+            self.runs.release(run);
+        }
     }
 
     /// Where the batch of a slot begins.
@@ -385,8 +440,7 @@ impl InstanceWindow {
             return false;
         }
         let at = instance as usize & self.mask;
-        let place = self.batch(at);
-        let slot = &mut self.slots[at];
+        let slot = &self.slots[at];
         if slot.holds(instance) {
             let later = slot.ballot > ballot && !decided;
             if slot.decided || later {
@@ -395,18 +449,21 @@ impl InstanceWindow {
             if slot.ballot == ballot {
                 // A ballot has one value per instance. So a duplicate can only bring the news that
                 // it is decided.
-                let same =
-                    slot.length as usize == bytes.len() && self.bytes[place..place + bytes.len()] == *bytes;
-                slot.decided |= decided && same;
+                let same = self.payload(slot) == bytes;
+                self.slots[at].decided |= decided && same;
                 if !same && ballot >= self.watermark.0 {
                     self.conflict = Some(instance); // of a ballot that still matters
                 }
                 return false;
             }
         }
-        let tail = last_tail(batch) as u16;
-        *slot = HeldBatch { instance, ballot, length: bytes.len() as u16, tail, decided };
-        copy(&mut self.bytes[place..][..bytes.len()], bytes);
+        let (run, mut tail) = (self.runs.acquire(instance, ballot, bytes), 0);
+        if run.is_none() {
+            let place = self.batch(at);
+            self.bytes[place..][..bytes.len()].copy_from_slice(bytes);
+            tail = last_tail(batch) as u16;
+        }
+        self.replace(HeldBatch { instance, ballot, length: bytes.len() as u16, tail, run, decided });
         true
     }
 }

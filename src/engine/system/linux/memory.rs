@@ -3,7 +3,7 @@
 /// Makes the system provide memory for these new bytes at once, because they will be written soon.
 /// That takes two thirds of the time that it takes page by page. An older system provides it page
 /// by page.
-pub fn touch(bytes: &mut [u8]) {
+pub fn touch<Byte>(bytes: &mut [Byte]) {
     let page = rustix::param::page_size();
     let range = bytes.as_mut_ptr_range();
     let (begin, end) = (range.start.addr().next_multiple_of(page), range.end.addr() / page * page);

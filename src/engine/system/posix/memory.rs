@@ -1,7 +1,7 @@
 //! The memory of the host.
 
 /// The system provides it page by page.
-pub fn touch(_bytes: &mut [u8]) {}
+pub fn touch<Byte>(_bytes: &mut [Byte]) {}
 
 pub fn total() -> u64 {
     // SAFETY: the call only returns a number.
