@@ -133,6 +133,35 @@ def test_a_bad_command_fails_only_its_caller(node):
     assert isinstance(raised.value.__cause__, KeyError)
 
 
+def test_an_argument_that_refuses_its_fields_ends_no_replica(node):
+    @dataclasses.dataclass
+    class Price:
+        currency: str
+
+        def __post_init__(self):
+            if not {"EUR": True, "DEM": False}[self.currency]:
+                raise paxos.Rejected("it is out of use")
+
+    unresolved = dataclasses.make_dataclass("Order", [("item", "Missing")])
+
+    class Till(paxos.Service):
+        @paxos.command
+        def pay(self, price: Price) -> str:
+            return price.currency
+
+        @paxos.command
+        def plan(self, order: unresolved): ...
+
+    till = node.service(Till())
+    for command in [
+        b'{"pay": {"price": {"currency": "DEM"}}}',
+        b'{"pay": {"price": {"currency": "?"}}}',
+        b'{"plan": {"order": {}}}',
+    ]:
+        assert till.replica.call(command, LONG).startswith(b'{"malformed":'), command
+    assert till.pay(Price("EUR")) == "EUR"
+
+
 def test_commands_and_queries_work_in_asyncio(node):
     async def run(shop):
         counts = await asyncio.gather(*(shop.add.acall(Item("x")) for _ in range(50)))

@@ -154,12 +154,21 @@ def _record(kind: type, to_json: bool, value: object) -> Any:
     converters = _field_converters(kind, to_json)
     if to_json:
         return convert_fields(converters, {name: getattr(_expect(kind, value), name) for name in converters})
-    return kind(**convert_fields(converters, _expect(dict, value)))
+    fields = convert_fields(converters, _expect(dict, value))
+    try:
+        return kind(**fields)
+    except (*MISMATCH, MemoryError, RecursionError, OSError):
+        raise  # The last three depend on the host, so other replicas may have taken the value.
+    except Exception as error:
+        raise ValueError(f"{kind.__name__} raised {type(error).__name__}: {error}") from None
 
 
 @functools.cache  # and late, because a record may contain itself
 def _field_converters(kind: Any, to_json: bool) -> dict[str, Converter]:
-    hints = typing.get_type_hints(kind)
+    try:
+        hints = typing.get_type_hints(kind)
+    except NameError as error:
+        raise TypeError(f"the annotations of {kind.__name__} cannot be resolved: {error}") from None
     names = getattr(kind, "_fields", None) or [one.name for one in dataclasses.fields(kind) if one.init]
     return {name: converter(hints.get(name, Any), to_json=to_json) for name in names}
 
