@@ -162,6 +162,20 @@ def test_an_argument_that_refuses_its_fields_ends_no_replica(node):
     assert till.pay(Price("EUR")) == "EUR"
 
 
+def test_a_member_of_a_union_never_arrives_as_another():
+    deposit, withdrawal = (dataclasses.make_dataclass(name, [("amount", int)]) for name in ("In", "Out"))
+
+    class Bank(paxos.Service):
+        @paxos.command
+        def book(self, entry: typing.Union[deposit, withdrawal, str, bytes]): ...  # noqa: UP007
+
+    assert Bank.book.encode(deposit(1)) == b'{"book":{"entry":{"amount":1}}}'
+    assert Bank.book.encode("note") == b'{"book":{"entry":"note"}}'
+    for entry in (withdrawal(1), b"note"):
+        with pytest.raises(paxos.Malformed, match="would arrive as"):
+            Bank.book.encode(entry)
+
+
 def test_commands_and_queries_work_in_asyncio(node):
     async def run(shop):
         counts = await asyncio.gather(*(shop.add.acall(Item("x")) for _ in range(50)))

@@ -74,7 +74,10 @@ def converter(hint: Any, *, to_json: bool) -> Converter:
     if origin is typing.Literal:
         return lambda value: value if value in arguments else _refuse(f"one of {arguments}", value)
     if origin in _UNIONS:
-        return functools.partial(_first_that_fits, hint, [inner(one) for one in arguments])
+        readers = [converter(one, to_json=False) for one in arguments]
+        if to_json:
+            return functools.partial(_write_union, hint, [inner(one) for one in arguments], readers)
+        return functools.partial(_first_that_fits, hint, readers)
     if hint in TEXTS:
         write, read = (str, _decimal) if hint is decimal.Decimal else TEXTS[hint]
         return lambda value: write(_expect(hint, value)) if to_json else read(_expect(str, value))
@@ -147,6 +150,26 @@ def _first_that_fits(hint: object, converters: list[Converter], value: object) -
             return convert(value)
         except MISMATCH:
             continue
+    _refuse(hint, value)
+
+
+def _write_union(hint: object, writers: list[Converter], readers: list[Converter], value: object) -> Any:
+    """JSON does not name the member of a union, so a value must not pass for an earlier one."""
+    for at, write in enumerate(writers):
+        try:
+            plain = write(value)
+        except MISMATCH:
+            continue
+        if at == 0 or plain is None:
+            return plain
+        try:
+            mistaken = _first_that_fits(hint, readers[:at], json.loads(to_text(plain)))
+        except MISMATCH:
+            return plain
+        raise TypeError(
+            f"this {type(value).__name__} would arrive as {type(mistaken).__name__}; the members of a union "
+            "must differ in JSON, for example in a Literal field"
+        )
     _refuse(hint, value)
 
 
