@@ -212,6 +212,18 @@ def test_a_release_can_add_an_attribute():
     assert (new.items, new.sold, new.digest()) == (old.items, set(), old.digest())
 
 
+def test_a_snapshot_before_an_upgrade_keeps_what_only_equals_its_initial_value():
+    class Rota(paxos.Service):
+        service_versions = (1, 2)
+        turns, total, current, queues = {"ada": 0, "bob": 0}, 0, [], {}
+
+    first, second = prepared(Rota()), prepared(Rota())
+    first.turns["ada"] = first.turns.pop("ada")
+    first.total, first.queues["today"] = decimal.Decimal("0.00"), first.current
+    second.restore(first.snapshot())
+    assert repr(vars(second)) == repr(vars(first)) and second.queues["today"] is second.current
+
+
 def test_a_named_service_takes_only_its_commands_and_upgrades(node):
     class Old(Shop):
         service_name = "shop"

@@ -122,7 +122,9 @@ class Service(StateMachine):
         attributes = self._attributes()
         if self._awaits_upgrade():  # a replica of the former release must not adopt the new attributes
             initial = _state.read(self._initial or b"{}", self._classes)
-            attributes = {key: one for key, one in attributes.items() if (key, one) not in initial.items()}
+            before, now = (_state.write_unshared(one, self._classes) for one in (initial, attributes))
+            unchanged = dict(before.items() & now.items())
+            attributes = {name: one for name, one in attributes.items() if name not in unchanged}
         return _state.write(attributes, self._classes)
 
     def restore(self, state: bytes) -> None:

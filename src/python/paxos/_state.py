@@ -54,6 +54,19 @@ def write(attributes: dict[str, Any], classes: Classes, *, for_digest: bool = Fa
     return dump(_Writer(classes, for_digest).fields(attributes))
 
 
+def write_unshared(attributes: dict[str, Any], classes: Classes) -> dict[str, bytes]:
+    """Writes each attribute that shares no object with another. Unlike ==, the bytes tell 0 from 0.0, and
+    show the order of a dictionary."""
+    writers = {name: _Writer(classes, for_digest=False) for name in attributes}
+    written = {name: dump(writers[name].fields({name: one})) for name, one in attributes.items()}
+    holders = collections.Counter(key for writer in writers.values() for key in writer.numbers)
+    return {
+        name: data
+        for name, data in written.items()
+        if all(holders[key] == 1 for key in writers[name].numbers)
+    }
+
+
 def read(data: bytes, classes: Classes) -> dict[str, Any]:
     return _Reader(classes).fields(json.loads(data))
 
