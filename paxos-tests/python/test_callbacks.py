@@ -14,6 +14,17 @@ def test_an_async_callback_is_refused(node, name):
         node.replica(machine)
 
 
+@pytest.mark.parametrize("base", [Counter, paxos.Service])
+def test_an_async_on_upgrade_is_refused_before_the_upgrade(node, base):
+    class Later(base):
+        service_versions = (1, 2)
+
+        async def on_upgrade(self, version): ...
+
+    with pytest.raises(TypeError, match=r"on_upgrade\(\) must be a plain function"):
+        node.replica(Later())
+
+
 def test_a_coroutine_behind_a_wrapper_is_refused(node):
     async def restore(state): ...
 

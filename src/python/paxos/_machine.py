@@ -115,7 +115,13 @@ class Adapter:
         self.looks: dict[int, Callable[[], None]] = {}
         self.writers: set[int] = set()
         """The threads that write a snapshot."""
-        for name in _CALLBACKS + (("on_timer",) if self.has_timers else ()):
+        optional = {
+            "on_timer": self.has_timers,
+            "on_upgrade": self.service_versions is not None,
+            "store_record": self.has_records,
+            "load_records": self.has_records,
+        }
+        for name in (*_CALLBACKS, *(name for name, is_used in optional.items() if is_used)):
             if is_deferred(getattr(machine, name, None)):
                 raise TypeError(f"the state machine's {name}() must be a plain function: nothing awaits it")
         if self.is_typed:

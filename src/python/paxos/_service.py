@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
 
 from . import _state
-from ._commands import Command, Method, Query
+from ._commands import Command, Method, Query, is_deferred
 from ._machine import StateMachine
 from ._messages import MISMATCH, dump, parse
 from ._timers import Timers
@@ -91,7 +91,7 @@ class Service(StateMachine):
         cls._defaults = {name: one for name, one in members.items() if _is_initial_value(cls, name, one)}
         if cls.on_timer is not Service.on_timer and isinstance(members["timers"], _NoTimers):
             cls.timers = Timers()
-        if "on_upgrade" in vars(cls):
+        if "on_upgrade" in vars(cls) and not is_deferred(cls.on_upgrade):  # which the replica will refuse
             cls.on_upgrade = _changing(cls.on_upgrade)  # type: ignore[method-assign]
 
     def __new__(cls, *arguments: object, **keywords: object) -> Self:
