@@ -1,9 +1,13 @@
 """paxos.serve, through the client paxos.remote."""
 
+import http.server
+import json
+import threading
+
 import paxos
 import pytest
 from machines import LONG, Counter
-from paxos.remote import Refused, Remote, Unavailable
+from paxos.remote import OutcomeUnknown, Refused, Remote, Unavailable
 from test_services import Locks
 
 
@@ -46,3 +50,33 @@ def test_a_state_machine_takes_bytes_and_only_loopback_is_open(node):
     for address, advice in [("0.0.0.0:0", "tokens"), ("7080", "not an address")]:
         with pytest.raises(paxos.WrongConfiguration, match=advice):
             paxos.serve(replica, address)
+
+
+def test_a_refused_retry_leaves_the_first_try_in_doubt():
+    unknown = (504, "outcome-unknown")
+    problems = [unknown, (401, "unauthorized"), unknown, (410, "key-too-old"), unknown, (422, "rejected")]
+
+    class Gateway(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            status, code = problems.pop(0)
+            self.send_response(status)
+            self.send_header("Content-Type", "application/problem+json")
+            self.end_headers()
+            self.wfile.write(json.dumps({"code": code}).encode())
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Gateway) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        remote = Remote(f"http://127.0.0.1:{server.server_port}")
+        producer = remote.producer(7)
+        try:
+            with pytest.raises(OutcomeUnknown):
+                producer.submit("first")
+            with pytest.raises(ValueError, match="submit those again"):
+                producer.submit("second")
+            with pytest.raises(OutcomeUnknown):
+                remote.command("count")
+            with pytest.raises(Refused):
+                remote.command("count")
+        finally:
+            server.shutdown()

@@ -30,6 +30,8 @@ _CONNECT = 2.0
 _SILENCE = 35.0  # A gateway sends a quiet reader an empty line every 15 s.
 _REUSE = 4.0  # Gateways and proxies close idle connections, and a request on such a one has no clear outcome.
 _BROKEN = (OSError, http.client.HTTPException)
+# The codes of problems that hold for every try of a request.
+_VERDICTS = ("malformed", "rejected", "service-failed", "key-reused", "sequence-gap", "sequence-taken")
 
 
 class RemoteError(Exception):
@@ -171,6 +173,10 @@ class Remote:
                 is_passing = response.status in (408, 429, 502, 503, 504)
                 if not is_passing:
                     connection.close()
+                    # A wrong token or an old key says nothing about an earlier try, nor does a proxy's error.
+                    may_have_effect |= response.status >= 500 and "code" not in problem and method != "GET"
+                    if may_have_effect and problem.get("code") not in _VERDICTS:
+                        raise OutcomeUnknown(f"{gateway.netloc}: {Refused(response.status, problem)}")
                     raise Refused(response.status, problem)
                 # Only a gateway's own answer proves that nothing was submitted. A proxy's does not.
                 may_have_effect |= response.status == 504 or "code" not in problem
