@@ -75,7 +75,12 @@ impl HistoryTurn {
                         return Ok(());
                     }
                 }
-                Err(_) if !self.chunk.is_empty() => _ = self.flush(),
+                Err(_) if !self.chunk.is_empty() => {
+                    // The cursor is past this chunk, so no later piece may follow if the reader misses it.
+                    if !self.flush() {
+                        return Ok(());
+                    }
+                }
                 Err(error) => return Err(refusal(&learner, error)),
             }
             if has_sent {
