@@ -15,8 +15,8 @@ pub const TICK: Duration = Duration::from_millis(100);
 /// Values that are published together at most.
 const GROUP: usize = 256;
 
-/// Where a submitted value was decided, and the digest of what stands there.
-pub type Decision = (Position, u64);
+/// The origin of a submitted value, where it was decided, and the digest of what stands there.
+pub type Decision = (Origin, Position, u64);
 
 pub struct Feed {
     /// That of the cluster in which the order goes on now.
@@ -104,7 +104,7 @@ impl Feed {
         let (mut recent, mut awaited) = (lock(&self.recent), lock(&self.awaited));
         for event in events.drain(..) {
             if let Some(submitter) = awaited.remove(&event.origin) {
-                let _ = submitter.send((event.position, event.digest)); // its request may be gone
+                let _ = submitter.send((event.origin, event.position, event.digest)); // it may be gone
             }
             recent.push(event);
         }

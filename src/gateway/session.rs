@@ -155,7 +155,10 @@ impl Session {
         for (value, (_, sequence)) in values.iter().zip(&awaited.1) {
             let (position, decided) = loop {
                 match timeout_at(deadline.min(Instant::now() + TICK), decisions.recv()).await {
-                    Ok(Some(decision)) => break decision,
+                    // A learner that has started again may have skipped this value, and tell of a later one.
+                    Ok(Some(((_, told), position, decided))) if told == *sequence => {
+                        break (position, decided);
+                    }
                     Err(_) if Instant::now() < deadline && self.is_open() => {}
                     _ => return Err(unknown()),
                 }
