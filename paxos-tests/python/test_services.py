@@ -224,6 +224,41 @@ def test_a_snapshot_before_an_upgrade_keeps_what_only_equals_its_initial_value()
     assert repr(vars(second)) == repr(vars(first)) and second.queues["today"] is second.current
 
 
+def test_a_deleted_attribute_stays_deleted_after_a_restore():
+    class Draft(paxos.Service):
+        text = "first"
+
+    first, second = prepared(Draft()), prepared(Draft())
+    del first.text
+    second.restore(first.snapshot())
+    assert "text" not in vars(second)
+
+
+@dataclasses.dataclass
+class Left:
+    inner: "typing.Union[Left, Right, None]"
+    side: typing.Literal["left"]
+
+
+@dataclasses.dataclass
+class Right:
+    inner: "typing.Union[Left, Right, None]"
+    side: typing.Literal["right"]
+    made = 0
+
+    def __post_init__(self):
+        Right.made += 1
+
+
+def test_nested_unions_read_each_record_once():
+    plain = None
+    for _ in range(12):
+        plain = {"inner": plain, "side": "right"}
+    Right.made = 0
+    assert isinstance(paxos._messages.converter(typing.Union[Left, Right], to_json=False)(plain), Right)
+    assert Right.made == 12
+
+
 def test_a_named_service_takes_only_its_commands_and_upgrades(node):
     class Old(Shop):
         service_name = "shop"

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import base64
 import collections.abc
+import contextvars
 import dataclasses
 import datetime
 import decimal
@@ -41,6 +42,8 @@ MISMATCH = (ValueError, TypeError, ArithmeticError, AssertionError)
 
 _UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
 _STRING = re.compile(r'"[^"\\]*(?:\\.?[^"\\]*)*(?:"|\Z)', re.DOTALL)
+# What each JSON object within the outermost union has become as each record, or why it has not.
+_TRIED: contextvars.ContextVar[dict[tuple[type, int], tuple[object, Any]]] = contextvars.ContextVar("tried")
 
 to_text = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 
@@ -145,11 +148,15 @@ def _plain(value: Any) -> Any:
 
 
 def _first_that_fits(hint: object, converters: list[Converter], value: object) -> Any:
-    for convert in converters:
-        try:
-            return convert(value)
-        except MISMATCH:
-            continue
+    outer = _TRIED.set(_TRIED.get({}))
+    try:
+        for convert in converters:
+            try:
+                return convert(value)
+            except MISMATCH:
+                continue
+    finally:
+        _TRIED.reset(outer)
     _refuse(hint, value)
 
 
@@ -174,10 +181,23 @@ def _write_union(hint: object, writers: list[Converter], readers: list[Converter
 
 
 def _record(kind: type, to_json: bool, value: object) -> Any:
-    converters = _field_converters(kind, to_json)
     if to_json:
+        converters = _field_converters(kind, to_json)
         return convert_fields(converters, {name: getattr(_expect(kind, value), name) for name in converters})
-    fields = convert_fields(converters, _expect(dict, value))
+    # Otherwise each level of nested unions would double the time.
+    tried, key = _TRIED.get({}), (kind, id(value))
+    if key not in tried:
+        try:
+            tried[key] = value, _read_record(kind, value)
+        except MISMATCH as error:
+            tried[key] = value, error
+    if isinstance(result := tried[key][1], MISMATCH):
+        raise result
+    return result
+
+
+def _read_record(kind: type, value: object) -> Any:
+    fields = convert_fields(_field_converters(kind, False), _expect(dict, value))
     try:
         return kind(**fields)
     except (*MISMATCH, MemoryError, RecursionError, OSError):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import functools
 import hashlib
+import json
 import sys
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 
 F = TypeVar("F", bound=Callable[..., Any])
 
+DELETED = "$deleted"
+"""A snapshot lists under this name the initial attributes that the service has deleted."""
 DIGEST_BUDGET = 32 << 10
 """On average, a request for a digest encodes at most this many bytes. `typed/machine.rs` samples alike."""
 
@@ -120,17 +123,20 @@ class Service(StateMachine):
 
     def snapshot(self) -> bytes:
         attributes = self._attributes()
+        deleted = sorted(json.loads(self._initial or b"{}").keys() - attributes.keys())
         if self._awaits_upgrade():  # a replica of the former release must not adopt the new attributes
             initial = _state.read(self._initial or b"{}", self._classes)
             before, now = (_state.write_unshared(one, self._classes) for one in (initial, attributes))
             unchanged = dict(before.items() & now.items())
             attributes = {name: one for name, one in attributes.items() if name not in unchanged}
-        return _state.write(attributes, self._classes)
+        return _state.write({**attributes, DELETED: deleted} if deleted else attributes, self._classes)
 
     def restore(self, state: bytes) -> None:
         assert self._initial is not None
         # An attribute that the snapshot lacks is new in this release, and gets its initial value.
         attributes = {**_state.read(self._initial, self._classes), **_state.read(state, self._classes)}
+        for name in attributes.pop(DELETED, ()):
+            attributes.pop(name, None)
         for name in self._attributes().keys() - attributes.keys():
             del vars(self)[name]
         vars(self).update((name, one) for name, one in attributes.items() if name not in self.transient)
