@@ -125,11 +125,16 @@ class Guards(unittest.TestCase):
 
         self.assertEqual([status(token) for token in (None, newer, read, write)], [401, 401, 403, 200])
         reader = remote.Remote(f"https://127.0.0.1:{port}", read_token=read, tls=tls)
-        self.assertEqual(next(reader.values()).bytes, b"before the second gateway")
+        values = reader.values()
+        self.assertEqual(next(values).bytes, b"before the second gateway")
         (cluster.path / "tokens").write_text(f"write {newer}\n")
         cluster.processes[3].send_signal(signal.SIGHUP)
         until("the old token is refused", lambda: status(write) == 401)
         self.assertEqual(status(newer), 200)
+        remote.Remote(f"https://127.0.0.1:{port}", write_token=newer, tls=tls, timeout=LONG).submit("later")
+        with self.assertRaises(remote.Refused):
+            for value in values:
+                self.assertNotEqual(value.bytes, b"later")
         self.assertEqual(cluster.kill(3, signal.SIGTERM), 0)
 
     def test_a_taken_port_is_told_with_the_remedy(self):

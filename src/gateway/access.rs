@@ -59,31 +59,50 @@ impl Access {
         match (self, needed) {
             (Access::Local { hosts }, _) => admit_local(request, hosts, needed.is_some()),
             (Access::Tokens { .. }, None) => Ok(()),
-            (Access::Tokens { tokens, .. }, Some(needed)) => {
-                let offered = offered_token(request).unwrap_or_default();
-                let tokens = tokens.read().unwrap_or_else(PoisonError::into_inner);
-                let is_offered = |token: &str| bool::from(token.as_bytes().ct_eq(offered.as_bytes()));
-                let rights: Vec<Right> =
-                    tokens.iter().filter(|(_, token)| is_offered(token)).map(|(right, _)| *right).collect();
-                let name = if needed == Right::Read { "read" } else { "write" };
-                let detail = || format!("send a {name} token, as `Authorization: Bearer TOKEN`");
-                match rights[..] {
-                    _ if rights.contains(&needed) => Ok(()),
-                    [] => Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", detail())),
-                    _ => Err(forbidden(detail())),
-                }
-            }
+            (_, Some(needed)) => self.check_token(&offered_token(request).unwrap_or_default(), needed),
         }
+    }
+
+    fn check_token(&self, offered: &str, needed: Right) -> Result<(), Problem> {
+        let Access::Tokens { tokens, .. } = self else { return Ok(()) };
+        let tokens = tokens.read().unwrap_or_else(PoisonError::into_inner);
+        let is_offered = |token: &str| bool::from(token.as_bytes().ct_eq(offered.as_bytes()));
+        let rights: Vec<Right> =
+            tokens.iter().filter(|(_, token)| is_offered(token)).map(|(right, _)| *right).collect();
+        let name = if needed == Right::Read { "read" } else { "write" };
+        let detail = || format!("send a {name} token, as `Authorization: Bearer TOKEN`");
+        match rights[..] {
+            _ if rights.contains(&needed) => Ok(()),
+            [] => Err(Problem::new(StatusCode::UNAUTHORIZED, "unauthorized", detail())),
+            _ => Err(forbidden(detail())),
+        }
+    }
+}
+
+/// The token of a reader, which may be revoked while its response lasts.
+#[derive(Clone)]
+pub struct ReadPermit {
+    access: Arc<Access>,
+    token: String,
+}
+
+impl ReadPermit {
+    pub fn check(&self) -> Result<(), Problem> {
+        self.access.check_token(&self.token, Right::Read)
     }
 }
 
 /// The middleware of a group of routes that need this right.
 pub async fn guard(
     State((access, needed)): State<(Arc<Access>, Option<Right>)>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Result<Response, Problem> {
     access.admit(&request, needed)?;
+    if needed == Some(Right::Read) {
+        let token = offered_token(&request).unwrap_or_default();
+        request.extensions_mut().insert(ReadPermit { access, token });
+    }
     Ok(next.run(request).await)
 }
 

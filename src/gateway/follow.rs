@@ -1,5 +1,6 @@
 //! `GET /v1/values`: follows the order as server-sent events or JSON lines.
 
+use crate::access::ReadPermit;
 use crate::feed::Feed;
 use crate::history::{self, Piece, broken_value};
 use crate::limits::{HISTORY_LEARNERS, KEEP_ALIVE, TIMEOUT};
@@ -81,6 +82,7 @@ impl Readers {
 pub async fn follow(
     State(readers): State<Arc<Readers>>,
     Extension(flag): Extension<ReaderFlag>,
+    Extension(permit): Extension<ReadPermit>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
@@ -98,11 +100,12 @@ pub async fn follow(
         }
         opened => opened?,
     };
-    let rest = stream::unfold(Some(reader), |reader| async move {
-        let mut reader = reader.filter(|reader| reader.cursor.left > 0)?;
-        Some(match reader.next_chunk().await {
-            Ok(chunk) => (Ok(chunk), Some(reader)),
-            Err(problem) if reader.cursor.format == Format::Events && reader.cursor.is_between_values() => {
+    let rest = stream::unfold(Some((reader, permit)), |open| async move {
+        let (mut reader, permit) = open.filter(|(reader, _)| reader.cursor.left > 0)?;
+        let is_between_values = reader.cursor.is_between_values();
+        Some(match reader.next_chunk().await.and_then(|chunk| permit.check().map(|()| chunk)) {
+            Ok(chunk) => (Ok(chunk), Some((reader, permit))),
+            Err(problem) if reader.cursor.format == Format::Events && is_between_values => {
                 (Ok(problem_event(&problem).into_bytes()), None)
             }
             // This breaks the connection, so that nobody takes the response for a whole one.
