@@ -8,6 +8,7 @@ use crate::network::Who;
 use crate::process::{Actor, Process, Program, READ_ORDER};
 use crate::script::{DiskFate, MemberStep};
 use paxos_core::driver::ListedMember;
+use paxos_core::limits::MS;
 use paxos_core::members::{ChangeRefusal, MemberChange, MemberCommand, Site, founder};
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::Nanos;
@@ -26,6 +27,8 @@ pub(crate) struct Reshuffle {
     /// The change that is wanted.
     change: Option<MemberChange>,
     pub refusal: Option<ChangeRefusal>,
+    /// The operator pauses after a refusal.
+    retries_at: Nanos,
     /// How many new hosts there were.
     hosts: u16,
     /// The node that comes or goes, until a script expects all voters. Until then the budget rests.
@@ -114,10 +117,11 @@ impl World {
             _ => None,
         });
         match result {
+            None if self.now < self.members.retries_at => return Ok(()),
             None => return self.start_operator(change),
             Some(None) => return Ok(()),
             Some(Some(Err(refusal))) => {
-                self.members.refusal = Some(refusal);
+                (self.members.refusal, self.members.retries_at) = (Some(refusal), self.now + 100 * MS);
                 self.note("member change refused", refusal);
             }
             Some(Some(Ok(outcome))) => {
