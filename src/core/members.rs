@@ -78,7 +78,7 @@ pub struct MemberCommand {
     change: MemberChange,
     /// The nodes of the configuration. They make the first list.
     founders: Vec<ListedNode>,
-    /// The command ends only once the new node votes.
+    /// The change is made, and the command only waits until the new node votes.
     pub awaits_vote: bool,
     /// The version that it asks for; 0 before its first request.
     asked: u32,
@@ -206,6 +206,9 @@ impl MemberCommand {
             }
             MemberChange::Lead { id } => next.leader = Some(id),
         }
+        if self.awaits_vote {
+            return Err(ChangeRefusal::Overtaken); // to ask again would undo what another command has done
+        }
         if next.next_voters().next().is_none() { Err(ChangeRefusal::LastVoter) } else { Ok(Step::Ask(next)) }
     }
 }
@@ -278,5 +281,19 @@ mod tests {
             plan(3, MemberChange::Add { id: Some(2), site: site("db9") }),
             Err(ChangeRefusal::IdTaken { id: 2 })
         );
+    }
+
+    #[test]
+    fn a_command_that_waits_for_its_newcomer_does_not_undo_a_later_change() {
+        let newcomer = ListedNode { seat: Seat::Joining, ..founder(2, "db6".into(), [7000, 7001]) };
+        let nodes = alloc::vec![founder(1, "db1".into(), [7000, 7001]), newcomer];
+        let list = MemberList { version: 3, nodes, ..MemberList::default() };
+        let waits = |change| {
+            MemberCommand { awaits_vote: true, ..MemberCommand::new(change, Vec::new()) }
+                .plan(&list, Ballot::ZERO)
+        };
+        assert_eq!(waits(MemberChange::Replace { id: 2, site: site("db6") }), Ok(Step::Wait));
+        assert_eq!(waits(MemberChange::Replace { id: 2, site: site("db5") }), Err(ChangeRefusal::Overtaken));
+        assert_eq!(waits(MemberChange::Add { id: None, site: site("db5") }), Err(ChangeRefusal::Overtaken));
     }
 }

@@ -37,7 +37,7 @@ pub enum MemberError {
     System(String),
 }
 
-/// Carries out a change. With `awaits_vote` it also waits until a new node has caught up and votes.
+/// Carries out a change. With `awaits_vote` it only waits until the node of an earlier change votes.
 ///
 /// # Errors
 /// See [`MemberError`]. It is always safe to try again.

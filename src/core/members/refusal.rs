@@ -35,6 +35,8 @@ pub enum ChangeRefusal {
         id: u16,
     },
     TooMany,
+    /// The command waited for a new node, which the list no longer has.
+    Overtaken,
 }
 
 impl ChangeRefusal {
@@ -94,6 +96,9 @@ impl fmt::Display for ChangeRefusal {
             ChangeRefusal::PortTaken { id } => {
                 write!(f, "node {id} uses these ports of that host; name others, as HOST:PORT")
             }
+            ChangeRefusal::Overtaken => f.write_str(
+                "another command has removed or replaced the new node before it voted; see `paxos member list`",
+            ),
             ChangeRefusal::TooMany => f.write_str(
                 "the member list has no room for that: it takes 15 nodes, and 1,024 bytes with their host names; \
                  remove a node, or use a shorter name",
