@@ -203,10 +203,8 @@ impl<'a> Operator<'a> {
         };
         let line = format!("paxos node {id} {conf} --data {}", data(host));
         let mut process = Node::start(self.network, host, line).process;
-        // With multicast it may meet its replacement before it hears the list.
-        let is_fenced = process.wait().code() == Some(REMOVED)
-            || process.messages().contains("another process with this role and id");
-        assert!(is_fenced, "the former node {id} has ended for another reason");
+        let status = process.wait().code();
+        assert_eq!(status, Some(REMOVED), "the former node {id} has ended so: {}", process.messages());
     }
 
     /// Repeats a command until it succeeds, and returns what it prints.

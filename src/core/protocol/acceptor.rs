@@ -110,12 +110,17 @@ impl Acceptor {
         let unread = memory.only_on_disk();
         let promise_budget = PromiseBudget::new(memory.segment_len);
         let state = AcceptorState::new(&setup, memory);
+        let mut identity = IdentityCheck::remembering(&setup, state.promised());
+        // Without a memory it is no replaced node, and must give way before it asks for help.
+        let node = state.membership().list().and_then(|list| list.node(setup.me.id));
+        identity.listed_since =
+            if state.membership().is_member() { node.map_or(0, |node| node.since) } else { u32::MAX };
         Acceptor {
             completed: state.complete_until(),
             unread,
             told_lost: false,
             healing: CatchUpTimer::new(setup.seed ^ 1),
-            identity: IdentityCheck::remembering(&setup, state.promised()),
+            identity,
             vote_timing: VoteTiming::new(state.promised()),
             state,
             history: History::default(),

@@ -5,7 +5,8 @@ use crate::limits::MS;
 use crate::protocol::round_limit::RoundLimit;
 use crate::protocol::{Nanos, Notice, Outbox, Setup, Stop, To};
 use core::net::SocketAddr;
-use wire::{Ballot, Body, Hello, Packet, ProcessId, Role, flags};
+use wire::{Ballot, Body, Hello, MemberList, Members, Packet, ProcessId, Role, flags};
+use zerocopy::{FromZeros, IntoBytes};
 
 /// What every role checks before it looks at a packet.
 pub struct IdentityCheck {
@@ -19,6 +20,8 @@ pub struct IdentityCheck {
     /// Whether it ends a later start of its id. A new client or learner waits for the leader's verdict,
     /// because the clock of the holder's host may be ahead.
     pub defends_id: bool,
+    /// A member list that has given its id away after this version shows that its node was replaced.
+    pub listed_since: u32,
     suspect: Nanos,
     /// When an earlier start of its id first objected, and when it last did.
     objections: Option<(Nanos, Nanos)>,
@@ -42,6 +45,7 @@ impl IdentityCheck {
             quiet_until: 0,
             quiet_for: QUIET.start,
             defends_id: true,
+            listed_since: 0,
             suspect: setup.suspect,
             objections: None,
         }
@@ -66,6 +70,17 @@ impl IdentityCheck {
         self.objections = Some((since, now));
         if node.is_none_or(|node| node.since == 0) || now >= since + 2 * self.suspect {
             out.stop(Stop::SameId { at });
+        }
+    }
+
+    /// The later start may be the node that had this id before. The list tells it so, ahead of the objection.
+    fn tell_predecessor(&self, to: SocketAddr, out: &mut Outbox) {
+        let is_successor = |list: &&MemberList| {
+            list.log == out.log_id() && list.node(self.me.id).is_some_and(|node| node.since > 0)
+        };
+        let list = out.members.as_ref().filter(is_successor).and_then(MemberList::to_bytes);
+        if let Some(list) = list.filter(|_| matches!(self.me.role, Role::Acceptor | Role::Proposer)) {
+            out.send(To::Peer(to), &Members::new_zeroed(), &[list.as_bytes()]);
         }
     }
 
@@ -109,8 +124,15 @@ impl IdentityCheck {
         if (sender.role, sender.id) != (self.me.role, self.me.id) {
             return true;
         }
+        if let Body::Members(_, bytes) = packet.body
+            && let Some(list) = MemberList::parse(bytes)
+            && list.node(self.me.id).is_some_and(|node| node.since > self.listed_since)
+        {
+            out.follow_members(&list);
+        }
         if let Body::Hello(hello, ..) = packet.body {
             if sender.incarnation > self.me.incarnation && self.defends_id {
+                self.tell_predecessor(from, out);
                 // The answer names that start, so that no other one ends.
                 out.send(To::Peer(from), &Hello { answered: sender.incarnation.into() }, &[]);
             } else if hello.answered.get() == self.me.incarnation && sender.incarnation < self.me.incarnation
@@ -159,5 +181,29 @@ mod tests {
         assert_eq!(answers(Role::Observer, flags::ASK, question(2, true)), [To::Group(Role::Proposer)]);
         assert_eq!(answers(Role::Learner, flags::ASK, question(3, false)), [], "another one is asked");
         assert_eq!(answers(Role::Learner, 0, question(2, false)), [], "an answer is not answered");
+    }
+
+    /// Why acceptor 2 ends at once when it meets an earlier start, whose node has had the id since version 4.
+    fn meets_holder(listed_since: u32) -> Option<Stop> {
+        let (earlier, later) = (setup(Role::Acceptor, 2, 5), setup(Role::Acceptor, 2, 9));
+        let (from, node) = (address(Role::Acceptor, 2), crate::members::founder(2, "db5".into(), [0, 0]));
+        let nodes = alloc::vec![wire::ListedNode { since: 4, ..node }];
+        let mut sent = Outbox::new(LAYOUT, earlier.me);
+        sent.set_log_id(7);
+        sent.follow_members(&MemberList { log: 7, version: 4, nodes, ..MemberList::default() });
+        let mut out = Outbox::new(LAYOUT, later.me);
+        let greeting = TestPacket::new(later.me, Stamp::default(), &out.greeting(), &[]);
+        IdentityCheck::new(&earlier).admit(0, from, &greeting.parse(), &mut sent);
+        let mut identity = IdentityCheck { listed_since, ..IdentityCheck::new(&later) };
+        for (_, bytes) in sent.queued(&[]) {
+            identity.admit(0, from, &Packet::parse(bytes).expect("it was just made"), &mut out);
+        }
+        out.stopping()
+    }
+
+    #[test]
+    fn a_replaced_node_outlasts_the_objection_of_its_successor_and_a_copy_of_that_one_does_not() {
+        assert_eq!(meets_holder(0), None);
+        assert_eq!(meets_holder(4), Some(Stop::SameId { at: address(Role::Acceptor, 2) }));
     }
 }
