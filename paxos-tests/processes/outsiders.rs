@@ -180,7 +180,7 @@ fn what_lies_far_ahead_stops_nobody() {
         }),
         ("huge ballots", 20, |forge, at| {
             let me = ProcessId { role: Role::Proposer, id: 9, incarnation: 7 };
-            let ballot = Ballot::new((at + 1) << 24, me.id, me.incarnation);
+            let ballot = Ballot::new((1 << 24) + ((at + 1) << 9), me.id, me.incarnation);
             let body = wire::Phase1a { ballot: ballot.into(), from: 0.into() };
             (Role::Acceptor, forge.encode(me, 0, &body, &[]))
         }),

@@ -3,14 +3,18 @@
 //! Rounds rise by one per campaign, so a round far above all others was made up. If everybody
 //! believed it, a few packets could use up all rounds, and no leader would ever be elected again.
 //! But a process may have missed how others came to believe a high round. So each packet that it
-//! ignores lets it believe a higher one. Whoever wants to use up the rounds has to send some 600
+//! ignores lets it believe a higher one. Whoever wants to use up the rounds has to send some 2^24
 //! packets either way, and a process that was left behind catches up after as many packets as it
 //! took to leave it behind.
 
 use wire::{Ballot, Body, Packet};
 
-/// How far a round may rise at once: as many campaigns as one a second makes in half a year.
-pub const LEAP: u64 = 1 << 24;
+/// Everybody believes the rounds up to here: as many campaigns as one a second makes in half a year.
+pub const PLAUSIBLE: u64 = 1 << 24;
+/// How far a round may rise at once beyond that.
+pub const LEAP: u64 = 1 << 9;
+
+const _: () = assert!((Ballot::EPOCH_ROUNDS - PLAUSIBLE) / LEAP >= 1 << 24);
 
 pub struct RoundLimit {
     /// The highest round that was believed.
@@ -22,7 +26,7 @@ pub struct RoundLimit {
 impl RoundLimit {
     /// For a process that remembers this ballot.
     pub fn new(known: Ballot) -> RoundLimit {
-        RoundLimit { highest: known.round() % Ballot::EPOCH_ROUNDS, ignored: 0 }
+        RoundLimit { highest: (known.round() % Ballot::EPOCH_ROUNDS).max(PLAUSIBLE), ignored: 0 }
     }
 
     /// Whether an honest proposer could have come to the ballot that this packet names.
@@ -83,15 +87,16 @@ mod tests {
     fn a_round_far_above_all_others_is_ignored() {
         let mut limit = RoundLimit::new(Ballot::new(5, 1, 1));
         assert!(believes(&mut limit, 6) && believes(&mut limit, 1));
-        assert!(!believes(&mut limit, 7 + LEAP));
+        assert!(believes(&mut limit, PLAUSIBLE + 6));
+        assert!(!believes(&mut limit, PLAUSIBLE + 7 + LEAP));
         assert!(!believes(&mut limit, Ballot::ROUND_MAX));
-        assert!(believes(&mut limit, 6 + LEAP));
+        assert!(believes(&mut limit, PLAUSIBLE + 6 + LEAP));
     }
 
     #[test]
     fn who_missed_some_leaps_follows_after_as_many_packets() {
         let mut limit = RoundLimit::new(Ballot::ZERO);
-        let honest = 10 * LEAP + 1;
+        let honest = PLAUSIBLE + 10 * LEAP + 1;
         let ignored = (0..100).take_while(|_| !believes(&mut limit, honest)).count();
         assert_eq!(ignored, 10);
         assert!(!believes(&mut limit, honest + 2 * LEAP), "that does not make later leaps cheaper");

@@ -12,7 +12,7 @@ use crate::process::{Program, READ_ORDER, RoleState, SocketId};
 use crate::queue::What;
 use core::net::SocketAddr;
 use paxos_core::driver::Transmit;
-use paxos_core::protocol::round_limit::LEAP;
+use paxos_core::protocol::round_limit::{LEAP, PLAUSIBLE};
 use paxos_core::protocol::{To, listens_to};
 use wire::sealing::Sealer;
 use wire::{
@@ -162,8 +162,8 @@ impl World {
     pub(crate) fn campaign_far_above(&mut self) {
         for leaps in 1..8 {
             self.forge(50, |ballot, _| {
-                let higher =
-                    Ballot::new(ballot.round() + leaps * LEAP, ballot.proposer(), ballot.incarnation());
+                let believed = ballot.round().max(Ballot::floor(ballot.epoch()).round() + PLAUSIBLE);
+                let higher = Ballot::new(believed + leaps * LEAP, ballot.proposer(), ballot.incarnation());
                 Phase1a { ballot: higher.into(), from: 0.into() }
             });
         }

@@ -2,7 +2,7 @@
 
 use super::super::super::input::Input;
 use super::{IDS, INCARNATIONS, Liar};
-use paxos_core::protocol::round_limit::LEAP;
+use paxos_core::protocol::round_limit::{LEAP, PLAUSIBLE};
 use wire::{Ballot, EntryHeader, ProcessId, RangeRecord, Role, Room};
 use zerocopy::IntoBytes;
 use zerocopy::byteorder::big_endian::U64;
@@ -78,8 +78,8 @@ impl Liar {
             0xb0..=0xbf => self.highest,
             0xc0..=0xcf => Ballot::ZERO,
             0xd0..=0xdf => ballot(Ballot::ROUND_MAX - near, id),
-            0xe0..=0xef => ballot((self.highest.round() + LEAP).saturating_sub(near), id),
-            _ => ballot((self.ballot.round() + LEAP + 3).saturating_sub(near), id),
+            0xe0..=0xef => ballot((self.highest.round().max(PLAUSIBLE) + LEAP).saturating_sub(near), id),
+            _ => ballot((self.ballot.round().max(PLAUSIBLE) + LEAP + 3).saturating_sub(near), id),
         };
         self.highest = self.highest.max(made);
         made

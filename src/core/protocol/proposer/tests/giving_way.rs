@@ -1,7 +1,7 @@
 //! Who leads when several could.
 
 use super::*;
-use crate::protocol::round_limit::LEAP;
+use crate::protocol::round_limit::{LEAP, PLAUSIBLE};
 
 #[test]
 fn an_acceptor_that_promised_a_higher_ballot_ends_a_leadership() {
@@ -165,7 +165,7 @@ fn a_ballot_far_above_its_own_deposes_a_leader_when_others_have_used_it() {
     let mut bench = Bench::leading();
     bench.submits(0);
     bench.turn();
-    let jump = |times: u64| Ballot::new(times * LEAP, 2, 2);
+    let jump = |times: u64| Ballot::new(PLAUSIBLE + times * LEAP, 2, 2);
     // Heard of only: that is no reason to give way.
     bench.hears(Role::Proposer, 2, 0, &Phase1a { ballot: jump(1).into(), from: 0.into() }, &[]);
     assert!(bench.role.leads());
