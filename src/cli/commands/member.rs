@@ -94,6 +94,16 @@ pub fn run(command: &MemberCommand) -> Result<ExitCode, CommandError> {
     if !matches!(command, List(_)) {
         update_file(&conf, &outcome);
     }
+    if let (Add { .. }, &[founder]) = (command, &conf.acceptor_ids[..])
+        && conf.founders.is_empty()
+        && outcome.has_changed
+    {
+        complain(&format!(
+            "If node {founder} starts with another copy of {}, give it this one. With the former file and an empty \
+             disk it would begin a new log alone.",
+            conf.path.display()
+        ));
+    }
     if !cluster.json {
         print(describe(command, &conf, &outcome).as_bytes())?;
     }

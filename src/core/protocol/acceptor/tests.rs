@@ -103,3 +103,26 @@ impl Bench {
 }
 
 const ROOM: &str = "space 0 drops 0 life 9 of 9,8,8 → learners";
+
+#[test]
+fn a_lone_founder_stops_when_it_hears_that_its_cluster_has_grown_in_another_log() {
+    let stop = |own: u32, epoch: u16| {
+        let lives: heapless::Vec<u64, _> = [9].into_iter().collect();
+        let mut memory = Memory::default();
+        memory.recall(LogRecord::Membership(LogMembership {
+            log: own,
+            helped: lives.clone(),
+            lives,
+            ..standing()
+        }));
+        let alone = Setup { acceptors: alloc::vec![1], ..setup(Role::Acceptor, 1, 9) };
+        let mut bench: Bench = Driver::new(alone, |setup| Acceptor::remembering(setup, memory));
+        bench.out = bench.out.durable();
+        bench.role.timer(0, super::SETTLE, &mut bench.out);
+        bench.watermark(ballot(Ballot::floor(epoch).round() + 1, P2), 0);
+        bench.out.stopping()
+    };
+    assert_eq!(stop(LOG + 2, 1), Some(Stop::OtherLog { own: LOG + 2, new: LOG }));
+    assert_eq!(stop(LOG, 1), None, "it has only missed the list");
+    assert_eq!(stop(LOG + 2, 0), None, "that may be a leader from before a recovery");
+}

@@ -89,6 +89,9 @@ impl AcceptorState {
     ) -> (bool, MembershipChange) {
         let log_id = packet.header.log.get();
         if self.membership.is_of_other_set(packet) || epoch_of(packet) > self.membership.epoch() {
+            if self.membership.is_outgrown(packet) {
+                return (false, self.leave_log(now, self.membership.log_id(), log_id, out));
+            }
             return (false, MembershipChange::None);
         }
         if packet.sender.role != Role::Acceptor || !self.membership.is_voter() {

@@ -56,6 +56,17 @@ impl Membership {
         }
     }
 
+    /// Whether it is the only acceptor of its log, and a leader of another log shows that the cluster has changed
+    /// its voters. So it has founded that log with an outdated configuration, and nobody could outvote it.
+    pub(super) fn is_outgrown(&self, packet: &Packet<'_>) -> bool {
+        matches!(packet.body, Body::Watermark(body) if body.ballot.get().epoch() > 0)
+            && !self.expects_list
+            && self.list.is_none()
+            && self.acceptors.len() == 1
+            && self.is_member()
+            && ![0, self.log_id].contains(&packet.header.log.get())
+    }
+
     /// The acceptor with this id has the same list as this one, and holds the log below this instance.
     fn note_holder(&mut self, id: u16, holds_until: u64) {
         if let Some(list) =
