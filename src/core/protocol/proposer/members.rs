@@ -5,7 +5,7 @@
 
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
-use super::super::safety::epochs::epoch_of;
+use super::super::safety::epochs::{dropped_newcomers, epoch_of};
 use super::super::safety::succession::LogPhase;
 use super::leader::Leader;
 use super::{FLOW, Nanos, Proposer, RETRANSMIT};
@@ -141,6 +141,9 @@ impl Proposer {
         let until = now + 2 * self.setup.suspect;
         let departed = old.iter().flat_map(|old| old.voters()).filter(|node| !list.votes(node.id));
         let mut departed: Vec<_> = departed.map(|node| (node.id, until)).collect();
+        if let Some(old) = old {
+            departed.extend(dropped_newcomers(old, &list).map(|id| (id, until)));
+        }
         departed.extend(self.members.departed.iter().filter(|(_, until)| now < *until));
         self.members = MemberWatch { departed, ..MemberWatch::default() };
         out.follow_members(&list);
@@ -296,7 +299,8 @@ impl Proposer {
         if let Some(id) = list.leader.filter(|id| present.leader != Some(*id) && is_silent(id)) {
             return Some(ChangeRefusal::Silent { id });
         }
-        let leaver = list.voters().find(|node| !node.seat.will_vote())?.id;
+        let voter = list.voters().find(|node| !node.seat.will_vote()).map(|node| node.id);
+        let leaver = voter.or_else(|| dropped_newcomers(present, list).next())?;
         let mut silent = list.next_voters().map(|node| node.id).filter(is_silent);
         if 2 * silent.clone().count() >= list.next_voters().count() {
             return silent.next().map(|silent| ChangeRefusal::NoMajority { silent });

@@ -33,6 +33,14 @@ pub fn epoch_of(packet: &Packet<'_>) -> u16 {
     }
 }
 
+/// The nodes without a vote that the next list removes or replaces. That needs no seal.
+pub fn dropped_newcomers(present: &MemberList, next: &MemberList) -> impl Iterator<Item = u16> {
+    let dropped = present.nodes.iter().filter(move |node| {
+        node.seat == Seat::Joining && next.node(node.id).is_none_or(|kept| kept.since != node.since)
+    });
+    dropped.map(|node| node.id)
+}
+
 impl Sessions {
     /// A leader of this epoch may propose only instances below, as far as the log is applied.
     #[inline]
@@ -60,8 +68,35 @@ impl Sessions {
             let leavers =
                 list.nodes.iter().filter(|node| matches!(node.seat, Seat::Leaving | Seat::Replaced));
             leavers.for_each(|node| self.saved.retire(node.id));
+            if let Some(last) = self.members.take() {
+                let present = last.successor().unwrap_or(last);
+                dropped_newcomers(&present, &list).for_each(|id| self.saved.retire(id));
+            }
             self.members = Some(list);
         }
         EntryVerdict::Control
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::members::founder;
+    use wire::{Batch, ListedNode, ServiceName};
+
+    #[test]
+    fn a_newcomer_that_is_removed_takes_its_saved_position_along() {
+        let node = |id| founder(id, "db".into(), [0, 0]);
+        let nodes = alloc::vec![node(1), ListedNode { seat: Seat::Joining, ..node(2) }];
+        let mut list = MemberList { version: 2, nodes, ..MemberList::default() };
+        let mut sessions = Sessions::default();
+        (sessions.level, sessions.members) = (level::MEMBERS, Some(list.clone()));
+        sessions.saved.record(ServiceName::NONE, 1, 5, 10);
+        sessions.saved.record(ServiceName::NONE, 2, 9, 11);
+        list.version += 1;
+        list.nodes.pop();
+        let bytes = list.to_batch().unwrap();
+        sessions.apply_members(&Batch::parse(&bytes).unwrap().entries().next().unwrap());
+        assert!(sessions.saved.iter().eq([(1, 5)]));
     }
 }
