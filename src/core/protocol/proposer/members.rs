@@ -127,7 +127,7 @@ impl Proposer {
         self.members.reports.retain(|report| report.id != id);
         self.members.reports.push(Report { id, at: now, life, kept_from: body.kept_from.get() });
         let has_caught_up = matches!(self.members.marks, [Some(last), Some(before)]
-            if holds_until >= before && holds_until + self.setup.sizes.pipeline / 2 >= last);
+            if holds_until >= before && holds_until.saturating_add(self.setup.sizes.pipeline / 2) >= last);
         if node.seat == Seat::Joining && has_caught_up && list.ends.is_none() && self.members.wanted.is_none()
         {
             let mut next = MemberList { version: list.version + 1, ..list.clone() };
@@ -230,7 +230,7 @@ impl Proposer {
         }
         if let Some(list) = self.proposals.members() {
             // Nodes that have left run until something is decided without them.
-            let until = list.ends.unwrap_or(if list.begins > 0 { list.begins + 1 } else { 0 });
+            let until = list.ends.unwrap_or(if list.begins > 0 { list.begins.saturating_add(1) } else { 0 });
             self.proposals.fill(until.min(self.frontier() + FILL_AHEAD.min(self.setup.sizes.pipeline)));
         }
     }
