@@ -24,6 +24,13 @@ impl Conf {
         if self.founders.is_empty() { &self.acceptor_ids } else { &self.founders }
     }
 
+    /// Whether both describe one cluster. Other addresses make another one, unless the members have changed:
+    /// then one of the two is merely older.
+    pub fn is_same_cluster(&self, other: &Conf) -> bool {
+        let have_changed = !(self.founders.is_empty() && other.founders.is_empty());
+        self.agreed() == other.agreed() && (have_changed || self.groups == other.groups)
+    }
+
     /// The same cluster with the nodes of this list.
     pub fn with_members(&self, list: &MemberList) -> Conf {
         let mut conf = self.clone();
@@ -213,6 +220,15 @@ mod tests {
         fs::remove_file(&path).unwrap();
         assert_eq!((new.layout(), new.nodes()), (old.layout(), moved_to_db2().nodes));
         assert!(text.starts_with("# ours\n") && text.ends_with("keep all\nfounders 1\n"), "{text}");
+    }
+
+    #[test]
+    fn a_change_of_members_keeps_the_cluster_and_an_edited_address_does_not() {
+        let first = Conf::parse(FILE, "").unwrap();
+        let changed = first.with_members(&moved_to_db2());
+        assert!(first.is_same_cluster(&changed) && changed.is_same_cluster(&first));
+        assert!(!first.is_same_cluster(&Conf::parse(&FILE.replace("db1", "db2"), "").unwrap()));
+        assert!(!changed.is_same_cluster(&Conf::parse(&FILE.replace("orders", "other"), "").unwrap()));
     }
 
     #[test]

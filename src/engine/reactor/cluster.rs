@@ -177,7 +177,7 @@ impl ClusterRuntime {
 
     /// Whether this is the cluster of `conf`. Its id leaves the addresses of hosts out.
     pub fn is_of(&self, conf: &Conf) -> bool {
-        self.conf.agreed() == conf.agreed() && self.conf.groups == conf.groups
+        self.conf.is_same_cluster(conf)
     }
 
     /// Makes the successor that the disk or the end of the log names count as news.
