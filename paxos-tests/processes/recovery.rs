@@ -6,6 +6,8 @@ use crate::cluster::{Cluster, PATIENCE, Proc, json, until};
 use paxos::{Config, Replica, Snapshot, StateMachine, Value};
 use std::fs;
 use std::io::{self, Read};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::Stdio;
 
 const TIMES: &str = "heartbeat 100ms\nsuspect 2s\n";
@@ -161,6 +163,13 @@ fn a_backup_goes_to_stdout_or_comes_from_a_directory_and_replaces_only_its_own_k
     fs::write(&file, backup(&cluster, &["-"]).succeeds().stdout).expect("it is ours");
     let described = cluster.run(&["backup", "--verify"], file.as_ref(), &[], Stdio::null()).succeeds().stdout;
     assert!(described.starts_with(b"cluster ") && String::from_utf8_lossy(&described).contains("\ntime  "));
+    // Like the pipe of another user, a socket cannot be opened by its name.
+    let (mut sender, receiver) = UnixStream::pair().expect("descriptors are free");
+    let mut verifying =
+        cluster.run(&["backup", "--verify"], "-".as_ref(), &[], OwnedFd::from(receiver).into());
+    io::copy(&mut fs::File::open(&file).expect("it exists"), &mut sender).expect("the command reads it");
+    drop(sender);
+    assert_eq!(verifying.succeeds().stdout, described);
     refuses(backup(&other, &[&file]).ends(), 65, "does not continue");
     backup(&other, &[&file, "--force"]).succeeds();
     submit(&cluster, "b");

@@ -4,6 +4,7 @@ use super::progress::ProgressFile;
 use paxos_core::procedures::restore::BackupSource;
 use std::fs::File;
 use std::io::{self, IsTerminal, Seek};
+use std::os::fd::AsFd;
 use std::path::Path;
 
 /// Stays open, so that every pass reads the same backup even if another one takes its name.
@@ -12,7 +13,12 @@ pub struct BackupFile(File);
 impl BackupFile {
     /// `-` is stdin. A backup is read several times, so a pipe is first copied to a nameless file in `spool`.
     pub fn open(path: &Path, spool: &Path) -> io::Result<BackupFile> {
-        let mut file = File::open(if path == Path::new("-") { Path::new("/dev/stdin") } else { path })?;
+        // Opening /dev/stdin would fail for a socket, and for a pipe or a file of another user.
+        let mut file = if path == Path::new("-") {
+            File::from(io::stdin().as_fd().try_clone_to_owned()?)
+        } else {
+            File::open(path)?
+        };
         if file.is_terminal() {
             return Err(io::Error::other("this is a terminal; name a file, or redirect stdin"));
         }
