@@ -56,7 +56,20 @@ fn the_same_holds_with_unicast_and_a_key() {
 }
 
 #[test]
+fn a_file_from_before_a_node_was_added_finds_it() {
+    let cluster = Cluster::with("1", &format!("{SETTINGS}heartbeat 100ms\nsuspect 500ms\n"));
+    let current = cluster.write("current.conf", std::fs::read(cluster.conf()).unwrap());
+    let _node = cluster.role("node", 1, &[]);
+    cluster.client(1, "a\n", &[]).succeeds();
+    cluster.run(&["member", "add"], &current, &["127.0.0.1"], Stdio::null()).succeeds();
+    until(|| {
+        let ended = cluster.role("ready", 2, &["--wait", "300ms"]).ends();
+        if ended.stderr.contains("it is joining") { Ok(()) } else { Err(ended.stderr) }
+    });
+}
+
+#[test]
 fn a_probe_that_can_never_succeed_says_so() {
-    assert_eq!(Cluster::new().role("ready", 4, &[]).ends().code, Some(78));
+    assert_eq!(Cluster::with("", SETTINGS).role("ready", 4, &["--wait", "50s"]).ends().code, Some(78));
     assert_eq!(Cluster::with("", "status off\n").role("ready", 1, &[]).ends().code, Some(2));
 }

@@ -29,20 +29,28 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 pub fn run(&ReadyArgs { id, ref conf, wait, spare }: &ReadyArgs) -> Result<ExitCode, CommandError> {
     let conf = load(conf)?;
-    if !conf.is_acceptor(id) {
-        let sentence = format!("{}: acceptor {id} is not one of the acceptors", conf.path.display());
-        return Err(CommandError::configuration(sentence));
+    let is_in_file = conf.is_acceptor(id);
+    let unknown = format!("{}: acceptor {id} is not one of the acceptors", conf.path.display());
+    // The node may have been added since this file was written. Only the cluster can tell.
+    if !is_in_file && (conf.status.is_none() || conf.member_problem().is_some()) {
+        return Err(CommandError::configuration(unknown));
     }
     let cannot_listen = |error: String| CommandError::not_examined(error.into());
     let mut watcher = Watcher::open(conf).map_err(cannot_listen)?;
     let deadline = Instant::now() + wait.unwrap_or(2 * watcher.cluster().warm_up());
     let demand = if spare { Demand::Spare } else { Demand::Quorum };
     loop {
-        let Err(reason) = readiness(watcher.cluster(), id, demand, watcher.listener.now()) else {
+        let (cluster, now) = (watcher.cluster(), watcher.listener.now());
+        let Err(reason) = readiness(cluster, id, demand, now) else {
             log::info!(target: "paxos", "acceptor {id} is ready");
             return Ok(ExitCode::SUCCESS);
         };
-        let Some(left) = deadline.checked_duration_since(Instant::now()) else {
+        let left = deadline.checked_duration_since(Instant::now());
+        let is_known = is_in_file || cluster.conf.acceptors.contains(&id) || cluster.is_joining(id);
+        if !is_known && (left.is_none() || cluster.is_warm(now)) {
+            return Err(CommandError::configuration(unknown));
+        }
+        let Some(left) = left else {
             return Err(format!("acceptor {id} is not ready: {reason}").into());
         };
         watcher.listen(left.min(PAUSE), None).map_err(cannot_listen)?;
