@@ -12,11 +12,13 @@ use paxos_core::procedures::stopped::StoppedLog;
 use paxos_core::protocol::safety::lineage::Place;
 use paxos_core::protocol::safety::memory::{Memory, Remains};
 use paxos_core::protocol::safety::recovery::NoRecovery;
+use paxos_engine::members::address;
 use paxos_engine::text::grouped;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use stopped::{StoppedAcceptor, next_steps};
+use wire::ListedNode;
 
 const NEXT: &str = "Nothing was changed. Run this for every acceptor that still has its data, and choose the one \
      with\nthe longest log. Stop all processes of the cluster. Then run the same command with --yes.\n";
@@ -106,6 +108,9 @@ fn report(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> Result<String, Com
             snapshot.path, snapshot.reader.position
         );
     }
+    if let Some(list) = &survey.recovery.members {
+        text.extend(other_members(&list.nodes, &acceptor.founding().nodes));
+    }
     if survey.has_moved() {
         text.push_str(
             "\nThe order has moved from this log to another cluster. This log holds only the values before the move,\n\
@@ -113,6 +118,25 @@ fn report(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> Result<String, Com
         );
     }
     Ok(text)
+}
+
+/// A warning if the file lists other nodes than the log. An outdated file would bring removed nodes back.
+fn other_members(remembered: &[ListedNode], listed: &[ListedNode]) -> Option<String> {
+    // With multicast a host is only a label.
+    let name = |node: &ListedNode| match node.ports[0] {
+        0 => node.id.to_string(),
+        _ => format!("{}={}", node.id, address(node)),
+    };
+    let names = |nodes: &[ListedNode]| nodes.iter().map(name).collect::<Vec<_>>().join(" ");
+    let (remembered, listed) = (names(remembered), names(listed));
+    (remembered != listed).then(|| {
+        format!(
+            "\nWarning: the acceptor remembers other members than this file lists.\n\
+             acceptor  {remembered}\n\
+             file      {listed}\n\
+             The recovered cluster has the nodes of the file. If that is outdated, use the current one before --yes.\n"
+        )
+    })
 }
 
 /// What is kept, what is doubtful and what is lost.
@@ -140,4 +164,20 @@ fn describe(id: u16, remains: &Remains) -> String {
          \x20         that such values are decided, and learners may have printed them.\n",
     );
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use paxos_core::members::founder;
+
+    #[test]
+    fn a_file_with_other_members_than_the_log_gets_a_warning() {
+        let node = |id: u16, host: &str, port: u16| founder(id, host.into(), [port; 2]);
+        let now = [node(2, "db2", 7000), node(3, "db3", 7000)];
+        assert_eq!(other_members(&now, &now), None);
+        assert_eq!(other_members(&[node(2, "label", 0)], &[node(2, "", 0)]), None);
+        let warning = other_members(&now, &[node(2, "db1", 7000)]).unwrap();
+        assert!(warning.contains("acceptor  2=db2:7000 3=db3:7000\nfile      2=db1:7000\n"), "{warning}");
+    }
 }

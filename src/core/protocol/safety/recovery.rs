@@ -38,6 +38,8 @@ pub struct Recovery {
     pub first: u64,
     /// The acceptor had lost its memory before, and was to fetch the log below this instance.
     pub blind_until: u64,
+    /// The last member list that the acceptor knows. `None`: the cluster has its founders.
+    pub members: Option<MemberList>,
     /// Undecided pieces of checkpoints that describe instances which are lost.
     void_pieces: Vec<u64>,
 }
@@ -62,8 +64,9 @@ impl Recovery {
         }
         remains.missing.splice(0..0, journal.missing(memory.only_on_disk()));
         let blind_until = memory.summary.membership.as_ref().map_or(0, |membership| membership.blind_until);
-        let mut recovery =
-            Recovery { remains, first: memory.only_on_disk().first, blind_until, void_pieces: Vec::new() };
+        let members = memory.summary.membership.as_ref().and_then(|membership| membership.members.clone());
+        let first = memory.only_on_disk().first;
+        let mut recovery = Recovery { remains, first, blind_until, members, void_pieces: Vec::new() };
         let shared_until = recovery.shared_until();
         let is_void = |instance: &u64| {
             let held = memory.store.get(*instance).filter(|held| !held.decided);
