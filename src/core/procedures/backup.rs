@@ -284,13 +284,13 @@ impl<W: Sink> Backup<W> {
     /// Asks the next peer, if that is due. Returns false once no state can come any more.
     fn ask_peers(&mut self, now: Nanos, learner: &Learner) -> bool {
         let search = self.search.as_mut().expect("the log is copied");
-        let Some(peer) = search.next(now, learner.peers()) else { return !search.is_exhausted(now) };
         for silent in self.transfers.values_mut().filter(|transfer| !transfer.is_complete) {
-            if !core::mem::replace(&mut silent.is_overdue, true) {
+            if search.is_overdue(now, silent.peer) && !core::mem::replace(&mut silent.is_overdue, true) {
                 let reason = format!("it has sent nothing for {} s", search::PATIENCE / (1_000 * MS));
                 self.actions.push_back(Action::Warn(Warning::Peer(silent.peer, reason)));
             }
         }
+        let Some(peer) = search.next(now, learner.peers()) else { return !search.is_exhausted(now) };
         let id = TransferId(self.next_transfer);
         self.next_transfer += 1;
         self.transfers.insert(

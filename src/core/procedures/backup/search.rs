@@ -71,6 +71,12 @@ impl StateSearch {
         peer.failures += u32::from(attempt == Attempt::Failed);
     }
 
+    /// Whether a request to this peer has brought nothing for [`PATIENCE`].
+    pub fn is_overdue(&self, now: Nanos, address: SocketAddr) -> bool {
+        let is_silent = |peer: &Peer| peer.attempt == Attempt::Running && now >= peer.heard + PATIENCE;
+        self.asked.iter().any(|peer| peer.address == address && is_silent(peer))
+    }
+
     /// Whether nothing more can come. Ask after [`StateSearch::next`].
     pub fn is_exhausted(&self, now: Nanos) -> bool {
         let is_over = |peer: &Peer| peer.attempt != Attempt::Running && self.retry_at(peer).is_none();
@@ -95,6 +101,15 @@ impl StateSearch {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_only_peer_is_overdue_although_no_other_can_be_asked() {
+        let (mut search, peer) = (StateSearch::new(true, 0), SocketAddr::from(([127, 0, 0, 1], 1)));
+        assert_eq!(search.next(0, &[peer]), Some(peer));
+        assert!(!search.is_overdue(PATIENCE - 1, peer));
+        assert_eq!(search.next(PATIENCE, &[peer]), None);
+        assert!(search.is_overdue(PATIENCE, peer));
+    }
 
     #[test]
     fn a_peer_whose_transfer_broke_is_asked_again_although_the_log_names_no_replica() {
