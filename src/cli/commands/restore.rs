@@ -10,7 +10,7 @@ use clap::Args;
 use owner::{FileOwner, hand_over, make_directory};
 use paxos_broadcast::embed::state::SnapshotDirectory;
 use paxos_core::journal::Journal;
-use paxos_core::procedures::restore::{RestoreError, RestoreOptions, RestoreTarget, restore};
+use paxos_core::procedures::restore::{RestoreError, RestoreOptions, RestoreTarget, restore, verify};
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_engine::conf::Conf;
 use paxos_engine::disk::files::{Files, create_private};
@@ -59,11 +59,19 @@ struct Target<'a> {
 pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     let conf = load(&args.conf)?;
     let acceptor = StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?;
-    let (services, states): (_, Vec<PathBuf>) = args.state.iter().map(|state| split_service(state)).unzip();
-    check_state_directories(&states, &conf, &acceptor.directory)?;
     let directory = path::absolute(&acceptor.directory).map_err(file_error(&acceptor.directory))?;
     let spool = directory.ancestors().find(|path| path.is_dir()).unwrap_or(&directory);
     let mut file = BackupFile::open(&args.file, spool).map_err(file_error(&args.file))?;
+    let (mut services, mut states): (Vec<_>, Vec<_>) =
+        args.state.iter().map(|state| split_service(state)).unzip();
+    // Where no service has a name, as in all backups of earlier releases, a `=` is a part of the path.
+    if services.iter().any(Option::is_some)
+        && verify(&mut file)
+            .is_ok_and(|backup| backup.contents.states.iter().all(|state| !state.name.is_named()))
+    {
+        (services, states) = (vec![None; services.len()], args.state.clone());
+    }
+    check_state_directories(&states, &conf, &acceptor.directory)?;
     let (batch_room, founding) = (conf.layout().batch_room(), acceptor.founding());
     let options =
         RestoreOptions { states: services, log_only: args.log_only, batch_room, founding: founding.clone() };
