@@ -3,7 +3,7 @@
 use super::Checked;
 use crate::failure::hold;
 use paxos_core::protocol::acceptor::Acceptor;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::{Batch, Body, MemberList, Packet, ProcessId, Role};
 
 /// The member lists of one log.
@@ -15,6 +15,8 @@ pub struct Epochs {
     proposed_until: u64,
     /// Who has said that it holds all before which epoch.
     holders: BTreeSet<(u16, u16)>,
+    /// For each life of an acceptor, the version of the list that added its node.
+    nodes: BTreeMap<(u16, u64), u32>,
 }
 
 impl Epochs {
@@ -72,6 +74,11 @@ impl Epochs {
                 let held = self.lists.iter().filter(|list| list.begins <= body.holds_until.get());
                 if packet.sender.role == Role::Acceptor {
                     self.holders.extend(held.map(|list| (list.epoch, packet.sender.id)));
+                }
+                let (id, life) = (packet.sender.id, body.life.get());
+                if let Some(node) = list.node(id).filter(|_| life != 0) {
+                    let since = *self.nodes.entry((id, life)).or_insert(node.since);
+                    hold!(since == node.since, Epochs, "{packet}: it takes the place of its successor");
                 }
                 let holders =
                     list.voters().filter(|node| self.holders.contains(&(list.epoch, node.id))).count();

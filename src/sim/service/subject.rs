@@ -62,6 +62,8 @@ pub struct Translator {
     input: Option<Rc<[u8]>>,
     /// The index of its service.
     pub service: usize,
+    /// The active version.
+    version: u32,
     /// `Some`: it is a database that stores records. The last one has this position.
     records: Option<(Vec<u8>, Option<Position>)>,
 }
@@ -108,12 +110,16 @@ impl Live {
             subject.restore(&mut &image.machine[..]).map_err(|error| error.to_string())?;
         }
         let records = has_records.then(|| (image.records.clone(), image.state.last.filter(|_| is_committed)));
-        let translator = Translator { subject, input: None, service: release.service, records };
+        let translator = Translator { subject, input: None, service: release.service, version: 0, records };
         let mut live = Live(Service::new(translator).map_err(|error| error.to_string())?);
         if image.state.count > 0 && !is_committed {
             live.try_restore(image).map_err(|error| error.to_string())?;
         }
         Ok(live)
+    }
+
+    pub fn version(&self) -> u32 {
+        self.0.machine.version
     }
 
     pub fn highest_version(&self) -> u32 {
@@ -239,6 +245,7 @@ impl Machine for Translator {
     }
 
     fn set_service_version(&mut self, version: u32) {
+        self.version = version;
         self.subject.set_service_version(version);
     }
 

@@ -16,7 +16,7 @@ use paxos_core::limits::{MS, US};
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Stop};
 use paxos_core::replica::calls::{CallId, Calls, Command, ReplyBatch};
-use paxos_core::replica::envelope::Envelope;
+use paxos_core::replica::envelope::{Change, Envelope};
 use paxos_core::replica::service::{Machine, Unsupported};
 use paxos_core::replica::store::SnapshotStore;
 use paxos_core::replica::{Action, Capture, Replica};
@@ -248,9 +248,13 @@ impl World {
         let (is_following, before) = (replica.core.takes_values(learner), replica.state.count);
         let mut replies = ReplyBatch::default();
         for (origin, value) in values(learner).filter(|_| is_following) {
+            let (version, mut is_upgrade) = (replica.live.version(), false);
             if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
                 assert!(learner.sessions().level >= level::CONTROLS, "an envelope in a log of level 1");
                 self.check_stamp(&envelope);
+                let change = envelope.context.and_then(|context| context.change);
+                is_upgrade =
+                    matches!(change, Some(Change::Upgrade { service, .. }) if service == replica.name());
             }
             self.extend_state(&mut replica.state, cluster, &origin, value)?;
             let effect =
@@ -261,6 +265,10 @@ impl World {
                         break;
                     }
                 };
+            assert!(
+                is_upgrade || replica.live.version() == version,
+                "a version without an upgrade of its service"
+            );
             self.service.disk(replica.id).commit(|| replica.live.committed(replica.state));
             replica.core.applied(origin.position, value.len());
             if origin.client == replica.id {
