@@ -206,7 +206,8 @@ impl Proposer {
         self.members.inquiry = Some((list.version, since, now));
         let (refusal, is_final) = match self.objection(&list, since) {
             None => return self.members.wanted = Some(list),
-            Some(refusal @ (ChangeRefusal::Level | ChangeRefusal::Moved)) => (refusal, true),
+            Some(ChangeRefusal::Moved) => (ChangeRefusal::Moved, true),
+            // This includes the level, because the command may have counted the votes for a raise first.
             Some(refusal) => (refusal, now >= since + patience),
         };
         if is_final {
