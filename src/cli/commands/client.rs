@@ -72,7 +72,7 @@ pub fn run(args: &ClientArgs) -> Result<ExitCode, CommandError> {
             args.resume.then(|| DecidedLookup::new(&conf, id, args.trust_input)),
             &reactor,
         ),
-        display: Display::new(conf.acceptor_ids.clone(), conf.group(Role::Proposer)),
+        display: Display::new(conf.group(Role::Proposer)),
         acked,
     };
     let end = roles::run(&args.role, Role::Client, &mut reactor, |now, reactor| {

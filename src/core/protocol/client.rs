@@ -29,7 +29,7 @@ use super::outbox::{Outbox, To};
 use super::rto::{PROBE_PACKETS, Rto};
 use super::safety::identity::IdentityCheck;
 use super::{Nanos, Process, Setup};
-use crate::limits::{CLIENT_BYTES, MS, NAGLE_INSTANCES};
+use crate::limits::{ACCEPTORS_MAX, CLIENT_BYTES, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
 use resume::Resumption;
 use wire::status::state;
@@ -90,6 +90,8 @@ pub struct AcceptorsHeard {
 
 pub struct Client {
     setup: Setup,
+    /// Empty until it hears a member list.
+    voters: heapless::Vec<u16, ACCEPTORS_MAX>,
     identity: IdentityCheck,
     attendance: Attendance,
     /// The number of this client's session.
@@ -157,6 +159,7 @@ impl Client {
         let most = (setup.sizes.pipeline as usize / 2).min(CLIENT_BYTES / room);
         let window = (1 << most.ilog2()).max(least.next_power_of_two());
         Client {
+            voters: heapless::Vec::new(),
             identity: IdentityCheck::new(&setup),
             attendance: Attendance::new(&setup, traits::PLAIN | traits::QUIET),
             session: setup.me.incarnation,
@@ -376,6 +379,11 @@ impl Client {
         (self.leader, self.heard)
     }
 
+    /// The ids that the bits of [`AcceptorsHeard`] stand for.
+    pub fn voters(&self) -> &[u16] {
+        if self.voters.is_empty() { &self.setup.acceptors } else { &self.voters }
+    }
+
     #[inline]
     fn slot(&self, number: u64) -> usize {
         number as usize & (self.slots.len() - 1) // a power of two
@@ -441,7 +449,9 @@ impl Process for Client {
             {
                 self.attend(now, out);
             }
-            out.hear_members(packet);
+            if out.hear_members(packet) {
+                self.voters = out.members.iter().flat_map(|list| list.voters()).map(|node| node.id).collect();
+            }
             self.acked(now, from, packet, out);
             self.hears_successor(packet, out);
             if let wire::Body::Retention(body) = packet.body {

@@ -16,7 +16,6 @@ const STALL: Nanos = 3_000_000_000;
 const STALL_MAX: Nanos = 60_000_000_000;
 
 pub struct Display {
-    acceptors: Vec<u16>,
     /// Where the proposers are, for people.
     proposers: String,
     bar: ProgressBar,
@@ -31,7 +30,7 @@ pub struct Display {
 }
 
 impl Display {
-    pub fn new(acceptors: Vec<u16>, proposers: &Group) -> Display {
+    pub fn new(proposers: &Group) -> Display {
         let bar = ProgressBar::new_spinner();
         if let Ok(style) = ProgressStyle::with_template("{spinner} {msg}") {
             bar.set_style(style);
@@ -40,16 +39,7 @@ impl Display {
         let proposers = proposers
             .multicast()
             .map_or_else(|| members().collect::<Vec<_>>().join(", "), |group| group.to_string());
-        Display {
-            acceptors,
-            proposers,
-            bar,
-            drawn: (0, 0),
-            rate: 0.0,
-            moved: (0, 0),
-            complained: 0,
-            patience: STALL,
-        }
+        Display { proposers, bar, drawn: (0, 0), rate: 0.0, moved: (0, 0), complained: 0, patience: STALL }
     }
 
     pub fn clear(&self) {
@@ -98,38 +88,38 @@ impl Display {
         self.complained = now;
         let reason = match client.heard() {
             _ if client.awaits_save() => "the log is at its limit until a replica saves its state".into(),
-            (_, Some((at, acceptors))) if now < at + STALL => self.missing_acceptors(acceptors),
+            (_, Some((at, acceptors))) if now < at + STALL => missing_acceptors(client.voters(), acceptors),
             (Some(ballot), _) => format!("nothing heard from the leader, proposer {}", ballot.proposer()),
             (None, _) => format!("no proposer answers at {}", self.proposers),
         };
         self.say(&format!("waiting for {} to be decided: {reason}", counted(undecided, "value", "values")));
     }
+}
 
-    /// Why nothing is decided, as far as a proposer hears the acceptors.
-    fn missing_acceptors(&self, of: AcceptorsHeard) -> String {
-        let among = |bits: u16| {
-            let ids = self.acceptors.iter().enumerate().filter(|(at, _)| bits & 1 << at != 0);
-            ids.map(|(_, id)| id.to_string()).collect::<Vec<_>>()
+/// Why nothing is decided, as far as a proposer hears the acceptors.
+fn missing_acceptors(voters: &[u16], of: AcceptorsHeard) -> String {
+    let among = |bits: u16| {
+        let ids = voters.iter().enumerate().filter(|(at, _)| bits & 1 << at != 0);
+        ids.map(|(_, id)| id.to_string()).collect::<Vec<_>>()
+    };
+    let (missing, blank) = (among(!of.heard), among(of.blank));
+    let majority = voters.len() / 2 + 1;
+    let silent = format!("nothing from {}", missing.join(", "));
+    let forgetful = format!("no log yet at {}", blank.join(", "));
+    if voters.len() - missing.len() < majority {
+        return format!("the leader hears no majority of the acceptors: {silent}");
+    }
+    if voters.len() - missing.len() - blank.len() < majority {
+        let reason = if missing.is_empty() { forgetful } else { format!("{forgetful}, {silent}") };
+        let remedy = if blank.len() >= majority {
+            ". If they have lost their disks, only `paxos recover` helps"
+        } else {
+            ""
         };
-        let (missing, blank) = (among(!of.heard), among(of.blank));
-        let majority = self.acceptors.len() / 2 + 1;
-        let silent = format!("nothing from {}", missing.join(", "));
-        let forgetful = format!("no log yet at {}", blank.join(", "));
-        if self.acceptors.len() - missing.len() < majority {
-            return format!("the leader hears no majority of the acceptors: {silent}");
-        }
-        if self.acceptors.len() - missing.len() - blank.len() < majority {
-            let reason = if missing.is_empty() { forgetful } else { format!("{forgetful}, {silent}") };
-            let remedy = if blank.len() >= majority {
-                ". If they have lost their disks, only `paxos recover` helps"
-            } else {
-                ""
-            };
-            return format!("no majority of the acceptors can vote: {reason}{remedy}");
-        }
-        match missing.len() {
-            0 => "the leader hears every acceptor; it is busy or cannot reach them".into(),
-            _ => format!("the leader hears nothing from acceptor {}", missing.join(", ")),
-        }
+        return format!("no majority of the acceptors can vote: {reason}{remedy}");
+    }
+    match missing.len() {
+        0 => "the leader hears every acceptor; it is busy or cannot reach them".into(),
+        _ => format!("the leader hears nothing from acceptor {}", missing.join(", ")),
     }
 }
