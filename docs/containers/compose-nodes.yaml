@@ -1,5 +1,4 @@
-# Three nodes on one machine: `docker compose -f docs/containers/compose-nodes.yaml up --build`.
-# Submit values with: seq 1000 | docker compose -f docs/containers/compose-nodes.yaml run --rm -T client
+# Three nodes and a gateway on one machine. docs/operate/containers.md has the commands.
 name: paxos-nodes
 
 configs:
@@ -20,11 +19,12 @@ volumes:
   data-1:
   data-2:
   data-3:
+  data-4:
   values:
   key:
 
 x-paxos: &paxos
-  image: paxos
+  image: ${PAXOS_IMAGE:-paxos}
   pull_policy: never
   depends_on:
     keygen: {condition: service_completed_successfully}
@@ -36,18 +36,27 @@ x-paxos: &paxos
   restart: unless-stopped
 
 x-healthcheck: &healthcheck
-  interval: 10s
+  start_period: 30s
+  interval: 5s
   timeout: 8s
 
 services:
-  # Builds the image for all services, and creates the key once.
+  # Builds the image for all services, and creates the key and the gateway's tokens once.
   keygen:
-    image: paxos
-    pull_policy: build
+    image: ${PAXOS_IMAGE:-paxos}
+    pull_policy: never
     build:
       context: ../..
       dockerfile: docs/containers/Containerfile
-    entrypoint: [sh, -c, "test -e /etc/paxos-key/paxos.key || paxos keygen /etc/paxos-key/paxos.key"]
+      args: {BUILD_IMAGE: null, BASE_IMAGE: null, PROFILE: null} # from the environment
+    working_dir: /etc/paxos-key
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        umask 077
+        test -e paxos.key || paxos keygen paxos.key
+        test -s tokens || printf 'read %s\nwrite %s\n' $$(od -An -N32 -w16 -tx1 /dev/urandom | tr -d ' ') >tokens
     volumes: ["key:/etc/paxos-key"]
   node-1:
     <<: *paxos
@@ -70,6 +79,27 @@ services:
     healthcheck:
       <<: *healthcheck
       test: [CMD, paxos, ready, "3", /etc/paxos.conf]
+  # Start it after `paxos member add`.
+  node-4:
+    <<: *paxos
+    command: [node, "4", --join, node-1, --key, /etc/paxos-key/paxos.key, --data, /data]
+    volumes: [*key, "data-4:/data"]
+    profiles: [grown]
+    healthcheck:
+      <<: *healthcheck
+      test: [CMD, paxos, ready, "4", /data/cluster.conf]
+  # A published port does not reach the container's loopback, and other addresses need tokens.
+  gateway:
+    <<: *paxos
+    command: [gateway, /etc/paxos.conf, --http, "0.0.0.0:7080", --tokens, /etc/paxos-key/tokens]
+    ports: ["127.0.0.1:${PAXOS_PORT:-7080}:7080"]
+    healthcheck:
+      <<: *healthcheck
+      test:
+        - CMD
+        - bash
+        - -c
+        - exec 3<>/dev/tcp/127.0.0.1/7080 && printf 'GET /v1/ready HTTP/1.0\r\n\r\n' >&3 && head -n 1 <&3 | grep ' 200 '
   learner:
     <<: *paxos
     command: [learner, "1", /etc/paxos.conf, --output, /data/values]

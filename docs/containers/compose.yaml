@@ -22,7 +22,7 @@ volumes:
   key:
 
 x-paxos: &paxos
-  image: paxos
+  image: ${PAXOS_IMAGE:-paxos}
   pull_policy: never
   depends_on:
     keygen: {condition: service_completed_successfully}
@@ -34,17 +34,19 @@ x-paxos: &paxos
   restart: unless-stopped
 
 x-healthcheck: &healthcheck
-  interval: 10s
+  start_period: 30s
+  interval: 5s
   timeout: 8s
 
 services:
   # Builds the image for all services, and creates the key once.
   keygen:
-    image: paxos
-    pull_policy: build
+    image: ${PAXOS_IMAGE:-paxos}
+    pull_policy: never
     build:
       context: ../..
       dockerfile: docs/containers/Containerfile
+      args: {BUILD_IMAGE: null, BASE_IMAGE: null, PROFILE: null} # from the environment
     entrypoint: [sh, -c, "test -e /etc/paxos-key/paxos.key || paxos keygen /etc/paxos-key/paxos.key"]
     volumes: ["key:/etc/paxos-key"]
   acceptor-1:
