@@ -3,6 +3,10 @@
 # for pkg-config. DESTDIR comes before PREFIX, as with make. BUILT names a directory that has libpaxos_c.so already.
 # PROFILE=dev installs a quick build.
 set -euo pipefail
+if [[ $(uname -s) != Linux ]]; then
+    echo "capi.sh needs Linux. Elsewhere run: cargo build --release --package paxos-c" >&2
+    exit 2
+fi
 
 root=$(dirname "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")")
 prefix=$(realpath -ms -- "${1:-/usr/local}")
