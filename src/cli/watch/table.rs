@@ -126,11 +126,15 @@ pub fn listed(cluster: &ClusterView, rows: Rows, now: Nanos) -> (Vec<ListedProce
 /// `cluster 1234abcd of paxos.conf: 3 acceptors, …`
 fn headline(cluster: &ClusterView, now: Nanos) -> String {
     let count = |role| cluster.live(role, now).count() as u64;
+    let passive = match cluster.live(Role::Learner, now).filter(|one| one.is(state::PASSIVE)).count() {
+        0 => String::new(),
+        passive => format!(" ({} passive)", grouped(passive as u64)),
+    };
     let roles = [
         counted(count(Role::Acceptor), "acceptor", "acceptors")
             + &format!(" of {}", cluster.conf.acceptors.len()),
         counted(count(Role::Proposer), "proposer", "proposers"),
-        counted(count(Role::Learner), "learner", "learners"),
+        counted(count(Role::Learner), "learner", "learners") + &passive,
         counted(count(Role::Client), "client", "clients"),
     ];
     let leader = match cluster.leader(now) {
@@ -198,6 +202,7 @@ fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> Str
         Role::Acceptor => "votes",
         Role::Learner if process.is_stuck() => "stuck",
         Role::Learner if refuses_transfers(cluster, process.sender.id) => "no transfers",
+        Role::Learner if process.is(state::PASSIVE) => "passive",
         Role::Learner => process.replica.as_ref().map_or("delivers", replica_activity),
         Role::Client if process.is_stuck() => "waits",
         Role::Client => "submits",
@@ -392,6 +397,18 @@ mod tests {
         assert_eq!(*lines.last().expect("some"), "all is well; 4 processes agree below instance 1,000");
         let ends: Vec<usize> = lines[2..11].iter().map(|line| line.chars().count()).collect();
         assert!(ends.iter().all(|end| *end == ends[0]), "all rows end at the same column:\n{text}");
+    }
+
+    #[test]
+    fn passive_learners_are_marked_and_counted() {
+        let mut scene = Scene::healthy();
+        let learner = scene.key(Role::Learner, 2);
+        scene.change(learner, |status| status.state = state::PASSIVE.into());
+        scene.pass(2 * S);
+        let text = told(&scene);
+        let marked: Vec<&str> = text.lines().filter(|line| line.contains("  passive")).collect();
+        assert!(matches!(marked[..], [row] if row.starts_with("L2")), "{text}");
+        assert!(text.contains("2 learners (1 passive)"), "{text}");
     }
 
     #[test]

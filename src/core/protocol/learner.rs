@@ -567,6 +567,9 @@ impl Process for Learner {
     fn status(&self, _now: Nanos, status: &mut ProcessStatus) {
         status.ballot = self.reader.ballot().into();
         status.known_until = self.learned.window().known().into();
+        // Watchers below that level refuse a status with this bit.
+        status
+            .mark(wire::status::state::PASSIVE, self.is_passive() && self.sessions().level >= level::MEMBERS);
         self.learned.digest().tell(status);
     }
 

@@ -156,9 +156,11 @@ pub mod state {
     pub const MOVED: u32 = 1 << 12;
     /// Proposer, from level 2 on: the log waits for a migration, and serves no clients yet.
     pub const RESERVED: u32 = 1 << 13;
+    /// Learner, from level 3 on: the cluster never waits for it.
+    pub const PASSIVE: u32 = 1 << 14;
 
     /// With the words that they are printed as.
-    pub const ALL: [(u32, &str); 14] = [
+    pub const ALL: [(u32, &str); 15] = [
         (LEADING, "leading"),
         (PREPARING, "preparing"),
         (READY, "ready"),
@@ -173,6 +175,7 @@ pub mod state {
         (ENDING, "ending"),
         (MOVED, "moved"),
         (RESERVED, "reserved"),
+        (PASSIVE, "passive"),
     ];
 }
 
