@@ -210,6 +210,7 @@ impl World {
             Turn::Replay(percent) => weather.replayed = percent,
             Turn::Damage(percent) => weather.damaged = percent,
             Turn::Delay(time) => weather.delay = time,
+            Turn::LinkRate(rate) => weather.link_rate = rate,
         }
     }
 

@@ -36,6 +36,7 @@
 //! clocks are set back                                        (each acceptor or client that starts begins earlier than all before it)
 //! lose 30%                      lose 10% in bursts of 20     duplicate 10%         reorder 20%
 //! replay 1%                     damage 2%                    delay 3ms
+//! links carry 10 Mbit/s                                      (from each process, behind a queue of 1 MB)
 //! learner 1 hears nothing       proposer 1 hears no 2b       nobody hears acceptor 3
 //! acceptors hear no proposer 1  learner 1 hears again        group learners is deaf
 //! acceptor 1, proposer 2 are cut off                         (from all others, not from each other)
@@ -125,6 +126,8 @@ pub enum Turn {
     Replay(u64),
     Damage(u64),
     Delay(Nanos),
+    /// In Mbit/s.
+    LinkRate(u64),
 }
 
 /// Where in its turn a process crashes.

@@ -284,6 +284,7 @@ fn weather(words: &[&str]) -> Understood<Option<Turn>> {
         ["replay", share] => Turn::Replay(percent(share)?),
         ["damage", share] => Turn::Damage(percent(share)?),
         ["delay", time] => Turn::Delay(duration(time)?),
+        ["links", "carry", rate, "Mbit/s"] => Turn::LinkRate(number(rate)?),
         _ => return Ok(None),
     }))
 }

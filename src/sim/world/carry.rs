@@ -13,7 +13,7 @@ use crate::queue::What;
 use core::net::SocketAddr;
 use paxos_core::driver::Transmit;
 use paxos_core::protocol::round_limit::{LEAP, PLAUSIBLE};
-use paxos_core::protocol::{To, listens_to};
+use paxos_core::protocol::{Nanos, To, listens_to};
 use wire::sealing::Sealer;
 use wire::{
     Ballot, Body, FixedBody, Header, Kind, Layout, PACKET_MAX, Packet, Phase1a, Phase2a, ProcessId, Role,
@@ -237,15 +237,20 @@ impl World {
                 }
             }
             (To::Group(group), None) => {
+                let wait = self.enqueue(sent);
                 for at in 0..self.listeners[group as usize - 1].len() {
-                    let (start, socket) = self.listeners[group as usize - 1][at];
-                    self.carry_to(sent, start, socket, Some(group), told.as_mut());
+                    let receiver = self.listeners[group as usize - 1][at];
+                    self.carry_to(sent, wait, receiver, Some(group), told.as_mut());
                 }
             }
         }
         if let Some(line) = told {
             self.tell(format_args!("{line}"));
         }
+    }
+
+    fn enqueue(&mut self, sent: &Old) -> Option<Nanos> {
+        self.network.enqueue(self.now, sent.origin.start, self.packets.bytes(sent.packet).len())
     }
 
     /// Carries a packet to the process that has this address.
@@ -256,6 +261,7 @@ impl World {
         group: Option<Role>,
         told: Option<&mut String>,
     ) {
+        let wait = self.enqueue(sent);
         if let Some(start) = self.homes.get(address::number(address)).copied()
             && let Some(Some(process)) = self.processes.get(start)
             && let Some(state) = READ_ORDER
@@ -264,15 +270,16 @@ impl World {
                 .find(|state| state.address == address)
         {
             let socket = state.own_socket();
-            self.carry_to(sent, start, socket, group, told);
+            self.carry_to(sent, wait, (start, socket), group, told);
         }
     }
 
+    /// `wait`: how long the packet takes to leave its sender. `None`: it never does.
     fn carry_to(
         &mut self,
         sent: &Old,
-        start: usize,
-        socket: SocketId,
+        wait: Option<Nanos>,
+        (start, socket): (usize, SocketId),
         group: Option<Role>,
         told: Option<&mut String>,
     ) {
@@ -288,7 +295,7 @@ impl World {
         let audience = READ_ORDER.iter().copied().filter(shares).filter_map(|role| process.io.role(role));
         let mut hops =
             audience.map(|to| Hop { from: sent.origin.me, to: to.me, kind: sent.kind, group, link });
-        let passes = hops.clone().all(|hop| self.network.passes(&hop));
+        let passes = wait.is_some() && hops.clone().all(|hop| self.network.passes(&hop));
         let held = passes && hops.any(|hop| self.network.holds(&hop));
         let fate = if passes { self.network.fate(&mut self.chance, link) } else { Default::default() };
         if let Some(told) = told {
@@ -317,7 +324,7 @@ impl World {
             if held {
                 self.held.push((start, arrives));
             } else {
-                self.queue.push(self.now + delay, start, arrives);
+                self.queue.push(self.now + wait.unwrap_or(0) + delay, start, arrives);
             }
         }
     }
