@@ -2,7 +2,7 @@
 # fanout.sh [OPTION...]   measures one publisher and 1 to 64 subscribers: our multicast, our unicast, and NATS JetStream
 #
 # Every process has a network namespace behind a link of limited speed. It needs root, python3, iproute2 and iptables, and
-# takes about three minutes. --help lists the options. The table and the plot go to paxos-tests/results-fanout.
+# takes about two minutes. --help lists the options. The table and the plot go to paxos-tests/results-fanout.
 # PAXOS_BIN and NATS_SERVER name other programs than target/release/paxos and Debian's nats-server.
 set -euo pipefail
 root=$(dirname "$(dirname "$(readlink -f "$0")")")

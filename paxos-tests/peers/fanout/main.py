@@ -17,7 +17,7 @@ from jetstream import JetStream
 from lan import Lan
 from load import Load, Result, Stage, System
 from ours import Ours
-from report import COLOURS, Row, plot, table
+from report import COLOURS, Row, plot, summarize, table
 
 
 def parse() -> argparse.Namespace:
@@ -29,17 +29,18 @@ def parse() -> argparse.Namespace:
     )
     parser.add_argument("--subscribers", type=int, nargs="+", default=[1, 4, 16, 64], metavar="COUNT")
     parser.add_argument("--only", nargs="+", choices=list(COLOURS), default=list(COLOURS))
-    parser.add_argument("--link", type=int, default=50, help="Mbit/s of each link, each way (default 50)")
+    parser.add_argument("--link", type=int, default=20, help="Mbit/s of each link, each way (default 20)")
     parser.add_argument("--size", type=int, default=1024, help="bytes of a value (default 1024)")
     parser.add_argument(
-        "--in-flight", type=int, default=128, help="values that some subscriber lacks (default 128)"
+        "--in-flight", type=int, default=64, help="values that some subscriber lacks (default 64)"
     )
-    parser.add_argument("--seconds", type=float, default=4, help="of each measurement (default 4)")
+    parser.add_argument("--seconds", type=float, default=3, help="of each measurement (default 3)")
+    parser.add_argument("--runs", type=int, default=1, help="rounds through all systems (default 1)")
     options = parser.parse_args()
     if not all(1 <= count <= 200 for count in options.subscribers):
         parser.error("there are 1 to 200 subscribers")
-    if min(options.link, options.in_flight, options.seconds) <= 0 or options.size < 16:
-        parser.error("--link, --in-flight and --seconds are above 0, and --size is at least 16")
+    if min(options.link, options.in_flight, options.seconds, options.runs) <= 0 or options.size < 16:
+        parser.error("--link, --in-flight, --seconds and --runs are above 0, and --size is at least 16")
     if options.in_flight * (options.size + 1) > 1 << 20:
         parser.error("at most 1 MiB may be in flight")
     return options
@@ -69,13 +70,13 @@ def measure(options: argparse.Namespace, log: IO[bytes]) -> Iterator[Row]:
     most = max(options.subscribers)
     lan = Lan(5 + most, options.link)
     largest = Stage(lan, lan.hosts[:3], lan.hosts[3], lan.hosts[5:], lan.hosts[4], options.size)
-    for count in sorted(options.subscribers):
+    for count in sorted(options.subscribers) * options.runs:
         stage = replace(largest, subscribers=largest.subscribers[:count])
         for name in options.only:
             with tempfile.TemporaryDirectory() as work:
                 try:
                     load = Load(start(name, stage, options, Path(work), log), stage, options.in_flight)
-                    load.open_window(3)
+                    load.open_window(1.5)
                     yield Row(str(count), name, load.measure(options.seconds))
                     for case, result in disturb(load, options.seconds) if count == most else ():
                         yield Row(f"{count}{case}", name, result)
@@ -94,8 +95,7 @@ def main() -> None:
         for row in measure(options, log):
             print(f"{row.case}, {row.system}: {row.result}", file=sys.stderr)
             rows.append(row)
-    cases = list(dict.fromkeys(row.case for row in rows))
-    rows.sort(key=lambda row: cases.index(row.case))
+    summaries = summarize(rows)
     versions = (
         subprocess.check_output([one, "--version"], text=True).strip()
         for one in (options.paxos, options.nats)
@@ -104,10 +104,10 @@ def main() -> None:
         f"{' and '.join(versions)}, on {os.cpu_count()} cores. "
         f"Each process has a link of {options.link} Mbit/s.\n"
         f"Values have {options.size} bytes, at most {options.in_flight} are in flight, and "
-        f"a measurement takes {options.seconds:g} s.\n\n{table(rows)}\n"
+        f"a measurement takes {options.seconds:g} s. Medians of {options.runs}.\n\n{table(summaries)}\n"
     )
     (options.results / "fanout.md").write_text(text)
-    (options.results / "fanout.svg").write_text(plot(rows, options.link))
+    (options.results / "fanout.svg").write_text(plot(summaries, options.link))
     print(text, end="")
 
 

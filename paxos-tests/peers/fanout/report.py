@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 from itertools import groupby
+from statistics import median
 
 from load import Result
 
@@ -18,21 +19,45 @@ class Row:
     result: Result
 
 
-def table(rows: list[Row]) -> str:
+@dataclass
+class Summary(Row):
+    """The medians of several runs."""
+
+    rates: list[float]
+
+
+def summarize(rows: list[Row]) -> list[Summary]:
+    runs: dict[str, dict[str, list[Result]]] = {}
+    for row in rows:
+        runs.setdefault(row.case, {}).setdefault(row.system, []).append(row.result)
+    return [
+        Summary(
+            case,
+            system,
+            Result(*map(median, zip(*map(astuple, results), strict=True))),
+            [result.mbit_per_s for result in results],
+        )
+        for case, systems in runs.items()
+        for system, results in systems.items()
+    ]
+
+
+def table(rows: list[Summary]) -> str:
     lines = [
         "| subscribers | system | slowest, Mbit/s | p99, ms | servers' bytes per byte | busy cores |",
         "|---|---|--:|--:|--:|--:|",
     ]
     for row in rows:
         result = row.result
-        figures = (
-            f"{result.mbit_per_s:.1f} | {result.p99_ms:.0f} | {result.server_bytes:.2f} | {result.cores:.1f}"
-        )
+        rate = f"{result.mbit_per_s:.1f}"
+        if len(row.rates) > 1:
+            rate += f" ({min(row.rates):.1f} to {max(row.rates):.1f})"
+        figures = f"{rate} | {result.p99_ms:.0f} | {result.server_bytes:.2f} | {result.cores:.1f}"
         lines.append(f"| {row.case} | {row.system} | {figures} |")
     return "\n".join(lines)
 
 
-def plot(rows: list[Row], link_mbit: int) -> str:
+def plot(rows: list[Summary], link_mbit: int) -> str:
     """Bars on one scale, on which a full one is the speed of a link."""
     parts, y = [], 30
     for case, group in groupby(rows, lambda row: row.case):
