@@ -42,10 +42,12 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
     let mut world =
         run(&format!("{cluster}; client 1 submits 5 values; expect clients done within 5s; pass 5s"));
     let alone = cost(&mut world, "pass 10s");
+    // A server admits 2,000 newcomers a second, so only a client that was there before is served at once.
     let start = cost(
         &mut world,
         &format!(
-            "begin counting; {count} auto learners; {count} auto clients submit 0 values and stay; \
+            "client 12 submits 10 values at 10/s; pass 300ms; begin counting; {count} auto learners; \
+             {count} auto clients submit 0 values and stay; \
              client 2 submits 5 values; expect 5 more delivered within 1s; expect all delivered within 5s"
         ),
     );
@@ -103,6 +105,34 @@ fn a_crowd_that_submits_and_catches_up_causes_no_election() {
              expect all delivered within 10s; expect 240 delivered within 0s; expect at most 0 campaigns"
         ));
     }
+}
+
+/// A link carries one copy of these values in 0.3 s, and a copy for every listener in 10 s.
+fn run_on_slow_links(cluster: &str, meanwhile: &str, limit: &str) -> World {
+    run(&format!(
+        "{cluster}; nodes 1 2 3; 3 acceptors; 32 auto learners; client 1 submits 1 value; \
+         expect all delivered within 5s; pass 2s; begin counting; links carry 10 Mbit/s; \
+         client 12 submits 250 values of 1300 bytes; {meanwhile}; expect all delivered within {limit}; \
+         expect at most 0 campaigns"
+    ))
+}
+
+#[test]
+fn relays_take_over_from_a_leader_whose_link_is_full() {
+    run_on_slow_links("there is no multicast", "", "2s");
+    run_on_slow_links("there is no multicast", "lose 1%", "3s");
+}
+
+#[test]
+fn a_full_link_does_not_fall_back_to_all_copies_when_a_relay_dies() {
+    run_on_slow_links("there is no multicast", "pass 600ms; crash acceptor 3", "5s");
+}
+
+#[test]
+fn a_leader_does_not_repeat_proposals_that_only_wait_at_its_link() {
+    let world = run_on_slow_links("", "", "500ms");
+    let proposals = world.counts().sent[wire::Kind::Phase2a as usize];
+    assert!(proposals <= 255, "{proposals}");
 }
 
 #[test]

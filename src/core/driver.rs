@@ -409,7 +409,10 @@ impl Driver {
             // in a receive buffer.
             copies => LAN_SPACE / (2 * copies) * 3,
         };
-        let link = link.saturating_mul((self.out.round_trips.farthest / WINDOW_TIME).max(1) as usize);
+        // Many copies fill the link, and a window that grew with its queue would fill it further.
+        let trips = self.out.round_trips;
+        let delay = if self.out.is_wide { trips.distance } else { trips.farthest };
+        let link = link.saturating_mul((delay / WINDOW_TIME).max(1) as usize);
         role.receive_space(u32::try_from(buffers.space.min(link)).unwrap_or(u32::MAX), buffers.drops);
     }
 

@@ -12,15 +12,15 @@
 //!        ─► A2 ─► L2, L3 …
 //! ```
 //!
-//! The leader asks those who are to pass something on again and again, and sends all copies itself as soon
-//! as one of them does not answer in time, or keeps stalling. What was lost until then is repaired like any other loss. So a
-//! mistake here costs time, and never a value. Members that are not heard get no proposals meanwhile. They
+//! The leader asks those who are to pass something on again and again. If one of them does not answer in
+//! time, or keeps stalling, the leader sends that one's copies itself. What was lost until then is repaired like any other
+//! loss. So a mistake here costs time, and never a value. Members that are not heard get no proposals meanwhile. They
 //! catch up when they are back.
 //!
 //! Passive learners pass nothing on. They are the last leaves, and those that find no place there get their
 //! copies from the leader.
 
-use crate::limits::{MS, READ_DELAY, ROSTER_MAX};
+use crate::limits::{MS, READ_DELAY, ROSTER_MAX, US};
 use crate::protocol::{Nanos, Outbox, To};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -30,15 +30,16 @@ use zerocopy::IntoBytes;
 /// How many copies of a proposal a process of a tree sends.
 pub const COPIES: usize = 2;
 /// With more listeners a tree is as fast as a chain, at 1 Gbit/s.
-const CHAIN_MAX: usize = 6;
+pub const CHAIN_MAX: usize = 6;
 /// From this round trip on, the hops of a chain cost more than the copies that it saves. A sample
 /// includes the time for which a proposer that does not lead leaves packets unread.
 pub const FAR: Nanos = 3 * MS / 2 + READ_DELAY;
-/// How often the leader asks.
+/// How often the leader asks at most.
 const ASK: Nanos = 20 * MS;
 /// How long an answer counts. A busy host may pause for some tens of milliseconds.
 const TRUST: Nanos = 200 * MS;
-/// A relay that leaves all questions without an answer for longer has stalled.
+/// A relay that leaves all questions without an answer for longer has stalled. If questions are rare, it
+/// has more time, so that a lost one does not count.
 const STALL: Nanos = 2 * ASK;
 /// How long a receiver passes on what it gets, after it was asked.
 const SERVE: Nanos = 2 * TRUST;
@@ -50,25 +51,30 @@ const TREE_SOONER: u64 = 10;
 const PERIOD: Nanos = 10 * MS;
 /// For this long after much was sent it pays to go on.
 const LULL: Nanos = 200 * MS;
+/// A tree takes longer to drain, and a restart costs a copy for everybody.
+const TREE_LULL: Nanos = 3 * LULL;
+/// If no relay answers for longer, the queue of the leader's link is no excuse.
+const BACKLOG_MAX: Nanos = 2_000 * MS;
 /// For this long the leader sends all copies itself after relays have lost its proposals.
 const AVOID: Nanos = 2_000 * MS;
 
 /// Who passes the proposals of this process on, and to whom.
 #[derive(Default)]
 pub struct RelayTree {
-    arrangement: u32,
     /// How many copies each process sends: 1 in a chain.
     copies: usize,
     /// All listeners that are heard. The first `copies` get the proposals from this process, the next ones
-    /// from the first listener, and so on.
+    /// from the first listener, and so on. The last ones may find no relay.
     listeners: Vec<Listener>,
-    /// Those who get their copies from this process while the others relay.
+    /// Those who get their copies from this process while others relay. Empty: nobody relays.
     direct: Vec<SocketAddr>,
     /// How many there are with those that are not heard.
     all: usize,
     /// One for each listener that is a relay, in the same order.
     relays: Vec<RelayHealth>,
     asked: Nanos,
+    /// When the newest question was asked that any relay has answered.
+    answered: Nanos,
     /// When the present period began, and how many bytes were sent in it.
     counted: (Nanos, u64),
     /// Until then it pays to have others pass proposals on.
@@ -81,25 +87,30 @@ pub struct RelayTree {
 /// How promptly a relay answers. One that is slow but never silent for long would set the pace for all behind it.
 #[derive(Clone, Copy, Default)]
 struct RelayHealth {
+    /// The first question that named its present children.
+    since: Option<Nanos>,
+    /// The newest question that it has answered.
     answered: Option<Nanos>,
-    /// The first question since that answer.
+    /// The horizon at the first question since that answer.
     asked: Option<Nanos>,
     /// The time for which it has stalled, less the time in which it has kept up.
     stalled: Nanos,
 }
 
 impl RelayHealth {
-    fn note_answer(&mut self, now: Nanos) {
-        self.answered = Some(now);
-        self.stalled = match self.asked.take().map(|asked| now - asked) {
-            Some(waited) if waited > STALL => (self.stalled + waited.min(TRUST / 2)).min(2 * TRUST),
-            Some(_) => self.stalled.saturating_sub(ASK),
+    fn note_answer(&mut self, question: Nanos, horizon: Nanos, interval: Nanos) {
+        self.answered = self.answered.max(Some(question));
+        self.stalled = match self.asked.take().map(|asked| horizon.saturating_sub(asked)) {
+            Some(waited) if waited > STALL.max(3 * interval - ASK) => {
+                (self.stalled + waited.min(TRUST / 2)).min(2 * TRUST)
+            }
+            Some(_) => self.stalled.saturating_sub(interval),
             None => self.stalled,
         };
     }
 
-    fn is_reliable(&self, now: Nanos) -> bool {
-        self.answered.is_some_and(|answered| now < answered + TRUST) && self.stalled <= TRUST
+    fn is_reliable(&self, horizon: Nanos) -> bool {
+        self.answered.is_some_and(|answered| horizon < answered + TRUST) && self.stalled <= TRUST
     }
 }
 
@@ -117,31 +128,36 @@ impl RelayTree {
         passive: impl Iterator<Item = Listener> + Clone,
         all: usize,
     ) {
-        let (relays, leaves) = (able.clone().count(), passive.clone().count());
-        let copies = if relays + leaves <= CHAIN_MAX && leaves <= 1 { 1 } else { COPIES };
-        let (mut ordered, places) = (able.chain(passive), copies * (relays + 1));
-        let is_same = |(old, new): (&Listener, Listener)| old.as_bytes() == new.as_bytes();
-        // A client that comes or goes must not make the relays prove themselves again.
-        if (copies, places.min(relays + leaves)) != (self.copies, self.listeners.len())
-            || !self.listeners.iter().zip(ordered.clone()).all(is_same)
-        {
-            // The next round of questions tells the relays. One for each newcomer would cost their square.
-            (self.arrangement, self.copies) = (self.arrangement.wrapping_add(1), copies);
-            self.listeners.clear();
-            self.listeners.extend(ordered.clone().take(places));
+        let (candidates, leaves) = (able.clone().count(), passive.clone().count());
+        let count = candidates + leaves;
+        let copies = if count <= CHAIN_MAX && leaves <= 1 { 1 } else { COPIES };
+        if core::mem::replace(&mut self.copies, copies) != copies {
             self.relays.clear();
-            self.relays
-                .resize(self.listeners.len().saturating_sub(copies).div_ceil(copies), RelayHealth::default());
+        }
+        self.relays
+            .resize(count.saturating_sub(copies).div_ceil(copies).min(candidates), RelayHealth::default());
+        self.listeners.truncate(count);
+        for (at, new) in able.chain(passive).enumerate() {
+            match self.listeners.get_mut(at) {
+                Some(old) if old.as_bytes() == new.as_bytes() => continue,
+                Some(old) => *old = new,
+                None => self.listeners.push(new),
+            }
+            // Only this place and its parent must prove themselves again. The next round of questions tells
+            // them, because one round for each newcomer would cost their square.
+            for changed in [Some(at), (at / copies).checked_sub(1)].into_iter().flatten() {
+                if let Some(relay) = self.relays.get_mut(changed) {
+                    *relay = RelayHealth::default();
+                }
+            }
         }
         self.all = all;
         self.direct.clear();
-        self.direct.extend(ordered.by_ref().take(copies).map(|one| one.at()));
-        self.direct.extend(ordered.skip(places - copies).map(|one| one.at()));
     }
 
     /// Who gets proposals from this process if it sends this many copies. `None`: all listeners do.
     pub fn direct(&self, copies: usize) -> Option<&[SocketAddr]> {
-        (copies < self.all).then_some(&self.direct)
+        (copies < self.all && !self.direct.is_empty()).then_some(&self.direct)
     }
 
     /// Gives up the relays if the leader has only repeated itself for a while: a link between two of them
@@ -149,8 +165,10 @@ impl RelayTree {
     pub fn watch_repeats(&mut self, now: Nanos, bytes: usize, out: &Outbox) -> usize {
         let packets = out.repeats.saturating_sub(core::mem::replace(&mut self.repeats, out.repeats));
         let repeated = packets as usize * out.layout().packet;
-        if bytes > 0 && bytes <= repeated && now + LULL / 2 > self.pays_until && self.copies(now) < self.all {
-            (self.pays_until, self.avoided_until) = (now, now + AVOID);
+        let is_stuck =
+            bytes > 0 && bytes <= repeated && self.horizon(now) + self.lull() / 2 > self.pays_until;
+        if is_stuck && self.copies(now) < self.all {
+            (self.pays_until, self.avoided_until) = (0, now + AVOID);
         }
         bytes.saturating_sub(repeated)
     }
@@ -164,40 +182,90 @@ impl RelayTree {
         *sum += (bytes * self.all) as u64;
         let much = if self.all <= CHAIN_MAX { MUCH } else { MUCH / TREE_SOONER };
         if *sum >= much && now >= self.avoided_until {
-            self.pays_until = now + LULL;
+            if !self.pays(now) {
+                self.answered = now; // the relays may have stopped, so their old answers must age
+            }
+            self.pays_until = now + self.lull();
         }
     }
 
-    /// How many of the listeners get copies from this process. The others get them from these.
-    pub fn copies(&self, now: Nanos) -> usize {
-        let is_reliable = |relay: &RelayHealth| relay.is_reliable(now);
-        let passed_on =
-            now < self.pays_until && !self.relays.is_empty() && self.relays.iter().all(is_reliable);
-        if passed_on { self.direct.len() } else { self.all }
+    /// This process repairs what a listener has missed. The values of a tree may wait for that, but it is
+    /// neither idle nor broken.
+    pub fn repairs(&mut self, now: Nanos) {
+        if self.is_wide() && self.pays(now) {
+            self.pays_until = now + TREE_LULL;
+        }
+    }
+
+    /// Decides which listeners get copies from this process, and returns how many. The others get them
+    /// from these.
+    pub fn copies(&mut self, now: Nanos) -> usize {
+        self.direct.clear();
+        let horizon = self.horizon(now);
+        if !self.pays(now) || !self.relays.iter().any(|relay| relay.is_reliable(horizon)) {
+            return self.all;
+        }
+        for (at, siblings) in self.listeners.chunks(self.copies).enumerate() {
+            let parent = at.checked_sub(1).and_then(|at| self.relays.get(at));
+            if !parent.is_some_and(|relay| relay.is_reliable(horizon)) {
+                self.direct.extend(siblings.iter().map(Listener::at));
+            }
+        }
+        self.direct.len()
     }
 
     /// Asks those who are to pass something on, if it is time to.
     pub fn ask(&mut self, now: Nanos, out: &mut Outbox) {
-        if now >= self.pays_until || now < self.asked + ASK {
+        if !self.pays(now) || now < self.asked + self.interval() {
             return;
         }
-        self.asked = now;
-        let body = Relay { arrangement: self.arrangement.into(), reserved: 0.into() };
-        for at in 0..self.relays.len() {
-            let children = &self.listeners[self.copies * (at + 1)..];
-            let children = &children[..children.len().min(self.copies)];
-            let to = To::Peer(self.listeners[at].at());
-            self.relays[at].asked.get_or_insert(now);
-            out.send_flagged(to, flags::ASK, &body, &[children.as_bytes()]);
+        self.asked = now / US * US;
+        let horizon = self.horizon(now);
+        // The answer repeats this number, so it tells when its question was asked.
+        let body = Relay { arrangement: ((now / US) as u32).into(), reserved: 0.into() };
+        let families = self.listeners.iter().zip(self.listeners.chunks(self.copies.max(1)).skip(1));
+        for (relay, (parent, children)) in self.relays.iter_mut().zip(families) {
+            relay.since.get_or_insert(self.asked);
+            relay.asked.get_or_insert(horizon);
+            out.send_flagged(To::Peer(parent.at()), flags::ASK, &body, &[children.as_bytes()]);
         }
     }
 
     /// A process says that it passes on what it gets.
     pub fn hears(&mut self, now: Nanos, from: SocketAddr, answer: &Relay) {
+        let age = ((self.asked / US) as u32).wrapping_sub(answer.arrangement.get());
+        let question = self.asked.checked_sub(Nanos::from(age) * US);
         let asked = self.listeners.iter().take(self.relays.len()).position(|one| one.at() == from);
-        if let Some(at) = asked.filter(|_| answer.arrangement.get() == self.arrangement) {
-            self.relays[at].note_answer(now);
+        let (Some(at), Some(question)) = (asked, question) else { return };
+        self.answered = self.answered.max(question);
+        if self.relays[at].since.is_some_and(|since| question >= since) {
+            let (horizon, interval) = (self.horizon(now), self.interval());
+            self.relays[at].note_answer(question, horizon, interval);
         }
+    }
+
+    /// The time by which relays are judged. Questions queue behind the proposals, so on a full link all
+    /// answers are late, and more copies would only make them later. So in a tree a relay counts as late
+    /// only if others have answered newer questions.
+    fn horizon(&self, now: Nanos) -> Nanos {
+        if self.is_wide() { self.answered.max(now.saturating_sub(BACKLOG_MAX)) } else { now }
+    }
+
+    fn pays(&self, now: Nanos) -> bool {
+        self.horizon(now) < self.pays_until
+    }
+
+    fn is_wide(&self) -> bool {
+        self.listeners.len() > CHAIN_MAX && self.relays.len() > 1
+    }
+
+    fn lull(&self) -> Nanos {
+        if self.is_wide() { TREE_LULL } else { LULL }
+    }
+
+    /// Many relays are asked more rarely, to leave the link to the values.
+    fn interval(&self) -> Nanos {
+        (self.relays.len() as u64 * 2 * MS).clamp(ASK, TRUST / 3)
     }
 }
 
@@ -263,68 +331,93 @@ mod tests {
             .collect()
     }
 
+    fn tree_of(count: u16) -> RelayTree {
+        let mut tree = RelayTree::new();
+        tree.arrange((1..=count).map(listener), core::iter::empty(), count.into());
+        tree
+    }
+
+    /// Sends much, and asks.
+    fn load(tree: &mut RelayTree, now: Nanos) -> Vec<(String, Vec<u16>)> {
+        tree.sends(now, MUCH as usize);
+        asks(tree, now)
+    }
+
+    fn answer(tree: &mut RelayTree, now: Nanos, question: Nanos, ids: impl IntoIterator<Item = u16>) {
+        let answer = Relay { arrangement: ((question / US) as u32).into(), reserved: 0.into() };
+        ids.into_iter().for_each(|id| tree.hears(now, listener(id).at(), &answer));
+    }
+
     #[test]
     fn under_load_one_or_two_copies_leave_and_everybody_gets_one() {
         for count in 1..40 {
-            let mut tree = RelayTree::new();
-            tree.arrange((1..=count).map(listener), core::iter::empty(), count.into());
+            let mut tree = tree_of(count);
             assert!(asks(&mut tree, S).is_empty(), "nothing was sent yet");
-            tree.sends(S, MUCH as usize);
-            let asked = asks(&mut tree, S);
+            let asked = load(&mut tree, S);
             let copies = if usize::from(count) <= CHAIN_MAX { 1 } else { 2 };
             let mut reached: Vec<u16> = (1..=count.min(copies)).collect();
             reached.extend(asked.iter().flat_map(|(_, to)| to));
             assert_eq!(reached, (1..=count).collect::<Vec<_>>(), "each once");
             assert_eq!(tree.copies(S), usize::from(count), "nobody has answered");
-            let answer = Relay { arrangement: tree.arrangement.into(), reserved: 0.into() };
-            for at in 0..asked.len() {
-                tree.hears(S, listener(at as u16 + 1).at(), &answer);
-            }
+            answer(&mut tree, S, S, 1..=asked.len() as u16);
             assert_eq!(tree.copies(S), usize::from(count.min(copies)));
         }
     }
 
     #[test]
-    fn all_copies_leave_when_somebody_is_silent_or_the_listeners_are_others_or_little_is_sent() {
-        let mut tree = RelayTree::new();
-        let ready = |tree: &mut RelayTree, now| {
-            tree.arrange((1..=8).map(listener), core::iter::empty(), 8);
-            tree.sends(now, MUCH as usize);
-            let answer = Relay { arrangement: tree.arrangement.into(), reserved: 0.into() };
-            for id in [1, 2, 3] {
-                tree.hears(now, listener(id).at(), &answer);
+    fn the_leader_sends_the_copies_of_a_silent_relay_and_all_copies_when_little_is_sent() {
+        let mut tree = tree_of(8);
+        for (now, answering, copies) in [(S, 1..=3, 2), (S + TRUST / 2, 2..=3, 2), (S + TRUST, 2..=3, 4)] {
+            load(&mut tree, now);
+            answer(&mut tree, now, now, answering);
+            assert_eq!(tree.copies(now), copies);
+        }
+        assert_eq!(tree.direct(4), Some(&[1, 2, 3, 4].map(|id| listener(id).at())[..]));
+        let now = S + TRUST + TREE_LULL;
+        asks(&mut tree, now);
+        answer(&mut tree, now, now, 1..=3);
+        assert_eq!(tree.copies(now), 8);
+        load(&mut tree, now + S);
+        assert_eq!(tree.copies(now + S), 8, "the relays have stopped meanwhile");
+    }
+
+    #[test]
+    fn only_relays_with_other_children_must_answer_again() {
+        let mut tree = tree_of(9);
+        load(&mut tree, S);
+        answer(&mut tree, S, S, 1..=4);
+        tree.arrange((1..=9).map(listener), [listener(20)].into_iter(), 10);
+        load(&mut tree, S + ASK);
+        answer(&mut tree, S + ASK, S, [4]);
+        assert_eq!(tree.copies(S + ASK), 4, "it has answered for other children");
+        answer(&mut tree, S + ASK, S + ASK, [4]);
+        assert_eq!(tree.copies(S + ASK), 2);
+    }
+
+    #[test]
+    fn a_full_link_delays_all_answers_and_no_relay_is_blamed() {
+        // The numbers of the questions wrap meanwhile.
+        let (mut tree, begun, backlog) = (tree_of(8), (1 << 32) * US - S, 30 * ASK);
+        for now in (0..100).map(|round| begun + round * ASK) {
+            load(&mut tree, now);
+            if now >= begun + backlog {
+                answer(&mut tree, now, now - backlog, 1..=3);
+                assert_eq!(tree.copies(now), 2);
             }
-            assert_eq!(tree.copies(now), 2);
-            answer
-        };
-        let answer = ready(&mut tree, MS);
-        for id in [2, 3] {
-            tree.hears(TRUST / 2, listener(id).at(), &answer);
         }
-        tree.sends(MS + TRUST, MUCH as usize);
-        assert_eq!(tree.copies(MS + TRUST), 8, "the first one is silent");
-        let old = ready(&mut tree, 300 * MS);
-        tree.arrange((1..=5).map(listener), core::iter::empty(), 5);
-        for id in [1, 2, 3] {
-            tree.hears(300 * MS, listener(id).at(), &old);
-        }
-        assert_eq!(tree.copies(300 * MS), 5, "they answer for another arrangement");
-        ready(&mut tree, 600 * MS);
-        assert_eq!(tree.copies(600 * MS + LULL), 8);
+        let now = begun + 100 * ASK + BACKLOG_MAX;
+        load(&mut tree, now);
+        assert_eq!(tree.copies(now), 8, "all are silent");
     }
 
     #[test]
     fn a_relay_that_keeps_stalling_is_bypassed_until_it_keeps_up() {
-        let mut tree = RelayTree::new();
-        tree.arrange((1..=2).map(listener), core::iter::empty(), 2);
-        let answer = Relay { arrangement: tree.arrangement.into(), reserved: 0.into() };
-        let mut now = S;
+        let (mut tree, mut now) = (tree_of(2), S);
         let mut copies_after = |answers, apart| {
             for _ in 0..answers {
-                tree.sends(now, MUCH as usize);
-                asks(&mut tree, now);
+                load(&mut tree, now);
                 now += apart;
-                tree.hears(now, listener(1).at(), &answer);
+                answer(&mut tree, now, now - apart, [1]);
             }
             tree.copies(now)
         };
@@ -337,11 +430,10 @@ mod tests {
     fn members_that_are_not_heard_keep_nobody_from_passing_proposals_on() {
         let mut tree = RelayTree::new();
         tree.arrange((1..=2).map(listener), core::iter::empty(), 7);
-        tree.sends(MS, MUCH as usize);
-        assert_eq!(tree.copies(MS), 7);
-        let answer = Relay { arrangement: tree.arrangement.into(), reserved: 0.into() };
-        tree.hears(MS, listener(1).at(), &answer);
-        assert_eq!(tree.copies(MS), 1);
+        load(&mut tree, S);
+        assert_eq!(tree.copies(S), 7);
+        answer(&mut tree, S, S, [1]);
+        assert_eq!(tree.copies(S), 1);
     }
 
     #[test]

@@ -52,6 +52,10 @@ pub struct Roster {
     last: usize,
     /// Who passes this process's proposals on. `None`: all copies leave from here.
     relays: Option<RelayTree>,
+    /// When this process last sent proposals or a watermark to all.
+    proposed: Option<Nanos>,
+    /// See [`Outbox::is_wide`].
+    is_wide: bool,
     /// What this process passes on.
     forwarding: Forwarding,
     heartbeat: Nanos,
@@ -104,6 +108,8 @@ impl Roster {
             heard: Vec::with_capacity(if is_unicast { ROSTER_MAX } else { 0 }),
             last: 0,
             relays: None,
+            proposed: None,
+            is_wide: false,
             forwarding: Forwarding::default(),
             heartbeat,
             patience: directory.suspect.max(3 * heartbeat),
@@ -188,10 +194,12 @@ impl Roster {
         }
     }
 
-    /// How many copies of each proposal leave from here.
+    /// How many copies of each proposal leave from here. A follower that counted a crowd's would report so
+    /// little room that it held its leader back.
     #[inline]
-    pub fn copies(&self, now: Nanos) -> usize {
-        self.relays.as_ref().map_or(1, |relays| relays.copies(now).max(1))
+    pub fn copies(&mut self, now: Nanos) -> usize {
+        let follows = self.is_wide && self.proposed.is_none_or(|at| now >= at + self.patience);
+        self.relays.as_mut().filter(|_| !follows).map_or(1, |relays| relays.copies(now).max(1))
     }
 
     /// The packets in the outbox are about to be sent: asks others to pass the proposals on, if it pays.
@@ -201,14 +209,22 @@ impl Roster {
         if self.is_unicast() && !out.is_empty() {
             self.ration(now, out);
             self.trailer = out.layout().trailer;
+            out.is_wide = self.is_wide;
             self.beats.decide(now, out, held);
         }
         if let Some(relays) = &mut self.relays {
             let is_spread =
                 |(to, bytes, _): &(To, &[u8], usize)| *to == To::Group(Role::Acceptor) && is_proposal(bytes);
             let bytes: usize = out.runs(held).filter(is_spread).map(|(_, bytes, _)| bytes.len()).sum();
+            if bytes > 0 {
+                self.proposed = Some(now);
+            }
+            if self.is_wide && out.runs(held).any(|(_, bytes, _)| bytes[KIND_AT] == Kind::Repair as u8) {
+                relays.repairs(now);
+            }
             let new = relays.watch_repeats(now, bytes, out);
-            if out.round_trips.distance < super::relay::FAR {
+            // The watermarks of an idle cluster add up in a crowd, but are no load.
+            if out.round_trips.distance < super::relay::FAR && self.beats.active == now {
                 relays.sends(now, new);
             }
             relays.ask(now, out);

@@ -150,10 +150,12 @@ impl CatchUpTimer {
                 self.wait(now, frontier, None, 0);
                 return None;
             }
-            if frontier > waiting.frontier {
+            // Proposals that a relay has delayed also close the gap, and need no second request either.
+            let has_moved = frontier > waiting.frontier;
+            if has_moved {
                 waiting.moved = now;
             }
-            if flows && now.saturating_sub(waiting.moved) < COPIES {
+            if (flows || has_moved && out.is_unicast) && now.saturating_sub(waiting.moved) < COPIES {
                 (waiting.frontier, waiting.silent, waiting.doublings) = (frontier, false, 0);
                 waiting.until = now + self.path + self.random.between(ANSWER.start, ANSWER.end);
             }

@@ -483,7 +483,7 @@ impl Process for Client {
                 if core::mem::take(&mut self.progressed) {
                     return self.rto.progress();
                 }
-                self.rto.expired();
+                self.rto.probes(now, out.sequence());
                 let waiting = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
                 let mut probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
                 // If the leader has everything, its disks are slow or it is gone. The path is fine.

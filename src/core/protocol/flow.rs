@@ -139,6 +139,8 @@ const PROBATION: Nanos = 20 * MS;
 const FORGIVEN: Nanos = 60_000 * MS;
 /// How often that time doubles at most.
 const DOUBLINGS_MAX: u32 = 5;
+/// How many reports the leader asks for in each [`FlowControl::AGAIN`], on average.
+const REPORTS_AT_ONCE: usize = 8;
 
 /// A receiver as the leader sees it.
 #[derive(Clone, Copy, Debug)]
@@ -280,6 +282,7 @@ pub struct FlowControl {
     own_space: u32,
     /// The cost up to which the leader sends without looking at the receivers again, and until when.
     ample: (u64, Nanos),
+    asks_at: Nanos,
     /// The receivers that said farewell last. Their last reports come to another socket, perhaps later.
     ended: heapless::HistoryBuf<ProcessId, RECEIVERS_MAX>,
 }
@@ -301,6 +304,7 @@ impl FlowControl {
             left_lately: (0, 0),
             own_space: u32::MAX,
             ample: (0, 0),
+            asks_at: 0,
             ended: heapless::HistoryBuf::new(),
         }
     }
@@ -441,6 +445,22 @@ impl FlowControl {
         let majority = credits.get(self.majority - 1).copied();
         let unknown = || share(self.own_space).saturating_sub(self.sent.cost);
         least.into_iter().chain(majority).min().unwrap_or_else(unknown)
+    }
+
+    /// Whether the instances from this one on take all that the leader's own link may queue. That is a third
+    /// of the window, so that they fit the send buffer beside repairs and the questions to the relays.
+    pub fn fills_link(&self, undecided: u64) -> bool {
+        self.sent.since(undecided.clamp(self.sent.first, self.sent.until)) > share(self.own_space) / 3
+    }
+
+    /// Whether a leader that is held back may ask for reports again. All receivers answer, so it asks many
+    /// more rarely.
+    pub fn asks_for_reports(&mut self, now: Nanos) -> bool {
+        let is_due = now >= self.asks_at;
+        if is_due {
+            self.asks_at = now + (self.receivers.len() / REPORTS_AT_ONCE) as u64 * FlowControl::AGAIN;
+        }
+        is_due
     }
 
     /// Whether the leader watches this receiver, or could.

@@ -83,6 +83,8 @@ pub struct Outbox {
     pub has_gaps: bool,
     /// Whether any group is a unicast group.
     pub is_unicast: bool,
+    /// So many plain learners need their own copies that they hear of decisions from the leader alone.
+    pub is_wide: bool,
     /// What a client or learner says about itself, see [`wire::traits`].
     pub traits: u8,
     /// It is quiet, and a leader that it hears has admitted it. So it hears the other servers rarely.
@@ -123,6 +125,7 @@ impl Outbox {
             round_trips: RoundTrips::default(),
             has_gaps: false,
             is_unicast: false,
+            is_wide: false,
             traits: 0,
             is_settled: false,
             timers: [NEVER; TIMERS],

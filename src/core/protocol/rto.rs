@@ -18,6 +18,9 @@ const UNDOUBLED: u32 = 2;
 /// No timeout is longer than this before it is doubled. If a round trip seems longer, answers were
 /// mostly lost, and came with a later one.
 const FIRST_MAX: Nanos = 20 * MS;
+/// After a timeout that came too early, the next ones are longer for this time, but no longer than that.
+const CAUTION: Nanos = 2_000 * MS;
+const CAUTIOUS_MAX: Nanos = 200 * MS;
 
 /// A shorter round trip is that of a LAN, for which the fixed timeouts are made.
 pub const NEAR: Nanos = MS;
@@ -50,12 +53,16 @@ pub struct Rto {
     min: Nanos,
     max: Nanos,
     path: Nanos,
+    /// The sequence number of the first probe since the last answer, and when that wait began.
+    probe: Option<(u64, Nanos)>,
+    /// The least timeout since one came too early, and until when.
+    caution: (Nanos, Nanos),
 }
 
 impl Rto {
     /// A timeout never below `min` nor above `max`. Before the first measurement it is 10 × `min`.
     pub fn new(min: Nanos, max: Nanos) -> Rto {
-        Rto { smoothed: None, variation: 0, doublings: 0, min, max, path: 0 }
+        Rto { smoothed: None, variation: 0, doublings: 0, min, max, path: 0, probe: None, caution: (0, 0) }
     }
 
     /// A round trip was measured on something that was sent once (RFC 6298 §3: Karn).
@@ -84,11 +91,37 @@ impl Rto {
         self.doublings = (self.doublings + 1).min(16);
     }
 
+    /// The timeout has passed, and the packets from this sequence number on repeat earlier ones.
+    pub fn probes(&mut self, now: Nanos, sequence: u64) {
+        self.probe.get_or_insert((sequence, now.saturating_sub(self.timeout())));
+        self.caution.0 = 0;
+        self.expired();
+    }
+
+    /// Whether [`Rto::answered`] has anything to decide.
+    #[inline]
+    pub fn is_watching(&self) -> bool {
+        self.probe.is_some() || self.caution.0 > 0
+    }
+
+    /// An awaited answer came from a peer that has heard the packets below `heard_until`. If it needed no
+    /// probe, the answer was only late (RFC 3522). Then more probes would fill a slow link (RFC 4015).
+    #[inline]
+    pub fn answered(&mut self, now: Nanos, heard_until: u64) {
+        match self.probe.take() {
+            Some((sequence, since)) if heard_until <= sequence => {
+                self.caution = ((2 * now.saturating_sub(since)).min(CAUTIOUS_MAX), now + CAUTION);
+            }
+            _ if now >= self.caution.1 => self.caution.0 = 0,
+            _ => {}
+        }
+    }
+
     pub fn timeout(&self) -> Nanos {
         let base = self.smoothed.map_or(10 * self.min, |smoothed| smoothed + 4 * self.variation);
         let timeout =
             (base.clamp(self.min, FIRST_MAX) << self.doublings.saturating_sub(UNDOUBLED)).min(self.max);
-        timeout.max(self.min + self.path * 3 / 2)
+        timeout.max(self.min + self.path * 3 / 2).max(self.caution.0)
     }
 
     /// The round trip as far as it is known, after which an answer should have come.
@@ -100,6 +133,19 @@ impl Rto {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_timeout_that_came_too_early_lengthens_the_next_ones_for_a_while() {
+        let mut rto = Rto::new(MS, 100 * MS);
+        rto.probes(10 * MS, 7);
+        rto.answered(30 * MS, 8);
+        assert_eq!(rto.timeout(), 10 * MS, "the probe was needed");
+        rto.probes(40 * MS, 20);
+        rto.answered(60 * MS, 20);
+        assert_eq!(rto.timeout(), 60 * MS);
+        rto.answered(60 * MS + CAUTION, 900);
+        assert_eq!(rto.timeout(), 10 * MS);
+    }
 
     #[test]
     fn the_timeout_follows_the_round_trip_and_doubles_after_two_in_vain() {

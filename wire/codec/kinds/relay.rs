@@ -19,7 +19,7 @@ body! {
     /// answer names the same arrangement and no processes. While all answer, the leader sends only one or
     /// two copies of each proposal itself.
     pub struct Relay: 8 bytes, then LISTENERS {
-        /// Counts the arrangements of the leader.
+        /// Tells the questions of the leader apart.
         pub arrangement: U32,
         /// Zero.
         pub reserved: U32 as Zero,

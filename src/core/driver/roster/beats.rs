@@ -4,6 +4,9 @@
 //! costs a copy of each. A [quiet](wire::traits::QUIET) listener has no use for most of them. It gets
 //! watermarks, votes and announcements while values flow. Afterwards it gets them ever more rarely,
 //! because they only make up for a loss and show that the sender lives.
+//!
+//! Votes for [many](Outbox::is_wide) of them would outweigh the values, so these only ever get a few. The
+//! leader's watermarks tell them what is decided.
 
 use crate::limits::GUEST_BEAT;
 use crate::protocol::{Nanos, Outbox, To};
@@ -12,6 +15,7 @@ use zerocopy::FromBytes;
 
 /// The longest pause for each kind that [`beat_of`] tells apart.
 const PAUSES: [Nanos; 3] = [GUEST_BEAT, GUEST_BEAT, 2 * GUEST_BEAT];
+const VOTES: usize = 2;
 
 #[derive(Default)]
 pub struct Beats {
@@ -53,7 +57,8 @@ impl Beats {
         // The first packets after a value all pass, however close together they are.
         let idle = now.saturating_sub(self.active + GUEST_BEAT / 4);
         for (at, longest) in PAUSES.into_iter().enumerate() {
-            self.skipped[at] = now < self.sent[at] + longest.min(idle / 2);
+            let pause = if at == VOTES && out.is_wide { longest } else { longest.min(idle / 2) };
+            self.skipped[at] = now < self.sent[at] + pause;
             if is_queued[at] && !self.skipped[at] {
                 self.sent[at] = now;
             }
@@ -74,7 +79,7 @@ fn beat_of(group: Role, kind: Kind, length: usize, trailer: usize) -> Beat {
     match kind {
         Kind::Ack if length == HEADER_LEN + size_of::<Ack>() + trailer => Beat::Routine(0),
         Kind::Watermark => Beat::Routine(1),
-        Kind::Phase2b => Beat::Routine(2),
+        Kind::Phase2b => Beat::Routine(VOTES),
         Kind::Retention if group == Role::Client => Beat::News,
         Kind::Hello | Kind::JoinAnswer | Kind::Retention | Kind::Pressure => Beat::Useless,
         _ => Beat::News,

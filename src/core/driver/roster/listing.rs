@@ -2,6 +2,7 @@
 
 use super::{Roster, RosterEntry, listens, of_role, place};
 use crate::driver::ListedMember;
+use crate::driver::relay::CHAIN_MAX;
 use crate::node::{are_siblings, sharing_role};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -60,6 +61,9 @@ impl Roster {
                     full.all.push(known.address);
                     attentive.all.extend((!known.is(traits::QUIET)).then_some(known.address));
                 }
+            }
+            if group == Role::Learner {
+                self.is_wide = full.all.len() - attentive.all.len() > CHAIN_MAX;
             }
             for list in [&mut *full, attentive] {
                 list.present = list.all.len();

@@ -99,7 +99,10 @@ impl Client {
         self.ack_sequence = sequence;
         let decided = record.decided_until.get().min(self.closed_until);
         let received = record.received_until.get().min(self.closed_until);
-        self.progressed |= received > self.ack.received_until.get() || decided > self.decided_until;
+        if received > self.ack.received_until.get() || decided > self.decided_until {
+            self.progressed = true;
+            self.rto.answered(now, record.heard_until());
+        }
         if received < self.ack.received_until.get() {
             self.sent_until = self.sent_until.min(received.max(decided)); // it forgot us: begin where it stands
         }

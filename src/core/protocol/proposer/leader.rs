@@ -212,6 +212,10 @@ impl Proposer {
         self.leader.turned_until = self.proposals.proposed_until();
         self.send_missed(now, out);
         self.send_new(now, out);
+        if out.is_wide && self.leader.told_watermark.0 < self.decided_until() {
+            (self.leader.told_watermark, self.leader.idle_timer_set) = ((self.decided_until(), 1), false);
+            self.watermark(To::Group(Role::Acceptor), 0, out);
+        }
         let limits = AckLimits {
             space: self.space,
             free: self.setup.sizes.pipeline.saturating_sub(self.proposals.proposed_until() - frontier),
@@ -245,6 +249,9 @@ impl Proposer {
         let wanted = (closed_until - self.leader.sent_until) * cost(self.setup.layout.packet);
         let mut credit = self.leader.flow.credit_for(wanted, now, out);
         while self.leader.sent_until < closed_until {
+            if out.is_wide && self.leader.flow.fills_link(self.frontier()) {
+                return; // the next decision makes room
+            }
             let instance = self.leader.sent_until;
             let length = self.proposals.window().bytes(instance).map_or(0, <[u8]>::len);
             let length = self.setup.layout.batch_packet(length);
@@ -286,7 +293,15 @@ impl Proposer {
         let to = To::Group(Role::Acceptor);
         if again {
             let batch = &packet[BATCH_AT..packet.len() - self.setup.layout.trailer];
-            out.send(to, &body, &[batch]); // perhaps more than once in this turn
+            if out.is_wide {
+                // The timeout may only mean that the link is full. Learners ask for what they miss.
+                let acceptors = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
+                for acceptor in acceptors.filter(|heard| now < heard.at + self.setup.suspect) {
+                    out.send(To::Peer(acceptor.address), &body, &[batch]);
+                }
+            } else {
+                out.send(to, &body, &[batch]); // perhaps more than once in this turn
+            }
         } else {
             out.send_in_place(to, if asks { flags::ASK } else { 0 }, &body, (packet, at));
         }
@@ -316,7 +331,10 @@ impl Proposer {
         }
         if self.leads_ballot(ballot) && news == VoteNews::New {
             self.leader.heard_until[acceptor] = body.heard_until();
-            self.measure(now);
+            self.measure(now, from, body, out);
+            if self.leader.rto.is_watching() && self.proposals.can_advance() {
+                self.leader.rto.answered(now, body.heard_until());
+            }
         }
     }
 

@@ -24,6 +24,8 @@ pub(super) const KEPT: Nanos = 1_000 * MS;
 
 /// In a crowd, the second request for an instance within this time has it sent to all learners.
 const COMMON: Nanos = 5 * MS;
+/// A round trip that seems longer than this says more about losses than about a queue.
+const QUEUED_MAX: Nanos = 500 * MS;
 
 /// The role and id of a process that asks.
 type AskerId = (Role, u16);
@@ -61,6 +63,8 @@ pub(super) struct Repairs {
     source: usize,
     /// The instances that single learners of a crowd have got last, and when.
     singles: heapless::HistoryBuf<(u64, Nanos), 64>,
+    /// The latest repairs for a crowd: to whom, of which instance, and when.
+    served: heapless::HistoryBuf<((To, u64), Nanos), 64>,
 }
 
 impl Repairs {
@@ -95,6 +99,17 @@ impl Repairs {
         now < handed.kept_until
     }
 
+    /// Whether a crowd may get this repair now, and notes it if so. What was sent since `queued_since` may
+    /// still wait at the leader's link, so it is not repeated, and there is only so much of it.
+    fn admits(&mut self, now: Nanos, repair: (To, u64), queued_since: Nanos) -> bool {
+        let is_full = self.served.is_full() && self.served.oldest().is_some_and(|(_, at)| *at > queued_since);
+        let admits = !is_full && !self.served.iter().any(|(sent, at)| *sent == repair && *at > queued_since);
+        if admits {
+            self.served.write((repair, now));
+        }
+        admits
+    }
+
     /// Whether another learner has just missed this instance too, so that probably many have.
     fn is_missed_by_many(&mut self, now: Nanos, instance: u64) -> bool {
         let is_common = self.singles.iter().any(|(missed, at)| *missed == instance && now < at + COMMON);
@@ -116,6 +131,10 @@ impl Repairs {
             self.handed.remove(0); // the oldest: it has moved on, or comes again
         }
         let _ = self.handed.push(Handed { asker, first, times: 1, kept_until: 0, source: self.source });
+    }
+
+    fn is_handed_once(&self, asker: AskerId) -> bool {
+        self.handed.iter().any(|handed| handed.asker == asker && handed.times == 1)
     }
 
     /// Remembers whether an acceptor is `sure` to have what is asked for.
@@ -166,6 +185,8 @@ impl Proposer {
         let is_held = |instance| self.proposals.repair(instance).is_some();
         let served_from =
             u64::from(first == 0 && asker.0 == Role::Learner && !(0..decided_until).all(is_held));
+        // Votes take this long because proposals wait at the same link.
+        let queued_since = now.saturating_sub(self.leader.rto.round_trip().min(QUEUED_MAX));
         let mut elsewhere = RangeSet::default();
         for range in RangeRecord::all(ranges) {
             let until = range.until.min(decided_until).min(range.first.saturating_add(CATCH_UP_MAX));
@@ -185,8 +206,12 @@ impl Proposer {
                 if self.repairs.sent >= REPAIR_BURST || out.room() < 128 || shared && recently {
                     continue;
                 }
+                let to = if shared { To::Group(Role::Learner) } else { To::Peer(from) };
+                if is_crowded && !self.repairs.admits(now, (to, instance), queued_since) {
+                    continue;
+                }
                 let sequence = out.sequence();
-                repair.send(if shared { To::Group(Role::Learner) } else { To::Peer(from) }, out);
+                repair.send(to, out);
                 self.repairs.sent += 1;
                 out.repeats += 1;
                 if shared || !is_crowded {
@@ -194,7 +219,9 @@ impl Proposer {
                 }
             }
         }
-        if let Some(missing) = elsewhere.ranges().first() {
+        if let Some(missing) = elsewhere.ranges().first()
+            && (!is_crowded || self.repairs.admits(now, (To::Peer(from), missing.first), queued_since))
+        {
             self.repairs.hand_on(asker, first);
             self.delegate(now, from, packet, missing.first, &elsewhere, out);
         }
@@ -258,6 +285,11 @@ impl Proposer {
         out: &mut Outbox,
     ) {
         let sure = self.helpers(now, packet).find(|said| said.complete_until > first);
+        // The acceptor of this node shares its link with the proposals, so it helps only on a second request.
+        let is_first = self.repairs.is_handed_once((packet.sender.role, packet.sender.id));
+        let is_remote =
+            |said: &HeardAcceptor| said.complete_until > first && !out.siblings.contains(&said.address);
+        let sure = self.helpers(now, packet).find(is_remote).filter(|_| is_first).or(sure);
         // With holes of its own further down, an acceptor may still hold what is asked for.
         let helper = sure.or_else(|| self.helpers(now, packet).next());
         self.repairs.next_source();

@@ -5,7 +5,8 @@ use super::super::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
 use super::sendings::Sending;
 use super::{Nanos, Proposer, RETRANSMIT};
 use crate::limits::MS;
-use wire::{Range, Role, flags};
+use core::net::SocketAddr;
+use wire::{Phase2b, Range, Role, flags};
 
 /// An instance that was sent [`RESEND_LIMIT`] times is sent again after this time at the latest, if
 /// it is one of the first [`INSISTED`].
@@ -79,9 +80,12 @@ impl Proposer {
     }
 
     /// Measures a round trip by the newest vote, if the leader sent its instance only once. Such a
-    /// vote has not waited for anything else.
-    pub(super) fn measure(&mut self, now: Nanos) {
-        let top = self.proposals.window().tally.top(self.proposals.ballot());
+    /// vote has not waited for anything else. The acceptor of this node tells nothing about the network.
+    pub(super) fn measure(&mut self, now: Nanos, from: SocketAddr, vote: &Phase2b, out: &Outbox) {
+        if out.siblings.contains(&from) {
+            return;
+        }
+        let top = self.proposals.window().tally.top(self.proposals.ballot()).min(vote.room.read_until.get());
         if top > self.leader.measured_until {
             self.leader.measured_until = top;
             let sending = self.leader.sendings.get(top - 1);
@@ -102,7 +106,7 @@ impl Proposer {
             return;
         }
         self.leader.waiting_since = None; // set again by the turn
-        self.leader.rto.expired();
+        self.leader.rto.probes(now, out.sequence());
         let undecided = self.frontier()..self.leader.sent_until;
         let waiting = undecided.filter(|instance| !self.has_majority(*instance));
         let probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
