@@ -6,6 +6,9 @@ use super::super::rto::{REORDER_THRESHOLD, RESEND_LIMIT};
 use super::{Client, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos};
 use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
+/// Loss does not explain more sends of one entry. The leader refuses it, so the pauses grow from here on.
+const PROMPT_SENDS: u16 = 24;
+
 impl Client {
     /// The cost of the entries that are on the way to the leader, as far as the client knows.
     #[inline]
@@ -67,7 +70,8 @@ impl Client {
             if !lost && slot.sends == 1 {
                 break; // all that comes after it was sent later
             }
-            let waited = now.saturating_sub(slot.sent) > self.rto.round_trip();
+            let doublings = slot.sends.saturating_sub(PROMPT_SENDS).min(10);
+            let waited = now.saturating_sub(slot.sent) > self.rto.round_trip() << doublings;
             if lost && !self.ack.has(number) && (slot.sends < RESEND_LIMIT || waited) {
                 self.send(now, number, out);
             }
