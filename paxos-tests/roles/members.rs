@@ -42,6 +42,17 @@ fn a_replaced_node_ends_when_it_returns() {
 }
 
 #[test]
+fn a_learner_that_has_missed_the_list_asks_for_it() {
+    for network in NETWORKS {
+        run(&format!(
+            "{network} {QUICK} {THREE} learner 20 hears no members; {} wait 100ms; heal; \
+             client 31 submits 5 values; expect all delivered within 300ms",
+            remove(3, 2),
+        ));
+    }
+}
+
+#[test]
 fn a_change_that_would_leave_no_majority_is_refused() {
     run(&format!(
         "{QUICK} {THREE} crash acceptor 2; node 3 is removed; expect the change refused within 2s; \

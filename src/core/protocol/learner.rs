@@ -77,6 +77,8 @@ pub struct Learner {
     /// A change of members, and when it may ask the leader next.
     command: Option<(Box<crate::members::MemberCommand>, Nanos)>,
     asks_members_at: Nanos,
+    /// Its next greeting asks, because proposers answer only such a one with the member list.
+    lacks_list: bool,
 }
 
 /// How many other learners one remembers.
@@ -118,6 +120,7 @@ impl Learner {
             link: None,
             command: None,
             asks_members_at: 0,
+            lacks_list: false,
             setup,
         }
     }

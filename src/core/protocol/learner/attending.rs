@@ -42,7 +42,7 @@ impl Learner {
     /// The flag of its greetings. It asks until a leader has said how far the log goes.
     #[inline]
     pub(super) fn question(&self) -> u8 {
-        if self.end.told().is_none() { flags::ASK } else { 0 }
+        if self.end.told().is_none() || self.lacks_list { flags::ASK } else { 0 }
     }
 
     /// Greets the servers if that is due.
@@ -53,6 +53,7 @@ impl Learner {
         self.set_trait(traits::PLAIN, is_plain);
         self.set_trait(traits::QUIET, is_plain && !awaits_start);
         let next = self.attendance.tick(now, self.question(), &mut self.identity, out);
+        self.lacks_list = false;
         self.reader.asked();
         out.arm(HEARTBEAT, next);
     }

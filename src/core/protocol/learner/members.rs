@@ -43,7 +43,7 @@ impl Learner {
         }
         let is_known = epoch <= self.learned.epoch();
         if !is_known && now >= self.asks_members_at {
-            (self.asks, self.asks_members_at) = (true, now + REPEAT); // proposers answer with the list
+            (self.asks, self.lacks_list, self.asks_members_at) = (true, true, now + REPEAT);
         }
         is_known
     }
