@@ -85,6 +85,10 @@ impl ClusterJudge<'_> {
                 };
                 let advice = match (gain > 0.0, is_acceptor) {
                     (true, _) => "wait: it started late or was cut off for a while",
+                    (false, true) if process.is_stuck() => {
+                        "it gets none of the values that it requests from the other acceptors: check its firewall \
+                         and its log. None of the others may fail meanwhile"
+                    }
                     (false, true) => {
                         "its disk or its host is too slow for the load. The others do not wait for it, but none of \
                          them may fail meanwhile"
@@ -96,6 +100,9 @@ impl ClusterJudge<'_> {
                 };
                 let kind = if is_acceptor { "acceptor-lags" } else { "learner-lags" };
                 self.findings.problem(kind, format!("{name} is {instances} behind; {outlook}"), advice);
+                if process.is_stuck() {
+                    self.findings.suggest([Remedy::RepairNetwork]);
+                }
             }
         }
     }

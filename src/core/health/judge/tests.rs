@@ -401,6 +401,7 @@ fn an_acceptor_that_is_far_behind_is_told() {
     scene.pass(3 * S);
     assert_eq!(scene.problems(), ["acceptor-lags"]);
     contains(&scene.told("acceptor-lags").0, &["acceptor 3 at 10.0.0.1:4000 is 8,000 instances behind"]);
+    contains(&scene.told("acceptor-lags").1, &["check its firewall"]);
 }
 
 #[test]
