@@ -23,7 +23,7 @@ use paxos_core::health::readiness::{Demand, readiness};
 use paxos_core::limits::MS;
 use paxos_core::protocol::{Nanos, Stop};
 use std::collections::BTreeSet;
-use wire::Role;
+use wire::{ProcessId, Role};
 
 /// The clients that test a verdict have ids from this one on.
 const PROBES: u16 = 900;
@@ -113,7 +113,9 @@ impl World {
             );
             return Ok(());
         }
-        for id in (1..=self.service.replicas).filter(|id| self.is_node(*id)) {
+        // The proposer of a node reports the failure. Where that is not heard, `status` can only miss the replica.
+        let is_heard = |id| self.are_linked(ProcessId { role: Role::Proposer, id, incarnation: 0 }, OUTSIDE);
+        for id in (1..=self.service.replicas).filter(|id| self.is_node(*id) && is_heard(*id)) {
             hold!(self.is_replica_alive(id), Health, "replica {id} has failed in a healthy cluster");
         }
         let (since, end) = (self.now, self.now + self.call_time());

@@ -161,8 +161,12 @@ impl World {
             let acceptors = || world.alive().filter(|role| role.me.role == Role::Acceptor);
             let is_complete =
                 list.nodes.len() == count && list.voters().count() == count && list.ends.is_none();
-            (is_complete && acceptors().count() == count && acceptors().all(|role| is_seated(role.actor)))
-                .then(|| list.clone())
+            // The budget hears of a newcomer only once its write is done.
+            let is_counted = |me| world.acceptor_at(me).is_some_and(|at| !world.budget.is_lost(at));
+            (is_complete
+                && acceptors().count() == count
+                && acceptors().all(|role| is_seated(role.actor) && is_counted(role.me)))
+            .then(|| list.clone())
         };
         self.until(end, |world| is_settled(world).is_some())?;
         let Some(list) = is_settled(self) else { return Ok(false) };
