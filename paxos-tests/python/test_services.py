@@ -236,13 +236,13 @@ def test_a_deleted_attribute_stays_deleted_after_a_restore():
 
 @dataclasses.dataclass
 class Left:
-    inner: "typing.Union[Left, Right, None]"
+    inner: "Side"
     side: typing.Literal["left"]
 
 
 @dataclasses.dataclass
 class Right:
-    inner: "typing.Union[Left, Right, None]"
+    inner: "Side"
     side: typing.Literal["right"]
     made = 0
 
@@ -250,12 +250,15 @@ class Right:
         Right.made += 1
 
 
+Side = typing.Union[Left, Right, None]  # noqa: UP007, for Python 3.9
+
+
 def test_nested_unions_read_each_record_once():
     plain = None
     for _ in range(12):
         plain = {"inner": plain, "side": "right"}
     Right.made = 0
-    assert isinstance(paxos._messages.converter(typing.Union[Left, Right], to_json=False)(plain), Right)
+    assert isinstance(paxos._messages.converter(Side, to_json=False)(plain), Right)
     assert Right.made == 12
 
 
