@@ -34,7 +34,7 @@ fn a_disk_without_space_for_a_log_is_refused() {
     let mut disk = MemoryDisk::new(SEGMENT);
     disk.full = true;
     let error = Journal::open(&mut disk, OWNER, 0xe2, &mut Memory::default()).map(|_| ()).expect_err("no");
-    assert!(error.to_string().starts_with("no space for a log"), "{error}");
+    assert!(error.to_string().starts_with("there is no space for a log"), "{error}");
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn a_lost_log_stays_where_it_is_until_there_is_space_for_a_new_one() {
     let before = disk.segments().unwrap();
     disk.full = true;
     let error = Journal::open(&mut disk, OWNER, 0xe2, &mut Memory::default()).map(|_| ()).expect_err("no");
-    assert!(error.to_string().starts_with("no space for a log"), "{error}");
+    assert!(error.to_string().starts_with("there is no space for a log"), "{error}");
     assert_eq!((disk.segments().unwrap(), disk.aside.len()), (before, 0));
     disk.full = false;
     assert!(open(&mut disk, 0xe3).2.forgot);
