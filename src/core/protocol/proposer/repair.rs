@@ -157,7 +157,11 @@ impl Proposer {
         // A rewind may not end before an acceptor has got an older instance from another one.
         if self.stage() != Stage::Leading && !self.is_between_spans() {
             // With full disks nobody can lead, and a backup must still get the log.
-            if packet.sender.role == Role::Learner && self.fitness.unfit && !self.election.is_led() {
+            let is_stalled = self.stage() == Stage::Preparing
+                && now.saturating_sub(self.fitness.progress) >= self.setup.suspect / 4;
+            if packet.sender.role == Role::Learner
+                && (is_stalled || self.fitness.unfit && !self.election.is_led())
+            {
                 self.delegate_all(now, from, packet, ranges, out);
             }
             return;
