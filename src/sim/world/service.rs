@@ -105,6 +105,7 @@ impl World {
         let own = disks[&id].state().count;
         if disks.iter().any(|(peer, disk)| {
             *peer != id
+                && self.members.subject != Some(*peer) // it may be leaving with its state
                 && self.service_of(*peer) == self.service_of(id)
                 && disk.promised >= own
                 && !model.is_lost(&disk.state())
@@ -185,6 +186,8 @@ impl World {
             let (cluster, kept_from) = (self.cluster, 0).max(*trimmed);
             let gone = model.count_before(cluster, kept_from);
             let is_true = match stop {
+                // It has stopped before a restore, which has forgotten what was trimmed then.
+                Stop::Trimmed { .. } if model.is_lost(consumer) => true,
                 Stop::Trimmed { .. } | Stop::Missed { .. } => consumer.count < gone || gone == model.len(),
                 Stop::Misplaced { .. } => model.is_lost(consumer),
                 _ => false,
