@@ -30,17 +30,21 @@ struct Figures {
 
 impl Load {
     /// Each id has a writer and a reader, whenever a replica runs with it.
-    pub fn start(random: &mut Rng) -> Load {
+    pub fn start(random: &mut Rng, pace: u64) -> Load {
         let mut callers = Vec::new();
         for id in (1..=5).chain([OUTSIDER]) {
             for request in [Request::Swap, Request::Read] {
                 let random = random.fork();
-                callers.push(thread::spawn(move || call(id, request, random, &Stream::default())));
+                callers.push(thread::spawn(move || call(id, request, (random, pace), &Stream::default())));
             }
         }
         let figures = Arc::<Figures>::default();
         let shared = figures.clone();
-        Load { callers, probe: thread::spawn(move || probe(&shared)), figures }
+        Load {
+            callers,
+            probe: thread::spawn(move || probe(&shared, Duration::from_millis(pace) / 10)),
+            figures,
+        }
     }
 
     pub fn answers(&self) -> u64 {
@@ -89,13 +93,13 @@ impl Load {
 }
 
 /// Makes one numbered call after another, and times them.
-fn probe(figures: &Figures) {
+fn probe(figures: &Figures, pause: Duration) {
     let mut connection = wait_for("the outsider to open", || Connection::open(OUTSIDER));
     while !is_stopped() {
         let (number, begun) = (figures.answers.load(SeqCst), Instant::now());
         connection.call(&format!("next 0 {number} ;")).expect("the outsider answers");
         figures.longest_microseconds.fetch_max(begun.elapsed().as_micros() as u64, SeqCst);
         figures.answers.fetch_add(1, SeqCst);
-        thread::sleep(Duration::from_millis(2));
+        thread::sleep(pause);
     }
 }

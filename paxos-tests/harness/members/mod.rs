@@ -9,6 +9,7 @@ use crate::disk::Disk;
 use crate::network::{Network, address};
 use crate::process::{Process, command, output, run, wait_for};
 use crate::sandbox::{self, say};
+use crate::workload::registers::PACE;
 use fastrand::Rng;
 use load::{Load, OUTSIDER};
 use serde_json::Value;
@@ -38,6 +39,9 @@ pub struct Scenario {
     /// Fail if a change pauses calls for longer
     #[arg(long, value_name = "MILLISECONDS", conflicts_with = "kills")]
     pause: Option<u64>,
+    /// Longest pause of each caller between two calls; a longer one lets more runs share a processor
+    #[arg(long, value_name = "MILLISECONDS", default_value_t = PACE, value_parser = clap::value_parser!(u64).range(1..))]
+    pace: u64,
     /// Runs side by side
     #[arg(long, default_value = "1")]
     jobs: std::num::NonZeroUsize,
@@ -55,7 +59,9 @@ impl Scenario {
         let mut options: String = flags.iter().filter(|flag| flag.0).map(|flag| flag.1).collect();
         options.extend(self.pause.map(|limit| format!(" --pause {limit}")));
         let results = sandbox::prepare("results");
-        let job = |seed: u32| (results.join(seed.to_string()), format!("members 1 {seed}{options}"));
+        let job = |seed: u32| {
+            (results.join(seed.to_string()), format!("members 1 {seed} --pace {}{options}", self.pace))
+        };
         let jobs = Vec::from_iter((self.seed..).take(self.count as usize).map(job));
         let failures = sandbox::run_all(&jobs, self.jobs.into(), Duration::from_secs(600));
         for (directory, arguments) in &jobs {
@@ -113,7 +119,7 @@ impl<'a> Operator<'a> {
             [("outsider", &*replica), ("exporter", "paxos exporter first.conf --listen 127.0.0.1:9100")]
                 .map(|(name, line)| Process::start(name, &mut command(line)));
         let mut random = Rng::with_seed(scenario.seed.into());
-        let load = Load::start(&mut random);
+        let load = Load::start(&mut random, scenario.pace);
         Operator { scenario, network, random, nodes, bystanders, load, longest_pause: Duration::ZERO }
     }
 

@@ -32,7 +32,7 @@ pub fn run(cluster: &mut Cluster, faults: impl FnOnce(&mut Cluster)) {
         for request in [Swap, Swap, Read, Read, ReadLocal] {
             let (stream, random) =
                 (Stream::add(cluster, cluster.find(&format!("replica{id}"))), random.fork());
-            callers.push(thread::spawn(move || call(id, request, random, &stream)));
+            callers.push(thread::spawn(move || call(id, request, (random, PACE), &stream)));
         }
     }
     progress::await_steps(cluster, 20);
@@ -58,11 +58,19 @@ pub fn run(cluster: &mut Cluster, faults: impl FnOnce(&mut Cluster)) {
     say(&format!("{} operations are linearizable; with read_local they are not", linearizable.len()));
 }
 
+/// A caller pauses for up to this many milliseconds between two calls.
+pub const PACE: u64 = 20;
+
 /// Repeats one kind of request at one replica.
-pub fn call(id: u16, request: Request, mut random: Rng, stream: &Stream) -> Vec<Operation<Register>> {
+pub fn call(
+    id: u16,
+    request: Request,
+    (mut random, pace): (Rng, u64),
+    stream: &Stream,
+) -> Vec<Operation<Register>> {
     let (mut history, mut open) = (Vec::new(), None);
     while !is_stopped() {
-        thread::sleep(Duration::from_millis(random.u64(..20)));
+        thread::sleep(Duration::from_millis(random.u64(..pace)));
         let Some(mut connection) = open.take().or_else(|| Connection::open(id)) else { continue };
         let (key, call_time) = (random.usize(..KEYS), history::tick());
         let seen = match request {
