@@ -110,7 +110,9 @@ impl World {
         // Promises may use up the reserve of a full disk. The error then advises to read a stopped node's disk.
         let is_stopped = |id: &u16| !self.is_running(Role::Acceptor, Some(*id));
         let stopped: Vec<u16> = self.acceptors.iter().copied().filter(is_stopped).collect();
-        if self.backups.stored.is_none() && 2 * stopped.len() >= self.acceptors.len() {
+        let is_down = |ids: &Vec<u16>| ids.iter().all(|id| self.is_node(*id) && stopped.contains(id));
+        let is_hopeless = 2 * stopped.len() >= self.acceptors.len() || self.services().iter().any(is_down);
+        if self.backups.stored.is_none() && is_hopeless {
             return self.back_up_disk(stopped[0]);
         }
         let reason = match &self.backups {
