@@ -64,7 +64,7 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     let mut file = BackupFile::open(&args.file, spool).map_err(file_error(&args.file))?;
     let (mut services, mut states): (Vec<_>, Vec<_>) =
         args.state.iter().map(|state| split_service(state)).unzip();
-    // Where no service has a name, as in all backups of earlier releases, a `=` is a part of the path.
+    // A `=` is part of the path if no service has a name, as in all backups of earlier releases.
     if services.iter().any(Option::is_some)
         && verify(&mut file)
             .is_ok_and(|backup| backup.contents.states.iter().all(|state| !state.name.is_named()))

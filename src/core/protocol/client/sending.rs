@@ -6,7 +6,7 @@ use super::super::rto::{REORDER_THRESHOLD, RESEND_LIMIT};
 use super::{Client, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos};
 use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
-/// Loss does not explain more sends of one entry. The leader refuses it, so the pauses grow from here on.
+/// The client backs off after it has sent an entry this often. The leader is then refusing it, not losing it.
 const PROMPT_SENDS: u16 = 24;
 
 impl Client {

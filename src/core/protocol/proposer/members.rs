@@ -207,7 +207,7 @@ impl Proposer {
         let (refusal, is_final) = match self.objection(&list, since) {
             None => return self.members.wanted = Some(list),
             Some(ChangeRefusal::Moved) => (ChangeRefusal::Moved, true),
-            // This includes the level, because the command may have counted the votes for a raise first.
+            // A low level is not final at once, because the command may see a raise before the leader applies it.
             Some(refusal) => (refusal, now >= since + patience),
         };
         if is_final {
