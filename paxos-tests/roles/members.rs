@@ -70,6 +70,20 @@ fn the_node_with_the_only_state_stays() {
 }
 
 #[test]
+fn acceptors_do_not_trim_up_to_the_save_of_a_node_that_has_left_and_restarts() {
+    for change in ["replaced", "removed"] {
+        run(&format!(
+            "{QUICK} checkpoints every 4 instances; acceptors keep 30 KiB; nodes 1 2; 2 durable acceptors; 2 replicas; \
+             expect acceptors whole within 9s; client 30 submits 40 values of 700 bytes; expect clients done within 5s; \
+             replicas save; wait 1s; end replica 1; client 31 submits 20 values of 700 bytes; \
+             expect clients done within 5s; replicas save; wait 1s; node 2 is {change}; \
+             expect the members changed within 2s; wait 2s; revive acceptor 2; wait 1s; \
+             client 32 submits 200 values of 1400 bytes; wait 2s; revive learner 1; expect clients done within 9s"
+        ));
+    }
+}
+
+#[test]
 fn the_lead_stays_where_it_was_handed() {
     run(&format!(
         "{QUICK} {THREE} node 3 takes the lead; expect the members changed within 2s; \

@@ -266,7 +266,12 @@ impl<M: Medium> Node<M> {
     fn turn(&mut self, now: Nanos, slot: &mut RoleSlot, env: &mut impl Environment<M>) {
         match &mut slot.role {
             HostedRole::Acceptor(_) => self.prepare_acceptor(slot),
-            HostedRole::Learner(Some(learner)) => self.has_replica = learner.feeds_replica(),
+            HostedRole::Learner(Some(learner)) => {
+                self.has_replica = learner.feeds_replica();
+                if let Some(HostedRole::Acceptor(acceptor)) = self.role(Role::Acceptor) {
+                    learner.set_listing(acceptor.state().membership().listing());
+                }
+            }
             HostedRole::Proposer(proposer) => {
                 proposer.has_replica = self.has_replica && self.has(Role::Learner);
                 self.copy_applied(now, slot);

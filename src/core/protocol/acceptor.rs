@@ -112,9 +112,8 @@ impl Acceptor {
         let state = AcceptorState::new(&setup, memory);
         let mut identity = IdentityCheck::remembering(&setup, state.promised());
         // Without a memory it is no replaced node, and must give way before it asks for help.
-        let node = state.membership().list().and_then(|list| list.node(setup.me.id));
         identity.listed_since =
-            if state.membership().is_member() { node.map_or(0, |node| node.since) } else { u32::MAX };
+            if state.membership().is_member() { state.membership().listing().since } else { u32::MAX };
         Acceptor {
             completed: state.complete_until(),
             unread,

@@ -443,9 +443,9 @@ impl Process for Proposer {
             // Acceptors whose disks are not mounted must not found a new log while a proposer knows
             // what is decided in one.
             Body::Join(_) if self.decided_until() > 0 => self.heartbeat(To::Peer(from), 0, out),
-            Body::Request(_, batch) => {
+            Body::Request(body, batch) => {
                 if let Some(control) = batch.control() {
-                    self.requested(now, packet.sender.id, control, out);
+                    self.requested(now, (packet.sender.id, body.applied_until.get()), control, out);
                 } else if let Some(list) = batch.members() {
                     self.members_requested(now, from, list, out);
                 }

@@ -1,5 +1,6 @@
 //! When a learner asks for control entries: the saved position of its replica, or a tool's command.
 
+use super::safety::epochs::Listing;
 use super::safety::learned_log::LearnedLog;
 use super::safety::succession::LogPhase;
 use super::safety::value_list::Position;
@@ -16,6 +17,8 @@ pub(super) struct Requests {
     pub saved: Option<Position>,
     /// The service of that replica.
     pub service: ServiceName,
+    /// How the acceptor of this learner's node knows that node, if there is one.
+    pub listing: Option<Listing>,
     /// What a tool wants decided.
     pub command: Option<Control>,
     /// The log of which an acceptor spoke last, and how far acceptors want to trim it.
@@ -26,7 +29,15 @@ pub(super) struct Requests {
 
 impl Requests {
     pub fn new(id: u16) -> Requests {
-        Requests { id, saved: None, service: ServiceName::NONE, command: None, wanted: (0, 0), next_at: 0 }
+        Requests {
+            id,
+            saved: None,
+            service: ServiceName::NONE,
+            listing: None,
+            command: None,
+            wanted: (0, 0),
+            next_at: 0,
+        }
     }
 
     /// What is left after a migration.
@@ -54,7 +65,10 @@ impl Requests {
     /// The entry that would record the saved position, unless the log has it or cannot take it.
     pub fn unrecorded(&self, log: &LearnedLog) -> Option<Control> {
         let report = Control::saved(self.service, self.id, self.saved_until(log.log_id())?);
-        log.sessions().is_changed_by(report).then_some(report)
+        // The state of a node that has left is lost to the cluster, so acceptors must not trim up to it.
+        let has_left =
+            || self.listing.is_some_and(|listing| log.sessions().has_dropped(log.log_id(), self.id, listing));
+        (log.sessions().is_changed_by(report) && !has_left()).then_some(report)
     }
 
     /// Sends the request that is due, and arms `timer` for the next one.

@@ -1,7 +1,7 @@
 //! How a learner follows the member list, and carries a command that changes it.
 
 use super::super::outbox::{Outbox, To};
-use super::super::safety::epochs::epoch_of;
+use super::super::safety::epochs::{Listing, epoch_of};
 use super::{Learner, Nanos};
 use crate::limits::MS;
 use crate::members::{ClusterView, MemberCommand};
@@ -15,6 +15,12 @@ impl Learner {
     /// The newest member list that it has heard. `None`: the cluster may still have its founders.
     pub fn members(&self) -> Option<&MemberList> {
         self.learned.members()
+    }
+
+    /// Tells how the acceptor of this learner's node knows that node.
+    #[inline]
+    pub fn set_listing(&mut self, listing: Listing) {
+        self.controls.listing = Some(listing);
     }
 
     /// Carries out this command from the next turn on.

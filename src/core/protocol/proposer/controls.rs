@@ -10,10 +10,17 @@ use wire::{Control, Hello, MIGRATION, ProcessId, Role, flags, level};
 pub(super) struct ControlQueue {
     /// The latest request of each learner, in the order of arrival.
     requests: heapless::Vec<(u16, Control), REPLICAS>,
-    /// One past the instance of the last control entry.
-    proposed_until: u64,
+    /// One past the instance of the last control entry or member list.
+    pub proposed_until: u64,
     /// It is time to look for abandoned values.
     pub expiry_due: bool,
+}
+
+impl ControlQueue {
+    /// The learners ask again.
+    pub fn forget_requests(&mut self) {
+        self.requests.clear();
+    }
 }
 
 impl Proposer {
@@ -42,12 +49,18 @@ impl Proposer {
         self.levels.is_below(sender, self.proposals.sessions().level)
     }
 
-    /// A learner asks for a control entry.
-    pub(super) fn requested(&mut self, now: Nanos, learner: u16, control: Control, out: &mut Outbox) {
+    /// A learner that has applied the log below `applied_until` asks for a control entry.
+    pub(super) fn requested(
+        &mut self,
+        now: Nanos,
+        (learner, applied_until): (u16, u64),
+        control: Control,
+        out: &mut Outbox,
+    ) {
         let is_sound = match control {
             Control::Raise { level } => self.may_raise(now, level),
             Control::Saved { replica, until } | Control::ServiceSaved { replica, until, .. } => {
-                replica == learner && until <= self.decided_until() && !self.is_departing(now, replica)
+                replica == learner && until <= self.decided_until() && self.knows_members(applied_until)
             }
             Control::Release { .. } | Control::ServiceRelease { .. } => true,
             _ => false,

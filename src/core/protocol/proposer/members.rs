@@ -41,8 +41,8 @@ pub(super) struct MemberWatch {
     proposed: (Ballot, u32),
     /// How far the log was decided when the newcomers were asked last, and the time before.
     marks: [Option<u64>; 2],
-    /// Nodes that have just left, and until when their replicas may still be heard.
-    departed: Vec<(u16, Nanos)>,
+    /// The version of the list in the applied log, and an instance below which it was decided.
+    logged: (u32, u64),
 }
 
 /// Following the list.
@@ -100,15 +100,21 @@ impl Proposer {
         self.proposals.members().is_none_or(|list| list.votes(self.setup.me.id))
     }
 
-    /// Whether the replica with this id leaves with its node, so that its saved position must not count.
-    pub(super) fn is_departing(&self, now: Nanos, id: u16) -> bool {
-        let seat = self.proposals.members().and_then(|list| list.node(id)).map(|node| node.seat);
-        matches!(seat, Some(Seat::Leaving | Seat::Replaced))
-            || self.members.departed.iter().any(|(departed, until)| *departed == id && now < *until)
+    /// Whether a learner that has applied this much knows the last list in the log. Only then can it tell
+    /// whether its node has left, so only then does its saved position count.
+    pub(super) fn knows_members(&self, applied_until: u64) -> bool {
+        applied_until >= self.members.logged.1
     }
 
     /// Takes the list that the log has just decided, if it has.
     pub(super) fn learn_members(&mut self, now: Nanos, out: &mut Outbox) {
+        let Some(version) = self.proposals.sessions().members.as_ref().map(|list| list.version) else {
+            return;
+        };
+        if version != self.members.logged.0 {
+            self.members.logged = (version, self.decided_until());
+            self.leader.controls.forget_requests();
+        }
         if let Some(list) = self.proposals.newly_decided_members(self.log.log_id()) {
             self.adopt(now, list.clone(), out);
         }
@@ -137,15 +143,8 @@ impl Proposer {
     }
 
     fn adopt(&mut self, now: Nanos, list: MemberList, out: &mut Outbox) {
-        let (was_active, old) = (self.stage() != Stage::Following, self.proposals.members());
-        let until = now + 2 * self.setup.suspect;
-        let departed = old.iter().flat_map(|old| old.voters()).filter(|node| !list.votes(node.id));
-        let mut departed: Vec<_> = departed.map(|node| (node.id, until)).collect();
-        if let Some(old) = old {
-            departed.extend(dropped_newcomers(old, &list).map(|id| (id, until)));
-        }
-        departed.extend(self.members.departed.iter().filter(|(_, until)| now < *until));
-        self.members = MemberWatch { departed, ..MemberWatch::default() };
+        let was_active = self.stage() != Stage::Following;
+        self.members = MemberWatch { logged: self.members.logged, ..MemberWatch::default() };
         out.follow_members(&list);
         self.log.follow_members(&list);
         self.election.follow_members(&list);
@@ -258,6 +257,7 @@ impl Proposer {
             };
         }
         self.proposals.propose_members(list, seals);
+        self.leader.controls.proposed_until = self.proposals.proposed_until();
     }
 
     /// Whether this list can follow the present one: it leaves the present epoch as it is.

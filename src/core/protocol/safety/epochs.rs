@@ -22,7 +22,16 @@
 use super::sessions::{EntryVerdict, Sessions};
 use super::succession::LogPhase;
 use crate::protocol::round_limit;
-use wire::{Body, Entry, MemberList, Packet, Seat, level};
+use wire::{Body, Entry, ListedNode, MemberList, Packet, Seat, level};
+
+/// A node as its acceptor knows it. Both numbers are 0 before the first list.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Listing {
+    /// The version of the newest list that has the node.
+    pub version: u32,
+    /// See [`wire::ListedNode::since`].
+    pub since: u32,
+}
 
 /// The epoch that a packet speaks of. It is 0 for packets that mean the same in all of them.
 #[inline]
@@ -60,13 +69,19 @@ impl Sessions {
             && list.version == self.members.as_ref().map_or(1, MemberList::next_version)
     }
 
+    /// Whether the applied log has removed or replaced this node, or sealed its last epoch.
+    pub fn has_dropped(&self, log_id: u32, id: u16, listing: Listing) -> bool {
+        let stays = |node: &ListedNode| node.since == listing.since && !node.seat.leaves();
+        let list = self.members.as_ref().filter(|list| list.log == log_id && list.version >= listing.version);
+        list.is_some_and(|list| !list.node(id).is_some_and(stays))
+    }
+
     /// Applies an entry that belongs to no session and is no [`wire::Control`].
     #[cold]
     pub(super) fn apply_members(&mut self, entry: &Entry<'_>) -> EntryVerdict {
         let Some(list) = MemberList::of(entry) else { return EntryVerdict::Checkpoint };
         if self.takes_members(&list) {
-            let leavers =
-                list.nodes.iter().filter(|node| matches!(node.seat, Seat::Leaving | Seat::Replaced));
+            let leavers = list.nodes.iter().filter(|node| node.seat.leaves());
             leavers.for_each(|node| self.saved.retire(node.id));
             if let Some(last) = self.members.take() {
                 let present = last.successor().unwrap_or(last);
@@ -82,7 +97,7 @@ impl Sessions {
 mod tests {
     use super::*;
     use crate::members::founder;
-    use wire::{Batch, ListedNode, ServiceName};
+    use wire::{Batch, ServiceName};
 
     #[test]
     fn a_newcomer_that_is_removed_takes_its_saved_position_along() {

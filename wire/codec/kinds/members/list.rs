@@ -103,6 +103,11 @@ impl Seat {
         matches!(self, Seat::Voter | Seat::Entering)
     }
 
+    /// Whether it votes now, and not after the seal.
+    pub fn leaves(self) -> bool {
+        matches!(self, Seat::Leaving | Seat::Replaced)
+    }
+
     /// In lower case, as messages and JSON show it.
     pub fn name(self) -> &'static str {
         match self {

@@ -2,7 +2,7 @@
 //! [`super::super::epochs`] for why that is safe.
 
 use super::super::acceptor_state::AcceptorState;
-use super::super::epochs::epoch_of;
+use super::super::epochs::{Listing, epoch_of};
 use super::super::quorum::Acceptors;
 use super::{Membership, MembershipChange};
 use crate::journal::LogMembership;
@@ -22,6 +22,13 @@ impl Membership {
         self.list.as_ref()
     }
 
+    #[inline]
+    pub fn listing(&self) -> Listing {
+        let listing =
+            |list: &MemberList| Some(Listing { version: list.version, since: list.node(self.id)?.since });
+        self.list.as_ref().and_then(listing).unwrap_or_default()
+    }
+
     pub fn epoch(&self) -> u16 {
         self.list.as_ref().map_or(0, |list| list.epoch)
     }
@@ -38,8 +45,8 @@ impl Membership {
 
     /// Whether this list has this very node. Without a memory it may be any node with its id.
     fn is_listed_in(&self, list: &MemberList) -> bool {
-        let since = self.list.as_ref().and_then(|own| own.node(self.id)).map_or(0, |node| node.since);
-        list.node(self.id).is_some_and(|node| node.since == since || self.bound_log().is_none())
+        list.node(self.id)
+            .is_some_and(|node| node.since == self.listing().since || self.bound_log().is_none())
     }
 
     /// Whether a packet is about lives in another set than its own, which would name other acceptors.
