@@ -101,7 +101,8 @@ impl RelayHealth {
     fn note_answer(&mut self, question: Nanos, horizon: Nanos, interval: Nanos) {
         self.answered = self.answered.max(Some(question));
         self.stalled = match self.asked.take().map(|asked| horizon.saturating_sub(asked)) {
-            Some(waited) if waited > STALL.max(3 * interval - ASK) => {
+            // The horizon of a tree also leaps when the leader asks rarely, which is no fault of a relay.
+            Some(waited) if question < horizon && waited > STALL.max(3 * interval - ASK) => {
                 (self.stalled + waited.min(TRUST / 2)).min(2 * TRUST)
             }
             Some(_) => self.stalled.saturating_sub(interval),
@@ -424,6 +425,26 @@ mod tests {
         assert_eq!(copies_after(1, 100 * MS), 1, "a busy host may pause");
         assert_eq!(copies_after(2, 100 * MS), 2);
         assert_eq!(copies_after(10, ASK), 1);
+    }
+
+    #[test]
+    fn a_tree_blames_a_relay_that_falls_behind_the_others_and_none_for_rare_questions() {
+        let (mut tree, mut now) = (tree_of(8), S);
+        for _ in 0..10 {
+            now += 5 * ASK;
+            load(&mut tree, now);
+            answer(&mut tree, now + MS, now, 1..=3);
+            assert_eq!(tree.copies(now + MS), 2);
+        }
+        for round in 1..=15 {
+            now += ASK;
+            load(&mut tree, now);
+            answer(&mut tree, now, now, 2..=3);
+            if round % 5 == 0 {
+                answer(&mut tree, now, now - 4 * ASK, [1]);
+            }
+        }
+        assert_eq!(tree.copies(now), 4);
     }
 
     #[test]
