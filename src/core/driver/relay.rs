@@ -73,7 +73,7 @@ pub struct RelayTree {
     /// One for each listener that is a relay, in the same order.
     relays: Vec<RelayHealth>,
     asked: Nanos,
-    /// When the newest question was asked that any relay has answered.
+    /// When the newest question was asked that any relay has answered, or a later horizon.
     answered: Nanos,
     /// When the present period began, and how many bytes were sent in it.
     counted: (Nanos, u64),
@@ -220,8 +220,8 @@ impl RelayTree {
         if !self.pays(now) || now < self.asked + self.interval() {
             return;
         }
-        self.asked = now / US * US;
         let horizon = self.horizon(now);
+        (self.asked, self.answered) = (now / US * US, horizon); // a new question revives no old answer
         // The answer repeats this number, so it tells when its question was asked.
         let body = Relay { arrangement: ((now / US) as u32).into(), reserved: 0.into() };
         let families = self.listeners.iter().zip(self.listeners.chunks(self.copies.max(1)).skip(1));
@@ -247,9 +247,10 @@ impl RelayTree {
 
     /// The time by which relays are judged. Questions queue behind the proposals, so on a full link all
     /// answers are late, and more copies would only make them later. So in a tree a relay counts as late
-    /// only if others have answered newer questions.
+    /// only if others have answered newer questions, or if it has stopped because nobody asked it.
     fn horizon(&self, now: Nanos) -> Nanos {
-        if self.is_wide() { self.answered.max(now.saturating_sub(BACKLOG_MAX)) } else { now }
+        let may_queue = self.is_wide() && now < self.asked + SERVE;
+        if may_queue { self.answered.max(now.saturating_sub(BACKLOG_MAX)) } else { now }
     }
 
     fn pays(&self, now: Nanos) -> bool {
@@ -445,6 +446,18 @@ mod tests {
             }
         }
         assert_eq!(tree.copies(now), 4);
+    }
+
+    #[test]
+    fn a_leader_does_not_count_on_relays_that_have_stopped_for_lack_of_questions() {
+        let (mut tree, now) = (tree_of(8), S + SERVE);
+        load(&mut tree, S);
+        answer(&mut tree, S, S, 1..=3);
+        assert_eq!((tree.copies(now - 1), tree.copies(now)), (2, 8));
+        load(&mut tree, now);
+        assert_eq!(tree.copies(now), 8, "this question leaves behind the proposals");
+        answer(&mut tree, now + MS, now, 1..=3);
+        assert_eq!(tree.copies(now + MS), 2);
     }
 
     #[test]
