@@ -10,7 +10,7 @@ use clap::Args;
 use owner::{FileOwner, hand_over, make_directory};
 use paxos_broadcast::embed::state::SnapshotDirectory;
 use paxos_core::journal::Journal;
-use paxos_core::procedures::restore::{RestoreError, RestoreOptions, RestoreTarget, restore, verify};
+use paxos_core::procedures::restore::{RestoreError, RestoreOptions, RestoreTarget, read_contents, restore};
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_engine::conf::Conf;
 use paxos_engine::disk::files::{Files, create_private};
@@ -66,8 +66,8 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
         args.state.iter().map(|state| split_service(state)).unzip();
     // A `=` is part of the path if no service has a name, as in all backups of earlier releases.
     if services.iter().any(Option::is_some)
-        && verify(&mut file)
-            .is_ok_and(|backup| backup.contents.states.iter().all(|state| !state.name.is_named()))
+        && read_contents(&mut file)
+            .is_ok_and(|contents| contents.states.iter().all(|state| !state.name.is_named()))
     {
         (services, states) = (vec![None; services.len()], args.state.clone());
     }

@@ -78,9 +78,14 @@ pub struct VerifiedBackup {
     pub log: ReplayedLog,
 }
 
+/// What a backup says that it holds. This skips the log and the states, and so checks neither.
+pub fn read_contents(source: &mut impl BackupSource) -> io::Result<Contents> {
+    BackupReader::new(source.open("reading")?)?.contents()
+}
+
 /// Checks that a cluster can start from a backup, and each replica from its state.
 pub fn verify(source: &mut impl BackupSource) -> io::Result<VerifiedBackup> {
-    let contents = BackupReader::new(source.open("reading")?)?.contents()?;
+    let contents = read_contents(source)?;
     let mut reader = BackupReader::new(source.open("verifying")?)?;
     let mut replay = LogReplay::new(contents.instances.start);
     while let Some(batch) = reader.next_batch(&contents)? {
