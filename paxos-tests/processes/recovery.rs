@@ -118,6 +118,25 @@ fn a_proposer_still_forwards_clients_when_the_old_acceptors_forget_the_move() {
 }
 
 #[test]
+fn a_recovery_takes_other_members_than_the_log_has_only_on_request() {
+    let cluster = durable();
+    let current = cluster.write("current.conf", fs::read(cluster.conf()).expect("it was written"));
+    let mut node = cluster.role("node", 1, &[]);
+    cluster.client(1, "a\n", &[]).succeeds();
+    cluster.run(&["member", "add"], &current, &["127.0.0.1"], Stdio::null()).succeeds();
+    // The leader grants this only once the acceptor has reported the new list from its disk.
+    cluster.run(&["member", "lead"], &current, &["1"], Stdio::null()).succeeds();
+    node.kill();
+
+    refuses(cluster.role("recover", 1, &["--yes"]).ends(), 78, "acceptor  1 2\nfile      1\n");
+    let text = |ended: Ended| String::from_utf8(ended.stdout).expect("text");
+    let report = text(cluster.run(&["recover", "1"], &current, &[], Stdio::null()).succeeds());
+    assert!(report.starts_with("Acceptor 1 holds log") && !report.contains("Warning"), "{report}");
+    let report = text(cluster.role("recover", 1, &["--yes", "--accept-members"]).succeeds());
+    assert!(report.contains("\nDone. "), "{report}");
+}
+
+#[test]
 fn positions_survive_a_restore_and_a_recovery_unless_their_values_were_lost() {
     let cluster = durable();
     let (servers, file) = (start(&cluster), path(&cluster, "backup"));

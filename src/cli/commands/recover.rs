@@ -35,6 +35,9 @@ pub struct RecoverArgs {
     /// Perform the recovery; without this option the command only reports what would be lost
     #[arg(long)]
     yes: bool,
+    /// Recover although the file lists other nodes than the acceptor remembers; those of the file count
+    #[arg(long)]
+    accept_members: bool,
 }
 
 pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
@@ -54,6 +57,20 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
         }
         Err(error) => return Err(acceptor.explain(error)),
     };
+    let hand_back = || {
+        let handed = hand_over(&acceptor.directory, FileOwner::of(&acceptor.directory));
+        handed.map_err(|error| format!("{}: {error}", acceptor.directory.display()))
+    };
+    // A recovery cannot be repeated with another file, so afterwards a warning would come too late.
+    if args.yes
+        && !args.accept_members
+        && let Some(difference) = survey.as_ref().ok().and_then(|survey| compare_members(&acceptor, survey))
+    {
+        drop(journal);
+        hand_back()?;
+        let sentence = format!("{}: nothing was recovered, because {difference}", conf.path.display());
+        return Err(CommandError::configuration(sentence));
+    }
     let text = match (survey, journal) {
         (Err(RecoverError::Nothing(NoRecovery::Done { log_id, until })), _) => format!(
             "Acceptor {id} is recovered already, and holds the order up to instance {}. Nothing was changed.\n\n{}",
@@ -74,8 +91,7 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
         }
     };
     if args.yes {
-        let handed = hand_over(&acceptor.directory, FileOwner::of(&acceptor.directory));
-        handed.map_err(|error| format!("{}: {error}", acceptor.directory.display()))?;
+        hand_back()?;
     }
     print(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
@@ -108,8 +124,8 @@ fn report(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> Result<String, Com
             snapshot.path, snapshot.reader.position
         );
     }
-    if let Some(list) = &survey.recovery.members {
-        text.extend(other_members(&list.nodes, &acceptor.founding().nodes));
+    if let Some(difference) = compare_members(acceptor, survey) {
+        let _ = writeln!(text, "\nWarning: {difference}.");
     }
     if survey.has_moved() {
         text.push_str(
@@ -120,7 +136,11 @@ fn report(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> Result<String, Com
     Ok(text)
 }
 
-/// A warning if the file lists other nodes than the log. An outdated file would bring removed nodes back.
+fn compare_members(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> Option<String> {
+    other_members(&survey.recovery.members.as_ref()?.nodes, &acceptor.founding().nodes)
+}
+
+/// Says so if the file lists other nodes than the log. An outdated file would bring removed nodes back.
 fn other_members(remembered: &[ListedNode], listed: &[ListedNode]) -> Option<String> {
     // With multicast a host is only a label.
     let name = |node: &ListedNode| match node.ports[0] {
@@ -131,10 +151,11 @@ fn other_members(remembered: &[ListedNode], listed: &[ListedNode]) -> Option<Str
     let (remembered, listed) = (names(remembered), names(listed));
     (remembered != listed).then(|| {
         format!(
-            "\nWarning: the acceptor remembers other members than this file lists.\n\
+            "the acceptor remembers other members than this file lists.\n\
              acceptor  {remembered}\n\
              file      {listed}\n\
-             The recovered cluster has the nodes of the file. If that is outdated, use the current one before --yes.\n"
+             The recovered cluster has the nodes of the file. If that is outdated, use the current one.\n\
+             If you want these nodes, --yes also needs --accept-members"
         )
     })
 }
