@@ -30,7 +30,6 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use wire::Role;
-use wire::syntax::shell::quoted;
 
 /// All kinds of findings.
 pub const KINDS: &[(&str, Severity)] = &[
@@ -140,7 +139,7 @@ struct ClusterJudge<'a> {
 impl ClusterJudge<'_> {
     /// The configuration file, as a word of a command.
     fn conf(&self) -> String {
-        quoted(&self.cluster.conf.path)
+        self.cluster.conf_word()
     }
 
     /// `` `paxos acceptor 3 paxos.conf` ``
@@ -225,7 +224,10 @@ impl ClusterJudge<'_> {
     /// Roles with nobody to spare.
     fn spares(&mut self) {
         let mut proposers = self.cluster.live(Role::Proposer, self.now).map(|one| one.sender.id);
-        if let (Some(id), None) = (proposers.next(), proposers.next()) {
+        // A cluster that the order has left takes no new nodes.
+        if let (Some(id), None) = (proposers.next(), proposers.next())
+            && !self.cluster.has_moved(self.now)
+        {
             let message = "only one proposer is running, so nobody takes over if it fails";
             let other = if id == 1 { 2 } else { 1 };
             let advice = if !self.has_nodes() {

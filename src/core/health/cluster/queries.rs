@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 use wire::status::state;
+use wire::syntax::shell::quoted;
 use wire::{ProcessStatus, ReplicaCondition, Role};
 
 /// A process that misses so many periodic packets in a row does not hear their sender.
@@ -84,6 +85,12 @@ impl ClusterView {
     /// Whether the log has ended, and the order goes on in another cluster.
     pub fn has_moved(&self, now: Nanos) -> bool {
         self.live(Role::Proposer, now).any(|proposer| proposer.is(state::MOVED))
+    }
+
+    /// The file of this cluster, as a word of a command. A listener that has followed the order here has
+    /// only the file of an earlier cluster, on which the command would then act.
+    pub fn conf_word(&self) -> String {
+        if self.has_followed { "NEW".into() } else { quoted(&self.conf.path) }
     }
 
     /// The processes of a role that are not silent.

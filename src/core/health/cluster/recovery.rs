@@ -7,7 +7,6 @@ use alloc::format;
 use alloc::string::String;
 use wire::Role;
 use wire::status::state;
-use wire::syntax::shell::quoted;
 
 impl ClusterView {
     /// The acceptor that remembers most, if a majority has lost its disks. Those cannot join, because
@@ -42,7 +41,7 @@ impl ClusterView {
             "if their disks are only not mounted, mount them and restart. Otherwise stop all processes, and run \
              `paxos recover {survivor} {}` on the host of acceptor {survivor}. It changes nothing without --yes; \
              docs/operate/recovery.md has the steps",
-            quoted(&self.conf.path)
+            self.conf_word()
         )
     }
 }

@@ -144,6 +144,10 @@ impl ClusterJudge<'_> {
                 "it rejoins automatically through the other acceptors. If it does not, read its log and \
                  check the network"
                     .into()
+            } else if self.cluster.has_moved(self.now) {
+                "the order has left this cluster, so its members can no longer change. Restart it only if the \
+                 migration has not finished, or somebody still needs the earlier values"
+                    .into()
             } else if self.cluster.members.is_some() {
                 format!(
                     "restart it. If it runs, check the network. If its host is lost for good, run `paxos member \

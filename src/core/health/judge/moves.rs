@@ -5,6 +5,7 @@ use crate::text::counted;
 use alloc::format;
 use wire::Role;
 use wire::status::state;
+use wire::syntax::shell::quoted;
 
 impl ClusterJudge<'_> {
     pub(super) fn moved(&mut self) {
@@ -22,10 +23,11 @@ impl ClusterJudge<'_> {
         if cluster.has_moved(self.now) {
             self.left_behind();
         } else if cluster.has_followed {
+            let old = quoted(&cluster.conf.path);
             self.findings.warning(
                 "moved",
-                format!("the order has left the cluster of {conf}, and this tool has followed it here"),
-                format!("replace {conf} with the file of this cluster"),
+                format!("the order has left the cluster of {old}, and this tool has followed it here"),
+                format!("replace {old} with the file of this cluster, which other advice here calls {conf}"),
             );
         }
     }
@@ -46,7 +48,7 @@ impl ClusterJudge<'_> {
         };
         let advice = format!(
             "keep this cluster running until `paxos migrate {} NEW` has succeeded; run it again if you are unsure. {next}",
-            self.conf()
+            if self.cluster.has_followed { "OLD".into() } else { self.conf() }
         );
         self.findings.warning("moved", "the order has migrated to another cluster", advice);
         let message = match self.cluster.successor_problems {

@@ -96,6 +96,28 @@ fn a_missing_node_is_restarted_as_a_node() {
 }
 
 #[test]
+fn no_advice_changes_the_members_with_the_file_from_before_a_move() {
+    let mut scene = Scene::empty();
+    for id in [1, 2] {
+        let mut tag = crate::node::NodeTag::new(id.into());
+        scene.join((Role::Acceptor, id, tag.stamp(0)), |status| status.state = state::MEMBER.into());
+        scene.join((Role::Proposer, id, tag.stamp(0)), |_| {});
+    }
+    scene.pass(5 * S);
+    scene.cluster.has_followed = true;
+    contains(&scene.told("acceptor-missing").1, &["`paxos node 3 NEW`", "`paxos member replace NEW 3 HOST`"]);
+    contains(&scene.told("moved").1, &["replace paxos.conf with", "NEW"]);
+
+    scene.cluster.has_followed = false;
+    scene.change(scene.key(Role::Proposer, 1), |status| status.state = state::MOVED.into());
+    scene.silence(scene.key(Role::Proposer, 2));
+    scene.pass(5 * S);
+    contains(&scene.told("acceptor-missing").1, &["the order has left this cluster"]);
+    let findings = scene.findings();
+    assert!(findings.iter().all(|finding| !finding.advice.contains("paxos member")), "{findings:?}");
+}
+
+#[test]
 fn a_lone_node_is_told_how_to_get_a_standby() {
     for (acceptors, advice) in
         [(&[1][..], "`paxos member add 'my conf' HOST`"), (&[1, 2, 3], "`paxos member replace`")]
