@@ -13,11 +13,14 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
-use wire::{Keys, PACKET_MAX, Role};
+use wire::{Keys, MemberList, PACKET_MAX, Role};
 
 /// The configuration in a node's data directory, and how its first line begins.
 const FILE: &str = "cluster.conf";
 const HEAD: &str = "# The cluster gave this file to node ";
+/// In the file of a node that has asked for the id of a voter. Either that voter has lost its disk, or the
+/// node was started before `paxos member replace`, and the file has the address of its predecessor.
+const VOTER_NOTE: &str = "# This id had a vote then, so each start asks whether it has a new address.\n";
 /// How long one address of the seed has to answer, and how often it is asked meanwhile.
 const ATTEMPT: Duration = Duration::from_millis(500);
 const REPEAT: Duration = Duration::from_millis(50);
@@ -34,19 +37,33 @@ pub struct JoinRequest<'a> {
     pub timeout: Duration,
 }
 
-/// Returns the node's id and its configuration. Only the first start asks the cluster, so later ones do not
-/// depend on the seed.
+/// What the cluster has said about this node.
+struct Answer {
+    id: u16,
+    /// The configuration for this host.
+    text: String,
+    conf: Conf,
+    is_joining: bool,
+}
+
+/// Returns the node's id and its configuration. Only the first start needs an answer from the cluster, so
+/// later ones do not depend on the seed.
 ///
 /// # Errors
 /// See [`MemberError`].
 pub fn join(request: &JoinRequest<'_>) -> Result<(u16, Conf), MemberError> {
     let key = request.key.map(std::path::absolute).transpose().map_err(MemberError::system)?;
-    let id = match request.id.filter(|id| stored_id(&(request.directory)(*id)) == Some(*id)) {
-        Some(id) => id,
-        None => match only_stored_id(request) {
-            Some(id) => id,
-            None => fetch(request, key.as_deref())?,
-        },
+    let named = request.id.filter(|id| stored_id(&(request.directory)(*id)) == Some(*id));
+    let id = match named.or_else(|| only_stored_id(request)) {
+        Some(id) => {
+            refresh(request, id, key.as_deref())?;
+            id
+        }
+        None => {
+            let answer = fetch(request, key.as_deref())?;
+            store(&(request.directory)(answer.id), &answer)?;
+            answer.id
+        }
     };
     let path = (request.directory)(id).join(FILE);
     let mut conf = Conf::load(&path).map_err(|problems| MemberError::Configuration(problems.to_string()))?;
@@ -70,8 +87,24 @@ fn only_stored_id(request: &JoinRequest<'_>) -> Option<u16> {
     if let [id] = ids[..] { Some(id) } else { None }
 }
 
-/// Asks until the cluster lists a node for this host, stores its configuration, and returns its id.
-fn fetch(request: &JoinRequest<'_>, key: Option<&Path>) -> Result<u16, MemberError> {
+/// Updates the members in a file with [`VOTER_NOTE`], if the cluster now waits for a new node with this id.
+/// Without such an answer the file stays as it is.
+fn refresh(request: &JoinRequest<'_>, id: u16, key: Option<&Path>) -> Result<(), MemberError> {
+    let path = (request.directory)(id).join(FILE);
+    if fs::read_to_string(&path).is_ok_and(|text| text.contains(VOTER_NOTE))
+        && let Ok(stored) = Conf::load(&path)
+        && let Ok(answer) = fetch(&JoinRequest { id: Some(id), timeout: ATTEMPT, ..*request }, key)
+        && answer.is_joining
+        && answer.conf.layout().cluster == stored.layout().cluster
+    {
+        let saved = stored.save_members(&MemberList { nodes: answer.conf.nodes(), ..MemberList::default() });
+        saved.map_err(|error| MemberError::System(format!("{}: {error}", path.display())))?;
+    }
+    Ok(())
+}
+
+/// Asks until the cluster lists a node for this host.
+fn fetch(request: &JoinRequest<'_>, key: Option<&Path>) -> Result<Answer, MemberError> {
     let configuration = |problem: String| MemberError::Configuration(problem);
     let opened = key.map(|path| KeyFile::open(path.into(), false)).transpose();
     let keys = opened.map_err(|error| configuration(error.to_string()))?.map(|(_, keys)| keys);
@@ -91,7 +124,7 @@ fn fetch(request: &JoinRequest<'_>, key: Option<&Path>) -> Result<u16, MemberErr
             let text = local_text(&told, key, interface);
             let conf = Conf::parse(&text, seed).map_err(|problems| configuration(problems.to_string()))?;
             match own_id(&conf, &told, request.id) {
-                Ok(id) => return store(&(request.directory)(id), id, &text).map(|()| id),
+                Ok(id) => return Ok(Answer { id, text, conf, is_joining: joining(&told).contains(&id) }),
                 Err(reason) => problem = reason,
             }
         }
@@ -164,9 +197,7 @@ fn own_id(conf: &Conf, told: &str, wanted: Option<u16>) -> Result<u16, String> {
             false => Err(format!("the cluster has no node {id}; run `paxos member add` first")),
         };
     }
-    let note = told.lines().find_map(|line| line.strip_prefix(JOINING_NOTE)).unwrap_or_default();
-    let mut ids: Vec<u16> =
-        note.split_whitespace().filter_map(|id| id.parse().ok()).filter(is_here).collect();
+    let mut ids: Vec<u16> = joining(told).into_iter().filter(is_here).collect();
     // A voter that has lost its disk. With multicast nothing tells where that one runs.
     if ids.is_empty() && conf.group(Role::Acceptor).multicast().is_none() {
         ids = conf.acceptor_ids.iter().copied().filter(is_here).collect();
@@ -178,15 +209,74 @@ fn own_id(conf: &Conf, told: &str, wanted: Option<u16>) -> Result<u16, String> {
     }
 }
 
-fn store(directory: &Path, id: u16, text: &str) -> Result<(), MemberError> {
+/// The ids of the nodes that have no vote yet.
+fn joining(told: &str) -> Vec<u16> {
+    let note = told.lines().find_map(|line| line.strip_prefix(JOINING_NOTE)).unwrap_or_default();
+    note.split_whitespace().filter_map(|id| id.parse().ok()).collect()
+}
+
+fn store(directory: &Path, Answer { id, text, is_joining, .. }: &Answer) -> Result<(), MemberError> {
     if let Some(other) = stored_id(directory) {
         let path = directory.display();
         return Err(MemberError::Configuration(format!(
             "{path} belongs to node {other}; choose another directory"
         )));
     }
-    let text = format!("{HEAD}{id}. Settings of this host, such as `cache`, may follow.\n{text}");
+    let note = if *is_joining { "" } else { VOTER_NOTE };
+    let text = format!("{HEAD}{id}. Settings of this host, such as `cache`, may follow.\n{note}{text}");
     let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(directory);
     let stored = made.and_then(|()| replace_file(&directory.join(FILE), &text));
     stored.map_err(|error| MemberError::System(format!("{}: {error}", directory.display())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::{Body, Layout, Packet, ProcessId, Stamp};
+
+    /// Joins as node 2. The seed lists that node at this port, or without one does not answer.
+    fn join_with(directory: &Path, port: Option<u16>, joining: &str) -> Conf {
+        let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+        socket.set_read_timeout(Some(REPEAT)).unwrap();
+        let seed = socket.local_addr().unwrap().to_string();
+        let node = || {
+            let (directory, timeout) = (&|_: u16| directory.to_path_buf(), Duration::from_secs(60));
+            join(&JoinRequest { seed: &seed, id: Some(2), key: None, directory, timeout }).unwrap().1
+        };
+        let Some(port) = port else { return node() };
+        let text = format!(
+            "clients unicast\nlearners unicast\ncluster orders\nfounders 1\n\
+             acceptors unicast 1=127.0.0.1:7000 2=127.0.0.1:{port}\n\
+             proposers unicast 1=127.0.0.1:7001 2=127.0.0.1:{}\n{JOINING_NOTE}{joining}\n",
+            port + 1
+        );
+        let layout = Layout { packet: 1472, cluster: 0, trailer: 0 };
+        let me = ProcessId { role: Role::Acceptor, id: 1, incarnation: 1 };
+        std::thread::scope(|scope| {
+            let (node, mut question, mut answer) = (scope.spawn(node), vec![0; PACKET_MAX], [0; 1472]);
+            while !node.is_finished() {
+                let Ok((length, from)) = socket.recv_from(&mut question) else { continue };
+                if let Body::Settings(body, _) = Packet::parse(&question[..length]).unwrap().body {
+                    let tail = [text.as_bytes()];
+                    let length = wire::encode(&mut answer, layout, me, Stamp::default(), body, &tail);
+                    socket.send_to(&answer[..length], from).unwrap();
+                }
+            }
+            node.join().unwrap()
+        })
+    }
+
+    #[test]
+    fn a_node_that_was_started_before_the_replacement_gets_its_new_address() {
+        let directory = std::env::temp_dir().join(format!("paxos-join-{}", std::process::id()));
+        let port = |conf: &Conf| conf.nodes()[1].ports[0];
+        assert_eq!(port(&join_with(&directory, Some(7002), "")), 7002);
+        let path = directory.join(FILE);
+        fs::write(&path, fs::read_to_string(&path).unwrap() + "keep all\n").unwrap();
+        assert_eq!(port(&join_with(&directory, None, "")), 7002, "it does not depend on the seed");
+        assert_eq!(port(&join_with(&directory, Some(7004), "")), 7002, "that is a successor which votes");
+        let conf = join_with(&directory, Some(7004), " 2");
+        fs::remove_dir_all(&directory).unwrap();
+        assert_eq!((port(&conf), conf.keep), (7004, u64::MAX));
+    }
 }
