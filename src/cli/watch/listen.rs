@@ -34,6 +34,8 @@ pub struct GroupReceiver {
     neighbours: Option<Neighbours>,
     ttl: u8,
     clock: Clock,
+    /// The last call of [`GroupReceiver::receive`] ran out of time before the socket was empty.
+    is_behind: bool,
 }
 
 impl GroupReceiver {
@@ -54,6 +56,7 @@ impl GroupReceiver {
             roster,
             ttl: conf.ttl,
             clock,
+            is_behind: false,
         })
     }
 
@@ -61,8 +64,8 @@ impl GroupReceiver {
         self.clock.now()
     }
 
-    /// Waits for packets, or until `also` is readable, but no longer than `wait`; then hands all
-    /// packets to `take`.
+    /// Waits for packets, or until `also` is readable, but no longer than `wait`; then hands the
+    /// packets to `take`. It returns after [`READING_MAX`] even if more keep coming.
     pub fn receive(
         &mut self,
         wait: Duration,
@@ -96,7 +99,10 @@ impl GroupReceiver {
         interrupt::wait(sockets.chain(also), Some(wait)).map_err(failed)?;
         let group = Destination::group(Role::Proposer);
         let own = self.endpoints.addresses().last().map_or(group, |own| Destination::process(*own));
-        while let [socket] = self.endpoints.sockets()
+        let until = self.clock.now() + nanos(READING_MAX);
+        self.is_behind = false;
+        while !self.is_behind
+            && let [socket] = self.endpoints.sockets()
             && self.receiver.read(socket).map_err(failed)? > 0
         {
             let at = self.clock.now();
@@ -134,6 +140,7 @@ impl GroupReceiver {
                 guard.presence().ask_all(at, &mut self.outbox);
             }
             self.send();
+            self.is_behind = self.clock.now() >= until;
         }
         Ok(())
     }
@@ -207,7 +214,7 @@ impl StatusListener {
         self.receiver.clock.now()
     }
 
-    /// Waits for packets, or until `also` is readable, but no longer than `wait`; then takes all
+    /// Waits for packets, or until `also` is readable, but no longer than `wait`; then takes the
     /// packets.
     pub fn listen(&mut self, wait: Duration, also: Option<BorrowedFd<'_>>) -> Result<(), String> {
         self.receiver.receive(wait, also, |heard| self.cluster.packet(heard))?;
@@ -215,7 +222,8 @@ impl StatusListener {
         Ok(())
     }
 
-    /// Listens for this time, or until a signal ends the tool.
+    /// Listens for this time, or until a signal ends the tool. If reports are still unread then, it takes
+    /// up to as long again for them.
     pub fn listen_for(&mut self, time: Duration) -> Result<(), String> {
         let given_up = self.now() + nanos(NAMES_WAIT);
         while self.receiver.endpoints.lookup.is_starting() && self.now() < given_up && !is_interrupted() {
@@ -225,6 +233,16 @@ impl StatusListener {
         while self.now() < end && !is_interrupted() {
             let left = Duration::from_nanos(end.saturating_sub(self.now()));
             self.listen(left.min(PAUSE), None)?;
+        }
+        while self.receiver.is_behind && self.now() < end.saturating_add(nanos(time)) && !is_interrupted() {
+            self.listen(Duration::ZERO, None)?;
+        }
+        if self.receiver.is_behind && !is_interrupted() {
+            log::warn!(
+                target: "paxos",
+                "reports come faster than this host can read them, so running processes may seem to be missing; \
+                 run this on a less busy host"
+            );
         }
         Ok(())
     }
@@ -257,5 +275,37 @@ pub fn outbox(conf: &Conf, layout: Layout, me: ProcessId) -> Result<(Outbox, Opt
 
 /// How often to check whether to stop.
 const PAUSE: Duration = Duration::from_millis(100);
+/// How long to read in one go. On a starved host the socket of a large cluster is never empty, and the
+/// caller must still keep its deadline, greet the servers and answer scrapers.
+const READING_MAX: Duration = Duration::from_millis(100);
 /// How long a slow resolver may delay listening. Its second name server is asked after 5 s.
 const NAMES_WAIT: Duration = Duration::from_secs(7);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::UdpSocket;
+    use std::time::Instant;
+
+    #[test]
+    fn a_listener_returns_although_its_socket_is_never_empty() {
+        let servers = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
+        let [proposer, acceptor] = servers.each_ref().map(|server| server.local_addr().unwrap());
+        let text = format!(
+            "clients unicast\nlearners unicast\nproposers unicast 1={proposer}\nacceptors unicast 1={acceptor}\n"
+        );
+        let conf = Conf::parse(&text, "paxos.conf").unwrap();
+        let mut receiver = GroupReceiver::open(&conf, Clock::start()).unwrap();
+        let (address, end) = (receiver.endpoints.addresses()[0], Instant::now() + Duration::from_secs(30));
+        let feed = || {
+            if Instant::now() < end {
+                servers[0].send_to(b"noise", address).unwrap();
+            }
+        };
+        (0..64).for_each(|_| feed());
+        while !receiver.is_behind && Instant::now() < end {
+            receiver.receive(PAUSE, None, |_| feed()).unwrap();
+        }
+        assert!(receiver.is_behind && Instant::now() < end);
+    }
+}
