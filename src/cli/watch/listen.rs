@@ -4,6 +4,7 @@
 //! does. A listener sends nothing, with two exceptions. In a cluster with a key it asks each process
 //! whether it runs now, see [`Guard`]. And in a unicast group it says that it is there, see [`Roster`].
 
+use super::crowd::Crowd;
 use super::hosts;
 use crate::interrupt::{self, is_interrupted};
 use paxos_core::driver::guard::Guard;
@@ -31,6 +32,7 @@ pub struct GroupReceiver {
     guard: Option<Guard>,
     outbox: Outbox,
     roster: Roster,
+    crowd: Crowd,
     neighbours: Option<Neighbours>,
     ttl: u8,
     clock: Clock,
@@ -54,6 +56,7 @@ impl GroupReceiver {
             outbox,
             neighbours: Neighbours::new(me.role, &roster),
             roster,
+            crowd: Crowd::new(nanos(conf.heartbeat)),
             ttl: conf.ttl,
             clock,
             is_behind: false,
@@ -123,7 +126,7 @@ impl GroupReceiver {
                     continue;
                 }
                 if let Ok(packet) = &packet {
-                    self.roster.hears(at, from, packet, &mut self.outbox);
+                    self.crowd.hears(at, from, packet, &mut self.roster, &mut self.outbox);
                     if packet.header.cluster.get() == self.outbox.layout().cluster {
                         self.outbox.hear_members(packet);
                     }

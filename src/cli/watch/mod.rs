@@ -8,6 +8,7 @@
 //!
 //! [`paxos_core::health`] collects the reports and judges them. This module listens, and shows the result.
 
+mod crowd;
 pub mod hosts;
 pub mod json;
 pub mod listen;
