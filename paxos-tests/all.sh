@@ -201,7 +201,16 @@ if [[ ! $quick ]]; then
         command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
     done
     python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
-    if [[ $long ]] && ! command -v mmdebstrap >/dev/null; then packages+=(mmdebstrap); fi
+    if [[ $long ]]; then
+        for pair in mmdebstrap:mmdebstrap nginx:nginx node:nodejs; do
+            command -v "${pair%:*}" >/dev/null || packages+=("${pair#*:}")
+        done
+    fi
+    if [[ $long && $(uname -m) == x86_64 ]]; then # for ports/arm.sh
+        command -v qemu-aarch64 >/dev/null || packages+=(qemu-user)
+        command -v aarch64-linux-gnu-gcc >/dev/null || packages+=(gcc-aarch64-linux-gnu)
+        [[ -e /usr/aarch64-linux-gnu/lib/libc.so ]] || packages+=(libc6-dev-arm64-cross)
+    fi
 fi
 if ((${#packages[@]} == 0)); then
     :
