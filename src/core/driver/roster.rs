@@ -368,8 +368,15 @@ impl Roster {
             return self.insert(new, out);
         };
         let known = self.heard[at];
-        // Two servers with one id do not get each other's copies.
-        if sender.incarnation < known.sender.incarnation {
+        // Two servers with one id do not get each other's copies. A replaced host that restarts is the later
+        // one, so the address in the member list counts first.
+        let rank = |entry: &RosterEntry| {
+            (
+                out.members.is_some() && self.is_listed_at(entry.sender, entry.address),
+                entry.sender.incarnation,
+            )
+        };
+        if sender != known.sender && rank(&new) < rank(&known) {
             if matches!(packet.body, Body::Hello(..)) {
                 self.introduce_twin(address, &known, out);
             }
@@ -384,6 +391,11 @@ impl Roster {
             self.list();
         }
         true
+    }
+
+    fn is_listed_at(&self, sender: ProcessId, address: SocketAddr) -> bool {
+        let is_it = |member: &ListedMember| (member.role, member.id) == (sender.role, sender.id);
+        self.listed.iter().any(|member| is_it(member) && member.addresses.contains(&address))
     }
 
     /// The leader decides between two starts of a guest. Meanwhile both get copies, if both run.

@@ -105,6 +105,23 @@ fn a_listed_process_that_speaks_from_elsewhere_gets_its_copies_there() {
 }
 
 #[test]
+fn a_replaced_host_that_restarts_takes_no_copies_from_the_member_in_the_list() {
+    let member = ("10.0.0.2:7000", process(Role::Acceptor, 2));
+    let replaced = ("10.0.0.9:7000", ProcessId { incarnation: 8, ..member.1 });
+    for order in [[member, replaced], [replaced, member]] {
+        let (mut roster, mut buffer) = (roster(Role::Proposer, 1), [0; 100]);
+        let mut out = Outbox::new(LAYOUT, roster.me);
+        out.members = Some(wire::MemberList::default());
+        for (from, sender) in order {
+            let length = wire::encode(&mut buffer, LAYOUT, sender, Stamp::default(), &out.greeting(), &[]);
+            roster.hears(0, address(from), &Packet::parse(&buffer[..length]).unwrap(), &mut out);
+        }
+        let copies = roster.gets(Role::Acceptor);
+        assert!(copies.contains(&member.0.into()) && !copies.contains(&replaced.0.into()), "{copies:?}");
+    }
+}
+
+#[test]
 fn an_observer_says_to_all_who_are_listed_that_it_is_there() {
     let mut observer = roster(Role::Observer, 1);
     let mut out = Outbox::new(LAYOUT, observer.me);
