@@ -54,12 +54,15 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
     cost(&mut world, "pass 12s");
     let idle = cost(&mut world, "pass 10s");
     let each = |all: u64, base: u64| all.saturating_sub(base) / (2 * count);
-    // Most milliseconds see hardly any of the idle traffic.
+    // The crowd greets in waves, also during a join. The time just before it shows how much that is.
     let join = "1 auto learner; 1 auto client submits 0 values and stay; pass 3ms";
     let mut joins: Vec<Cost> = (0..9)
         .map(|_| {
-            cost(&mut world, "pass 107ms");
-            cost(&mut world, join)
+            let [_, before, during] = ["pass 104ms", "pass 3ms", join].map(|text| cost(&mut world, text));
+            Cost {
+                sent: during.sent.saturating_sub(before.sent),
+                read: during.read.saturating_sub(before.read),
+            }
         })
         .collect();
     joins.sort_by_key(|join| join.read);

@@ -410,7 +410,9 @@ impl Presence {
             let known = self.known[waiting.at].as_mut().expect("whoever waits has a place");
             let asked = &mut known.asked[usize::from(waiting.elsewhere)];
             if question.is_none() && asked.times < waiting.until && now >= asked.next(self.again) {
-                let is_blocked = known.needs_detour || now >= asked.first + DETOUR_AFTER;
+                // In a crowd a lost question may be repeated only with the next greeting, seconds later.
+                let has_failed = asked.times > REPEATS && now >= asked.first + DETOUR_AFTER;
+                let is_blocked = known.needs_detour || has_failed;
                 question = Some((known.sender, waiting.from, asked.times, is_blocked));
                 if asked.times == 0 {
                     known.timed = Some(now);
@@ -471,6 +473,20 @@ mod tests {
     use super::*;
     use crate::protocol::tests::{TestPacket, address, setup};
     use wire::Stamp;
+
+    #[test]
+    fn one_lost_question_to_a_guest_causes_no_detour_however_long_ago_it_was() {
+        let mut presence = Presence::new(setup(Role::Proposer, 1, 9).me, 5_000 * MS, 7);
+        for now in [MS, GUEST_PERIOD] {
+            for id in 0..2 * WAITING as u16 {
+                let sender = ProcessId { role: Role::Learner, id, incarnation: 5 };
+                let hello = TestPacket::new(sender, Stamp::default(), &Hello { answered: 0.into() }, &[]);
+                assert!(presence.hear(now, address(Role::Learner, id), &hello.parse()).is_err());
+                assert_eq!(presence.question(now).unwrap().0, To::Peer(address(Role::Learner, id)));
+            }
+            presence.waiting.clear(); // as a larger crowd would
+        }
+    }
 
     #[test]
     fn whoever_does_not_answer_is_asked_where_packets_can_go() {
