@@ -332,8 +332,9 @@ impl Driver {
     fn fault(&self, now: Nanos, from: SocketAddr, may_come_twice: bool, refusal: Refusal) -> Option<Refusal> {
         match refusal {
             // While a leader switches to or from its relays, proposals arrive both ways. A node also
-            // gets a copy for each of its roles, until the sender knows that they share one.
-            Refusal::Replayed { .. }
+            // gets a copy for each of its roles, until the sender knows that they share one. And a relay
+            // cannot tell which of the leader's watermarks were sealed for it alone.
+            Refusal::Replayed { .. } | Refusal::Misdirected { .. }
                 if may_come_twice && self.roster.is_unicast() && self.roster.knows(from) =>
             {
                 None
