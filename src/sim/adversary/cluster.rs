@@ -315,6 +315,9 @@ impl Adversary {
             let packets = self.chance.pick(&[2, 6, 24, 48, 768]);
             // A replica that keeps losing heartbeats is right to say that it is not ready.
             let packets = packets.max(if self.cluster.layout.has_replicas { 24 } else { 0 });
+            // Simulated heartbeats stay in step, so the copies of many nodes would push the same packet out for ever.
+            let packets =
+                packets.max(if self.cluster.unicast && self.cluster.nodes.len() > 3 { 6 } else { 0 });
             self.say(format!("{role} have {} KiB", (packets * packet).div_ceil(1024)));
         }
     }
