@@ -423,8 +423,8 @@ impl Process for Learner {
                     self.attendance.hears_leader(now, packet.sender);
                 }
             }
-            Body::JoinAnswer(body, _) if packet.header.log.get() != 0 => {
-                if let Some(until) = self.end.hears_acceptor(now, packet.sender.id, body) {
+            Body::JoinAnswer(body, told) if packet.header.log.get() != 0 => {
+                if let Some(until) = self.end.hears_acceptor(now, packet.sender.id, body, told) {
                     self.learned.refuse_beyond(until.max(self.learned.window().known()));
                 }
             }

@@ -1,10 +1,11 @@
 //! What a learner hears about the end of the log.
 
-use super::super::safety::quorum::Acceptors;
+use super::super::safety::quorum::{Acceptors, Lives, lives};
 use super::super::{Nanos, Setup};
 use super::Learner;
 use crate::limits::ACCEPTORS_MAX;
 use wire::{Ballot, JoinAnswer, Watermark};
+use zerocopy::byteorder::big_endian::U64;
 
 pub(super) struct LogEnd {
     /// The first word of the latest leader since the learner asked.
@@ -13,20 +14,23 @@ pub(super) struct LogEnd {
     suspect: Nanos,
     /// Packets that come earlier may have left before this learner started.
     fresh_from: Option<Nanos>,
-    /// By acceptor: it had accepted nothing from this instance on.
-    tops: [u64; ACCEPTORS_MAX],
+    /// By acceptor: in this life it had accepted nothing from this instance on.
+    tops: [Option<(u64, u64)>; ACCEPTORS_MAX],
+    lives: Lives,
     /// One of them has every instance below, and knows it to be decided.
     complete_until: u64,
 }
 
 impl LogEnd {
     pub fn new(setup: &Setup) -> LogEnd {
+        let acceptors = Acceptors::new(&setup.acceptors);
         LogEnd {
             told: None,
-            acceptors: Acceptors::new(&setup.acceptors),
+            lives: Lives::new(&acceptors),
+            acceptors,
             suspect: setup.suspect,
             fresh_from: None,
-            tops: [u64::MAX; ACCEPTORS_MAX],
+            tops: [None; ACCEPTORS_MAX],
             complete_until: 0,
         }
     }
@@ -38,7 +42,7 @@ impl LogEnd {
 
     /// Another epoch begins.
     pub fn change_set(&mut self, voters: Acceptors) {
-        (self.acceptors, self.tops) = (voters, [u64::MAX; ACCEPTORS_MAX]);
+        (self.lives, self.acceptors, self.tops) = (Lives::new(&voters), voters, [None; ACCEPTORS_MAX]);
     }
 
     pub fn ask_again(&mut self) {
@@ -55,18 +59,25 @@ impl LogEnd {
 
     /// Takes an acceptor's heartbeat. Returns an instance from which on nothing was chosen when the
     /// learner started. A leader may be deposed without knowing it, but a majority cannot be wrong.
-    pub fn hears_acceptor(&mut self, now: Nanos, id: u16, body: &JoinAnswer) -> Option<u64> {
+    pub fn hears_acceptor(&mut self, now: Nanos, id: u16, body: &JoinAnswer, told: &[U64]) -> Option<u64> {
         if now < *self.fresh_from.get_or_insert(now + self.suspect) || body.ballot.get().is_zero() {
             return None;
         }
-        self.tops[self.acceptors.index(id)?] = body.top.get().max(body.complete_until.get());
+        let at = self.acceptors.index(id)?;
+        // A host that was replaced still speaks of its last epoch.
+        if body.ballot.get().epoch() == self.acceptors.epoch() {
+            self.lives.learn_all(lives(told));
+            self.tops[at] = Some((body.life.get(), body.top.get().max(body.complete_until.get())));
+        }
         self.complete_until = self.complete_until.max(body.complete_until.get());
         Some(self.chosen_until())
     }
 
-    /// `u64::MAX` until a majority is heard.
+    /// `u64::MAX` until a majority is heard. An acceptor on an old copy of its disk does not count.
     fn chosen_until(&self) -> u64 {
-        let mut tops = self.tops;
+        let top = |at: usize| self.tops[at].filter(|(life, _)| !self.lives.over(at, *life));
+        let mut tops: [u64; ACCEPTORS_MAX] =
+            core::array::from_fn(|at| top(at).map_or(u64::MAX, |(_, top)| top));
         tops.sort_unstable();
         tops[self.acceptors.majority() - 1]
     }
@@ -85,5 +96,26 @@ impl Learner {
         self.learned.hears_decided(self.end.complete_until);
         let is_copied = self.lag() == 0 && self.learned.is_self_contained();
         is_copied.then(|| chosen_until.saturating_sub(self.delivered_until()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::tests::setup;
+    use wire::Role;
+    use zerocopy::FromZeros;
+
+    #[test]
+    fn an_acceptor_on_an_old_copy_of_its_disk_does_not_shorten_the_log() {
+        let mut end = LogEnd { fresh_from: Some(0), ..LogEnd::new(&setup(Role::Learner, 1, 9)) };
+        let mut hears = |id, top: u64, known: [u64; 3]| {
+            let (ballot, life) = (Ballot::new(1, 1, 1).into(), known[usize::from(id) - 1].into());
+            let body = JoinAnswer { ballot, life, top: top.into(), ..JoinAnswer::new_zeroed() };
+            end.hears_acceptor(0, id, &body, &known.map(U64::new))
+        };
+        assert_eq!(hears(3, 35, [1, 1, 1]), Some(u64::MAX));
+        assert_eq!(hears(2, 79, [1, 1, 2]), Some(u64::MAX));
+        assert_eq!(hears(1, 81, [1, 1, 2]), Some(81));
     }
 }
