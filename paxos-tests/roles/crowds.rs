@@ -11,6 +11,9 @@ const CLUSTERS: [&str; 3] = [
     "suspicion after 250ms; 3 acceptors; 3 proposers",
 ];
 
+/// Challenges are renewed in waves, up to 12 s apart. A shorter time may miss a wave.
+const IDLE_SECONDS: u64 = 24;
+
 /// What a part of a script adds to the traffic.
 #[derive(Clone, Copy, Debug)]
 struct Cost {
@@ -32,7 +35,7 @@ fn cost(world: &mut World, text: &str) -> Cost {
 /// What a crowd of learners and as many clients costs.
 #[derive(Debug)]
 struct CrowdCost {
-    /// Of one of them, in ten idle seconds.
+    /// Of one of them, in [`IDLE_SECONDS`].
     idle: Cost,
     /// Of one more learner and one more client, until both are served.
     join: Cost,
@@ -41,7 +44,8 @@ struct CrowdCost {
 fn measure(cluster: &str, count: u64) -> CrowdCost {
     let mut world =
         run(&format!("{cluster}; client 1 submits 5 values; expect clients done within 5s; pass 5s"));
-    let alone = cost(&mut world, "pass 10s");
+    let rest = format!("pass {IDLE_SECONDS}s");
+    let alone = cost(&mut world, &rest);
     // A server admits 2,000 newcomers a second, so only a client that was there before is served at once.
     let start = cost(
         &mut world,
@@ -52,7 +56,7 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
         ),
     );
     cost(&mut world, "pass 12s");
-    let idle = cost(&mut world, "pass 10s");
+    let idle = cost(&mut world, &rest);
     let each = |all: u64, base: u64| all.saturating_sub(base) / (2 * count);
     // The crowd greets in waves, also during a join. The time just before it shows how much that is.
     let join = "1 auto learner; 1 auto client submits 0 values and stay; pass 3ms";
@@ -78,7 +82,7 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
 fn compare_with_ten(count: u64) {
     for cluster in CLUSTERS {
         let (few, many) = (measure(cluster, 10), measure(cluster, count));
-        assert!(few.idle.sent <= 100 && many.idle.sent <= 100, "{cluster}: {few:?}, {many:?}");
+        assert!(few.idle.sent.max(many.idle.sent) <= 10 * IDLE_SECONDS, "{cluster}: {few:?}, {many:?}");
         let is_alike = |few: Cost, many: Cost| 4 * many.sent <= 5 * few.sent && 4 * many.read <= 5 * few.read;
         assert!(
             is_alike(few.idle, many.idle) && is_alike(few.join, many.join),

@@ -105,6 +105,8 @@ impl<'a> Operator<'a> {
         }
         // With less, the leaders on a saturated machine would only depose each other.
         text = text.replace("suspect 500ms", "suspect 3s") + "keep 64MiB\ncache 4MiB\n";
+        // Under a light load, quick heartbeats would take most of the processor time.
+        text = text.replace("heartbeat 100ms", &format!("heartbeat {}ms", scenario.pace.clamp(100, 500)));
         for name in ["paxos.conf", "first.conf"] {
             fs::write(name, &text).unwrap();
         }
