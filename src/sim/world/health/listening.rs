@@ -62,19 +62,39 @@ impl World {
         };
         let (mut view, mut due) = (ClusterView::new(conf, self.now), BTreeMap::new());
         while !view.is_warm(self.now) {
+            let mut reporters = Vec::new();
             for (start, process) in self.running().filter(|(_, process)| process.paused_until <= self.now) {
                 for role in READ_ORDER.into_iter().filter(|role| !process.node.is_busy(*role)) {
                     let due = due.entry((start, role)).or_insert(0);
                     if *due <= self.now {
                         *due = self.now + PERIOD;
                         self.report((start, process), role, vantage, &mut view);
+                        reporters.extend(process.role(role).map(|role| role.me));
                     }
                 }
             }
+            reporters.into_iter().for_each(|sender| self.overhear(sender));
             self.until(self.now + RETRY, |_| false)?;
             view.tick(self.now);
         }
         Ok(view)
+    }
+
+    /// Proposers hear reports too. An idle learner sends them hardly anything else.
+    fn overhear(&mut self, sender: ProcessId) {
+        for start in 0..self.processes.len() {
+            let awake = self.processes[start].as_ref().filter(|process| process.paused_until <= self.now);
+            let proposer = awake.and_then(|process| process.role(Role::Proposer)).map(|role| role.me);
+            if let Some(me) = proposer.filter(|me| me.id != sender.id && self.reaches(sender, *me))
+                && let Some(process) = &mut self.processes[start]
+            {
+                process.io.state(Role::Proposer).hearing.heard(
+                    self.now,
+                    (host_of(sender), 0).into(),
+                    host_of(me),
+                );
+            }
+        }
     }
 
     /// Hands the view what the reactor sends for a role once in each period.
