@@ -63,11 +63,12 @@ impl Adversary {
         }
         let (count, id) = (self.cluster.acceptors, self.acceptor());
         let has_only_state = self.cluster.awaits_saves() || self.cluster.layout.has_replicas;
-        // The leader rightly refuses to remove the only replica of a second service.
+        // The leader rightly refuses to remove the only replica of a second service. After a release the log has no
+        // position of it, until that replica saves again.
         let is_only_replica = world.has_log_state(|log| {
             let is_alone = |service| log.saved.of(service).all(|(replica, _)| u64::from(replica) == id);
             log.saved.services().any(is_alone)
-        });
+        }) || world.services().contains(&vec![id as u16]);
         let may_leave =
             count > 1 && !is_only_replica && !(has_only_state && id == 1 && self.cluster.learners == 1);
         let add = |id| [Reshuffle::Command("is added", id), Reshuffle::Finish, Reshuffle::Join(id)];
