@@ -43,6 +43,8 @@ pub(super) struct MemberWatch {
     marks: [Option<u64>; 2],
     /// The version of the list in the applied log, and an instance below which it was decided.
     logged: (u32, u64),
+    /// The acceptors were told that this epoch has decided something.
+    has_told_progress: bool,
 }
 
 /// Following the list.
@@ -117,6 +119,15 @@ impl Proposer {
         }
         if let Some(list) = self.proposals.newly_decided_members(self.log.log_id()) {
             self.adopt(now, list.clone(), out);
+        }
+        // A replaced node ends on this news. Its successor may start at once, and must find the id free.
+        let is_under_way = |list: &MemberList| list.begins > 0 && self.decided_until() > list.begins;
+        if !self.members.has_told_progress
+            && self.leads()
+            && self.proposals.members().is_some_and(is_under_way)
+        {
+            self.members.has_told_progress = true;
+            self.tell_members(To::Group(Role::Acceptor), 0, out);
         }
     }
 
