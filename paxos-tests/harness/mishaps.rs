@@ -89,7 +89,12 @@ impl Matrix {
             self.print_table(&jobs, "found", "nothing");
         }
         failures.iter().for_each(|(directory, reason)| eprintln!("{}: {reason}", directory.display()));
-        println!("{} runs, {} failed", jobs.len(), failures.len());
+        // A summary of many steps shows only this line.
+        let first = failures.first().map(|(directory, reason)| {
+            let cell = directory.file_name().unwrap_or_default().display();
+            format!("; {cell}: {}", reason.lines().next().unwrap_or_default())
+        });
+        println!("{} runs, {} failed{}", jobs.len(), failures.len(), first.unwrap_or_default());
         failures.is_empty()
     }
 

@@ -61,6 +61,7 @@ pub fn run(cluster: &mut Cluster, kind: Kind) {
             after = submit(cluster, 3, burst.clone());
         }
     }
+    say(&format!("a burst took {before:.1?} before the fault, and {after:.1?} with it"));
     assert!(after <= limit, "a burst took {before:?}, and now {after:?}");
     // These faults are over at once, so the process must take part again.
     if matches!(kind, Kind::Clock | Kind::Address | Kind::Card) {

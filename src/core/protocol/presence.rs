@@ -15,15 +15,15 @@
 //! - Packets that only say that a guest or its server still runs bring a new question every
 //!   [`IDLE_RENEWAL`]. Any packet that carries work brings one as soon as between servers.
 //! - A server challenges new guests at a bounded rate, and ignores the others until they come again.
-//! - All guests of a group hear a question that goes through it. So such detours are a last resort,
-//!   and share one budget.
+//! - All guests of a group hear a question that goes through it. So such detours share one budget, and
+//!   in a crowd they are a last resort.
 
 use alloc::boxed::Box;
 
 use super::rto::NEAR;
 use super::senders::{places, table_len};
 use super::{Nanos, Outbox, TIMERS, To};
-use crate::limits::{GUEST_PERIOD, MS, US};
+use crate::limits::{CROWD, GUEST_PERIOD, MS, US};
 use crate::pure_std::DefaultHasher;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
@@ -52,7 +52,7 @@ pub const IDLE_RENEWAL: Nanos = 2 * GUEST_PERIOD;
 const NEWCOMERS: Budget = Budget { cost: 500 * US, burst: 64, spent_until: 0 };
 /// A group carries 100 questions and answers a second, for those whose direct path is blocked.
 const DETOURS: Budget = Budget { cost: 10 * MS, burst: 128, spent_until: 0 };
-/// Between a guest and a server, direct questions must fail for this long before one takes a detour. A
+/// Where there may be a crowd, direct questions must fail for this long before one takes a detour. A
 /// shorter silence is more often that of a busy host, which detours would keep busy.
 const DETOUR_AFTER: Nanos = 1_500 * MS;
 /// The timer that [`Presence::ask_all`] arms. No role uses it.
@@ -115,7 +115,7 @@ struct KnownStart {
     /// When the first of these questions left. Its number differs from that of the repetitions.
     timed: Option<Nanos>,
     samples: u8,
-    /// Its latest answer came through a group.
+    /// Its latest answer came through a group, or it has asked this guest through one since.
     needs_detour: bool,
 }
 
@@ -162,6 +162,8 @@ struct Greeting {
     answers: bool,
     /// It answers a question that was sent once, and so measures the round trip.
     is_timely: bool,
+    /// It asks this process through a group.
+    is_detour: bool,
 }
 
 impl Presence {
@@ -283,13 +285,15 @@ impl Presence {
         packet: &Packet<'_>,
     ) -> Result<(), Refusal> {
         let sequence = packet.header.sequence();
-        let Greeting { asks, answers, is_timely } = match packet.body {
+        let Greeting { asks, answers, is_timely, is_detour } = match packet.body {
             Body::Hello(hello, ..) if hello.asked().is_some() => self.read_hello(now, hello, packet),
             _ => Greeting::default(),
         };
         self.packets += 1;
         let known = self.known[at].as_mut().expect("the caller has found or entered it");
         let is_known = known.answer.is_some_and(|answer| answer.from == from);
+        // Only a server knows whether there is a crowd, so a guest follows its example.
+        known.needs_detour |= is_detour && self.me.role.is_guest();
         if answers {
             let first = known.answer.filter(|_| is_known).map_or((now, sequence), |answer| answer.first);
             known.answer = Some(Answer { at: now, from, first });
@@ -351,7 +355,8 @@ impl Presence {
             !asks && [0, NUMBER_TIME].into_iter().any(|age| number(age) == hello.answered.get())
         };
         let is_timely = brings(true);
-        Greeting { asks, answers: is_timely || brings(false), is_timely }
+        let is_detour = asks && hello.wants_group() && hello.asked() == Some((self.me.role, self.me.id));
+        Greeting { asks, answers: is_timely || brings(false), is_timely, is_detour }
     }
 
     /// The start at this place has answered a question that was sent once.
@@ -428,12 +433,22 @@ impl Presence {
         }
         let (sender, from, times, is_blocked) = question?;
         let wakes_guests = sender.role.is_guest() || self.me.role.is_guest();
-        let through_group = times % 2 == 1
-            && (!wakes_guests || is_blocked && !self.is_unicast && self.detours.try_spend(now));
+        let may_detour = || !self.is_unicast && (is_blocked || self.serves_few_guests(now));
+        let through_group = times % 2 == 1 && (!wakes_guests || may_detour() && self.detours.try_spend(now));
         let to = if through_group { To::Group(sender.role.group()) } else { To::Peer(from) };
         // An observer of a multicast group reads nothing else.
         let by_group = through_group || self.me.role == Role::Observer;
         Some((to, Hello { answered: self.number(now, sender, by_group, times == 0).into() }))
+    }
+
+    /// Whether this process is a server, and has lately asked no more guests than a small cluster has.
+    fn serves_few_guests(&self, now: Nanos) -> bool {
+        let is_recent = |known: &&KnownStart| {
+            let asked = known.asked.iter().map(|asked| asked.last);
+            asked.chain(known.answer.map(|answer| answer.at)).any(|at| at > 0 && now < at + 2 * IDLE_RENEWAL)
+        };
+        let guests = self.known.iter().flatten().filter(|known| known.sender.role.is_guest());
+        !self.me.role.is_guest() && guests.filter(is_recent).nth(CROWD).is_none()
     }
 
     /// Sends the questions that are due. Call this after each packet, and when [`TIMER`] fires.
@@ -489,6 +504,20 @@ mod tests {
     }
 
     #[test]
+    fn a_guest_takes_a_detour_at_once_only_after_the_server_has() {
+        let (me, server) = (setup(Role::Client, 1, 9).me, setup(Role::Proposer, 2, 5).me);
+        for (through_group, detours) in [(false, 0), (true, 2)] {
+            let mut presence = Presence::new(me, 5_000 * MS, 7);
+            let question = Hello::question(me.role, me.id, 3, through_group);
+            let stamp = Stamp { flags: flags::ASK, ..Stamp::default() };
+            let packet = TestPacket::new(server, stamp, &question, &[]);
+            presence.hear(MS, address(server.role, 2), &packet.parse()).unwrap();
+            let asked = (1..1_000).filter_map(|ms| presence.question(ms * MS));
+            assert_eq!(asked.filter(|(to, _)| matches!(to, To::Group(_))).count(), detours);
+        }
+    }
+
+    #[test]
     fn whoever_does_not_answer_is_asked_where_packets_can_go() {
         for role in Role::ALL {
             let mut presence = Presence::new(setup(Role::Acceptor, 1, 9).me, 1_000, 7);
@@ -500,7 +529,7 @@ mod tests {
             let asked: Vec<To> =
                 (0..1_000).filter_map(|ms| presence.question(ms * 1_000_000)).map(|(to, _)| to).collect();
             let directly = asked.iter().filter(|to| **to == To::Peer(address(role, 2))).count();
-            assert_eq!((directly, asked.len()), (if role.is_guest() { 4 } else { 2 }, 4), "{role}");
+            assert_eq!((directly, asked.len()), (2, 4), "{role}");
             let groups = Role::GROUPS.map(To::Group);
             assert!(asked.iter().all(|to| matches!(to, To::Peer(_)) || groups.contains(to)), "{asked:?}");
         }
