@@ -9,6 +9,7 @@
 mod beats;
 mod introductions;
 mod listing;
+mod replacements;
 mod silence;
 
 use super::relay::{Forwarding, RelayTree};
@@ -21,6 +22,7 @@ use beats::Beats;
 use core::net::SocketAddr;
 use introductions::Introductions;
 use listing::GroupList;
+use replacements::Replacements;
 use silence::{Probes, Trickle};
 use wire::{Body, Header, Hello, Kind, Packet, ProcessId, Role, flags, level, traits};
 use zerocopy::FromBytes;
@@ -46,6 +48,7 @@ pub struct Roster {
     is_hosted: bool,
     is_named: bool,
     listed: Vec<ListedMember>,
+    replacements: Replacements,
     /// Ascending by role and id. A guest may have two starts here.
     heard: Vec<RosterEntry>,
     /// The place in `heard` of the last packet's sender, which often sends the next one, too.
@@ -105,6 +108,7 @@ impl Roster {
             is_hosted: false,
             is_named: directory.is_named,
             listed,
+            replacements: Replacements::default(),
             heard: Vec::with_capacity(if is_unicast { ROSTER_MAX } else { 0 }),
             last: 0,
             relays: None,
@@ -170,6 +174,7 @@ impl Roster {
 
     /// The cluster has these members from now on. Their indexes are new, too.
     pub fn relist(&mut self, members: Vec<ListedMember>) {
+        self.replacements.note(&self.listed, &members);
         self.listed = members;
         self.list();
         self.next = self.next.map(|_| 0);
@@ -181,6 +186,7 @@ impl Roster {
         let new = ListedMember::new(known.role, known.id, addresses.iter().copied());
         if known.addresses != new.addresses {
             *known = new;
+            self.replacements.note_resolved();
             self.list();
             self.next = Some(0);
         }
@@ -447,6 +453,7 @@ impl Roster {
         if self.heard.len() < before {
             self.list();
         }
+        self.greet_new_members(out);
         match self.me.role {
             // Proposers listen to this group, too.
             Role::Observer => out.send(To::Group(Role::Acceptor), &out.greeting(), &[]),

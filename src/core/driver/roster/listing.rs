@@ -1,6 +1,6 @@
 //! Writes down who listens to which unicast group.
 
-use super::{Roster, RosterEntry, listens, of_role, place};
+use super::{Roster, RosterEntry, listens, of_role};
 use crate::driver::ListedMember;
 use crate::driver::relay::CHAIN_MAX;
 use crate::node::{are_siblings, sharing_role};
@@ -41,9 +41,7 @@ impl Roster {
     pub(super) fn list(&mut self) {
         let (me, heard) = (self.me, &self.heard[..]);
         let own = self.is_hosted.then_some(me);
-        let is_silent = |member: &&ListedMember| {
-            (member.role, member.id) != (me.role, me.id) && place(heard, member.role, member.id).is_err()
-        };
+        let is_silent = |member: &&ListedMember| self.replacements.is_unheard(member, me, heard);
         for (group, [full, attentive]) in Role::GROUPS.into_iter().zip(&mut self.lists) {
             if self.multicast[group as usize - 1].is_some() {
                 continue;

@@ -122,6 +122,22 @@ fn a_replaced_host_that_restarts_takes_no_copies_from_the_member_in_the_list() {
 }
 
 #[test]
+fn a_client_greets_the_successor_of_a_host_that_it_still_hears_and_sends_to_both() {
+    let (mut client, leader) = (roster(Role::Client, 20), process(Role::Proposer, 1));
+    let mut out = Outbox::new(LAYOUT, client.me);
+    client.hears_of(0, "10.0.0.1:6000", leader);
+    client.hears_of(0, "10.0.0.2:6000", process(Role::Proposer, 2));
+    let mut members = client.listed.clone();
+    members[0] = ListedMember::new(Role::Proposer, 1, Some(address("10.0.0.9:6000")));
+    client.relist(members);
+    client.turn(0, &mut out);
+    assert_eq!(out.queued(&[]).map(|(to, _)| to).collect::<Vec<_>>(), [To::Peer(address("10.0.0.9:6000"))]);
+    assert_eq!(client.gets(Role::Proposer), ["10.0.0.1:6000", "10.0.0.2:6000", "10.0.0.9:6000"]);
+    client.hears_of(0, "10.0.0.9:6000", ProcessId { incarnation: 8, ..leader });
+    assert_eq!(client.gets(Role::Proposer), ["10.0.0.2:6000", "10.0.0.9:6000"]);
+}
+
+#[test]
 fn an_observer_says_to_all_who_are_listed_that_it_is_there() {
     let mut observer = roster(Role::Observer, 1);
     let mut out = Outbox::new(LAYOUT, observer.me);
