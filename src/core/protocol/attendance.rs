@@ -177,6 +177,7 @@ impl Attendance {
             self.hurried = now;
         }
 
+        out.is_crowded = self.is_crowded();
         let has_waited = now >= self.started + VERDICT_TIME && !self.is_pending;
         identity.defends_id |= self.admitted.is_some() || self.has_old_servers || has_waited;
 
@@ -220,8 +221,12 @@ impl Attendance {
     }
 
     fn greets_peers(&self) -> bool {
-        let is_small =
-            self.admitted.map_or(self.has_old_servers, |(_, terms)| terms & Admission::CROWDED == 0);
-        is_small || self.traits & traits::PLAIN == 0
+        self.is_crowded() == Some(false) || self.traits & traits::PLAIN == 0
+    }
+
+    /// Servers of earlier releases cannot serve a crowd.
+    fn is_crowded(&self) -> Option<bool> {
+        let told = self.admitted.map(|(_, terms)| terms & Admission::CROWDED != 0);
+        told.or(self.has_old_servers.then_some(false))
     }
 }

@@ -89,6 +89,8 @@ pub struct Outbox {
     pub traits: u8,
     /// It is quiet, and a leader that it hears has admitted it. So it hears the other servers rarely.
     pub is_settled: bool,
+    /// Whether the leader has told this client or learner that there is a crowd. `None`: it cannot know yet.
+    pub is_crowded: Option<bool>,
     /// When each timer of the role is due, or [`NEVER`].
     timers: [Nanos; TIMERS],
     output: LineOutput,
@@ -128,6 +130,7 @@ impl Outbox {
             is_wide: false,
             traits: 0,
             is_settled: false,
+            is_crowded: None,
             timers: [NEVER; TIMERS],
             output: LineOutput::default(),
             notices: heapless::Vec::new(),

@@ -10,24 +10,29 @@
 //! sender is heard it is asked again and again. So nobody can keep a process alive for long with packets
 //! that this one has missed. The clocks of the hosts do not matter.
 //!
-//! Clients and learners, the *guests*, may be thousands. Three rules keep their cost constant:
+//! Clients and learners, the *guests*, may be thousands. Four rules keep their cost constant:
 //!
 //! - Packets that only say that a guest or its server still runs bring a new question every
 //!   [`IDLE_RENEWAL`]. Any packet that carries work brings one as soon as between servers.
 //! - A server challenges new guests at a bounded rate, and ignores the others until they come again.
 //! - All guests of a group hear a question that goes through it. So such detours share one budget, and
-//!   in a crowd they are a last resort.
+//!   in a crowd they are a last resort, which only a server begins.
+//! - All guests of a group hear a server at the same moment. So in a crowd each waits for a time of its own
+//!   before it asks, unless it needs the answer, and repeats its questions more slowly.
+
+mod crowd;
 
 use alloc::boxed::Box;
 
 use super::rto::NEAR;
 use super::senders::{places, table_len};
 use super::{Nanos, Outbox, TIMERS, To};
-use crate::limits::{CROWD, GUEST_PERIOD, MS, US};
+use crate::limits::{GUEST_PERIOD, MS};
 use crate::pure_std::DefaultHasher;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
-use wire::{Body, Hello, Packet, ProcessId, Refusal, Role, flags, traits};
+use crowd::CrowdControl;
+use wire::{Body, Hello, Packet, ProcessId, Refusal, Role, flags};
 
 /// A number is asked for this long, and its answer counts at most twice as long.
 const NUMBER_TIME: Nanos = 500 * MS;
@@ -48,13 +53,6 @@ const WAITING: usize = 16;
 const SAMPLES: u8 = 3;
 /// How old an answer may get while only routine packets come.
 pub const IDLE_RENEWAL: Nanos = 2 * GUEST_PERIOD;
-/// A server challenges 2,000 new guests a second. The replies to a burst fit the smallest default buffer.
-const NEWCOMERS: Budget = Budget { cost: 500 * US, burst: 64, spent_until: 0 };
-/// A group carries 100 questions and answers a second, for those whose direct path is blocked.
-const DETOURS: Budget = Budget { cost: 10 * MS, burst: 128, spent_until: 0 };
-/// Where there may be a crowd, direct questions must fail for this long before one takes a detour. A
-/// shorter silence is more often that of a busy host, which detours would keep busy.
-const DETOUR_AFTER: Nanos = 1_500 * MS;
 /// The timer that [`Presence::ask_all`] arms. No role uses it.
 pub const TIMER: usize = TIMERS - 1;
 
@@ -68,10 +66,7 @@ pub struct Presence {
     /// The first pause before a question is repeated. Guests differ in it, so that they fall out of step.
     again: Nanos,
     is_unicast: bool,
-    /// The [`traits`] of this process, if it is a guest.
-    pub traits: u8,
-    newcomers: Budget,
-    detours: Budget,
+    crowd: CrowdControl,
     /// At the places that [`places`] names.
     known: Box<[Option<KnownStart>]>,
     /// The place of the last packet's sender, which often sends the next one, too.
@@ -83,25 +78,6 @@ pub struct Presence {
     due: Nanos,
     /// The round trip that the latest answer has measured, and to whom.
     pub sample: Option<(ProcessId, Nanos)>,
-}
-
-/// A token bucket.
-struct Budget {
-    cost: Nanos,
-    burst: u64,
-    /// When it is full again.
-    spent_until: Nanos,
-}
-
-impl Budget {
-    fn try_spend(&mut self, now: Nanos) -> bool {
-        let until = self.spent_until.max(now) + self.cost;
-        let has_room = until <= now + self.burst * self.cost;
-        if has_room {
-            self.spent_until = until;
-        }
-        has_room
-    }
 }
 
 /// A start of a process.
@@ -145,6 +121,8 @@ struct PendingStart {
     elsewhere: bool,
     /// After so many questions it no longer waits.
     until: u32,
+    /// It is not asked earlier.
+    not_before: Nanos,
 }
 
 #[derive(Clone, Copy)]
@@ -176,9 +154,7 @@ impl Presence {
             patience: if me.role == Role::Learner { 2 * suspect } else { suspect / 2 },
             again: AGAIN + if me.role.is_guest() { secret % (AGAIN / 4) } else { 0 },
             is_unicast: false,
-            traits: 0,
-            newcomers: NEWCOMERS,
-            detours: DETOURS,
+            crowd: CrowdControl::default(),
             known: (0..table_len(me.role)).map(|_| None).collect(),
             last: 0,
             packets: 0,
@@ -192,19 +168,6 @@ impl Presence {
     /// too. A detour through it takes the same path as a direct packet.
     pub fn use_unicast(&mut self) {
         self.is_unicast = true;
-    }
-
-    /// Takes note of a packet that came through a multicast group. Returns whether it is of another
-    /// learner, with which this one has nothing to do.
-    #[inline]
-    pub fn overhears(&mut self, now: Nanos, packet: &Packet<'_>) -> bool {
-        if self.me.role.is_guest() && matches!(packet.body, Body::Hello(hello, ..) if hello.asked().is_some())
-        {
-            self.detours.try_spend(now);
-        }
-        packet.sender.role == Role::Learner
-            && self.traits & traits::PLAIN != 0
-            && packet.sender.id != self.me.id
     }
 
     /// The place of a start.
@@ -293,7 +256,9 @@ impl Presence {
         let known = self.known[at].as_mut().expect("the caller has found or entered it");
         let is_known = known.answer.is_some_and(|answer| answer.from == from);
         // Only a server knows whether there is a crowd, so a guest follows its example.
-        known.needs_detour |= is_detour && self.me.role.is_guest();
+        if is_detour && self.me.role.is_guest() {
+            (known.needs_detour, self.crowd.has_seen_detour) = (true, true);
+        }
         if answers {
             let first = known.answer.filter(|_| is_known).map_or((now, sequence), |answer| answer.first);
             known.answer = Some(Answer { at: now, from, first });
@@ -319,7 +284,7 @@ impl Presence {
             answers || is_known && (asked.first == 0 || now.saturating_sub(asked.first) < self.patience);
         let age = known.answer.map_or(0, |answer| now - answer.at);
         if !believed || age >= self.patience && (age >= IDLE_RENEWAL || !self.is_routine(packet)) {
-            self.ask(now, at, from, !is_known);
+            self.ask(now, (at, from), !is_known, self.delay(packet, believed));
         }
         if is_timely {
             self.measure(now, at, from);
@@ -332,18 +297,6 @@ impl Presence {
         }
         (known.heard, self.last) = (self.packets, at);
         Ok(())
-    }
-
-    /// Whether the packet only shows that a guest, or the server of a quiet guest, still runs.
-    fn is_routine(&self, packet: &Packet<'_>) -> bool {
-        let is_quiet = self.traits & traits::QUIET != 0;
-        match packet.body {
-            Body::Hello(..) => is_quiet || packet.sender.role.is_guest(),
-            Body::Report(_) => packet.sender.role.is_guest(),
-            Body::Watermark(_) | Body::JoinAnswer(..) | Body::Retention(_) | Body::Pressure(_) => is_quiet,
-            Body::Admission(_) | Body::Ack(_, []) | Body::Phase2b(_, _, []) => is_quiet,
-            _ => false,
-        }
     }
 
     #[cold]
@@ -368,24 +321,32 @@ impl Presence {
         self.sample = Some((known.sender, now - sent));
         known.samples = known.samples.saturating_add(1);
         if now - sent >= NEAR && known.samples < SAMPLES {
-            self.ask(now, at, from, false);
+            self.ask(now, (at, from), false, 0);
         }
     }
 
-    /// Notes that the start at this place is to be asked at this address, if it is time to.
+    /// Notes that the start at this place is to be asked at this address, if it is time to. `delay` puts off
+    /// the first question.
     #[cold]
-    fn ask(&mut self, now: Nanos, at: usize, from: SocketAddr, elsewhere: bool) {
+    fn ask(&mut self, now: Nanos, (at, from): (usize, SocketAddr), elsewhere: bool, delay: Nanos) {
+        let again = self.again();
         let known = self.known[at].as_mut().expect("the caller has found it");
         let asked = &mut known.asked[usize::from(elsewhere)];
-        let waits = |waiting: &PendingStart| (waiting.at, waiting.from) == (at, from);
-        if now < asked.next(self.again) || self.waiting.iter().any(waits) {
+        let not_before = if asked.first == 0 { now + delay } else { now };
+        if let Some(waiting) =
+            self.waiting.iter_mut().find(|waiting| (waiting.at, waiting.from) == (at, from))
+        {
+            if delay == 0 && now < waiting.not_before {
+                (waiting.not_before, asked.first, self.due) = (now, now.max(1), now);
+            }
             return;
         }
-        if known.sender.role.is_guest() && known.answer.is_none() && !self.newcomers.try_spend(now) {
+        let is_newcomer = known.sender.role.is_guest() && known.answer.is_none();
+        if now < asked.next(again) || is_newcomer && !self.crowd.admits_newcomer(now) {
             return;
         }
         if asked.first == 0 {
-            asked.first = now.max(1);
+            asked.first = not_before.max(1);
         }
         let repeats = if elsewhere { REPEATS } else { REPEATS_OF_KNOWN };
         let until = repeats.max(asked.times + 1);
@@ -397,7 +358,7 @@ impl Presence {
             let oldest = self.waiting.iter().position(is_guest);
             self.waiting.remove(oldest.unwrap_or(0));
         }
-        let pushed = self.waiting.push(PendingStart { at, from, elsewhere, until });
+        let pushed = self.waiting.push(PendingStart { at, from, elsewhere, until, not_before });
         assert!(pushed.is_ok(), "there was room");
         self.due = now;
     }
@@ -410,15 +371,13 @@ impl Presence {
         }
         self.due = Nanos::MAX;
         let mut question = None;
-        let mut at = 0;
+        let (mut at, again) = (0, self.again());
         while let Some(waiting) = self.waiting.get(at).copied() {
             let known = self.known[waiting.at].as_mut().expect("whoever waits has a place");
             let asked = &mut known.asked[usize::from(waiting.elsewhere)];
-            if question.is_none() && asked.times < waiting.until && now >= asked.next(self.again) {
-                // In a crowd a lost question may be repeated only with the next greeting, seconds later.
-                let has_failed = asked.times > REPEATS && now >= asked.first + DETOUR_AFTER;
-                let is_blocked = known.needs_detour || has_failed;
-                question = Some((known.sender, waiting.from, asked.times, is_blocked));
+            let due = |asked: &Asked| asked.next(again).max(waiting.not_before);
+            if question.is_none() && asked.times < waiting.until && now >= due(asked) {
+                question = Some((known.sender, waiting.from, *asked, known.needs_detour));
                 if asked.times == 0 {
                     known.timed = Some(now);
                 }
@@ -428,27 +387,17 @@ impl Presence {
                 self.waiting.remove(at);
                 continue;
             }
-            self.due = self.due.min(asked.next(self.again));
+            self.due = self.due.min(due(asked));
             at += 1;
         }
-        let (sender, from, times, is_blocked) = question?;
+        let (sender, from, asked, needs_detour) = question?;
         let wakes_guests = sender.role.is_guest() || self.me.role.is_guest();
-        let may_detour = || !self.is_unicast && (is_blocked || self.serves_few_guests(now));
-        let through_group = times % 2 == 1 && (!wakes_guests || may_detour() && self.detours.try_spend(now));
+        let through_group =
+            asked.times % 2 == 1 && (!wakes_guests || self.takes_detour(now, asked, needs_detour));
         let to = if through_group { To::Group(sender.role.group()) } else { To::Peer(from) };
         // An observer of a multicast group reads nothing else.
         let by_group = through_group || self.me.role == Role::Observer;
-        Some((to, Hello { answered: self.number(now, sender, by_group, times == 0).into() }))
-    }
-
-    /// Whether this process is a server, and has lately asked no more guests than a small cluster has.
-    fn serves_few_guests(&self, now: Nanos) -> bool {
-        let is_recent = |known: &&KnownStart| {
-            let asked = known.asked.iter().map(|asked| asked.last);
-            asked.chain(known.answer.map(|answer| answer.at)).any(|at| at > 0 && now < at + 2 * IDLE_RENEWAL)
-        };
-        let guests = self.known.iter().flatten().filter(|known| known.sender.role.is_guest());
-        !self.me.role.is_guest() && guests.filter(is_recent).nth(CROWD).is_none()
+        Some((to, Hello { answered: self.number(now, sender, by_group, asked.times == 0).into() }))
     }
 
     /// Sends the questions that are due. Call this after each packet, and when [`TIMER`] fires.
@@ -484,54 +433,4 @@ impl Presence {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::protocol::tests::{TestPacket, address, setup};
-    use wire::Stamp;
-
-    #[test]
-    fn one_lost_question_to_a_guest_causes_no_detour_however_long_ago_it_was() {
-        let mut presence = Presence::new(setup(Role::Proposer, 1, 9).me, 5_000 * MS, 7);
-        for now in [MS, GUEST_PERIOD] {
-            for id in 0..2 * WAITING as u16 {
-                let sender = ProcessId { role: Role::Learner, id, incarnation: 5 };
-                let hello = TestPacket::new(sender, Stamp::default(), &Hello { answered: 0.into() }, &[]);
-                assert!(presence.hear(now, address(Role::Learner, id), &hello.parse()).is_err());
-                assert_eq!(presence.question(now).unwrap().0, To::Peer(address(Role::Learner, id)));
-            }
-            presence.waiting.clear(); // as a larger crowd would
-        }
-    }
-
-    #[test]
-    fn a_guest_takes_a_detour_at_once_only_after_the_server_has() {
-        let (me, server) = (setup(Role::Client, 1, 9).me, setup(Role::Proposer, 2, 5).me);
-        for (through_group, detours) in [(false, 0), (true, 2)] {
-            let mut presence = Presence::new(me, 5_000 * MS, 7);
-            let question = Hello::question(me.role, me.id, 3, through_group);
-            let stamp = Stamp { flags: flags::ASK, ..Stamp::default() };
-            let packet = TestPacket::new(server, stamp, &question, &[]);
-            presence.hear(MS, address(server.role, 2), &packet.parse()).unwrap();
-            let asked = (1..1_000).filter_map(|ms| presence.question(ms * MS));
-            assert_eq!(asked.filter(|(to, _)| matches!(to, To::Group(_))).count(), detours);
-        }
-    }
-
-    #[test]
-    fn whoever_does_not_answer_is_asked_where_packets_can_go() {
-        for role in Role::ALL {
-            let mut presence = Presence::new(setup(Role::Acceptor, 1, 9).me, 1_000, 7);
-            presence.is_unicast = role == Role::Observer;
-            let sender = ProcessId { role, id: 2, incarnation: 5 };
-            let hello = TestPacket::new(sender, Stamp::default(), &Hello { answered: 0.into() }, &[]);
-            let refused = presence.hear(0, address(role, 2), &hello.parse());
-            assert!(refused.is_err());
-            let asked: Vec<To> =
-                (0..1_000).filter_map(|ms| presence.question(ms * 1_000_000)).map(|(to, _)| to).collect();
-            let directly = asked.iter().filter(|to| **to == To::Peer(address(role, 2))).count();
-            assert_eq!((directly, asked.len()), (2, 4), "{role}");
-            let groups = Role::GROUPS.map(To::Group);
-            assert!(asked.iter().all(|to| matches!(to, To::Peer(_)) || groups.contains(to)), "{asked:?}");
-        }
-    }
-}
+mod tests;

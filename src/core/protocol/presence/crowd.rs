@@ -1,0 +1,144 @@
+//! Keeps the questions of a crowd of guests from feeding on each other.
+//!
+//! A server that answers late is usually busy. If each of a thousand guests then asked again quickly, or through a
+//! group that all the others read, no answer would ever come in time.
+
+use super::{Asked, IDLE_RENEWAL, KnownStart, Presence, REPEATS};
+use crate::limits::{CROWD, MS, US};
+use crate::protocol::{Nanos, Outbox};
+use wire::{Body, Kind, Packet, Role, traits};
+
+/// A server challenges 2,000 new guests a second. The replies to a burst of 64 fit the smallest default buffer.
+const NEWCOMER_COST: Nanos = 500 * US;
+const NEWCOMER_BURST: Nanos = 64 * NEWCOMER_COST;
+/// A group carries 100 questions and answers a second, for those whose direct path is blocked.
+const DETOUR_COST: Nanos = 10 * MS;
+const DETOUR_BURST: Nanos = 128 * DETOUR_COST;
+/// It carries fewer where more guests read them: a server's detours cause at most 2,000 reads a second.
+const READ_COST: Nanos = 500 * US;
+/// Where there may be a crowd, direct questions must fail for this long before one takes a detour.
+const DETOUR_AFTER: Nanos = 1_500 * MS;
+/// A server counts its guests at most this often.
+const CENSUS: Nanos = 10 * MS;
+/// The guests of a crowd spread the questions that can wait over this time.
+const SPREAD: Nanos = 2_000 * MS;
+/// They also wait up to this many times as long before they repeat one.
+const SLOWER: u64 = 8;
+
+#[derive(Default)]
+pub struct CrowdControl {
+    /// What [`Outbox`] says of a guest.
+    traits: u8,
+    is_crowded: Option<bool>,
+    /// Some server has asked this guest through a group.
+    pub has_seen_detour: bool,
+    newcomers: Budget,
+    detours: Budget,
+    /// How many guests a server has asked lately, and when it counts them again.
+    census: (usize, Nanos),
+}
+
+/// A token bucket, in units of time. The number tells when it is full again.
+#[derive(Default)]
+struct Budget(Nanos);
+
+impl Budget {
+    fn try_spend(&mut self, now: Nanos, cost: Nanos, burst: Nanos) -> bool {
+        let until = self.0.max(now) + cost;
+        let has_room = until <= now + burst.max(cost);
+        if has_room {
+            self.0 = until;
+        }
+        has_room
+    }
+}
+
+impl CrowdControl {
+    /// Whether one more new guest may be challenged now.
+    pub fn admits_newcomer(&mut self, now: Nanos) -> bool {
+        self.newcomers.try_spend(now, NEWCOMER_COST, NEWCOMER_BURST)
+    }
+}
+
+impl Presence {
+    /// Takes what the role of a guest has found out about itself.
+    #[inline]
+    pub fn follow(&mut self, out: &Outbox) {
+        (self.crowd.traits, self.crowd.is_crowded) = (out.traits, out.is_crowded);
+    }
+
+    /// Takes note of a packet that came through a multicast group. Returns whether it is of another
+    /// learner, with which this one has nothing to do.
+    #[inline]
+    pub fn overhears(&mut self, now: Nanos, packet: &Packet<'_>) -> bool {
+        if self.me.role.is_guest() && matches!(packet.body, Body::Hello(hello, ..) if hello.asked().is_some())
+        {
+            self.crowd.detours.try_spend(now, DETOUR_COST, DETOUR_BURST);
+        }
+        packet.sender.role == Role::Learner
+            && self.crowd.traits & traits::PLAIN != 0
+            && packet.sender.id != self.me.id
+    }
+
+    /// Whether the packet only shows that a guest, or the server of a quiet guest, still runs.
+    pub(super) fn is_routine(&self, packet: &Packet<'_>) -> bool {
+        let is_quiet = self.crowd.traits & traits::QUIET != 0;
+        match packet.body {
+            Body::Hello(..) => is_quiet || packet.sender.role.is_guest(),
+            Body::Report(_) => packet.sender.role.is_guest(),
+            Body::Watermark(_) | Body::JoinAnswer(..) | Body::Retention(_) | Body::Pressure(_) => is_quiet,
+            Body::Admission(_) | Body::Ack(_, []) | Body::Phase2b(_, _, []) => is_quiet,
+            _ => false,
+        }
+    }
+
+    /// How long the question that this packet causes can wait. Proposers tell a guest all that votes do.
+    pub(super) fn delay(&self, packet: &Packet<'_>, is_believed: bool) -> Nanos {
+        let is_of_acceptor = packet.sender.role == Role::Acceptor;
+        let is_spread = match self.crowd.is_crowded {
+            Some(is_crowded) => is_crowded && (is_believed || is_of_acceptor),
+            None => is_of_acceptor && self.crowd.traits & traits::QUIET != 0,
+        };
+        let can_wait = is_spread && (packet.kind == Kind::Phase2b || self.is_routine(packet));
+        if can_wait { 1 + self.secret % SPREAD } else { 0 }
+    }
+
+    /// The first pause before a question is repeated.
+    pub(super) fn again(&self) -> Nanos {
+        match self.crowd.is_crowded {
+            // Several tries must fit into the time in which an answer still counts.
+            Some(true) => (self.patience / 8).clamp(self.again, SLOWER * self.again),
+            _ => self.again,
+        }
+    }
+
+    /// Whether the next question between a guest and a server goes through a group.
+    pub(super) fn takes_detour(&mut self, now: Nanos, asked: Asked, is_needed: bool) -> bool {
+        if self.is_unicast {
+            return false;
+        }
+        // In a crowd a lost question may be repeated only with the next greeting, seconds later.
+        let has_failed = asked.times > REPEATS && now >= asked.first + DETOUR_AFTER;
+        let (is_due, cost) = if self.me.role.is_guest() {
+            let may_begin = self.crowd.is_crowded == Some(false) || self.crowd.has_seen_detour;
+            (has_failed && may_begin, DETOUR_COST)
+        } else {
+            let guests = self.count_guests(now);
+            (has_failed || guests <= CROWD, DETOUR_COST.max(guests as u64 * READ_COST))
+        };
+        (is_needed || is_due) && self.crowd.detours.try_spend(now, cost, DETOUR_BURST)
+    }
+
+    fn count_guests(&mut self, now: Nanos) -> usize {
+        if now >= self.crowd.census.1 {
+            let is_recent = |known: &&KnownStart| {
+                let asked = known.asked.iter().map(|asked| asked.last);
+                let mut times = asked.chain(known.answer.map(|answer| answer.at));
+                times.any(|at| at > 0 && now < at + 2 * IDLE_RENEWAL)
+            };
+            let guests = self.known.iter().flatten().filter(|known| known.sender.role.is_guest());
+            self.crowd.census = (guests.filter(is_recent).count(), now + CENSUS);
+        }
+        self.crowd.census.0
+    }
+}

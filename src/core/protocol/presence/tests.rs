@@ -1,0 +1,79 @@
+//! Whom a process asks, when, and along which path.
+
+use super::*;
+use crate::protocol::tests::{TestPacket, address, setup};
+use wire::Stamp;
+
+#[test]
+fn one_lost_question_to_a_guest_causes_no_detour_however_long_ago_it_was() {
+    let mut presence = Presence::new(setup(Role::Proposer, 1, 9).me, 5_000 * MS, 7);
+    for now in [MS, GUEST_PERIOD] {
+        for id in 0..2 * WAITING as u16 {
+            let sender = ProcessId { role: Role::Learner, id, incarnation: 5 };
+            let hello = TestPacket::new(sender, Stamp::default(), &Hello { answered: 0.into() }, &[]);
+            assert!(presence.hear(now, address(Role::Learner, id), &hello.parse()).is_err());
+            assert_eq!(presence.question(now).unwrap().0, To::Peer(address(Role::Learner, id)));
+        }
+        presence.waiting.clear(); // as a larger crowd would
+    }
+}
+
+#[test]
+fn a_guest_takes_a_detour_at_once_only_after_the_server_has() {
+    let (me, server) = (setup(Role::Client, 1, 9).me, setup(Role::Proposer, 2, 5).me);
+    for (through_group, detours) in [(false, 0), (true, 2)] {
+        let mut presence = Presence::new(me, 5_000 * MS, 7);
+        let question = Hello::question(me.role, me.id, 3, through_group);
+        let stamp = Stamp { flags: flags::ASK, ..Stamp::default() };
+        let packet = TestPacket::new(server, stamp, &question, &[]);
+        presence.hear(MS, address(server.role, 2), &packet.parse()).unwrap();
+        let asked = (1..1_000).filter_map(|ms| presence.question(ms * MS));
+        assert_eq!(asked.filter(|(to, _)| matches!(to, To::Group(_))).count(), detours);
+    }
+}
+
+#[test]
+fn whoever_does_not_answer_is_asked_where_packets_can_go() {
+    for role in Role::ALL {
+        let mut presence = Presence::new(setup(Role::Acceptor, 1, 9).me, 1_000, 7);
+        presence.is_unicast = role == Role::Observer;
+        let sender = ProcessId { role, id: 2, incarnation: 5 };
+        let hello = TestPacket::new(sender, Stamp::default(), &Hello { answered: 0.into() }, &[]);
+        let refused = presence.hear(0, address(role, 2), &hello.parse());
+        assert!(refused.is_err());
+        let asked: Vec<To> =
+            (0..1_000).filter_map(|ms| presence.question(ms * 1_000_000)).map(|(to, _)| to).collect();
+        let directly = asked.iter().filter(|to| **to == To::Peer(address(role, 2))).count();
+        assert_eq!((directly, asked.len()), (2, 4), "{role}");
+        let groups = Role::GROUPS.map(To::Group);
+        assert!(asked.iter().all(|to| matches!(to, To::Peer(_)) || groups.contains(to)), "{asked:?}");
+    }
+}
+
+/// The questions that a learner sends to an acceptor that does not answer, by millisecond.
+fn questions_of_learner(is_crowded: Option<bool>, secret: u64) -> Vec<(u64, To)> {
+    let (setup, acceptor) = (setup(Role::Learner, 1, 9), setup(Role::Acceptor, 2, 5).me);
+    let (mut presence, mut out) =
+        (Presence::new(setup.me, 5_000 * MS, secret), Outbox::new(setup.layout, setup.me));
+    (out.traits, out.is_crowded) = (wire::traits::PLAIN | wire::traits::QUIET, is_crowded);
+    presence.follow(&out);
+    let beat = TestPacket::new(acceptor, Stamp::default(), &Hello { answered: 0.into() }, &[]);
+    let step = |ms: u64| {
+        if ms % 100 == 1 {
+            assert!(presence.hear(ms * MS, address(Role::Acceptor, 2), &beat.parse()).is_err());
+        }
+        presence.question(ms * MS).map(|(to, _)| (ms, to))
+    };
+    (1..10_000).filter_map(step).collect()
+}
+
+#[test]
+fn the_guests_of_a_crowd_ask_a_busy_server_at_different_times_slowly_and_never_through_a_group() {
+    let has_detour = |questions: &[(u64, To)]| questions.iter().any(|(_, to)| matches!(to, To::Group(_)));
+    let few = questions_of_learner(Some(false), 700 * MS);
+    assert!(few[0].0 == 1 && has_detour(&few), "{few:?}");
+    assert!(!has_detour(&questions_of_learner(None, 700 * MS)));
+    let [one, other] = [700, 1_900].map(|ms| questions_of_learner(Some(true), ms * MS));
+    assert!(one[0].0 + 1_000 < other[0].0 && 4 * one.len() < few.len(), "{one:?} {other:?}");
+    assert!(!has_detour(&one) && !has_detour(&other));
+}
