@@ -7,17 +7,21 @@
 //!
 //! While repairs come the process asks for nothing again. If it reads slowly, because a disk or
 //! other processes hold it up, the rest of the answer is in its receive buffer. More requests would
-//! only fill that with copies.
+//! only fill that with copies. Nor does it ask for more than a slow link carries in a moment.
+
+mod pace;
 
 use super::flow::{cost, share};
 use super::random::Random;
 use super::rto::PROBE_PACKETS;
 use super::{Nanos, Notice, Outbox, Setup};
 use crate::limits::{CATCH_UP_MAX, MS, US};
+use pace::Pace;
 
 pub struct CatchUpTimer {
     random: Random,
     limit: u64,
+    pace: Pace,
     /// How far beyond its frontier the process keeps batches. It must not wait for an answer beyond that.
     reach: u64,
     /// How long the network takes for a request and its answer.
@@ -58,6 +62,7 @@ impl CatchUpTimer {
         CatchUpTimer {
             random: Random::new(seed),
             limit: 16,
+            pace: Pace::default(),
             reach: CATCH_UP_MAX,
             path: 0,
             flows: false,
@@ -107,6 +112,7 @@ impl CatchUpTimer {
         };
         if self.waiting.as_ref().is_some_and(ours) {
             (self.flows, self.highest) = (true, self.highest.max(instance));
+            self.pace.count_repair();
         }
     }
 
@@ -135,10 +141,14 @@ impl CatchUpTimer {
                 out.notice(Notice::CaughtUp { until: frontier });
             }
             self.waiting = None;
+            self.pace = Pace::default();
             return None;
         }
         self.path = out.round_trips.through_leader();
         let flows = core::mem::take(&mut self.flows);
+        if flows {
+            self.pace.note_turn(now);
+        }
         let Some(waiting) = &mut self.waiting else {
             self.wait(now, frontier, None, 0);
             return None;
@@ -169,7 +179,7 @@ impl CatchUpTimer {
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
             out.notice(Notice::CatchingUp { from: frontier, until: known });
         }
-        let until = known.min(frontier + self.limit.min(self.reach));
+        let until = known.min(frontier + self.limit.min(self.reach).min(self.pace.next_request(out)));
         // Over a long path a late answer is likelier than a lost one, and a second copy is expensive.
         // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.
         let is_lost = core::mem::take(&mut self.highest) > frontier || self.probed == Some(frontier);
@@ -280,6 +290,26 @@ mod tests {
             let now = waits(&mut catch_up, 0, 0, 10_000, &mut out);
             assert_eq!(catch_up.step(now, 0, 10_000, &mut out), Some(limit), "{space} bytes");
         }
+    }
+
+    #[test]
+    fn requests_shrink_to_what_a_slow_link_carries_and_grow_again_on_a_quick_one() {
+        let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+        catch_up.space(64 << 20, 1472);
+        let mut now = waits(&mut catch_up, 0, 0, 100_000, &mut out);
+        let (mut frontier, mut until) = (0, catch_up.step(now, 0, 100_000, &mut out).unwrap());
+        let sizes = [500, 500, 1, 1, 1, 1].map(|microseconds| {
+            while frontier < until {
+                catch_up.repaired(frontier);
+                (now, frontier) = (now + microseconds * US, frontier + 1);
+                if let Some(next) = catch_up.step(now, frontier, 100_000, &mut out) {
+                    until = next;
+                    break;
+                }
+            }
+            until - frontier
+        });
+        assert_eq!(sizes, [40, 41, 82, 164, 328, CATCH_UP_MAX]);
     }
 
     #[test]

@@ -51,6 +51,7 @@ struct Handed {
     kept_until: Nanos,
     /// Which acceptor got it. Askers that shared a counter could take turns, and each miss some acceptors.
     source: usize,
+    helper: Option<SocketAddr>,
 }
 
 #[derive(Default)]
@@ -130,11 +131,26 @@ impl Repairs {
         if self.handed.is_full() {
             self.handed.remove(0); // the oldest: it has moved on, or comes again
         }
-        let _ = self.handed.push(Handed { asker, first, times: 1, kept_until: 0, source: self.source });
+        let _ = self.handed.push(Handed {
+            asker,
+            first,
+            times: 1,
+            kept_until: 0,
+            source: self.source,
+            helper: None,
+        });
     }
 
     fn is_handed_once(&self, asker: AskerId) -> bool {
         self.handed.iter().any(|handed| handed.asker == asker && handed.times == 1)
+    }
+
+    /// Returns the acceptor that gets this request in place of `next`. A learner drops the first answer of an
+    /// acceptor that it has not challenged yet, so its second request goes to the same one.
+    fn choose_helper(&mut self, asker: AskerId, next: SocketAddr) -> SocketAddr {
+        let Some(handed) = self.handed.iter_mut().find(|handed| handed.asker == asker) else { return next };
+        let former = handed.helper.filter(|_| asker.0 == Role::Learner && handed.times == 2);
+        *handed.helper.insert(former.unwrap_or(next))
     }
 
     /// Remembers whether an acceptor is `sure` to have what is asked for.
@@ -299,8 +315,8 @@ impl Proposer {
         self.repairs.next_source();
         self.repairs.watch(now, (packet.sender.role, packet.sender.id), first, sure.is_some());
         if let Some(helper) = helper {
-            let body = Fetch::new(Ballot::ZERO, from);
-            out.send(To::Peer(helper.address), &body, &[ranges.records().as_bytes()]);
+            let helper = self.repairs.choose_helper((packet.sender.role, packet.sender.id), helper.address);
+            out.send(To::Peer(helper), &Fetch::new(Ballot::ZERO, from), &[ranges.records().as_bytes()]);
         }
     }
 }
