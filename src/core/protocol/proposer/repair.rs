@@ -316,7 +316,8 @@ impl Proposer {
         self.repairs.watch(now, (packet.sender.role, packet.sender.id), first, sure.is_some());
         if let Some(helper) = helper {
             let helper = self.repairs.choose_helper((packet.sender.role, packet.sender.id), helper.address);
-            out.send(To::Peer(helper), &Fetch::new(Ballot::ZERO, from), &[ranges.records().as_bytes()]);
+            let body = Fetch::new(Ballot::ZERO, from);
+            out.send(To::Peer(helper), &body, &[ranges.records().as_bytes()]);
         }
     }
 }
