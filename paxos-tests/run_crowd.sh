@@ -13,19 +13,13 @@ begin "$@"
 cd "$RESULTS"
 if [[ ${3-} == unicast ]]; then
     "$paxos" init 127.0.0.1:7000 127.0.0.1:7010 127.0.0.1:7020 >/dev/null
-    # One host cannot run a thousand processes and still answer within the half second of this file.
+    # A host with a thousand processes needs the default timing, because `suspect 500ms` is too short for it.
     sed -i '/^data /d; /^heartbeat /d; /^suspect /d' paxos.conf
 else
     cp -- "$CONF" paxos.conf
 fi
 echo 'data none' >>paxos.conf
 
-# launch NAME COMMAND...: in a session of its own, which Linux gives its own share of the processors.
-launch() {
-    setsid -- "${@:2}" </dev/null 2>>"logs/$1.log" 8<&- &
-    pid[$1]=$! role[$1]=node
-    groups+=("$!")
-}
 submit() { seq "$1" "$2" | timeout 30 "$paxos" -q client auto paxos.conf 2>>logs/client.log || fail "a client has failed"; }
 # shellcheck disable=SC2317,SC2329 # called by await
 all_have() { (($(find outputs -type f -size "$(seq "$1" | wc -c)c" | wc -l) == n)); }
@@ -35,7 +29,7 @@ for id in 1 2 3; do launch "node$id" "$paxos" node "$id" paxos.conf; done
 submit 1 10
 mkdir outputs
 begun=${EPOCHREALTIME/./}
-# The learners share one session. Otherwise each node would get a thousandth of the processors.
+# Linux shares the processors among sessions. With a session for each learner, a node would get a thousandth.
 # shellcheck disable=SC2016 # for the inner shell
 launch learners "$BASH" -c 'for ((i = 0; i < $1; i++)); do "$0" learner auto paxos.conf >"outputs/$i" & done; wait' "$paxos" "$n"
 submit 11 20

@@ -211,6 +211,16 @@ start() {
     groups+=("$!")
 }
 
+# launch NAME COMMAND...: starts any program in its own session, with its output in logs/NAME.log.
+launch() {
+    local name=$1
+    shift
+    setsid -- "$@" </dev/null >>"$RESULTS/logs/$name.log" 2>&1 8<&- &
+    pid["$name"]=$!
+    role["$name"]=peer
+    groups+=("$!")
+}
+
 start_acceptors() {
     local id
     for id; do start "acceptor$id" acceptor "$id" </dev/null >>"$RESULTS/logs/acceptor$id.log"; done

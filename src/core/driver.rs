@@ -182,7 +182,7 @@ impl Driver {
     pub fn start<R: Process + ?Sized>(&mut self, now: Nanos, buffers: ReceiveBuffers, role: &mut R) {
         self.set_buffers(buffers, role);
         role.start(now, &mut self.out);
-        self.gate.presence().follow(&self.out); // on a busy host many packets come before the first turn
+        self.gate.presence().set_guest_state(&self.out); // on a busy host many packets come before the first turn
     }
 
     /// Step 1 of a turn.
@@ -374,7 +374,7 @@ impl Driver {
         }
         let result = input(role);
         role.turn(now, &mut self.out);
-        self.gate.presence().follow(&self.out);
+        self.gate.presence().set_guest_state(&self.out);
         result
     }
 

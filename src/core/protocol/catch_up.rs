@@ -7,21 +7,21 @@
 //!
 //! While repairs come the process asks for nothing again. If it reads slowly, because a disk or
 //! other processes hold it up, the rest of the answer is in its receive buffer. More requests would
-//! only fill that with copies. Nor does it ask for more than a slow link carries in a moment.
+//! only fill that with copies. A slow link also limits the size of each request.
 
-mod pace;
+mod request_size;
 
 use super::flow::{cost, share};
 use super::random::Random;
 use super::rto::PROBE_PACKETS;
 use super::{Nanos, Notice, Outbox, Setup};
 use crate::limits::{CATCH_UP_MAX, MS, US};
-use pace::Pace;
+use request_size::RequestSize;
 
 pub struct CatchUpTimer {
     random: Random,
     limit: u64,
-    pace: Pace,
+    request_size: RequestSize,
     /// How far beyond its frontier the process keeps batches. It must not wait for an answer beyond that.
     reach: u64,
     /// How long the network takes for a request and its answer.
@@ -62,7 +62,7 @@ impl CatchUpTimer {
         CatchUpTimer {
             random: Random::new(seed),
             limit: 16,
-            pace: Pace::default(),
+            request_size: RequestSize::default(),
             reach: CATCH_UP_MAX,
             path: 0,
             flows: false,
@@ -112,7 +112,7 @@ impl CatchUpTimer {
         };
         if self.waiting.as_ref().is_some_and(ours) {
             (self.flows, self.highest) = (true, self.highest.max(instance));
-            self.pace.count_repair();
+            self.request_size.count_repair();
         }
     }
 
@@ -141,13 +141,13 @@ impl CatchUpTimer {
                 out.notice(Notice::CaughtUp { until: frontier });
             }
             self.waiting = None;
-            self.pace = Pace::default();
+            self.request_size = RequestSize::default();
             return None;
         }
         self.path = out.round_trips.through_leader();
         let flows = core::mem::take(&mut self.flows);
         if flows {
-            self.pace.note_turn(now);
+            self.request_size.note_turn(now);
         }
         let Some(waiting) = &mut self.waiting else {
             self.wait(now, frontier, None, 0);
@@ -179,7 +179,7 @@ impl CatchUpTimer {
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
             out.notice(Notice::CatchingUp { from: frontier, until: known });
         }
-        let until = known.min(frontier + self.limit.min(self.reach).min(self.pace.next_request(out)));
+        let until = known.min(frontier + self.limit.min(self.reach).min(self.request_size.next_request(out)));
         // Over a long path a late answer is likelier than a lost one, and a second copy is expensive.
         // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.
         let is_lost = core::mem::take(&mut self.highest) > frontier || self.probed == Some(frontier);

@@ -35,6 +35,7 @@ pub mod run;
 pub mod safety;
 pub mod senders;
 pub mod submit_queue;
+pub(crate) mod token_bucket;
 
 pub use notice::{MembershipOrigin, Notice, Stop};
 pub use outbox::{Outbox, To};

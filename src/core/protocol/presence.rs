@@ -17,8 +17,8 @@
 //! - A server challenges new guests at a bounded rate, and ignores the others until they come again.
 //! - All guests of a group hear a question that goes through it. So such detours share one budget, and
 //!   in a crowd they are a last resort, which only a server begins.
-//! - All guests of a group hear a server at the same moment. So in a crowd each waits for a time of its own
-//!   before it asks, unless it needs the answer, and repeats its questions more slowly.
+//! - All guests of a group hear a server at the same moment. So the guests of a crowd add jitter to
+//!   questions that can wait, and repeat all questions more slowly.
 
 mod crowd;
 
@@ -121,7 +121,7 @@ struct PendingStart {
     elsewhere: bool,
     /// After so many questions it no longer waits.
     until: u32,
-    /// It is not asked earlier.
+    /// The earliest time for its next question.
     not_before: Nanos,
 }
 
@@ -284,7 +284,7 @@ impl Presence {
             answers || is_known && (asked.first == 0 || now.saturating_sub(asked.first) < self.patience);
         let age = known.answer.map_or(0, |answer| now - answer.at);
         if !believed || age >= self.patience && (age >= IDLE_RENEWAL || !self.is_routine(packet)) {
-            self.ask(now, (at, from), !is_known, self.delay(packet, believed));
+            self.ask(now, at, from, !is_known, self.question_delay(packet, believed));
         }
         if is_timely {
             self.measure(now, at, from);
@@ -321,15 +321,15 @@ impl Presence {
         self.sample = Some((known.sender, now - sent));
         known.samples = known.samples.saturating_add(1);
         if now - sent >= NEAR && known.samples < SAMPLES {
-            self.ask(now, (at, from), false, 0);
+            self.ask(now, at, from, false, 0);
         }
     }
 
     /// Notes that the start at this place is to be asked at this address, if it is time to. `delay` puts off
     /// the first question.
     #[cold]
-    fn ask(&mut self, now: Nanos, (at, from): (usize, SocketAddr), elsewhere: bool, delay: Nanos) {
-        let again = self.again();
+    fn ask(&mut self, now: Nanos, at: usize, from: SocketAddr, elsewhere: bool, delay: Nanos) {
+        let again = self.retry_pause();
         let known = self.known[at].as_mut().expect("the caller has found it");
         let asked = &mut known.asked[usize::from(elsewhere)];
         let not_before = if asked.first == 0 { now + delay } else { now };
@@ -371,7 +371,7 @@ impl Presence {
         }
         self.due = Nanos::MAX;
         let mut question = None;
-        let (mut at, again) = (0, self.again());
+        let (mut at, again) = (0, self.retry_pause());
         while let Some(waiting) = self.waiting.get(at).copied() {
             let known = self.known[waiting.at].as_mut().expect("whoever waits has a place");
             let asked = &mut known.asked[usize::from(waiting.elsewhere)];

@@ -37,7 +37,7 @@ impl Replacements {
         self.owes_greetings |= self.follows_list;
     }
 
-    /// Whether this is another process than `me`, and at most the host that it replaces is heard.
+    /// Whether this member is silent, or only its replaced host is heard. It is false for `me`.
     pub(super) fn is_unheard(&self, member: &ListedMember, me: ProcessId, heard: &[RosterEntry]) -> bool {
         let is_replaced = |address| self.retired.contains(address) && !member.addresses.contains(address);
         (member.role, member.id) != (me.role, me.id)
@@ -46,7 +46,7 @@ impl Replacements {
 }
 
 impl Roster {
-    /// The list that gives a newcomer its vote is the first one at which it surely runs.
+    /// Greets the unheard members after each new list. A newcomer surely runs when a list gives it its vote.
     pub(super) fn greet_new_members(&mut self, out: &mut Outbox) {
         if !core::mem::take(&mut self.replacements.owes_greetings) {
             return;

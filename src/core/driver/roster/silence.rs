@@ -7,6 +7,7 @@
 
 use super::{Roster, of_role};
 use crate::limits::{CROWD, MS, PACKET_COST};
+use crate::protocol::token_bucket::TokenBucket;
 use crate::protocol::{Nanos, Outbox, To};
 use wire::{Role, traits};
 
@@ -25,11 +26,10 @@ const GUEST_PROBES: u64 = 64;
 /// How often silent members are greeted in place of the traffic that they do not get.
 const GREETING_INTERVAL: Nanos = 500 * MS;
 
-/// The token bucket of one group.
+/// How much of one group's traffic its silent members get.
 #[derive(Clone, Copy, Default)]
 pub struct Trickle {
-    /// When the bucket is full again.
-    refilled: Nanos,
+    bucket: TokenBucket,
     /// This turn's packets do not go to silent members.
     pub is_shut: bool,
     probe_at: Nanos,
@@ -48,11 +48,9 @@ impl Roster {
     pub(super) fn ration(&mut self, now: Nanos, out: &mut Outbox) {
         for (group, (packets, bytes)) in out.group_traffic().into_iter().enumerate() {
             let trickle = &mut self.trickles[group];
-            let refilled = trickle.refilled.max(now) + (bytes + packets * PACKET_COST) * BYTE_TIME;
-            trickle.is_shut = refilled > now + BURST;
-            if !trickle.is_shut {
-                trickle.refilled = refilled;
-            } else if now >= trickle.probe_at {
+            let cost = (bytes + packets * PACKET_COST) * BYTE_TIME;
+            trickle.is_shut = !trickle.bucket.try_spend(now, cost, BURST);
+            if trickle.is_shut && now >= trickle.probe_at {
                 trickle.probe_at = now + PROBE_INTERVAL;
                 self.probe(now, group, out);
             }

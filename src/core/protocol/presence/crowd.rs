@@ -1,10 +1,11 @@
-//! Keeps the questions of a crowd of guests from feeding on each other.
+//! Keeps the questions of a crowd of guests from causing a congestion collapse.
 //!
 //! A server that answers late is usually busy. If each of a thousand guests then asked again quickly, or through a
 //! group that all the others read, no answer would ever come in time.
 
 use super::{Asked, IDLE_RENEWAL, KnownStart, Presence, REPEATS};
 use crate::limits::{CROWD, MS, US};
+use crate::protocol::token_bucket::TokenBucket;
 use crate::protocol::{Nanos, Outbox};
 use wire::{Body, Kind, Packet, Role, traits};
 
@@ -14,9 +15,10 @@ const NEWCOMER_BURST: Nanos = 64 * NEWCOMER_COST;
 /// A group carries 100 questions and answers a second, for those whose direct path is blocked.
 const DETOUR_COST: Nanos = 10 * MS;
 const DETOUR_BURST: Nanos = 128 * DETOUR_COST;
-/// It carries fewer where more guests read them: a server's detours cause at most 2,000 reads a second.
+/// Every guest reads each detour, so a server limits its detours to 2,000 such reads a second.
 const READ_COST: Nanos = 500 * US;
-/// Where there may be a crowd, direct questions must fail for this long before one takes a detour.
+/// A guest, or the server of a crowd, begins detours once its direct questions have failed for this long. A
+/// shorter silence usually means a busy host.
 const DETOUR_AFTER: Nanos = 1_500 * MS;
 /// A server counts its guests at most this often.
 const CENSUS: Nanos = 10 * MS;
@@ -27,30 +29,15 @@ const SLOWER: u64 = 8;
 
 #[derive(Default)]
 pub struct CrowdControl {
-    /// What [`Outbox`] says of a guest.
+    /// Copies of [`Outbox::traits`] and [`Outbox::is_crowded`].
     traits: u8,
     is_crowded: Option<bool>,
     /// Some server has asked this guest through a group.
     pub has_seen_detour: bool,
-    newcomers: Budget,
-    detours: Budget,
+    newcomers: TokenBucket,
+    detours: TokenBucket,
     /// How many guests a server has asked lately, and when it counts them again.
     census: (usize, Nanos),
-}
-
-/// A token bucket, in units of time. The number tells when it is full again.
-#[derive(Default)]
-struct Budget(Nanos);
-
-impl Budget {
-    fn try_spend(&mut self, now: Nanos, cost: Nanos, burst: Nanos) -> bool {
-        let until = self.0.max(now) + cost;
-        let has_room = until <= now + burst.max(cost);
-        if has_room {
-            self.0 = until;
-        }
-        has_room
-    }
 }
 
 impl CrowdControl {
@@ -61,9 +48,9 @@ impl CrowdControl {
 }
 
 impl Presence {
-    /// Takes what the role of a guest has found out about itself.
+    /// Copies the traits of a guest, and whether its cluster is crowded, from its role's outbox.
     #[inline]
-    pub fn follow(&mut self, out: &Outbox) {
+    pub fn set_guest_state(&mut self, out: &Outbox) {
         (self.crowd.traits, self.crowd.is_crowded) = (out.traits, out.is_crowded);
     }
 
@@ -92,8 +79,9 @@ impl Presence {
         }
     }
 
-    /// How long the question that this packet causes can wait. Proposers tell a guest all that votes do.
-    pub(super) fn delay(&self, packet: &Packet<'_>, is_believed: bool) -> Nanos {
+    /// How long the question for this packet can wait. A guest can do without votes meanwhile, because the
+    /// leader also announces each decision.
+    pub(super) fn question_delay(&self, packet: &Packet<'_>, is_believed: bool) -> Nanos {
         let is_of_acceptor = packet.sender.role == Role::Acceptor;
         let is_spread = match self.crowd.is_crowded {
             Some(is_crowded) => is_crowded && (is_believed || is_of_acceptor),
@@ -104,7 +92,7 @@ impl Presence {
     }
 
     /// The first pause before a question is repeated.
-    pub(super) fn again(&self) -> Nanos {
+    pub(super) fn retry_pause(&self) -> Nanos {
         match self.crowd.is_crowded {
             // Several tries must fit into the time in which an answer still counts.
             Some(true) => (self.patience / 8).clamp(self.again, SLOWER * self.again),
@@ -126,7 +114,7 @@ impl Presence {
             let guests = self.count_guests(now);
             (has_failed || guests <= CROWD, DETOUR_COST.max(guests as u64 * READ_COST))
         };
-        (is_needed || is_due) && self.crowd.detours.try_spend(now, cost, DETOUR_BURST)
+        (is_needed || is_due) && self.crowd.detours.try_spend(now, cost, DETOUR_BURST.max(cost))
     }
 
     fn count_guests(&mut self, now: Nanos) -> usize {

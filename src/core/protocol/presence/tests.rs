@@ -56,7 +56,7 @@ fn questions_of_learner(is_crowded: Option<bool>, secret: u64) -> Vec<(u64, To)>
     let (mut presence, mut out) =
         (Presence::new(setup.me, 5_000 * MS, secret), Outbox::new(setup.layout, setup.me));
     (out.traits, out.is_crowded) = (wire::traits::PLAIN | wire::traits::QUIET, is_crowded);
-    presence.follow(&out);
+    presence.set_guest_state(&out);
     let beat = TestPacket::new(acceptor, Stamp::default(), &Hello { answered: 0.into() }, &[]);
     let step = |ms: u64| {
         if ms % 100 == 1 {

@@ -1,4 +1,4 @@
-//! How much a process that catches up asks for over a slow link.
+//! Sizes catch-up requests by the speed of the link.
 //!
 //! An acceptor sends a whole answer at once. Its votes, and the proposals that it relays, wait behind that at its
 //! link. The link spreads the answer out, so the asker can measure its speed.
@@ -11,15 +11,15 @@ const ANSWER_TIME: Nanos = 20 * MS;
 const REQUEST_MIN: u64 = 16;
 
 #[derive(Default)]
-pub(super) struct Pace {
-    /// How many instances the last request could have.
+pub(super) struct RequestSize {
+    /// The limit of the last request, in instances.
     request: Option<u64>,
     /// When the first and the last repairs of the present answer were read.
     times: Option<(Nanos, Nanos)>,
     repairs: u64,
 }
 
-impl Pace {
+impl RequestSize {
     pub fn count_repair(&mut self) {
         self.repairs += 1;
     }
@@ -32,8 +32,8 @@ impl Pace {
     /// Ends the present answer, and returns how many instances to ask for next.
     pub fn next_request(&mut self, out: &Outbox) -> u64 {
         // One long answer is enough to break up a tree of relays, so a guest of a crowd begins slowly.
-        let first = if out.is_crowded == Some(true) { REQUEST_MIN } else { CATCH_UP_MAX };
-        let (request, repairs) = (self.request.get_or_insert(first), core::mem::take(&mut self.repairs));
+        let initial = if out.is_crowded == Some(true) { REQUEST_MIN } else { CATCH_UP_MAX };
+        let (request, repairs) = (self.request.get_or_insert(initial), core::mem::take(&mut self.repairs));
         if let Some((first, last)) = self.times.take() {
             let time = ANSWER_TIME.max(out.round_trips.through_leader());
             let fitting = (repairs * time).checked_div(last - first).unwrap_or(u64::MAX);
