@@ -177,7 +177,7 @@ impl Attendance {
             self.hurried = now;
         }
 
-        out.is_crowded = self.is_crowded();
+        (out.is_crowded, out.awaits_log_end) = (self.is_crowded(), ask != 0);
         let has_waited = now >= self.started + VERDICT_TIME && !self.is_pending;
         identity.defends_id |= self.admitted.is_some() || self.has_old_servers || has_waited;
 

@@ -91,6 +91,8 @@ pub struct Outbox {
     pub is_settled: bool,
     /// Whether the leader has told this client or learner that there is a crowd. `None`: it cannot know yet.
     pub is_crowded: Option<bool>,
+    /// This learner still asks the leader how far the log goes.
+    pub awaits_log_end: bool,
     /// When each timer of the role is due, or [`NEVER`].
     timers: [Nanos; TIMERS],
     output: LineOutput,
@@ -131,6 +133,7 @@ impl Outbox {
             traits: 0,
             is_settled: false,
             is_crowded: None,
+            awaits_log_end: false,
             timers: [NEVER; TIMERS],
             output: LineOutput::default(),
             notices: heapless::Vec::new(),

@@ -29,9 +29,10 @@ const SLOWER: u64 = 8;
 
 #[derive(Default)]
 pub struct CrowdControl {
-    /// Copies of [`Outbox::traits`] and [`Outbox::is_crowded`].
+    /// Copies of the fields of [`Outbox`] with these names.
     traits: u8,
     is_crowded: Option<bool>,
+    awaits_log_end: bool,
     /// Some server has asked this guest through a group.
     pub has_seen_detour: bool,
     newcomers: TokenBucket,
@@ -48,10 +49,11 @@ impl CrowdControl {
 }
 
 impl Presence {
-    /// Copies the traits of a guest, and whether its cluster is crowded, from its role's outbox.
+    /// Copies the state of a guest from its role's outbox.
     #[inline]
     pub fn set_guest_state(&mut self, out: &Outbox) {
         (self.crowd.traits, self.crowd.is_crowded) = (out.traits, out.is_crowded);
+        self.crowd.awaits_log_end = out.awaits_log_end;
     }
 
     /// Takes note of a packet that came through a multicast group. Returns whether it is of another
@@ -79,15 +81,12 @@ impl Presence {
         }
     }
 
-    /// How long the question for this packet can wait. A guest can do without votes meanwhile, because the
-    /// leader also announces each decision.
+    /// How long the question for this packet can wait. A guest that follows a leader can do without the acceptors
+    /// meanwhile. Until then it may need them to tell which log is the present one.
     pub(super) fn question_delay(&self, packet: &Packet<'_>, is_believed: bool) -> Nanos {
-        let is_of_acceptor = packet.sender.role == Role::Acceptor;
-        let is_spread = match self.crowd.is_crowded {
-            Some(is_crowded) => is_crowded && (is_believed || is_of_acceptor),
-            None => is_of_acceptor && self.crowd.traits & traits::QUIET != 0,
-        };
-        let can_wait = is_spread && (packet.kind == Kind::Phase2b || self.is_routine(packet));
+        let can_wait = self.crowd.is_crowded == Some(true)
+            && (is_believed || packet.sender.role == Role::Acceptor && !self.crowd.awaits_log_end)
+            && (packet.kind == Kind::Phase2b || self.is_routine(packet));
         if can_wait { 1 + self.secret % SPREAD } else { 0 }
     }
 

@@ -51,11 +51,12 @@ fn whoever_does_not_answer_is_asked_where_packets_can_go() {
 }
 
 /// The questions that a learner sends to an acceptor that does not answer, by millisecond.
-fn questions_of_learner(is_crowded: Option<bool>, secret: u64) -> Vec<(u64, To)> {
+fn questions_of_learner(is_crowded: Option<bool>, awaits_log_end: bool, secret: u64) -> Vec<(u64, To)> {
     let (setup, acceptor) = (setup(Role::Learner, 1, 9), setup(Role::Acceptor, 2, 5).me);
     let (mut presence, mut out) =
         (Presence::new(setup.me, 5_000 * MS, secret), Outbox::new(setup.layout, setup.me));
     (out.traits, out.is_crowded) = (wire::traits::PLAIN | wire::traits::QUIET, is_crowded);
+    out.awaits_log_end = awaits_log_end;
     presence.set_guest_state(&out);
     let beat = TestPacket::new(acceptor, Stamp::default(), &Hello { answered: 0.into() }, &[]);
     let step = |ms: u64| {
@@ -70,10 +71,17 @@ fn questions_of_learner(is_crowded: Option<bool>, secret: u64) -> Vec<(u64, To)>
 #[test]
 fn the_guests_of_a_crowd_ask_a_busy_server_at_different_times_slowly_and_never_through_a_group() {
     let has_detour = |questions: &[(u64, To)]| questions.iter().any(|(_, to)| matches!(to, To::Group(_)));
-    let few = questions_of_learner(Some(false), 700 * MS);
+    let few = questions_of_learner(Some(false), false, 700 * MS);
     assert!(few[0].0 == 1 && has_detour(&few), "{few:?}");
-    assert!(!has_detour(&questions_of_learner(None, 700 * MS)));
-    let [one, other] = [700, 1_900].map(|ms| questions_of_learner(Some(true), ms * MS));
+    assert!(!has_detour(&questions_of_learner(None, false, 700 * MS)));
+    let [one, other] = [700, 1_900].map(|ms| questions_of_learner(Some(true), false, ms * MS));
     assert!(one[0].0 + 1_000 < other[0].0 && 4 * one.len() < few.len(), "{one:?} {other:?}");
     assert!(!has_detour(&one) && !has_detour(&other));
+}
+
+#[test]
+fn a_learner_that_follows_no_log_yet_asks_the_acceptors_at_once() {
+    for is_crowded in [None, Some(false), Some(true)] {
+        assert_eq!(questions_of_learner(is_crowded, true, 700 * MS)[0].0, 1, "{is_crowded:?}");
+    }
 }
