@@ -7,9 +7,11 @@ nothing but the standard library.
 """
 
 import base64
+import contextlib
 import json
 import os
 import re
+import signal
 import subprocess
 import sys
 import tempfile
@@ -43,6 +45,7 @@ class Browser:
             there = os.dup(read_there), os.dup(write_there)
             os.dup2(there[0], 3)
             os.dup2(there[1], 4)
+            os.setpgid(0, 0)
 
         flags = ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run"]
         flags += ["--remote-debugging-pipe", f"--user-data-dir={home}", f"--window-size={SIZE[0]},{SIZE[1]}"]
@@ -125,6 +128,9 @@ class Browser:
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait()
+        # Chromium's helpers outlive it, and would write to the profile while the caller removes that.
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
         self.log.close()
 
 
