@@ -60,7 +60,8 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
     let each = |all: u64, base: u64| all.saturating_sub(base) / (2 * count);
     // The crowd greets in waves, also during a join. The time just before it shows how much that is.
     let join = "1 auto learner; 1 auto client submits 0 values and stay; pass 3ms";
-    let mut joins: Vec<Cost> = (0..9)
+    // A larger crowd adds more noise, so it needs more samples.
+    let mut joins: Vec<Cost> = (0..(count / 10).max(9) | 1)
         .map(|_| {
             let [_, before, during] = ["pass 104ms", "pass 3ms", join].map(|text| cost(&mut world, text));
             Cost {
@@ -73,7 +74,7 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
     cost(&mut world, "expect all delivered within 1s; expect at most 0 campaigns");
     let costs = CrowdCost {
         idle: Cost { sent: each(idle.sent, alone.sent), read: each(idle.read, alone.read) },
-        join: joins[4],
+        join: joins[joins.len() / 2],
     };
     println!("{cluster}: {count} of each start with {start:?}, and then have {costs:?}");
     costs
