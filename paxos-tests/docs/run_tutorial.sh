@@ -19,6 +19,7 @@ TIME_LIMIT=${TIME_LIMIT:-240}
 begin "$@" 1
 
 export HOME=$RESULTS/home PYTHONPATH=$RESULTS/python no_proxy='*'
+unset PYTHONUNBUFFERED # with it `print` writes a number and its newline apart, and the lines of two counters can merge
 mkdir -p "$HOME" "$RESULTS"/{bin,repository/target}
 mount -t tmpfs home "$HOME"
 mkdir "$HOME/paxos-tutorial"
