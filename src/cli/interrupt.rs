@@ -1,5 +1,6 @@
 //! What tools wait for: packets, and a signal that ends them in order.
 
+use paxos_engine::signals::hold_during;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use std::io;
@@ -13,7 +14,8 @@ static IS_INTERRUPTED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 /// From now on these signals only make [`is_interrupted`] true.
 pub fn catch(signals: &[i32]) -> Result<(), String> {
     let register = |signal: &i32| signal_hook::flag::register(*signal, Arc::clone(&IS_INTERRUPTED)).map(drop);
-    signals.iter().try_for_each(register).map_err(|error| format!("cannot catch signals: {error}"))
+    hold_during(|| signals.iter().try_for_each(register))
+        .map_err(|error| format!("cannot catch signals: {error}"))
 }
 
 pub fn is_interrupted() -> bool {

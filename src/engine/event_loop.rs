@@ -5,6 +5,7 @@ use crate::clock::{self, Clock};
 use crate::net::batch::BatchReceiver;
 use crate::poller::{Events, Poller};
 use crate::reactor::StartError;
+use crate::signals::catch_termination;
 use crate::status::pulse::PulseSlot;
 use crate::supervisor::Supervisor;
 use crate::trace::PacketTrace;
@@ -14,7 +15,6 @@ use std::io;
 use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 // Keys of the poller. Roles have those below `SIGNALS`.
@@ -61,7 +61,7 @@ impl EventLoop {
         if owner != ReactorOwner::Embedder {
             supervisor = Supervisor::of_environment();
             // Before the process says that it is there, or a signal right after that would end it like a failure.
-            let caught = catch_signals(supervisor.is_some()).and_then(|signals| {
+            let caught = catch_termination(supervisor.is_some()).and_then(|signals| {
                 watch(&poller, &signals, SIGNALS)?;
                 Ok(signals)
             });
@@ -123,21 +123,4 @@ impl Drop for EventLoop {
 pub fn watch(poller: &Poller, source: &impl AsRawFd, key: usize) -> io::Result<()> {
     // SAFETY: the caller owns the source, and makes the poller forget it before it closes it.
     unsafe { poller.add_with_mode(source, Event::readable(key), PollMode::Level) }
-}
-
-/// A stream that becomes readable with the first SIGTERM or SIGINT. The second one ends the process
-/// at once, even if its output is blocked. SIGHUP does not end a process that a service manager has
-/// started, because there it asks for a reload. Elsewhere it does, because the terminal was closed.
-fn catch_signals(supervised: bool) -> io::Result<UnixStream> {
-    let (read, write) = UnixStream::pair()?;
-    let seen = Arc::new(AtomicBool::new(false));
-    for signal in [signal_hook::consts::SIGTERM, signal_hook::consts::SIGINT] {
-        signal_hook::flag::register_conditional_shutdown(signal, 1, Arc::clone(&seen))?;
-        signal_hook::flag::register(signal, Arc::clone(&seen))?;
-        signal_hook::low_level::pipe::register(signal, write.try_clone()?)?;
-    }
-    if supervised {
-        signal_hook::flag::register(signal_hook::consts::SIGHUP, Arc::default())?;
-    }
-    Ok(read)
 }

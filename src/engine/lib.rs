@@ -15,6 +15,7 @@ mod notices;
 pub mod poller;
 pub mod reactor;
 mod role_sockets;
+pub mod signals;
 pub mod stats;
 pub mod status;
 pub mod stdio;

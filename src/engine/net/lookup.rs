@@ -6,6 +6,7 @@
 use super::NetError;
 use crate::clock::nanos;
 use crate::conf::{Conf, Member};
+use crate::signals;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use std::io;
@@ -155,7 +156,8 @@ impl Host {
         let (answer, answers) = sync_channel(1);
         let own = name.to_owned();
         let serve = move || while answer.send(resolve(&own)).is_ok() && asked.recv().is_ok() {};
-        thread::Builder::new().name("lookup".into()).spawn(serve)?;
+        // The thread may outlive its reactor. It inherits the mask, so it takes no signal from the next one.
+        signals::hold_during(|| thread::Builder::new().name("lookup".into()).spawn(serve))?;
         Ok(Host {
             name: name.into(),
             questions,
