@@ -40,7 +40,7 @@ use core::net::SocketAddr;
 use disk::Disk;
 use routing::Audience;
 use slot::RoleSlot;
-use wire::{Packet, Refusal, Role};
+use wire::{Packet, ProcessId, Refusal, Role};
 
 /// The order of turns: first those that others wait for.
 const TURN_ORDER: [Role; 4] = [Role::Acceptor, Role::Learner, Role::Client, Role::Proposer];
@@ -51,6 +51,8 @@ const ROUNDS: usize = 4;
 pub struct Node<M> {
     /// In the order of [`Role::GROUPS`].
     slots: [Option<Box<RoleSlot>>; 4],
+    /// The last start of each role that has ended. Multicast loops its farewell back after that.
+    departed: [Option<ProcessId>; 4],
     disk: Disk<M>,
     /// The learner fed a replica in its last turn.
     has_replica: bool,
@@ -96,7 +98,13 @@ pub trait Environment<M> {
 
 impl<M: Medium> Default for Node<M> {
     fn default() -> Node<M> {
-        Node { slots: Default::default(), disk: Disk::None, has_replica: false, scratch: Vec::new() }
+        Node {
+            slots: Default::default(),
+            departed: [None; 4],
+            disk: Disk::None,
+            has_replica: false,
+            scratch: Vec::new(),
+        }
     }
 }
 
@@ -156,6 +164,7 @@ impl<M: Medium> Node<M> {
             env.acted(role, process, out);
         }
         let _ = self.release(now, &mut slot, Ok(()), env); // there is nothing to persist
+        self.departed[index(role)] = Some(slot.driver.me());
         self.introduce_siblings();
         Some(slot.role)
     }
@@ -176,7 +185,7 @@ impl<M: Medium> Node<M> {
         while let Some(all) = rest.take() {
             let (bytes, more) = all.split_at_mut(segment.max(1).min(all.len()));
             rest = Some(more).filter(|more| !more.is_empty());
-            if self.slots.iter().flatten().any(|slot| is_from(slot.driver.me(), bytes)) {
+            if self.has_sent(bytes) {
                 continue;
             }
             let Some(RoleSlot { driver, .. }) = self.slots[index(owner)].as_deref_mut() else { return };
@@ -204,6 +213,13 @@ impl<M: Medium> Node<M> {
         if !run.packets().is_empty() {
             self.offer(now, audience, &arrival, &run, env);
         }
+    }
+
+    /// Whether a role of this node has sent the packet. The others got it at once then.
+    #[inline]
+    fn has_sent(&self, bytes: &[u8]) -> bool {
+        self.slots.iter().flatten().any(|slot| is_from(slot.driver.me(), bytes))
+            || self.departed.iter().flatten().any(|sender| is_from(*sender, bytes))
     }
 
     #[inline]
@@ -429,3 +445,6 @@ impl<M> Node<M> {
 fn index(role: Role) -> usize {
     role as usize - 1
 }
+
+#[cfg(test)]
+mod tests;

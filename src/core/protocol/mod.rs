@@ -219,4 +219,4 @@ impl Default for LogSizes {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
