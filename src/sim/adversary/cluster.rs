@@ -37,7 +37,8 @@ pub(super) struct ClusterShape {
     pub trims: bool,
     /// Leaders write a checkpoint every few instances.
     pub has_checkpoints: bool,
-    /// A client has submitted megabytes. With tiny windows and segments it takes long to catch up on them.
+    /// A client has submitted megabytes, or a crowd reads thousands of instances. With tiny windows and
+    /// segments it takes long to catch up on them.
     pub is_long: bool,
     /// The cluster has a key.
     pub is_sealed: bool,

@@ -72,6 +72,8 @@ impl Adversary {
         if world.alive().filter(|role| role.me.role == Role::Learner).count() < 8 && !self.cluster.is_long {
             self.draw_view(world);
             let count = self.chance.pick(&[1, 2, 2, 3, 3, 3, 17]);
+            // One member change can add 2,048 no-ops, which each learner may read four at a time from a disk.
+            self.cluster.is_long |= count > 3 && world.frontier() > 2_048;
             self.say(FEW_IDS);
             self.say(format!("{count} auto learners"));
         }
