@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # measure.sh DIR: measures what docs/reference/performance.md shows, and writes the tables and the plot into DIR.
-# It takes about eight minutes after the builds, and needs root for its network namespaces. Leave the machine idle meanwhile.
+# It takes about twelve minutes after the builds, and needs root for its network namespaces. Leave the machine idle meanwhile.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 if (($# != 1)); then
