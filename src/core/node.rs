@@ -51,7 +51,7 @@ const ROUNDS: usize = 4;
 pub struct Node<M> {
     /// In the order of [`Role::GROUPS`].
     slots: [Option<Box<RoleSlot>>; 4],
-    /// The last start of each role that has ended. Multicast loops its farewell back after that.
+    /// The last ended run of each role. Multicast loops its farewell back after it has ended.
     departed: [Option<ProcessId>; 4],
     disk: Disk<M>,
     /// The learner fed a replica in its last turn.
@@ -215,7 +215,7 @@ impl<M: Medium> Node<M> {
         }
     }
 
-    /// Whether a role of this node has sent the packet. The others got it at once then.
+    /// Whether a role of this node has sent the packet. Its siblings already have it then.
     #[inline]
     fn has_sent(&self, bytes: &[u8]) -> bool {
         self.slots.iter().flatten().any(|slot| is_from(slot.driver.me(), bytes))

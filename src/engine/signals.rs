@@ -7,10 +7,11 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-/// Runs `install` while signals wait. `signal_hook` sets a handler before it knows what the handler
-/// must do, so a signal in between would have no effect at all.
+/// Runs `install` with all signals blocked. `signal_hook` sets a handler before it stores the
+/// handler's action, so a signal in between would be lost.
 ///
-/// Only the calling thread holds them back. So call this before the program starts other threads.
+/// This blocks them only in the calling thread. So start any earlier thread inside this function,
+/// too, and it will keep them blocked.
 pub fn hold_during<T>(install: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
     let installed = install();

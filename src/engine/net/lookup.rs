@@ -156,7 +156,7 @@ impl Host {
         let (answer, answers) = sync_channel(1);
         let own = name.to_owned();
         let serve = move || while answer.send(resolve(&own)).is_ok() && asked.recv().is_ok() {};
-        // The thread may outlive its reactor. It inherits the mask, so it takes no signal from the next one.
+        // This thread may still run when a later reactor installs its signal handlers.
         signals::hold_during(|| thread::Builder::new().name("lookup".into()).spawn(serve))?;
         Ok(Host {
             name: name.into(),
