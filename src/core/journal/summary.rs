@@ -70,12 +70,15 @@ impl Summary {
     }
 
     fn checkpoint(&mut self, checkpoint: LogCheckpoint) {
-        if self.latest_checkpoint.is_some_and(|latest| latest.at >= checkpoint.at) {
-            return;
+        if self.latest_checkpoint.is_none_or(|latest| latest.at < checkpoint.at) {
+            self.latest_checkpoint = Some(checkpoint);
         }
-        self.latest_checkpoint = Some(checkpoint);
-        if checkpoint.trims {
-            self.checkpoints.push_back(checkpoint);
+        // After damage, an acceptor may go on from an older checkpoint that was no trim point before.
+        if checkpoint.trims
+            && checkpoint.at >= self.trimmed.0
+            && let Err(index) = self.checkpoints.binary_search_by_key(&checkpoint.at, |known| known.at)
+        {
+            self.checkpoints.insert(index, checkpoint);
         }
         if self.checkpoints.len() > CHECKPOINTS_KEPT {
             self.checkpoints.pop_front(); // the acceptor does not go back to it any more
@@ -116,5 +119,31 @@ impl Summary {
             frame.index(before, blocks);
         }
         Some(frame)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_checkpoint_that_is_written_again_as_a_trim_point_becomes_one() {
+        let checkpoint = |at, trims| {
+            LogRecord::Checkpoint(LogCheckpoint { at, first: at, until: at + 1, volume: 0, trims })
+        };
+        let mut summary = Summary::default();
+        for record in [
+            checkpoint(128, true),
+            checkpoint(448, false),
+            checkpoint(512, true),
+            checkpoint(448, true),
+            LogRecord::Trimmed { until: 448, segment: 1 },
+            checkpoint(128, true),
+            checkpoint(512, true),
+        ] {
+            summary.take(&record);
+        }
+        assert_eq!(summary.checkpoints.iter().map(|known| known.at).collect::<Vec<_>>(), [448, 512]);
+        assert_eq!(summary.latest_checkpoint.map(|latest| latest.at), Some(512));
     }
 }
