@@ -149,8 +149,12 @@ impl ClusterView {
             return;
         }
         let log = packet.header.log.get();
+        // Only the leader holds clients back, and a follower may not hear why.
+        let may_lead = || self.leader(now).is_none_or(|leader| leader.sender == packet.sender);
         if let Body::Retention(new) = packet.body
-            && self.retention.is_none_or(|(of, old)| of != log || old.as_of <= new.as_of)
+            && self.retention.is_none_or(|(of, old)| {
+                of != log || old.as_of < new.as_of || old.as_of == new.as_of && may_lead()
+            })
         {
             self.retention = Some((log, *new));
         }

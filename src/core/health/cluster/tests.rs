@@ -1,5 +1,5 @@
 use super::*;
-use crate::health::scene::{S, Scene};
+use crate::health::scene::{ID, LOG, S, Scene};
 
 #[test]
 fn rates_are_of_the_senders_clock_and_a_packet_that_comes_twice_or_late_is_none() {
@@ -83,4 +83,17 @@ fn nothing_grows_without_bound_whoever_sends_what() {
     scene.join((Role::Proposer, 9, 77), |_| {});
     assert!(scene.cluster.running(Role::Proposer, 9, scene.now).is_some(), "servers always find room");
     assert!(scene.cluster.digests.len() <= WATCH_DIGESTS && scene.cluster.events.len() <= WATCH_EVENTS);
+}
+
+#[test]
+fn a_follower_that_hears_no_acceptor_does_not_hide_that_clients_wait() {
+    let mut scene = Scene::healthy();
+    for (id, holds_clients) in [(1, 1), (2, 0)] {
+        let (role, id, incarnation) = scene.key(Role::Proposer, id);
+        let (as_of, newest, second) = (9.into(), 5.into(), 5.into());
+        let retention =
+            wire::Retention { as_of, newest, second, replicas: 1.into(), level: 3, holds_clients };
+        scene.packet(ProcessId { role, id, incarnation }, ID, LOG, &retention);
+    }
+    assert!(scene.problems().contains(&"replicas-unsaved"));
 }
