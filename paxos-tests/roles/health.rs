@@ -119,3 +119,12 @@ fn verdicts_are_true_and_advice_heals_under_any_lasting_faults() {
         )
     });
 }
+
+#[test]
+fn heartbeats_do_not_stay_in_step_and_overflow_a_small_buffer_each_time() {
+    sweep(3, |_| {
+        "nodes 1 2 3; packets come alone; proposers have 3 KiB; 3 durable acceptors; 1 learner; \
+         client 1 submits 9 values; expect all delivered within 9s; pass 12s; follow the advice"
+            .into()
+    });
+}

@@ -280,3 +280,12 @@ fn proposers_on_an_overloaded_host_catch_up_without_a_duel() {
         )
     });
 }
+
+#[test]
+fn a_candidate_that_reads_the_log_stops_asking_an_acceptor_that_has_died() {
+    run(
+        "suspicion after 400ms; proposers have 3 KiB; acceptors hold 0 KiB; 3 durable acceptors; 1 proposer; \
+         client 1 submits 600 values of 1400 bytes; expect clients done within 20s; restart proposer 1; \
+         wait for fetch at most 2s; crash acceptor 2; client 2 submits 1 value; expect clients done within 1s",
+    );
+}

@@ -308,6 +308,11 @@ impl Acceptor {
         }
     }
 
+    /// Whether it has read its whole log since its start, and has repaired what was damaged.
+    pub fn has_verified_log(&self) -> bool {
+        self.unread.is_empty() && self.state.lost().is_empty()
+    }
+
     /// Reads the next part of its log that nobody has read since its start, to find damage before
     /// somebody needs it.
     fn scrub(&mut self, now: Nanos, out: &mut Outbox) {
@@ -324,7 +329,7 @@ impl Process for Acceptor {
     fn start(&mut self, now: Nanos, out: &mut Outbox) {
         self.identity.hello(0, out);
         out.arm(SETTLE, now + SETTLE_TIME);
-        out.arm(HEARTBEAT, now + self.setup.heartbeat);
+        out.arm(HEARTBEAT, self.setup.next_heartbeat(now));
         if !self.unread.is_empty() {
             out.arm(SCRUB, now + SCRUB_EVERY);
         }
@@ -446,7 +451,7 @@ impl Process for Acceptor {
                 self.stays_full = self.refused.is_some() || self.frame_room == 0;
                 let change = self.state.look_around(now, out);
                 self.changed(now, change, out);
-                out.arm(HEARTBEAT, now + self.setup.heartbeat);
+                out.arm(HEARTBEAT, self.setup.next_heartbeat(now));
             }
             JOIN if !self.has_log() => out.arm(JOIN, self.state.ask_again(now)),
             VOTE => self.vote_timing.timer_set = false,

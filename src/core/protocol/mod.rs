@@ -167,6 +167,13 @@ impl Setup {
     pub fn fill(&self) -> Layout {
         Layout { packet: self.layout.packet - self.sizes.headroom, ..self.layout }
     }
+
+    /// When the next heartbeat is due. It is a little early at random. Otherwise roles that started together
+    /// would stay in step, and a small receive buffer would drop the same packets each time.
+    pub fn next_heartbeat(&self, now: Nanos) -> Nanos {
+        let mut random = random::Random::new(self.seed ^ now.rotate_left(8) ^ (self.me.role as u64) << 1);
+        now + self.heartbeat - random.between(0, self.heartbeat / 32 + 1)
+    }
 }
 
 /// How much of the log processes keep.

@@ -318,7 +318,9 @@ impl Proposer {
         let Some(until) = self.catch_up.turn(now, CATCH_UP, frontier, known, out) else { return };
         let missing = records(&window.missing::<RANGES_MAX>(until));
         let turn = self.repairs.next_source();
-        let source = self.proposals.phase1().source(frontier, turn).filter(|_| learns);
+        // Each request to an acceptor that has died since its promise would cost a timeout.
+        let source = |among| self.proposals.phase1().source(frontier, among, turn);
+        let source = source(self.acceptors.heard_lately(now)).or_else(|| source(u16::MAX)).filter(|_| learns);
         if missing.is_empty() {
             // Every batch is held, and known to be decided.
         } else if let Some(acceptor) = source {
@@ -357,7 +359,7 @@ impl Process for Proposer {
         self.identity.hello(0, out);
         self.acceptors.ask(now, out);
         self.heartbeat(To::Group(Role::Proposer), flags::ASK, out);
-        out.arm(HEARTBEAT, now + self.setup.heartbeat);
+        out.arm(HEARTBEAT, self.setup.next_heartbeat(now));
         out.arm(LOOK, now + self.election.period());
         out.arm(CAMPAIGN, self.candidate.starts_at);
     }
@@ -516,7 +518,7 @@ impl Process for Proposer {
                 self.guests.forget_silent(now);
                 self.leader.controls.expiry_due = true;
                 self.follower.reader.asked();
-                out.arm(HEARTBEAT, now + self.setup.heartbeat);
+                out.arm(HEARTBEAT, self.setup.next_heartbeat(now));
             }
             LOOK => {
                 self.judge_others(now, out);

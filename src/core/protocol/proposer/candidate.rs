@@ -171,7 +171,7 @@ impl Proposer {
         let has_quorum = self.proposals.has_quorum();
         let learns = has_quorum || self.proposals.should_learn();
         if learns && self.candidate.is_stale(now) {
-            if self.proposals.phase1().source(self.frontier(), 0).is_none() {
+            if self.proposals.phase1().source(self.frontier(), u16::MAX, 0).is_none() {
                 self.proposals.abandon_checkpoint(); // no acceptor that answers knows its pieces decided
             }
             // The acceptors that told of it may have died since: ask everybody again.

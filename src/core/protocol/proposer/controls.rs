@@ -112,6 +112,15 @@ impl Proposer {
             && self.proposals.sessions().level < self.levels.of_new_log(level::HIGHEST)
     }
 
+    /// Whether the first value of a new log must wait for an acceptor's greeting. At level 1 the log would not be
+    /// kept for a replica that has applied that value.
+    #[inline]
+    pub(super) fn awaits_greeting(&self, now: Nanos, out: &Outbox) -> bool {
+        self.proposals.proposed_until() == 0
+            && self.levels.of_new_log(out.level) > level::BASE
+            && self.levels.lacks_greeting(self.acceptors.heard_lately(now))
+    }
+
     /// A new log stays empty until a client comes, so that its acceptors have nothing to lose.
     fn is_in_use(&self) -> bool {
         self.leader.client_heard > 0 || self.frontier() > 0

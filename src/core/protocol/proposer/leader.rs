@@ -164,6 +164,9 @@ impl Proposer {
         if !migrates && self.awaits_migration() {
             return; // the client asks again, and then the log may have begun
         }
+        if !migrates && self.awaits_greeting(now, out) {
+            return self.ask_for_levels(now, out); // the client asks again
+        }
         let Some(entry) = body.entry(client, piece) else {
             return self.leader.queue.tell_latest(client, from, self.proposals.sessions());
         };

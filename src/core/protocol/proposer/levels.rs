@@ -66,6 +66,11 @@ impl PeerLevels {
         self.acceptors[acceptor] >= level
     }
 
+    /// Whether one of these acceptors has never greeted.
+    pub fn lacks_greeting(&self, acceptors: u16) -> bool {
+        self.acceptors.iter().enumerate().any(|(at, level)| acceptors & 1 << at != 0 && *level == 0)
+    }
+
     /// Whether these acceptors support the level, and no process below it greeted after `since`.
     pub fn allow_raise(&self, level: u8, acceptors: u16, since: Nanos) -> bool {
         (0..self.acceptors.len()).all(|at| acceptors & 1 << at == 0 || self.supports(at, level))

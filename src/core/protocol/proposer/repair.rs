@@ -52,6 +52,9 @@ struct Handed {
     /// Which acceptor got it. Askers that shared a counter could take turns, and each miss some acceptors.
     source: usize,
     helper: Option<SocketAddr>,
+    /// An acceptor has failed this asker, perhaps because it has trimmed more than others. So the next request
+    /// goes to the one that has helped.
+    has_searched: bool,
 }
 
 #[derive(Default)]
@@ -123,7 +126,9 @@ impl Repairs {
     /// Remembers that a request was handed on.
     fn hand_on(&mut self, asker: AskerId, first: u64) {
         if let Some(handed) = self.handed.iter_mut().find(|handed| handed.asker == asker) {
-            (handed.first, handed.times) = (first, handed.times + 1);
+            handed.times += 1;
+            handed.has_searched = handed.times > 2 || handed.has_searched && first >= handed.first;
+            handed.first = first;
             handed.source += 1;
             self.source = handed.source;
             return;
@@ -138,6 +143,7 @@ impl Repairs {
             kept_until: 0,
             source: self.source,
             helper: None,
+            has_searched: false,
         });
     }
 
@@ -149,8 +155,12 @@ impl Repairs {
     /// acceptor that it has not challenged yet, so its second request goes to the same one.
     fn choose_helper(&mut self, asker: AskerId, next: SocketAddr) -> SocketAddr {
         let Some(handed) = self.handed.iter_mut().find(|handed| handed.asker == asker) else { return next };
-        let former = handed.helper.filter(|_| asker.0 == Role::Learner && handed.times == 2);
-        *handed.helper.insert(former.unwrap_or(next))
+        let stays = match handed.times {
+            1 => handed.has_searched,
+            2 => asker.0 == Role::Learner,
+            _ => false,
+        };
+        *handed.helper.insert(handed.helper.filter(|_| stays).unwrap_or(next))
     }
 
     /// Remembers whether an acceptor is `sure` to have what is asked for.

@@ -151,9 +151,12 @@ impl Phase1 {
         answers.map(|answer| (answer.complete_until, answer.address)).max_by_key(|(until, _)| *until)
     }
 
-    /// An acceptor that knows more than `frontier` decided: another one with every `turn`.
-    pub fn source(&self, frontier: u64, turn: usize) -> Option<SocketAddr> {
-        let sources = self.answers.iter().flatten().filter(|answer| answer.complete_until > frontier);
+    /// An acceptor that knows more than `frontier` decided: another one with every `turn`. Only those count
+    /// whose bits are set in `among`.
+    pub fn source(&self, frontier: u64, among: u16, turn: usize) -> Option<SocketAddr> {
+        let answers = self.answers.iter().enumerate().filter(|(at, _)| among & 1 << at != 0);
+        let sources =
+            answers.filter_map(|(_, answer)| answer.filter(|answer| answer.complete_until > frontier));
         let count = sources.clone().count().max(1);
         sources.map(|answer| answer.address).nth(turn % count)
     }

@@ -77,3 +77,23 @@ fn a_new_proposer_announces_itself_and_is_answered_at_once() {
     bench.heartbeat_of(2, flags::ASK, Ballot::ZERO, 0);
     assert_eq!(bench.says("heartbeat"), ["P1 heartbeat 1.P1 decided<0 (leading) (ready) → P2"]);
 }
+
+#[test]
+fn a_learner_that_was_failed_by_some_acceptors_stays_with_the_one_that_has_helped() {
+    let mut bench = Bench::leading();
+    let end = NEARLY + 20;
+    for number in 0..end {
+        bench.submits(number);
+        bench.turn();
+        (1..=3).for_each(|acceptor| bench.votes_with(acceptor, OWN, (0, number), &[(number, number + 1)]));
+    }
+    let helpers = [0, 1, 2, 2, 2, 3, 4].map(|first: u64| {
+        bench.now += 5 * MS;
+        let missing = RangeRecord::new(Range::new(first, first + 1));
+        bench.hears(Role::Learner, 4, 0, &wire::CatchUp { have_until: first.into() }, missing.as_bytes());
+        bench.says("fetch")[0].rsplit(' ').next().unwrap().to_owned()
+    });
+    assert_ne!(helpers[0], helpers[1], "acceptors that all help take turns");
+    assert_ne!(helpers[3], helpers[4]);
+    assert!(helpers[5..].iter().all(|helper| *helper == helpers[4]), "{helpers:?}");
+}

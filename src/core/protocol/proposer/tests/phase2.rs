@@ -157,3 +157,19 @@ fn with_little_in_flight_a_value_leaves_at_once_and_with_much_packets_are_filled
     let filled = bench.says("2a");
     assert!(filled.len() == 1 && filled[0].contains("C1#4 6 B, C1#5 6 B"), "{filled:?}");
 }
+
+#[test]
+fn the_first_value_of_a_log_waits_until_the_level_of_each_acceptor_is_known() {
+    let mut bench = Bench::new();
+    let greets = |bench: &mut Bench, id| {
+        bench.hears(Role::Acceptor, id, 0, &Hello::greeting(wire::level::HIGHEST), &[]);
+    };
+    greets(&mut bench, 1);
+    bench.wait(SETTLE);
+    (1..=2).for_each(|acceptor| bench.promises(acceptor, OWN, 0..0, 0, &[]));
+    bench.says("");
+    bench.submits(0);
+    assert_eq!(bench.says(""), ["P1 hello level 3 (ask) → A2"]);
+    greets(&mut bench, 2);
+    assert_eq!(bench.says("2a")[0], "P1 2a 1.P1 i0 decided<0: level 3 → acceptors");
+}
