@@ -313,8 +313,11 @@ impl Adversary {
         if self.decided.len() > said {
             self.coverage.fault(kind);
         }
-        if is_last && area != Area::Memory && self.chance.percent(50) {
-            // The next episode finds the cluster in the middle of it. Half a fault of memories could cost too many.
+        // Half a fault of memories could cost too many. After half a release, nothing would hold the log for replicas.
+        let must_end =
+            area == Area::Memory || self.decided.iter().any(|said| said == "replicas release the log");
+        if is_last && !must_end && self.chance.percent(50) {
+            // The next episode finds the cluster in the middle of it.
             for _ in 0..self.chance.below(4) {
                 if self.decided.back().is_some_and(|last| !last.contains("submits")) {
                     self.decided.pop_back();

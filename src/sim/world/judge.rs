@@ -124,8 +124,19 @@ impl World {
             let me = ProcessId { role: Role::Acceptor, id, incarnation: 0 };
             !self.storage.durable && self.doomed.iter().any(|crash| crash.who.is(me))
         };
-        let lost = |(at, id): (usize, &u16)| {
-            *id == acceptor || self.budget.is_lost(at) || self.is_in_doubt(*id) || doomed(*id)
+        // A start reads only the newest segments, so damage may still hide in older ones.
+        let hides_damage = |id| {
+            let is_verified = |role: RoleView<'_>| {
+                role.me.id == id && matches!(role.actor, Actor::Acceptor(one) if one.has_verified_log())
+            };
+            self.was_damaged(id) && !self.alive().any(is_verified)
+        };
+        let lost = |(at, &id): (usize, &u16)| {
+            id == acceptor
+                || self.budget.is_lost(at)
+                || self.is_in_doubt(id)
+                || doomed(id)
+                || hides_damage(id)
         };
         2 * self.acceptors.iter().enumerate().filter(|acceptor| lost(*acceptor)).count()
             < self.acceptors.len()
