@@ -7,8 +7,9 @@
 //!
 //! While repairs come the process asks for nothing again. If it reads slowly, because a disk or
 //! other processes hold it up, the rest of the answer is in its receive buffer. More requests would
-//! only fill that with copies. A slow link also limits the size of each request.
+//! only fill that with copies. A slow link also limits the size of each request, and a busy one lengthens the wait.
 
+mod patience;
 mod request_size;
 
 use super::flow::{cost, share};
@@ -16,6 +17,7 @@ use super::random::Random;
 use super::rto::PROBE_PACKETS;
 use super::{Nanos, Notice, Outbox, Setup};
 use crate::limits::{CATCH_UP_MAX, MS, US};
+use patience::Patience;
 use request_size::RequestSize;
 
 pub struct CatchUpTimer {
@@ -24,8 +26,9 @@ pub struct CatchUpTimer {
     request_size: RequestSize,
     /// How far beyond its frontier the process keeps batches. It must not wait for an answer beyond that.
     reach: u64,
-    /// How long the network takes for a request and its answer.
+    /// How long the network takes for a request and its answer, with its queues.
     path: Nanos,
+    patience: Patience,
     /// A repair came since the last step.
     flows: bool,
     /// The highest instance that was repaired since the last request.
@@ -65,6 +68,7 @@ impl CatchUpTimer {
             request_size: RequestSize::default(),
             reach: CATCH_UP_MAX,
             path: 0,
+            patience: Patience::default(),
             flows: false,
             highest: 0,
             probed: None,
@@ -106,6 +110,7 @@ impl CatchUpTimer {
 
     /// The repair of an instance came, perhaps not for the first time.
     pub fn repaired(&mut self, instance: u64) {
+        self.patience.note_repair(instance);
         let ours = |waiting: &Waiting| {
             let near = instance.saturating_add(self.limit) >= waiting.frontier;
             near && waiting.asked.is_some_and(|asked| instance < asked)
@@ -144,7 +149,7 @@ impl CatchUpTimer {
             self.request_size = RequestSize::default();
             return None;
         }
-        self.path = out.round_trips.through_leader();
+        self.path = out.round_trips.through_leader() + self.patience.extra(now, frontier);
         let flows = core::mem::take(&mut self.flows);
         if flows {
             self.request_size.note_turn(now);
@@ -185,6 +190,9 @@ impl CatchUpTimer {
         let is_lost = core::mem::take(&mut self.highest) > frontier || self.probed == Some(frontier);
         let late = overdue.filter(|_| self.path > 0 && !is_lost);
         self.probed = late.map(|_| until.min(frontier + PROBE_PACKETS as u64));
+        if let Some(asked) = overdue {
+            self.patience.repeat(frontier..asked);
+        }
         self.wait(now, frontier, late.or(Some(until)), doublings);
         self.probed.or(Some(until))
     }
@@ -329,6 +337,28 @@ mod tests {
         catch_up.repaired(19);
         let now = waits(&mut catch_up, now + 30 * MS, 15, 1000, &mut out);
         assert_eq!(catch_up.step(now, 15, 1000, &mut out), Some(31), "a hole");
+    }
+
+    #[test]
+    fn answers_that_queue_at_a_busy_link_are_soon_awaited_and_not_asked_for_again() {
+        const END: u64 = 3000;
+        let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+        catch_up.space(1 << 20, 1472);
+        let (mut link, mut frontier, mut sent) = (std::collections::VecDeque::new(), 0, 0);
+        for now in (0..20_000).map(|tick| tick * 500 * US) {
+            // Other traffic delays each answer, and the link carries one packet in each tick.
+            if let Some(&(_, instance)) = link.front().filter(|(at, _)| *at <= now) {
+                link.pop_front();
+                catch_up.repaired(instance);
+                frontier += u64::from(instance == frontier);
+            }
+            if let Some(until) = catch_up.step(now, frontier, END, &mut out) {
+                link.extend((frontier..until).map(|instance| (now + 30 * MS, instance)));
+                sent += until - frontier;
+            }
+        }
+        assert!(frontier == END && sent < END * 5 / 4, "{sent} packets have brought {frontier} instances");
+        assert_eq!(catch_up.patience.extra(20_000 * MS, END), 0, "a quiet link is asked promptly again");
     }
 
     #[test]
