@@ -49,6 +49,11 @@ const MUCH: u64 = 300_000;
 /// A tree pays this much sooner, because it takes a value to many in few hops. So it also helps slow links.
 const TREE_SOONER: u64 = 10;
 const PERIOD: Nanos = 10 * MS;
+/// Votes that take this long suggest a full link. A chain then pays as soon as a tree, because its hops
+/// hardly count beside that.
+const SLOW: Nanos = 10 * MS;
+/// For this long the link still counts as slow. The relays themselves may have ended the delay.
+const SLOW_KEPT: Nanos = 5_000 * MS;
 /// For this long after much was sent it pays to go on.
 const LULL: Nanos = 200 * MS;
 /// A tree takes longer to drain, and a restart costs a copy for everybody.
@@ -82,6 +87,9 @@ pub struct RelayTree {
     /// [`Outbox::repeats`] at the end of the last turn.
     repeats: u64,
     avoided_until: Nanos,
+    /// How long votes take, and until when the link counts as slow because of that.
+    round_trip: Nanos,
+    slow_until: Nanos,
 }
 
 /// How promptly a relay answers. One that is slow but never silent for long would set the pace for all behind it.
@@ -98,11 +106,12 @@ struct RelayHealth {
 }
 
 impl RelayHealth {
-    fn note_answer(&mut self, question: Nanos, horizon: Nanos, interval: Nanos) {
+    /// `queue`: for how long the answer may have waited at the relay's own link.
+    fn note_answer(&mut self, question: Nanos, horizon: Nanos, interval: Nanos, queue: Nanos) {
         self.answered = self.answered.max(Some(question));
         self.stalled = match self.asked.take().map(|asked| horizon.saturating_sub(asked)) {
             // The horizon of a tree also leaps when the leader asks rarely, which is no fault of a relay.
-            Some(waited) if question < horizon && waited > STALL.max(3 * interval - ASK) => {
+            Some(waited) if question < horizon && waited > STALL.max(3 * interval - ASK) + queue => {
                 (self.stalled + waited.min(TRUST / 2)).min(2 * TRUST)
             }
             Some(_) => self.stalled.saturating_sub(interval),
@@ -167,33 +176,42 @@ impl RelayTree {
         let packets = out.repeats.saturating_sub(core::mem::replace(&mut self.repeats, out.repeats));
         let repeated = packets as usize * out.layout().packet;
         let is_stuck =
-            bytes > 0 && bytes <= repeated && self.horizon(now) + self.lull() / 2 > self.pays_until;
+            bytes > 0 && bytes <= repeated && self.horizon(now) + self.lull(now) / 2 > self.pays_until;
         if is_stuck && self.copies(now) < self.all {
             (self.pays_until, self.avoided_until) = (0, now + AVOID);
         }
         bytes.saturating_sub(repeated)
     }
 
+    /// Votes take this long at present.
+    pub fn note_round_trip(&mut self, now: Nanos, round_trip: Nanos) {
+        self.round_trip = round_trip;
+        if round_trip >= SLOW {
+            self.slow_until = now + SLOW_KEPT;
+        }
+    }
+
     /// This process sends proposals of so many bytes to all listeners.
     pub fn sends(&mut self, now: Nanos, bytes: usize) {
+        let much =
+            if self.all <= CHAIN_MAX && !self.has_long_queues(now) { MUCH } else { MUCH / TREE_SOONER };
         let (since, sum) = &mut self.counted;
         if now - *since >= PERIOD {
             (*since, *sum) = (now, 0);
         }
         *sum += (bytes * self.all) as u64;
-        let much = if self.all <= CHAIN_MAX { MUCH } else { MUCH / TREE_SOONER };
         if *sum >= much && now >= self.avoided_until {
             if !self.pays(now) {
                 self.answered = now; // the relays may have stopped, so their old answers must age
             }
-            self.pays_until = now + self.lull();
+            self.pays_until = now + self.lull(now);
         }
     }
 
     /// This process repairs what a listener has missed. The values of a tree may wait for that, but it is
     /// neither idle nor broken.
     pub fn repairs(&mut self, now: Nanos) {
-        if self.is_wide() && self.pays(now) {
+        if self.pays(now) {
             self.pays_until = now + TREE_LULL;
         }
     }
@@ -241,7 +259,8 @@ impl RelayTree {
         self.answered = self.answered.max(question);
         if self.relays[at].since.is_some_and(|since| question >= since) {
             let (horizon, interval) = (self.horizon(now), self.interval());
-            self.relays[at].note_answer(question, horizon, interval);
+            let queue = if self.has_long_queues(now) { self.round_trip.min(TRUST / 2) } else { 0 };
+            self.relays[at].note_answer(question, horizon, interval, queue);
         }
     }
 
@@ -249,7 +268,7 @@ impl RelayTree {
     /// answers are late, and more copies would only make them later. So in a tree a relay counts as late
     /// only if others have answered newer questions, or if it has stopped because nobody asked it.
     fn horizon(&self, now: Nanos) -> Nanos {
-        let may_queue = self.is_wide() && now < self.asked + SERVE;
+        let may_queue = self.has_long_queues(now) && now < self.asked + SERVE;
         if may_queue { self.answered.max(now.saturating_sub(BACKLOG_MAX)) } else { now }
     }
 
@@ -257,12 +276,14 @@ impl RelayTree {
         self.horizon(now) < self.pays_until
     }
 
-    fn is_wide(&self) -> bool {
-        self.listeners.len() > CHAIN_MAX && self.relays.len() > 1
+    /// Whether proposals may wait long at the links, as in a tree or on a slow link. It takes two relays to tell
+    /// that from a late relay.
+    pub fn has_long_queues(&self, now: Nanos) -> bool {
+        (self.listeners.len() > CHAIN_MAX || now < self.slow_until) && self.relays.len() > 1
     }
 
-    fn lull(&self) -> Nanos {
-        if self.is_wide() { TREE_LULL } else { LULL }
+    fn lull(&self, now: Nanos) -> Nanos {
+        if self.has_long_queues(now) { TREE_LULL } else { LULL }
     }
 
     /// Many relays are asked more rarely, to leave the link to the values.
@@ -381,6 +402,18 @@ mod tests {
         assert_eq!(tree.copies(now), 8);
         load(&mut tree, now + S);
         assert_eq!(tree.copies(now + S), 8, "the relays have stopped meanwhile");
+    }
+
+    #[test]
+    fn a_chain_pays_sooner_for_a_while_after_votes_were_slow() {
+        let mut tree = tree_of(3);
+        let mut is_asked_at = |now, round_trip| {
+            tree.note_round_trip(now, round_trip);
+            tree.sends(now, (MUCH / TREE_SOONER) as usize);
+            !asks(&mut tree, now).is_empty()
+        };
+        assert!(!is_asked_at(S, SLOW - 1) && is_asked_at(2 * S, SLOW));
+        assert!(is_asked_at(S + SLOW_KEPT, MS) && !is_asked_at(3 * S + SLOW_KEPT, MS));
     }
 
     #[test]

@@ -225,12 +225,15 @@ impl Roster {
             if bytes > 0 {
                 self.proposed = Some(now);
             }
-            if self.is_wide && out.runs(held).any(|(_, bytes, _)| bytes[KIND_AT] == Kind::Repair as u8) {
+            if relays.has_long_queues(now)
+                && out.runs(held).any(|(_, bytes, _)| bytes[KIND_AT] == Kind::Repair as u8)
+            {
                 relays.repairs(now);
             }
             let new = relays.watch_repeats(now, bytes, out);
             // The watermarks of an idle cluster add up in a crowd, but are no load.
             if out.round_trips.distance < super::relay::FAR && self.beats.active == now {
+                relays.note_round_trip(now, out.vote_round_trip);
                 relays.sends(now, new);
             }
             relays.ask(now, out);

@@ -85,6 +85,8 @@ pub struct Outbox {
     pub is_unicast: bool,
     /// So many plain learners need their own copies that they hear of decisions from the leader alone.
     pub is_wide: bool,
+    /// How long a leader's proposals have lately taken to bring a vote, with all queues.
+    pub vote_round_trip: Nanos,
     /// What a client or learner says about itself, see [`wire::traits`].
     pub traits: u8,
     /// It is quiet, and a leader that it hears has admitted it. So it hears the other servers rarely.
@@ -130,6 +132,7 @@ impl Outbox {
             has_gaps: false,
             is_unicast: false,
             is_wide: false,
+            vote_round_trip: 0,
             traits: 0,
             is_settled: false,
             is_crowded: None,

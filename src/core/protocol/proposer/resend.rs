@@ -81,7 +81,7 @@ impl Proposer {
 
     /// Measures a round trip by the newest vote, if the leader sent its instance only once. Such a
     /// vote has not waited for anything else. The acceptor of this node tells nothing about the network.
-    pub(super) fn measure(&mut self, now: Nanos, from: SocketAddr, vote: &Phase2b, out: &Outbox) {
+    pub(super) fn measure(&mut self, now: Nanos, from: SocketAddr, vote: &Phase2b, out: &mut Outbox) {
         if out.siblings.contains(&from) {
             return;
         }
@@ -91,6 +91,7 @@ impl Proposer {
             let sending = self.leader.sendings.get(top - 1);
             if sending.times == 1 {
                 self.leader.rto.measured(now.saturating_sub(sending.at));
+                out.vote_round_trip = self.leader.rto.round_trip();
             }
         }
     }
