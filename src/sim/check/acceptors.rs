@@ -60,6 +60,10 @@ impl VotingRecord {
                 evidence.allows_resuming(who, life)?;
                 hold!(former >= self.life, Memory, "{who} trusts its memory, but was a member without it");
             }
+            // The clock of a new host may lag behind that of the former one. Lives compare only within an epoch.
+            MembershipOrigin::Seated { votes: true, .. } if life < self.life => {
+                *self = VotingRecord::default()
+            }
             MembershipOrigin::Founded
             | MembershipOrigin::Remembered { .. }
             | MembershipOrigin::Seated { .. } => {}
