@@ -324,6 +324,9 @@ impl Driver {
     ) -> Receipt<'a> {
         self.gate.presence().sample = None;
         let fault = self.fault(now, *from, may_come_twice, refusal);
+        if self.neighbours.as_mut().is_some_and(|neighbours| neighbours.needs_acceptors(now, *from)) {
+            self.out.send(To::Group(Role::Acceptor), &self.out.greeting(), &[]);
+        }
         self.ask(now);
         Receipt { from, packet: Err(refusal), fault }
     }
