@@ -118,8 +118,10 @@ impl Adversary {
     }
 
     /// Without loss nothing takes longer than to notice who has died, and to catch up.
-    fn expect_soon(&mut self, outcome: &str) {
-        let catch_up = if self.cluster.is_long { 60_000 } else { 4_000 };
+    fn expect_soon(&mut self, world: &World, outcome: &str) {
+        // Member changes lengthen a log by thousands of no-ops, and the smallest buffer takes one per round trip.
+        let backlog = 2 * world.frontier().saturating_sub(2_048);
+        let catch_up = if self.cluster.is_long { 60_000 } else { 4_000 + backlog };
         // A learner that needs trimmed instances gives up only after the leader has looked for them.
         let suspicions = if self.cluster.trims { 5 } else { 3 };
         self.say(format!("expect {outcome} within {}ms", catch_up + suspicions * self.cluster.suspect));
@@ -129,8 +131,8 @@ impl Adversary {
     pub(super) fn recover(&mut self, world: &World) {
         self.everybody_returns(world);
         self.all_remember();
-        self.expect_soon("all delivered");
-        self.expect_soon("everybody caught up");
+        self.expect_soon(world, "all delivered");
+        self.expect_soon(world, "everybody caught up");
         if self.cluster.layout.has_replicas {
             self.say("expect replicas answer within 60s");
         }
@@ -182,14 +184,14 @@ impl Adversary {
         if self.chance.percent(55) {
             self.next_client("3 values");
         }
-        self.expect_soon("all delivered");
+        self.expect_soon(world, "all delivered");
         if is_cut_clean {
-            self.expect_soon("everybody caught up");
+            self.expect_soon(world, "everybody caught up");
         }
         if self.chance.percent(50) {
             self.draw_view(world);
             self.say("restart learner 1");
-            self.expect_soon("all delivered");
+            self.expect_soon(world, "all delivered");
         }
         self.say("calm");
     }
@@ -271,7 +273,7 @@ impl Adversary {
         self.everybody_returns(world);
         self.all_remember();
         if !self.cluster.durable && !self.cluster.is_mixed && self.chance.percent(10) {
-            self.expect_soon("all delivered");
+            self.expect_soon(world, "all delivered");
             self.say("beyond what is claimed");
             return self.begin_anew(world);
         }
@@ -296,7 +298,7 @@ impl Adversary {
             self.next_client("5 values of 1000 bytes");
         }
         if weather == "calm" {
-            self.expect_soon("all delivered");
+            self.expect_soon(world, "all delivered");
         } else {
             self.say("expect all delivered within 120s");
         }
