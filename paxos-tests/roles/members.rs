@@ -72,6 +72,16 @@ fn a_change_that_would_leave_no_majority_is_refused() {
 }
 
 #[test]
+fn a_node_stays_while_the_acceptors_are_about_to_trim_past_the_other_states() {
+    run(&format!(
+        "{QUICK} nodes 1 2 3; checkpoints every 16 instances; acceptors keep 100 KiB; 3 durable acceptors; 2 replicas; \
+         replicas get 5 calls; expect replicas answer within 9s; replicas save; pass 1s; disk of replica 2 is full; \
+         client 31 submits 160 values of 1300 bytes; expect clients done within 5s; pass 1s; node 1 is removed; \
+         expect the change refused within 2s; disk of replica 2 has space; expect the members changed within 9s"
+    ));
+}
+
+#[test]
 fn the_node_with_the_only_state_stays() {
     run(&format!(
         "{QUICK} nodes 1 2 3; 3 durable acceptors; 1 replica; replicas get 5 calls; expect replicas answer within 9s; \

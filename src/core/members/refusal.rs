@@ -78,7 +78,7 @@ impl fmt::Display for ChangeRefusal {
             ),
             ChangeRefusal::LastState { id } => write!(
                 f,
-                "node {id} has the only saved state of a service; start a replica on another node and let it save, \
+                "node {id} has the only recent state of a service; start a replica on another node and let it save, \
                  or run `paxos release` if the service is retired"
             ),
             ChangeRefusal::NoNode { id } => write!(

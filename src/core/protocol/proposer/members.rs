@@ -318,9 +318,15 @@ impl Proposer {
             return silent.next().map(|silent| ChangeRefusal::NoMajority { silent });
         }
         let kept_from = fresh().map(|report| report.kept_from).max().unwrap_or(0);
+        // Until the list is decided, acceptors may trim up to the leaver's position, which may just be rising. A state
+        // within `keep` of the log's end has three times as much in reserve.
+        let wanted = self.recent_pressures(since).map(|pressure| pressure.wanted.get()).max().unwrap_or(0);
+        let may_rise = self.frontier() < self.leader.controls.proposed_until;
         let is_last_copy = |service| {
-            sessions.saved.of(service).any(|(replica, _)| replica == leaver)
-                && sessions.saved.of(service).all(|(replica, until)| replica == leaver || until < kept_from)
+            sessions.saved.of(service).find(|(replica, _)| *replica == leaver).is_some_and(|(_, own)| {
+                let needed = kept_from.max(if may_rise { wanted } else { wanted.min(own) });
+                sessions.saved.of(service).all(|(replica, until)| replica == leaver || until < needed)
+            })
         };
         sessions.saved.services().any(is_last_copy).then_some(ChangeRefusal::LastState { id: leaver })
     }

@@ -50,7 +50,7 @@ impl Proposer {
     }
 
     /// Acceptors repeat themselves with each heartbeat. A few lost packets must not let clients through.
-    fn recent_pressures(&self, now: Nanos) -> impl Iterator<Item = &Pressure> {
+    pub(super) fn recent_pressures(&self, now: Nanos) -> impl Iterator<Item = &Pressure> {
         let since = now.saturating_sub(4 * self.setup.suspect);
         self.pressures.iter().flatten().filter(move |(_, at)| *at >= since).map(|(pressure, _)| pressure)
     }
