@@ -89,6 +89,8 @@ pub struct ClusterView {
     digests: BTreeMap<(u32, u64), Digests>,
     /// The leader that the last event about leaders named.
     leader: Option<ProcessKey>,
+    /// When that event was.
+    pub(super) leader_since: Nanos,
     events: VecDeque<ClusterEvent>,
     /// The latest report of saved positions, and its log. Logs of level 1 have none.
     retention: Option<(u32, Retention)>,
@@ -120,6 +122,7 @@ impl ClusterView {
             strangers: Vec::new(),
             digests: BTreeMap::new(),
             leader: None,
+            leader_since: now,
             events: VecDeque::new(),
             retention: None,
             packets: 0,
@@ -290,7 +293,7 @@ impl ClusterView {
                 }
                 None => "the cluster has no leader any more".into(),
             };
-            self.leader = key;
+            (self.leader, self.leader_since) = (key, now);
             self.event(now, text);
         }
     }

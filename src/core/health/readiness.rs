@@ -160,6 +160,14 @@ impl Probe<'_> {
         }
     }
 
+    /// An acceptor says that it hears a leader until `suspect` after the last word, also of one that was deposed.
+    fn may_hear_former_leader(&self, acceptor: &ObservedProcess) -> bool {
+        let is_recent = self.now < self.cluster.leader_since + self.cluster.conf.suspect.as_nanos() as Nanos;
+        let has_missed =
+            |leader: &ObservedProcess| acceptor.last.status.ballot.get() < leader.last.status.ballot.get();
+        is_recent && self.cluster.leader(self.now).is_some_and(has_missed)
+    }
+
     fn check_spare(&self, acceptor: &ObservedProcess) -> Result<(), String> {
         let acceptors = &self.cluster.conf.acceptors;
         if acceptors.len() == self.majority() {
@@ -172,7 +180,10 @@ impl Probe<'_> {
                 stopped
                     .is_none_or(|stopped| stopped != process.sender && !are_siblings(stopped, process.sender))
             };
-            let has_quorum = |hub| self.voters(hub).into_iter().filter(remains).count() >= self.majority();
+            let has_quorum = |hub| {
+                let voters = self.voters(hub).into_iter().filter(|voter| !self.may_hear_former_leader(voter));
+                voters.filter(remains).count() >= self.majority()
+            };
             if !self.fresh(hubs).filter(remains).any(has_quorum) {
                 return Err(format!(
                     "no quorum would remain without acceptor {other}; `paxos status` says who is missing"
@@ -202,6 +213,16 @@ mod tests {
         assert_eq!(of(state::MEMBER), "");
         assert!(of(state::MEMBER | state::BLIND).contains("lost data"));
         assert!(of(state::MEMBER | state::FULL).contains("no space"));
+    }
+
+    #[test]
+    fn an_acceptor_that_has_missed_the_election_is_no_spare_until_it_would_miss_the_leader() {
+        let mut scene = Scene::healthy();
+        scene.say(scene.key(Role::Acceptor, 3), |status| status.ballot = wire::Ballot::ZERO.into());
+        assert_eq!(verdict(&scene, Demand::Quorum), "");
+        assert!(verdict(&scene, Demand::Spare).contains("without acceptor 2"));
+        scene.pass(3 * S);
+        assert_eq!(verdict(&scene, Demand::Spare), "");
     }
 
     #[test]
