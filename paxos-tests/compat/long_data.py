@@ -209,7 +209,10 @@ class Data(unittest.TestCase):
             cluster.serve(CURRENT, [1])
             cluster.run(CURRENT, "paxos upgrade paxos.conf")
             cluster.stop(how=signal.SIGKILL)
-            self.assertIn(b"999.log", cluster.run(PREVIOUS, "paxos acceptor 1 paxos.conf", status=1).stderr)
+            # The marker of level 3 is then a link that leads through itself.
+            for release in PREVIOUS, RELEASES["0.3.0"]:
+                refusal = cluster.run(release, "paxos acceptor 1 paxos.conf", status=1).stderr
+                self.assertIn(b"symbolic links", refusal)
             self.continues(cluster, CURRENT)
 
     def test_a_converted_log_can_be_raised_and_migrated(self):

@@ -441,7 +441,7 @@ impl Segments {
             let name = entry?.file_name();
             let number = name.to_str().and_then(|name| name.strip_suffix(".log"));
             if let Some(segment) = number.and_then(|number| number.parse().ok())
-                && segment < FORMAT_SEGMENT
+                && segment < markers::GUARD_SEGMENT
                 && path(Path::new(""), segment).as_os_str() == name
             {
                 segments.push(segment);

@@ -10,10 +10,13 @@ use super::segment_allocator::path;
 use paxos_core::journal::{FORMAT_EXTENDED, Features, format_marker};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 /// The number of the file that looks like a segment, and only names a format.
 pub const FORMAT_SEGMENT: u64 = 999_999_999_999;
+/// Release 0.3.0 overlooks a marker that it cannot read, but no such segment. So this one is a link like the marker.
+pub const GUARD_SEGMENT: u64 = FORMAT_SEGMENT - 1;
 /// An empty file: the log has values of release 0.1.0, which never trimmed.
 const CONVERTED: &str = "from-0.1.0";
 
@@ -109,12 +112,17 @@ pub(super) fn require(directory: &Path, features: Features) -> io::Result<()> {
             // A short link takes no block. Older releases cannot open it, and so refuse the log too.
             Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
                 fs::remove_file(&draft).map_err(|_| error)?;
-                // Release 0.3.0 accepts a dangling link, so the link for a later format leads through itself.
+                // A dangling link would count as a missing file, so the link for a later format leads through itself.
                 let target = match needed {
                     FORMAT_EXTENDED => "needs-a-newer-release".into(),
                     _ => path(Path::new(""), FORMAT_SEGMENT).join(needed.to_string()),
                 };
-                std::os::unix::fs::symlink(target, &draft)?;
+                let guard = path(directory, GUARD_SEGMENT);
+                if needed > FORMAT_EXTENDED && !guard.is_symlink() {
+                    let own_name = path(Path::new(""), GUARD_SEGMENT);
+                    symlink(own_name, guard)?;
+                }
+                symlink(target, &draft)?;
             }
             result => result?,
         }
