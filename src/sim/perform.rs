@@ -179,6 +179,7 @@ impl World {
                     self.pause(who, 0);
                     self.mend_disks(who);
                 }
+                self.end_failed_writers()?;
             }
         }
         Ok(())

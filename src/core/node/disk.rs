@@ -41,6 +41,10 @@ impl<M: Medium> DiskJob<M> {
         }
     }
 
+    pub fn has_failed(&self) -> bool {
+        matches!(self.task, Task::Write(Some(Err(_))))
+    }
+
     pub fn is_write(&self) -> bool {
         matches!(self.task, Task::Write(_))
     }

@@ -136,9 +136,6 @@ impl Adversary {
         if self.cluster.layout.has_replicas {
             self.say("expect replicas answer within 60s");
         }
-        // A write that was failing when the faults ended has cost its process since.
-        self.revive("acceptor", 1..=self.cluster.acceptors);
-        self.all_remember();
     }
 
     /// A majority of the acceptors recovers, and has no time to learn from the others. Those keep

@@ -38,6 +38,15 @@ impl World {
         Ok(())
     }
 
+    /// A write that has failed costs its process at once, so that a script can revive that.
+    pub(crate) fn end_failed_writers(&mut self) -> Checked {
+        let has_failed =
+            |process: &Process| process.io.job.as_ref().is_some_and(|pending| pending.job.has_failed());
+        let failed: Vec<usize> =
+            self.running().filter(|(_, process)| has_failed(process)).map(|(start, _)| start).collect();
+        failed.into_iter().try_for_each(|start| self.bury(start, false))
+    }
+
     /// Ends a role without a word. Only a guest leaves its process running.
     fn kill(&mut self, start: usize, role: Role, power: bool) -> Checked {
         if !self.is_guest(start, role) {

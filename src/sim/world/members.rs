@@ -104,6 +104,8 @@ impl World {
         }
         self.storage.forget(id);
         if self.is_replica(id) {
+            // The replica of the former host may still be saving its state.
+            self.crash(Who { role: Role::Learner, id: Some(id) }, false)?;
             self.spoil_replica_disk(id, DiskFate::Empty)?;
         }
         self.start(me.role, id, None)
