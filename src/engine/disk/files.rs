@@ -10,7 +10,7 @@
 //! [`markers`] and [`conversion`](super::conversion) add a few more names.
 
 use super::direct_file::DirectFile;
-use super::markers::{self, FORMAT_SEGMENT};
+use super::markers::{self, GUARD_SEGMENT};
 use super::segment_allocator::{SegmentAllocator, path};
 use super::segment_deleter::SegmentDeleter;
 use paxos_core::journal::{
@@ -441,7 +441,7 @@ impl Segments {
             let name = entry?.file_name();
             let number = name.to_str().and_then(|name| name.strip_suffix(".log"));
             if let Some(segment) = number.and_then(|number| number.parse().ok())
-                && segment < markers::GUARD_SEGMENT
+                && segment < GUARD_SEGMENT
                 && path(Path::new(""), segment).as_os_str() == name
             {
                 segments.push(segment);
@@ -567,7 +567,7 @@ mod tests {
     fn a_trimmed_segment_is_closed_and_deleted_and_the_format_marker_stays() {
         let directory = tempdir().unwrap();
         let (mut journal, _) = open(directory.path());
-        let marker = || Segments::of(directory.path()).format(FORMAT_SEGMENT).unwrap();
+        let marker = || Segments::of(directory.path()).format(markers::FORMAT_SEGMENT).unwrap();
         promise(&mut journal, 1);
         assert_eq!(marker(), None, "release 0.2.0 can read that");
         journal.medium.require(Features { level_2: true, ..Features::default() }).unwrap();
