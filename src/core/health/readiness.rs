@@ -12,7 +12,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use wire::status::{HEARS_LEADER, state};
-use wire::{Agreement, ReplicaCondition, Role};
+use wire::{Agreement, Ballot, ProcessId, ReplicaCondition, Role};
 
 /// What the asker needs to know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,11 +161,15 @@ impl Probe<'_> {
     }
 
     /// An acceptor says that it hears a leader until `suspect` after the last word, also of one that was deposed.
+    /// Any other old promise is normal in an idle cluster, which would otherwise never have a spare.
     fn may_hear_former_leader(&self, acceptor: &ObservedProcess) -> bool {
         let is_recent = self.now < self.cluster.leader_since + self.cluster.conf.suspect.as_nanos() as Nanos;
-        let has_missed =
-            |leader: &ObservedProcess| acceptor.last.status.ballot.get() < leader.last.status.ballot.get();
-        is_recent && self.cluster.leader(self.now).is_some_and(has_missed)
+        let promised = acceptor.last.status.ballot.get();
+        let is_deposed = |proposer: &ObservedProcess| {
+            let ProcessId { id, incarnation, .. } = proposer.sender;
+            !proposer.is(state::LEADING) && promised == Ballot::new(promised.round(), id, incarnation)
+        };
+        is_recent && self.fresh(Role::Proposer).any(is_deposed)
     }
 
     fn check_spare(&self, acceptor: &ObservedProcess) -> Result<(), String> {
@@ -218,7 +222,9 @@ mod tests {
     #[test]
     fn an_acceptor_that_has_missed_the_election_is_no_spare_until_it_would_miss_the_leader() {
         let mut scene = Scene::healthy();
-        scene.say(scene.key(Role::Acceptor, 3), |status| status.ballot = wire::Ballot::ZERO.into());
+        scene.say(scene.key(Role::Acceptor, 3), |status| status.ballot = Ballot::ZERO.into());
+        assert_eq!(verdict(&scene, Demand::Spare), "", "it has followed no other leader");
+        scene.say(scene.key(Role::Acceptor, 3), |status| status.ballot = Ballot::new(0, 2, 12).into());
         assert_eq!(verdict(&scene, Demand::Quorum), "");
         assert!(verdict(&scene, Demand::Spare).contains("without acceptor 2"));
         scene.pass(3 * S);
