@@ -49,8 +49,8 @@ const MUCH: u64 = 300_000;
 /// A tree pays this much sooner, because it takes a value to many in few hops. So it also helps slow links.
 const TREE_SOONER: u64 = 10;
 const PERIOD: Nanos = 10 * MS;
-/// Votes that take this long suggest a full link. A chain then pays as soon as a tree, because its hops
-/// hardly count beside that.
+/// Votes that take this long suggest a full link. A chain then begins at the same load as a tree, because its
+/// hops add little to that delay.
 const SLOW: Nanos = 10 * MS;
 /// For this long the link still counts as slow. The relays themselves may have ended the delay.
 const SLOW_KEPT: Nanos = 5_000 * MS;

@@ -89,7 +89,7 @@ pub struct ClusterView {
     digests: BTreeMap<(u32, u64), Digests>,
     /// The leader that the last event about leaders named.
     leader: Option<ProcessKey>,
-    /// When that event was.
+    /// When this view last saw the leader change.
     pub(super) leader_since: Nanos,
     events: VecDeque<ClusterEvent>,
     /// The latest report of saved positions, and its log. Logs of level 1 have none.

@@ -160,8 +160,8 @@ impl Probe<'_> {
         }
     }
 
-    /// An acceptor says that it hears a leader until `suspect` after the last word, also of one that was deposed.
-    /// Any other old promise is normal in an idle cluster, which would otherwise never have a spare.
+    /// An acceptor reports a leader for `suspect` after that one's last packet, even if it was deposed meanwhile.
+    /// Other outdated promises raise no doubt, because an idle cluster may keep them for ever.
     fn may_hear_former_leader(&self, acceptor: &ObservedProcess) -> bool {
         let is_recent = self.now < self.cluster.leader_since + self.cluster.conf.suspect.as_nanos() as Nanos;
         let promised = acceptor.last.status.ballot.get();

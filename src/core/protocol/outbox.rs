@@ -85,7 +85,7 @@ pub struct Outbox {
     pub is_unicast: bool,
     /// So many plain learners need their own copies that they hear of decisions from the leader alone.
     pub is_wide: bool,
-    /// How long a leader's proposals have lately taken to bring a vote, with all queues.
+    /// The leader's smoothed round trip from a proposal to a vote, including queues.
     pub vote_round_trip: Nanos,
     /// What a client or learner says about itself, see [`wire::traits`].
     pub traits: u8,

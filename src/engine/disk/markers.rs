@@ -15,7 +15,8 @@ use std::path::{Path, PathBuf};
 
 /// The number of the file that looks like a segment, and only names a format.
 pub const FORMAT_SEGMENT: u64 = 999_999_999_999;
-/// Release 0.3.0 overlooks a marker that it cannot read, but no such segment. So this one is a link like the marker.
+/// The number of a second link beside the marker. Release 0.3.0 ignores an unreadable marker, but refuses a log
+/// with an unreadable segment.
 pub const GUARD_SEGMENT: u64 = FORMAT_SEGMENT - 1;
 /// An empty file: the log has values of release 0.1.0, which never trimmed.
 const CONVERTED: &str = "from-0.1.0";

@@ -313,7 +313,8 @@ impl Adversary {
         if self.decided.len() > said {
             self.coverage.fault(kind);
         }
-        // Half a fault of memories could cost too many. After half a release, nothing would hold the log for replicas.
+        // A memory fault that is cut short could lose too many acceptors. A release needs its pause, in which the
+        // replicas report their positions again.
         let must_end =
             area == Area::Memory || self.decided.iter().any(|said| said == "replicas release the log");
         if is_last && !must_end && self.chance.percent(50) {

@@ -38,7 +38,7 @@ impl World {
         Ok(())
     }
 
-    /// A write that has failed costs its process at once, so that a script can revive that.
+    /// Ends each process whose write has failed, so that the next sentence of a script can revive it.
     pub(crate) fn end_failed_writers(&mut self) -> Checked {
         let has_failed =
             |process: &Process| process.io.job.as_ref().is_some_and(|pending| pending.job.has_failed());

@@ -318,8 +318,8 @@ impl Proposer {
             return silent.next().map(|silent| ChangeRefusal::NoMajority { silent });
         }
         let kept_from = fresh().map(|report| report.kept_from).max().unwrap_or(0);
-        // Until the list is decided, acceptors may trim up to the leaver's position, which may just be rising. A state
-        // within `keep` of the log's end has three times as much in reserve.
+        // Until the list is decided, acceptors may trim up to the leaver's position, and an undecided entry may raise
+        // that. They trim past another state only at four times `keep`, so a state within `keep` has a margin.
         let wanted = self.recent_pressures(since).map(|pressure| pressure.wanted.get()).max().unwrap_or(0);
         let may_rise = self.frontier() < self.leader.controls.proposed_until;
         let is_last_copy = |service| {

@@ -52,8 +52,8 @@ struct Handed {
     /// Which acceptor got it. Askers that shared a counter could take turns, and each miss some acceptors.
     source: usize,
     helper: Option<SocketAddr>,
-    /// An acceptor has failed this asker, perhaps because it has trimmed more than others. So the next request
-    /// goes to the one that has helped.
+    /// An acceptor could not serve this asker, perhaps because it has trimmed more than others. So the next
+    /// request goes to the acceptor that served the last one.
     has_searched: bool,
 }
 

@@ -151,8 +151,8 @@ impl Phase1 {
         answers.map(|answer| (answer.complete_until, answer.address)).max_by_key(|(until, _)| *until)
     }
 
-    /// An acceptor that knows more than `frontier` decided: another one with every `turn`. Only those count
-    /// whose bits are set in `among`.
+    /// An acceptor that knows more than `frontier` decided: another one with every `turn`. `among` has a bit
+    /// for each acceptor that may be chosen.
     pub fn source(&self, frontier: u64, among: u16, turn: usize) -> Option<SocketAddr> {
         let answers = self.answers.iter().enumerate().filter(|(at, _)| among & 1 << at != 0);
         let sources =

@@ -3,6 +3,19 @@
 use super::super::repair::KEPT;
 use super::*;
 
+fn leader_that_has_decided(instances: u64) -> Bench {
+    let mut bench = Bench::leading();
+    for number in 0..instances {
+        bench.submits(number);
+        bench.turn();
+        for acceptor in [1, 2] {
+            bench.votes(acceptor, OWN, &[(number, number + 1)]);
+        }
+    }
+    bench.says("");
+    bench
+}
+
 #[test]
 fn a_leader_tells_a_learner_that_asks_how_far_the_log_goes() {
     let mut bench = Bench::leading();
@@ -28,16 +41,8 @@ fn a_leader_repairs_what_a_learner_lacks_for_all_learners_once() {
 
 #[test]
 fn a_leader_hands_what_a_majority_has_to_an_acceptor_and_serves_the_rest_itself() {
-    let mut bench = Bench::leading();
     let end = NEARLY + 20;
-    for number in 0..end {
-        bench.submits(number);
-        bench.turn();
-        for acceptor in [1, 2] {
-            bench.votes(acceptor, OWN, &[(number, number + 1)]);
-        }
-    }
-    bench.says("");
+    let mut bench = leader_that_has_decided(end);
     let lacks = |bench: &mut Bench, first: u64, until: u64| {
         bench.now += 5 * MS;
         let (have_until, missing) = (first.into(), RangeRecord::new(Range::new(first, until)));
@@ -80,13 +85,9 @@ fn a_new_proposer_announces_itself_and_is_answered_at_once() {
 
 #[test]
 fn a_learner_that_was_failed_by_some_acceptors_stays_with_the_one_that_has_helped() {
-    let mut bench = Bench::leading();
     let end = NEARLY + 20;
-    for number in 0..end {
-        bench.submits(number);
-        bench.turn();
-        (1..=3).for_each(|acceptor| bench.votes_with(acceptor, OWN, (0, number), &[(number, number + 1)]));
-    }
+    let mut bench = leader_that_has_decided(end);
+    (1..=3).for_each(|acceptor| bench.votes_with(acceptor, OWN, (0, end), &[]));
     let helpers = [0, 1, 2, 2, 2, 3, 4].map(|first: u64| {
         bench.now += 5 * MS;
         let missing = RangeRecord::new(Range::new(first, first + 1));
