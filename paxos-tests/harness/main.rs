@@ -4,6 +4,7 @@
 
 mod check;
 mod cluster;
+mod contention;
 mod disk;
 mod faults;
 mod layout;

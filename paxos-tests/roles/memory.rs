@@ -16,6 +16,18 @@ fn an_acceptor_that_lost_its_memory_comes_back_and_the_others_may_go() {
 }
 
 #[test]
+fn the_ballot_that_a_rejoining_acceptor_causes_delays_no_burst() {
+    sweep(12, |seed| {
+        format!(
+            "suspicion after 1s; 3 acceptors; 2 proposers; 2 learners; client 1 submits 10 values; pass 1500ms; \
+             crash acceptor 2; pass 400ms; client 2 submits 2000 values; pass {}us; restart acceptor 2; \
+             expect all delivered within 150ms; expect acceptors whole within 1s",
+            seed % 12 * 1000
+        )
+    });
+}
+
+#[test]
 fn acceptors_that_lose_their_memory_one_after_the_other_under_load_lose_no_value() {
     sweep(4, |seed| {
         let pause = 1000 + seed * 13;
