@@ -22,6 +22,19 @@ fn without_multicast_a_node_gets_one_copy_of_each_proposal() {
 }
 
 #[test]
+fn a_slow_disk_puts_no_submit_or_ack_of_the_leaders_node_on_the_network() {
+    let datagrams = |sync: u64| {
+        let world = run(&format!(
+            "nodes 1 2 3; 3 durable acceptors; 3 proposers; 3 learners; pass 10s; client 1 submits 200 values at 20/s; \
+             pass 1s; disk of acceptors takes {sync}ms; pass 10s; expect all delivered within 1s"
+        ));
+        world.counts().datagrams
+    };
+    let (quick, slow) = (datagrams(0), datagrams(10));
+    assert!(slow < quick + 90, "180 values with slow disks took {slow} datagrams instead of {quick}");
+}
+
+#[test]
 fn runs_of_proposals_are_delivered_through_a_change_of_leader() {
     let script = |_| {
         "nodes 1 2 3; suspicion after 400ms; 3 durable acceptors; 3 learners; \

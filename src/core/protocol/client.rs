@@ -26,7 +26,7 @@ use alloc::vec::Vec;
 use super::attendance::Attendance;
 use super::notice::Stop;
 use super::outbox::{Outbox, To};
-use super::rto::{PROBE_PACKETS, Rto};
+use super::rto::Rto;
 use super::safety::identity::IdentityCheck;
 use super::{Nanos, Process, Setup};
 use crate::limits::{ACCEPTORS_MAX, CLIENT_BYTES, MS, NAGLE_INSTANCES};
@@ -67,8 +67,6 @@ struct SentEntry {
     sends: u16,
     /// The sequence number of the packet in which it was sent last.
     sequence: u64,
-    /// That packet went straight to the leader.
-    is_direct: bool,
 }
 
 /// What a person wants to know of a client.
@@ -129,7 +127,12 @@ pub struct Client {
     /// proposers. If the leader is not known, or does not answer, it sends them to the group of all
     /// proposers.
     direct: Option<SocketAddr>,
+    /// No leader has answered since the last timeout.
+    is_overdue: bool,
     direct_failures: u32,
+    /// One past the sequence number of the last entry that went to the group. A leader that has heard a
+    /// later one can be reached directly.
+    detoured_until: u64,
     /// When a proposer was heard last that leads or wants to, and which acceptors it hears.
     heard: Option<(Nanos, AcceptorsHeard)>,
     /// No earlier client with this id has answered in time.
@@ -181,7 +184,9 @@ impl Client {
             log_heard: 0,
             leader: None,
             direct: None,
+            is_overdue: false,
             direct_failures: 0,
+            detoured_until: 0,
             heard: None,
             settled: false,
             ended: false,
@@ -483,19 +488,7 @@ impl Process for Client {
                 if core::mem::take(&mut self.progressed) {
                     return self.rto.progress();
                 }
-                self.rto.probes(now, out.sequence());
-                let waiting = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
-                let mut probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
-                // If the leader has everything, its disks are slow or it is gone. The path is fine.
-                self.direct_failures += u32::from(self.direct.take().is_some() && !probe.is_empty());
-                if probe.is_empty() && self.sent_until > self.decided_until {
-                    // Everything has come, but the client does not hear that it is decided. It asks
-                    // by sending the first entry again.
-                    let _ = probe.push(self.decided_until);
-                }
-                for number in probe.iter().cycle().take(PROBE_PACKETS) {
-                    self.send(now, *number, out);
-                }
+                self.probe(now, out);
             }
         }
     }

@@ -269,8 +269,9 @@ impl Outbox {
         self.push(Queued { to, at: at as u32, length: packet.len() as u16, held: true }, is_direct);
     }
 
+    /// Whether this is the address of another role of the same node.
     #[inline]
-    fn is_sibling(&self, to: To) -> bool {
+    pub fn is_sibling(&self, to: To) -> bool {
         // Siblings share a host, so the ports tell them apart sooner.
         matches!(to, To::Peer(to) if self.siblings.iter().any(|sibling| sibling.port() == to.port() && *sibling == to))
     }

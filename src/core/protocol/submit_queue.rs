@@ -273,7 +273,7 @@ impl SubmitQueue {
             add(record, self.is_crowded.then_some(session.at), out);
         }
         if !records.is_empty() {
-            let to = self.only_due(now).map_or(To::Group(Role::Client), To::Peer);
+            let to = self.only_due(now, out).map_or(To::Group(Role::Client), To::Peer);
             out.send_flagged(to, flags::LEADING, &body, &[records.as_bytes()]);
         }
         self.due.clear();
@@ -281,12 +281,12 @@ impl SubmitQueue {
     }
 
     /// The address of the only client that an ack is owed to. That ack need not wake the other
-    /// clients, nor use their links.
-    fn only_due(&self, now: Nanos) -> Option<SocketAddr> {
+    /// clients, nor use their links. Within a node no ack gets lost.
+    fn only_due(&self, now: Nanos, out: &Outbox) -> Option<SocketAddr> {
         match self.due[..] {
             [at] if self.turned_away.is_empty() => {
                 let session = &self.clients[usize::from(at)];
-                (now >= session.shared_until).then_some(session.at)
+                (now >= session.shared_until || out.is_sibling(To::Peer(session.at))).then_some(session.at)
             }
             _ => None,
         }

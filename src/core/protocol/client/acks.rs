@@ -60,7 +60,7 @@ impl Client {
             self.timer_set &= self.knows_latest; // it can be asked at once
         }
         self.attendance.hears_leader(now, packet.sender);
-        self.direct = Some(from);
+        (self.direct, self.is_overdue) = (Some(from), false);
         let mine = records.iter().find(|record| record.client.get() == self.setup.me.id);
         let Some(record) = mine else { return };
         let sequence = (packet.sender.incarnation, packet.header.sequence());
@@ -113,11 +113,10 @@ impl Client {
             && (self.decided_until..self.sent_until).contains(&last)
             && self.slots[self.slot(last)].sends == 1
         {
-            let SentEntry { sent, is_direct, .. } = self.slots[self.slot(last)];
-            self.rto.measured(now.saturating_sub(sent));
-            if is_direct {
-                self.direct_failures = 0;
-            }
+            self.rto.measured(now.saturating_sub(self.slots[self.slot(last)].sent));
+        }
+        if record.heard_until() > self.detoured_until {
+            self.direct_failures = 0;
         }
         self.ack = *record;
         if decided > 0 {

@@ -18,7 +18,7 @@ impl Client {
         let sender = packet.sender;
         let leads =
             |ballot: Ballot| (ballot.proposer(), ballot.incarnation()) == (sender.id, sender.incarnation);
-        let is_served = self.leader.is_none_or(leads) || self.direct.is_none();
+        let is_served = self.leader.is_none_or(leads) || self.is_overdue;
         if !is_served || self.decided_until > 0 && packet.header.log.get() != self.log_id {
             return;
         }

@@ -2,12 +2,14 @@
 
 use super::super::flow::cost;
 use super::super::outbox::{Outbox, To};
-use super::super::rto::{REORDER_THRESHOLD, RESEND_LIMIT};
+use super::super::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
 use super::{Client, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos};
 use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
 /// The client backs off after it has sent an entry this often. The leader is then refusing it, not losing it.
 const PROMPT_SENDS: u16 = 24;
+/// After eight timeouts the leader in the client's own node may be cut off, so the others are asked too.
+const SIBLING_SENDS: u16 = 8 * PROBE_PACKETS as u16;
 
 impl Client {
     /// The cost of the entries that are on the way to the leader, as far as the client knows.
@@ -20,17 +22,25 @@ impl Client {
             .sum()
     }
 
-    pub(super) fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
+    /// Sends an entry straight to the leader, unless that path is in doubt.
+    fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
+        let to = match self.direct {
+            Some(leader) if !self.is_overdue && self.direct_failures < DIRECT_FAILURES => To::Peer(leader),
+            _ => {
+                self.detoured_until = out.sequence() + 1;
+                To::Group(Role::Proposer)
+            }
+        };
+        self.send_to(now, number, to, out);
+    }
+
+    #[inline]
+    fn send_to(&mut self, now: Nanos, number: u64, to: To, out: &mut Outbox) {
         let (at, stride) = (self.slot(number), self.stride());
         let slot = &mut self.slots[at];
         let again = slot.sends > 0;
         out.repeats += u64::from(again);
         (slot.sent, slot.sends, slot.sequence) = (now, slot.sends.saturating_add(1), out.sequence());
-        let to = match self.direct {
-            Some(leader) if self.direct_failures < DIRECT_FAILURES => To::Peer(leader),
-            _ => To::Group(Role::Proposer),
-        };
-        slot.is_direct = matches!(to, To::Peer(_));
         let body = Submit { ends: slot.ends.into(), ..Submit::new(self.session, number) };
         let (place, end) = (at * stride, FRONT + slot.length);
         let packet = &mut self.bytes[place..][..end + self.setup.layout.trailer];
@@ -57,6 +67,35 @@ impl Client {
             in_flight += price;
             self.send(now, self.sent_until, out);
             self.sent_until += 1;
+        }
+    }
+
+    /// Nothing has got through for a whole timeout, so the client repeats its oldest entries.
+    pub(super) fn probe(&mut self, now: Nanos, out: &mut Outbox) {
+        self.rto.probes(now, out.sequence());
+        let waiting = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
+        let mut probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
+        // If the leader has everything, its disks are slow or it is gone. The path is fine.
+        let may_be_lost = !probe.is_empty();
+        if probe.is_empty() && self.sent_until > self.decided_until {
+            // Everything has come, but the client does not hear that it is decided. It asks
+            // by sending the first entry again.
+            let _ = probe.push(self.decided_until);
+        }
+        let was_answered = !core::mem::replace(&mut self.is_overdue, true);
+        let (Some(&first), leader) = (probe.first(), self.direct.map(To::Peer)) else { return };
+        let probe = probe.iter().cycle().take(PROBE_PACKETS);
+        // A leader in this node loses nothing, and answers at once unless it has stepped down.
+        let asks_sibling = was_answered && self.slots[self.slot(first)].sends < SIBLING_SENDS;
+        if let Some(sibling) = leader.filter(|leader| asks_sibling && out.is_sibling(*leader)) {
+            return probe.for_each(|number| self.send_to(now, *number, sibling, out));
+        }
+        probe.for_each(|number| self.send(now, *number, out));
+        self.direct_failures += u32::from(leader.is_some() && was_answered && may_be_lost);
+        // A lone entry gets no ack before its decision, so a slow disk looks like a blocked path. The
+        // answer to one last direct packet tells them apart.
+        if let Some(leader) = leader.filter(|_| self.direct_failures >= DIRECT_FAILURES) {
+            self.send_to(now, first, leader, out);
         }
     }
 

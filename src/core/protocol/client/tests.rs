@@ -1,12 +1,13 @@
 //! What a client submits, when, to whom, and when it is done; through packets.
 
+mod paths;
 mod sessions;
 mod values;
 
 use super::super::flow::cost;
 use super::*;
 use crate::limits::{PIPELINE, VALUE_MAX};
-use crate::protocol::rto::{REORDER_THRESHOLD, RESEND_LIMIT};
+use crate::protocol::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
 use crate::protocol::tests::{Driver, LAYOUT, setup};
 use wire::{Ack, BEYOND_BITS, Body, Entry, ProcessId};
 use zerocopy::IntoBytes;
@@ -128,31 +129,6 @@ fn when_a_leader_is_known_entries_go_straight_to_it() {
     let mut bench = Bench::led();
     bench.offers(3, ROOM);
     assert_eq!(bench.submits(), [(0, 1), (1, 1), (2, 1)]);
-}
-
-#[test]
-fn only_losses_in_a_row_make_the_client_address_all_proposers() {
-    for (is_lost, recovers, to) in [(true, false, 0), (true, true, 1), (false, false, 1)] {
-        let (mut bench, mut decided) = (Bench::led(), 0);
-        for _ in 0..DIRECT_FAILURES {
-            bench.offers(1, 10);
-            bench.submits();
-            bench.ack(ballot(1, 1), decided, decided + u64::from(!is_lost), PLENTY);
-            while bench.submits().is_empty() {
-                bench.timeout();
-            }
-            decided += 1;
-            bench.ack(ballot(1, 1), decided, decided, PLENTY);
-            if recovers {
-                bench.offers(1, 10);
-                bench.submits();
-                decided += 1;
-                bench.ack(ballot(1, 1), decided, decided, PLENTY);
-            }
-        }
-        bench.offers(1, 10);
-        assert_eq!(bench.submits(), [(decided, to)], "lost: {is_lost}, recovers: {recovers}");
-    }
 }
 
 #[test]
