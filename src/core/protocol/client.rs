@@ -52,6 +52,8 @@ const DIRECT_FAILURES: u32 = 3;
 
 /// Bytes that each end takes in the list of an entry.
 const END: usize = size_of::<u16>();
+/// Bytes that an entry may leave unused when it cannot be filled exactly.
+const CARRIED_MAX: usize = 64;
 /// Bytes of a packet before its entry.
 const FRONT: usize = HEADER_LEN + size_of::<Submit>();
 
@@ -278,7 +280,10 @@ impl Client {
                 return value.len() + 1;
             }
             // The value ends in a later entry, so it may fill this one. Only full packets form a run.
-            let piece = &rest[..room.min(rest.len())];
+            // If only its end does not fit, the run breaks here. Equally long values would meet that again
+            // after the same few packets, so a varying part of this one moves to the next entry.
+            let carried = self.closed_until as usize % (rest.len().min(CARRIED_MAX) + 1);
+            let piece = &rest[..if rest.len() < room { rest.len() - carried } else { room }];
             self.append(piece, b"", 0);
             taken += piece.len();
             self.close_entry();

@@ -2,7 +2,7 @@
 
 use super::super::notice::Stop;
 use super::super::outbox::{Outbox, To};
-use super::{Client, ClientProgress, END, FRONT, Setup};
+use super::{CARRIED_MAX, Client, ClientProgress, END, FRONT, Setup};
 use wire::{Ballot, Body, Entry, MIGRATION, Packet, Role, Submit};
 
 impl Client {
@@ -46,7 +46,8 @@ impl Client {
         if self.open() {
             self.close_entry();
         }
-        let pieces = self.room.div_ceil(setup.fill().entry_room() - 2 * END - self.resumption.reserved());
+        let unused = 2 * END + CARRIED_MAX + self.resumption.reserved();
+        let pieces = self.room.div_ceil(setup.fill().entry_room() - unused);
         let entries = (self.closed_until - self.decided_until) as usize * pieces;
         let mut next = Client::with_window(setup.clone(), entries + 1);
         if self.id().is_none() {

@@ -56,3 +56,17 @@ fn a_value_for_which_there_is_no_room_is_taken_in_parts() {
     assert!(taken > 0 && taken < value.len() && bench.role.is_full());
     assert_eq!((bench.role.offer_value(&value[taken..]), bench.role.progress().offered), (0, 0));
 }
+
+#[test]
+fn equally_long_values_seldom_end_a_run() {
+    for length in 60..70 {
+        let mut client = Bench::told().role;
+        while client.closed_until < 400 {
+            client.offer_listed(&vec![b'\n'; length]);
+        }
+        let short = (0..400).filter(|number| client.slots[client.slot(*number)].length < ROOM).count();
+        assert!(short <= 400 / 8, "{short} of 400 entries with values of {length} bytes are not full");
+        client.close_entry();
+        assert!(values(&client) == vec![vec![b'\n'; length]; client.progress().offered as usize]);
+    }
+}
