@@ -1,4 +1,7 @@
 //! Decides who waits for the disk: a thread, unless the reactor has nothing else to do.
+//!
+//! Linux AIO and io_uring would spare the thread's wake-ups. But on ext4 with a stalled disk, the call that
+//! submits a write can block for the whole stall, even with `RWF_NOWAIT`. That would stop the node's leader.
 
 use crate::clock::Clock;
 use crate::disk::files::Files;
