@@ -113,7 +113,13 @@ impl GroupReceiver {
                 let key = Seal::of(bytes).ok().map(|seal| seal.key);
                 let packet = match &mut self.guard {
                     None => Packet::parse(bytes),
-                    Some(guard) => guard.open(at, from, (0, &[group, own]), bytes),
+                    Some(guard) => {
+                        let opened = guard.open(at, from, (0, &[group, own]), bytes);
+                        // The question must leave ahead of the answer below. A proposer names the other
+                        // processes as soon as it has that answer, and is not believed before its own.
+                        guard.presence().ask_all(at, &mut self.outbox);
+                        opened
+                    }
                 };
                 if let (Some(neighbours), Ok(packet)) = (&mut self.neighbours, &packet)
                     && packet.header.cluster.get() == self.outbox.layout().cluster
@@ -138,9 +144,6 @@ impl GroupReceiver {
                     }
                 }
                 take(HeardPacket { at, from, key, packet });
-            }
-            if let Some(guard) = &mut self.guard {
-                guard.presence().ask_all(at, &mut self.outbox);
             }
             self.send();
             self.is_behind = self.clock.now() >= until;
@@ -290,13 +293,49 @@ mod tests {
     use std::net::UdpSocket;
     use std::time::Instant;
 
-    #[test]
-    fn a_listener_returns_although_its_socket_is_never_empty() {
+    /// The sockets of a proposer and an acceptor, and a configuration that lists them.
+    fn servers() -> ([UdpSocket; 2], String) {
         let servers = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
         let [proposer, acceptor] = servers.each_ref().map(|server| server.local_addr().unwrap());
         let text = format!(
             "clients unicast\nlearners unicast\nproposers unicast 1={proposer}\nacceptors unicast 1={acceptor}\n"
         );
+        (servers, text)
+    }
+
+    #[test]
+    fn a_listener_with_a_key_asks_a_proposer_before_it_answers() {
+        let (directory, ([socket, _], text)) = (tempfile::tempdir().unwrap(), servers());
+        let key = directory.path().join("paxos.key");
+        crate::keygen::create(&key, None).unwrap();
+        let conf = Conf::parse(&format!("{text}key {}\n", key.display()), "paxos.conf").unwrap();
+        let mut receiver = GroupReceiver::open(&conf, Clock::start()).unwrap();
+        let (address, proposer) =
+            (receiver.endpoints.addresses()[0], ProcessId { role: Role::Proposer, id: 1, incarnation: 7 });
+        let (mut out, keys) = outbox(&conf, conf.layout(), proposer).unwrap();
+        let question = Hello::question(Role::Observer, receiver.me.id, 9, false);
+        out.send_flagged(To::Peer(address), flags::ASK, &question, &[]);
+        socket.send_to(out.queued(&[]).next().unwrap().1, address).unwrap();
+        receiver.receive(Duration::from_secs(30), None, |_| {}).unwrap();
+
+        let mut guard = Guard::new(keys.unwrap(), proposer, nanos(conf.suspect));
+        let own = [Destination::group(Role::Acceptor), Destination::process(socket.local_addr().unwrap())];
+        let (mut buffer, mut has_asked) = ([0; 1472], false);
+        socket.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+        loop {
+            let length = socket.recv(&mut buffer).unwrap();
+            let packet = guard.authenticate((0, &own), &mut buffer[..length]).unwrap();
+            if matches!(packet.body, Body::Hello(hello, ..) if hello.answered == question.answered) {
+                break;
+            }
+            has_asked |= packet.has(flags::ASK);
+        }
+        assert!(has_asked);
+    }
+
+    #[test]
+    fn a_listener_returns_although_its_socket_is_never_empty() {
+        let (servers, text) = servers();
         let conf = Conf::parse(&text, "paxos.conf").unwrap();
         let mut receiver = GroupReceiver::open(&conf, Clock::start()).unwrap();
         let (address, end) = (receiver.endpoints.addresses()[0], Instant::now() + Duration::from_secs(30));

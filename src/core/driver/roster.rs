@@ -457,13 +457,13 @@ impl Roster {
             self.list();
         }
         self.greet_new_members(out);
+        self.next = Some(now + self.heartbeat);
         match self.me.role {
             // Proposers listen to this group, too.
             Role::Observer => out.send(To::Group(Role::Acceptor), &out.greeting(), &[]),
             Role::Proposer => self.introduce(now, out),
             _ => {}
         }
-        self.next = Some(now + self.heartbeat);
     }
 }
 

@@ -50,6 +50,10 @@ impl Roster {
         if is_round {
             *round_at = now + now.saturating_sub(*observed).clamp(ROUND.start, ROUND.end);
         }
+        // `paxos status` may have missed a round, and ends before it could make use of the next heartbeat's.
+        if !of_role(&self.heard, Role::Observer).is_empty() {
+            self.next = self.next.min(Some(*round_at));
+        }
         let is_due = |known: &&RosterEntry| {
             known.sender.role != Role::Observer && (is_round || !known.is(traits::QUIET))
         };

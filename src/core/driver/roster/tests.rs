@@ -174,6 +174,25 @@ fn an_observer_hears_from_a_proposer_where_the_others_are_and_gets_no_values() {
 }
 
 #[test]
+fn a_new_observer_is_told_several_times_before_the_next_heartbeat() {
+    let mut leader = roster(Role::Proposer, 1);
+    let mut out = Outbox::new(LAYOUT, leader.me);
+    leader.hears_of(S, "10.0.1.1:50", process(Role::Learner, 1));
+    leader.turn(S, &mut out);
+    assert_eq!(leader.next, Some(3 * S), "without an observer");
+    leader.hears_of(S, "10.0.0.9:99", process(Role::Observer, 5));
+    let mut rounds = Vec::new();
+    while let Some(now) = leader.next.filter(|next| *next < 3 * S) {
+        out.sent();
+        leader.turn(now, &mut out);
+        if out.queued(&[]).any(|(to, _)| to == To::Peer(address("10.0.0.9:99"))) {
+            rounds.push((now - S) / MS);
+        }
+    }
+    assert_eq!(rounds, [0, 200, 400, 800, 1_600]);
+}
+
+#[test]
 fn of_two_processes_with_one_id_the_earlier_one_hears_where_the_other_is() {
     let mut leader = roster(Role::Proposer, 1);
     let mut out = Outbox::new(LAYOUT, leader.me);
