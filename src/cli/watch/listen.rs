@@ -115,8 +115,8 @@ impl GroupReceiver {
                     None => Packet::parse(bytes),
                     Some(guard) => {
                         let opened = guard.open(at, from, (0, &[group, own]), bytes);
-                        // The question must leave ahead of the answer below. A proposer names the other
-                        // processes as soon as it has that answer, and is not believed before its own.
+                        // A proposer sends its roster as soon as the listener answers it. The guard
+                        // refuses that roster until the proposer has answered, so ask first.
                         guard.presence().ask_all(at, &mut self.outbox);
                         opened
                     }

@@ -50,7 +50,7 @@ impl Roster {
         if is_round {
             *round_at = now + now.saturating_sub(*observed).clamp(ROUND.start, ROUND.end);
         }
-        // `paxos status` may have missed a round, and ends before it could make use of the next heartbeat's.
+        // An observer may miss a round, and the next heartbeat comes too late for `paxos status`.
         if !of_role(&self.heard, Role::Observer).is_empty() {
             self.next = self.next.min(Some(*round_at));
         }
