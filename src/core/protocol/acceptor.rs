@@ -57,7 +57,7 @@ const CONFIRM_AFTER: Nanos = 20 * MS;
 /// all of it. At 256 instances each time, 20 GiB take a quarter of an hour.
 const SCRUB_EVERY: Nanos = 20 * MS;
 /// Bytes that a turn's frame needs at most beside its accepted batches: for headers, a promise, the
-/// membership, and padding.
+/// membership, a few checkpoints, and padding.
 const FRAME_ROOM: usize = 2048;
 /// How far ahead of what it has complete an acceptor stores repairs, and looks for instances in one
 /// go.

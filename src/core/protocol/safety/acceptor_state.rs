@@ -489,7 +489,7 @@ impl AcceptorState {
             self.written_until = self.complete;
             journal.decided(self.complete);
         }
-        while let Some(checkpoint) = self.checkpoints.next_unwritten() {
+        for checkpoint in self.checkpoints.for_next_frame() {
             journal.checkpoint(&checkpoint);
         }
         if self.store.kept_from() > self.written_kept_from {

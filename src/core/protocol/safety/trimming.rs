@@ -16,6 +16,9 @@ use crate::protocol::Nanos;
 use wire::{CHECKPOINT, CONTROL, Checkpoint, EntryHeader, Pressure, ProcessStatus, Retention};
 use zerocopy::FromBytes;
 
+/// One repair can complete any number of checkpoints, but a frame has little room beside its batches.
+const CHECKPOINTS_PER_FRAME: usize = 4;
+
 /// The saved positions in the log below the instance `as_of`: see [`Retention`].
 #[derive(Clone, Copy, Debug)]
 struct SavedReport {
@@ -97,8 +100,13 @@ impl CheckpointIndex {
         index
     }
 
-    /// A checkpoint that the journal does not have yet.
-    pub fn next_unwritten(&mut self) -> Option<LogCheckpoint> {
+    /// Checkpoints that the journal does not have yet. The oldest comes first, because the same frame
+    /// may trim the log to it.
+    pub fn for_next_frame(&mut self) -> impl Iterator<Item = LogCheckpoint> {
+        core::iter::from_fn(|| self.next_unwritten()).take(CHECKPOINTS_PER_FRAME)
+    }
+
+    fn next_unwritten(&mut self) -> Option<LogCheckpoint> {
         let latest = self.latest.filter(|latest| latest.at > self.written)?;
         let point = self.places.iter().find(|point| point.place.at > self.written);
         let CheckpointPlace { at, first, until } = point.map_or(latest, |point| point.place);
@@ -254,6 +262,7 @@ impl CheckpointIndex {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::vec::Vec;
 
     #[test]
     fn a_recalled_checkpoint_is_no_trim_point_while_the_log_before_it_has_a_hole() {
@@ -262,5 +271,17 @@ mod tests {
         let mut index = CheckpointIndex::recalled(10, &summary);
         assert_eq!(index.trim_point(43, 100), None);
         assert_eq!(index.trim_point(65, 100).map(|place| place.at), Some(64));
+    }
+
+    #[test]
+    fn many_checkpoints_that_complete_at_once_are_spread_over_frames() {
+        let mut index = CheckpointIndex::new(u64::MAX);
+        for at in 1..=10 {
+            let place = CheckpointPlace { at, first: at, until: at + 1 };
+            index.places.push_back(TrimPoint { place, volume: at, at: 0 }).expect("there is room");
+            index.latest = Some(place);
+        }
+        let frames = [(); 4].map(|()| index.for_next_frame().map(|found| found.at).collect::<Vec<_>>());
+        assert_eq!(frames, [&[1, 2, 3, 4][..], &[5, 6, 7, 8], &[9, 10], &[]]);
     }
 }
