@@ -152,6 +152,12 @@ impl Attendance {
         is_newcomer || self.is_pending
     }
 
+    /// Whether the leader may still admit this guest, which has waited for that since `since`. A leader
+    /// of an earlier release never does.
+    pub fn awaits_admission(&self, now: Nanos, since: Nanos) -> bool {
+        self.admitted.is_none() && !self.has_old_servers && now < since + VERDICT_TIME
+    }
+
     /// A leader serves this guest. Unless it has admitted it, it is of an earlier release.
     pub fn note_service(&mut self) {
         self.has_old_servers |= self.admitted.is_none();

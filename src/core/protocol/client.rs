@@ -99,6 +99,8 @@ pub struct Client {
     /// A leader has told the latest session of this client id. From then on `session` does not
     /// change, and the client submits values.
     knows_latest: bool,
+    /// When a leader first named the latest session of a drawn id.
+    first_answer: Option<Nanos>,
     room: usize,
     slots: Box<[SentEntry]>,
     /// By slot: a packet, with the entry in its place.
@@ -169,6 +171,7 @@ impl Client {
             attendance: Attendance::new(&setup, traits::PLAIN | traits::QUIET),
             session: setup.me.incarnation,
             knows_latest: false,
+            first_answer: None,
             room,
             slots: vec![SentEntry::default(); window].into_boxed_slice(),
             bytes: vec![0; window * (FRONT + room + setup.layout.trailer)].into_boxed_slice(),
@@ -458,6 +461,8 @@ impl Process for Client {
                 && self.attendance.hears_verdict(now, packet.sender, body, out)
             {
                 self.attend(now, out);
+                // It has ignored the answers so far, and asks again at once.
+                self.timer_set &= self.knows_latest || self.first_answer.is_none();
             }
             if out.hear_members(packet) {
                 self.voters = out.members.iter().flat_map(|list| list.voters()).map(|node| node.id).collect();

@@ -35,6 +35,7 @@ impl Client {
         self.attendance = Attendance::new(&setup, self.attendance.traits);
         self.session = setup.me.incarnation | AUTO_MARK;
         (self.knows_latest, self.timer_set, self.leader, self.log_id) = (false, false, None, 0);
+        self.first_answer = None;
         self.rto.progress();
         self.setup = setup;
     }
@@ -48,6 +49,10 @@ impl Client {
     pub(super) fn takes_id(&mut self, now: Nanos, leader: SocketAddr, latest: u64, out: &mut Outbox) -> bool {
         if self.attendance.is_pending {
             return false; // the answer was for the holder
+        }
+        // All clients hear an answer, also one that has drawn the same id and lost its refusal.
+        if self.is_auto() && self.attendance.awaits_admission(now, *self.first_answer.get_or_insert(now)) {
+            return false;
         }
         let is_reusable = latest == 0 || latest & AUTO_MARK == AUTO_MARK && latest < self.session;
         if self.is_auto() && !self.settled && !is_reusable {

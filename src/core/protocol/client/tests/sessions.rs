@@ -2,7 +2,8 @@
 
 use super::super::acks::above;
 use super::*;
-use wire::SessionStatus;
+use crate::protocol::tests::address;
+use wire::{Admission, IdVerdict, SessionStatus};
 
 #[test]
 fn a_later_start_of_the_same_client_ends_this_one_and_an_earlier_does_not() {
@@ -55,4 +56,37 @@ fn a_session_that_broke_a_limit_ends_the_client() {
     record.status = SessionStatus::Ended as u8;
     bench.acks(ballot(1, 1), &[record]);
     assert_eq!(bench.out.stopping(), Some(Stop::Ended));
+}
+
+/// A client that has drawn its id, and has heard that the id has had no session.
+fn drawn_and_answered() -> Bench {
+    let mut bench = Driver::new(setup(Role::Client, 1, 9), Client::auto);
+    assert_eq!(bench.submits(), [(0, 0)], "the question");
+    hears_of_no_session(&mut bench);
+    bench
+}
+
+fn hears_of_no_session(bench: &mut Bench) {
+    let mut answer = Bench::record(0, 0, 0);
+    (answer.status, answer.incarnation) = (SessionStatus::Superseded as u8, 0.into());
+    bench.acks(ballot(1, 1), &[answer]);
+}
+
+#[test]
+fn a_client_that_has_drawn_its_id_takes_no_answer_before_it_is_admitted() {
+    let mut bench = drawn_and_answered();
+    assert!(!bench.role.knows_latest, "the answer may be for another one");
+    let (me, leader) = (bench.role.setup.me, ProcessId { role: Role::Proposer, id: 1, incarnation: 1 });
+    bench.hears(leader, 0, &Admission::new(me, IdVerdict::Granted, address(me.role, me.id), 10), &[]);
+    assert_eq!(bench.submits(), [(0, 0)], "it asks again at once");
+    hears_of_no_session(&mut bench);
+    assert!(bench.role.knows_latest);
+}
+
+#[test]
+fn a_client_that_has_drawn_its_id_goes_on_under_a_leader_that_admits_nobody() {
+    let mut bench = drawn_and_answered();
+    bench.now += 1_000 * MS;
+    hears_of_no_session(&mut bench);
+    assert!(bench.role.knows_latest);
 }
