@@ -297,7 +297,10 @@ impl Adversary {
         if weather == "calm" {
             self.expect_soon(world, "all delivered");
         } else {
-            self.say("expect all delivered within 120s");
+            // The smallest buffer takes one instance per round trip. One in twenty of them meets a burst,
+            // which swallows ten requests with growing pauses, or 2 s.
+            let backlog = if weather.contains("bursts") { world.frontier() / 5 } else { 0 };
+            self.say(format!("expect all delivered within {}s", backlog.max(120)));
         }
         self.say("calm");
         if self.chance.percent(25) {
