@@ -100,6 +100,9 @@ fn each_of_thirty_clients_and_learners_costs_as_much_as_each_of_ten() {
 #[test]
 #[ignore = "long"]
 fn each_of_a_thousand_clients_and_learners_costs_as_much_as_each_of_ten() {
+    // The allocator zeroes a block that it has kept, which would touch all windows of 2,000 processes.
+    crate::tune_heap();
+    paxos_engine::heap::large_blocks_from_the_system();
     compare_with_ten(1000);
 }
 
@@ -188,7 +191,7 @@ fn a_newcomer_never_ousts_the_holder_of_its_id() {
 fn drawn_ids_collide_and_everybody_finds_a_free_one() {
     let script = |seed: u64| {
         format!(
-            "{}; ids are drawn from 900 to 911; 8 auto learners; 8 auto clients submit 5 values at 10/s; lose 5%; \
+            "{}; ids are drawn from 900 to 908; 8 auto learners; 8 auto clients submit 5 values at 10/s; lose 5%; \
              expect all delivered within 20s; expect 40 delivered within 0s",
             CLUSTERS[seed as usize % 3]
         )

@@ -25,6 +25,7 @@ mod storms;
 mod warnings;
 
 use paxos_sim::{Script, Story, World};
+use std::sync::Once;
 
 fn env(name: &str) -> Option<u64> {
     std::env::var(name)
@@ -32,9 +33,15 @@ fn env(name: &str) -> Option<u64> {
         .map(|value| value.parse().unwrap_or_else(|_| panic!("{name}={value} is no number")))
 }
 
+/// Only the first call counts, so that a test can choose otherwise afterwards.
+fn tune_heap() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(paxos_engine::heap::keep_freed_blocks);
+}
+
 /// Runs a script with one seed, and returns the world that it leaves behind.
 fn run_seed(seed: u64, text: &str) -> World {
-    paxos_engine::heap::keep_freed_blocks();
+    tune_heap();
     let script = Script::parse(text).unwrap_or_else(|failure| panic!("{failure}"));
     let run = paxos_sim::run(seed, &script, Story::Untold);
     if let Err(failure) = run.result {

@@ -33,7 +33,7 @@ fn acceptors_that_lose_their_memory_one_after_the_other_under_load_lose_no_value
         let pause = 1000 + seed * 13;
         format!(
             "3 acceptors; 2 proposers; 2 learners; lose {}%; client 1 submits 8000 values of 100 bytes at 1000/s; wait {pause}ms; \
-             restart acceptor 1; expect acceptors whole within 20s; restart acceptor 2; wait {pause}ms; restart proposer 1; \
+             expect acceptors whole within 20s; restart acceptor 1; expect acceptors whole within 20s; restart acceptor 2; wait {pause}ms; restart proposer 1; \
              expect acceptors whole within 20s; restart acceptor 3; expect acceptors whole within 20s; restart acceptor 1; expect all delivered within 20s; start learner 3; expect all delivered within 5s",
             seed % 4 * 5
         )

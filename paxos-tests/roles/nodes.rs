@@ -48,8 +48,8 @@ fn runs_of_proposals_are_delivered_through_a_change_of_leader() {
 fn replicas_that_hear_no_votes_on_a_loop_of_calls_at_the_leader_still_apply_all() {
     let script = |_| {
         format!(
-            "leaders propose 16 instances ahead; {NODES}; 3 replicas; {OPENING}; replica 1 gets 100 calls; \
-             expect replicas answer within 20s; expect replicas rest within 5s"
+            "leaders propose 16 instances ahead; {NODES}; 3 replicas; {OPENING}; expect proposer 1 leads within 5s; \
+             replica 1 gets 100 calls; expect replicas answer within 20s; expect replicas rest within 5s"
         )
     };
     sweep_and(3, script, |world| assert!(world.tally().contains_key("vote asked for")));
