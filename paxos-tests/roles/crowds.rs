@@ -80,6 +80,12 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
     costs
 }
 
+/// The allocator zeroes a block that it has kept, which would touch all windows of 2,000 processes.
+/// Every long test here calls this first, because they share a process.
+fn spare_memory() {
+    crate::tune_heap(paxos_engine::heap::large_blocks_from_the_system);
+}
+
 fn compare_with_ten(count: u64) {
     for cluster in CLUSTERS {
         let (few, many) = (measure(cluster, 10), measure(cluster, count));
@@ -100,15 +106,14 @@ fn each_of_thirty_clients_and_learners_costs_as_much_as_each_of_ten() {
 #[test]
 #[ignore = "long"]
 fn each_of_a_thousand_clients_and_learners_costs_as_much_as_each_of_ten() {
-    // The allocator zeroes a block that it has kept, which would touch all windows of 2,000 processes.
-    crate::tune_heap();
-    paxos_engine::heap::large_blocks_from_the_system();
+    spare_memory();
     compare_with_ten(1000);
 }
 
 #[test]
 #[ignore = "long"]
 fn a_crowd_that_submits_and_catches_up_causes_no_election() {
+    spare_memory();
     for cluster in &CLUSTERS[..2] {
         run(&format!(
             "leaders propose 256 instances ahead; {cluster}; client 1 submits 30 values of 1400 bytes; \

@@ -33,15 +33,15 @@ fn env(name: &str) -> Option<u64> {
         .map(|value| value.parse().unwrap_or_else(|_| panic!("{name}={value} is no number")))
 }
 
-/// Only the first call counts, so that a test can choose otherwise afterwards.
-fn tune_heap() {
+/// Only the first call in the process counts, so a test can choose before it runs a script.
+fn tune_heap(how: fn()) {
     static ONCE: Once = Once::new();
-    ONCE.call_once(paxos_engine::heap::keep_freed_blocks);
+    ONCE.call_once(how);
 }
 
 /// Runs a script with one seed, and returns the world that it leaves behind.
 fn run_seed(seed: u64, text: &str) -> World {
-    tune_heap();
+    tune_heap(paxos_engine::heap::keep_freed_blocks);
     let script = Script::parse(text).unwrap_or_else(|failure| panic!("{failure}"));
     let run = paxos_sim::run(seed, &script, Story::Untold);
     if let Err(failure) = run.result {

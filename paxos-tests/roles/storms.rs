@@ -5,7 +5,7 @@ use paxos_sim::{Explorer, Scope, Story, SweepCoverage, Watch};
 
 /// Lets the adversary act on this many clusters. `option` makes `paxos sim` draw the same ones.
 fn explore(seeds: u64, scope: Scope, option: &str) -> SweepCoverage {
-    crate::tune_heap();
+    crate::tune_heap(paxos_engine::heap::keep_freed_blocks);
     let seeds = match env("PAXOS_SEED") {
         Some(seed) => seed..seed + 1,
         None => 0..env("PAXOS_SEEDS").unwrap_or(seeds),
