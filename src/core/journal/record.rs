@@ -186,7 +186,7 @@ impl LogMembership {
             lives: (self.lives.len() as u16).into(),
             reserved: [0; 6],
         };
-        let mut body: heapless::Vec<u8, _> = fixed.as_bytes().iter().copied().collect();
+        let mut body = heapless::Vec::from_iter(fixed.as_bytes().iter().copied());
         for life in self.lives.iter().chain(&self.helped) {
             body.extend(life.to_be_bytes());
         }

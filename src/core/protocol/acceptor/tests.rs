@@ -26,7 +26,7 @@ type Bench = Driver<Acceptor>;
 
 /// A member of the log [`LOG`].
 fn standing() -> LogMembership {
-    let lives: heapless::Vec<u64, _> = [9, 8, 8].into_iter().collect();
+    let lives = heapless::Vec::from_iter([9, 8, 8]);
     LogMembership {
         life: 9,
         log: LOG,
@@ -107,7 +107,7 @@ const ROOM: &str = "space 0 drops 0 life 9 of 9,8,8 → learners";
 #[test]
 fn a_lone_founder_stops_when_it_hears_that_its_cluster_has_grown_in_another_log() {
     let stop = |own: u32, epoch: u16| {
-        let lives: heapless::Vec<u64, _> = [9].into_iter().collect();
+        let lives = heapless::Vec::from_iter([9]);
         let mut memory = Memory::default();
         memory.recall(LogRecord::Membership(LogMembership {
             log: own,

@@ -153,7 +153,7 @@ impl Founding {
     }
 
     fn blank(&self) -> LogMembership {
-        let none: heapless::Vec<u64, _> = self.nodes.iter().map(|_| 0).collect();
+        let none = heapless::Vec::from_iter(self.nodes.iter().map(|_| 0));
         LogMembership { lives: none.clone(), helped: none, ..LogMembership::default() }
     }
 }

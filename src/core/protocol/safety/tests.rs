@@ -69,7 +69,7 @@ struct World {
 
 impl World {
     fn new(seed: u64) -> World {
-        let lives: heapless::Vec<u64, _> = (0..ACCEPTORS).map(|_| 1).collect();
+        let lives = heapless::Vec::from_iter((0..ACCEPTORS).map(|_| 1));
         let standing = LogMembership {
             life: 1,
             log: 7,

@@ -170,7 +170,7 @@ impl AcceptorState {
         let life = if is_named { named } else { old.life.max(named) };
         let lives = match set {
             Some(_) => list.voters().map(|node| node.life).collect(),
-            None => [life].into_iter().collect::<heapless::Vec<_, _>>(),
+            None => heapless::Vec::from_iter([life]),
         };
         let (epoch, blind_until, random) = (list.epoch, old.blind_until.max(list.begins), old.random.clone());
         let helped = lives.clone();

@@ -26,7 +26,7 @@ fn packet<B: FixedBody>((id, incarnation, log): (u16, u64, u32), body: &B, tail:
 
 /// A member of [`LOG`] that knows life 9 of each.
 fn standing(acceptors: u16) -> LogMembership {
-    let lives: heapless::Vec<u64, _> = (0..acceptors).map(|_| 9).collect();
+    let lives = heapless::Vec::from_iter((0..acceptors).map(|_| 9));
     LogMembership {
         life: 9,
         log: LOG,
