@@ -142,6 +142,7 @@ impl Sequence {
             }
         }
         match kind {
+            "nobody" if SERVERS.iter().all(|server| is_down(down, *server)) => start.extend(SERVERS),
             "no-replica" => start.extend(REPLICAS),
             "replica-failed" | "replica-stuck" => {
                 let replica = Replica(number(message.split(' ').nth(1).unwrap()));
