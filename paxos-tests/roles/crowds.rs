@@ -80,7 +80,7 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
     costs
 }
 
-/// The allocator zeroes a block that it has kept, which would touch all windows of 2,000 processes.
+/// The allocator zeroes reused blocks, which would make the buffers of 2,000 processes resident.
 /// Every long test here calls this first, because they share a process.
 fn spare_memory() {
     crate::tune_heap(paxos_engine::heap::large_blocks_from_the_system);

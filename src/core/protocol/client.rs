@@ -461,7 +461,7 @@ impl Process for Client {
                 && self.attendance.hears_verdict(now, packet.sender, body, out)
             {
                 self.attend(now, out);
-                // It has ignored the answers so far, and asks again at once.
+                // The client ignored any answer before its admission, so it asks again at once.
                 self.timer_set &= self.knows_latest || self.first_answer.is_none();
             }
             if out.hear_members(packet) {

@@ -297,8 +297,8 @@ impl Adversary {
         if weather == "calm" {
             self.expect_soon(world, "all delivered");
         } else {
-            // The smallest buffer takes one instance per round trip. One in twenty of them meets a burst,
-            // which swallows ten requests with growing pauses, or 2 s.
+            // A learner with the smallest buffer fetches one instance per round trip. About one
+            // request in twenty meets a burst, which costs 2 s of backoff. Allow twice that.
             let backlog = if weather.contains("bursts") { world.frontier() / 5 } else { 0 };
             self.say(format!("expect all delivered within {}s", backlog.max(120)));
         }

@@ -50,7 +50,7 @@ impl Client {
         if self.attendance.is_pending {
             return false; // the answer was for the holder
         }
-        // All clients hear an answer, also one that has drawn the same id and lost its refusal.
+        // Until this client is admitted, the answer may be for another one that drew the same id.
         if self.is_auto() && self.attendance.awaits_admission(now, *self.first_answer.get_or_insert(now)) {
             return false;
         }
