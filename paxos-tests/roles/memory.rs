@@ -30,11 +30,12 @@ fn the_ballot_that_a_rejoining_acceptor_causes_delays_no_burst() {
 #[test]
 fn acceptors_that_lose_their_memory_one_after_the_other_under_load_lose_no_value() {
     sweep(4, |seed| {
-        let pause = 1000 + seed * 13;
+        let (pause, whole) = (1000 + seed * 13, "expect acceptors whole within 20s");
         format!(
             "3 acceptors; 2 proposers; 2 learners; lose {}%; client 1 submits 8000 values of 100 bytes at 1000/s; wait {pause}ms; \
-             expect acceptors whole within 20s; restart acceptor 1; expect acceptors whole within 20s; restart acceptor 2; wait {pause}ms; restart proposer 1; \
-             expect acceptors whole within 20s; restart acceptor 3; expect acceptors whole within 20s; restart acceptor 1; expect all delivered within 20s; start learner 3; expect all delivered within 5s",
+             {whole}; restart acceptor 1; {whole}; restart acceptor 2; wait {pause}ms; restart proposer 1; \
+             {whole}; restart acceptor 3; {whole}; restart acceptor 1; expect all delivered within 20s; \
+             start learner 3; expect all delivered within 5s",
             seed % 4 * 5
         )
     });

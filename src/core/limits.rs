@@ -54,6 +54,9 @@ pub const KEPT_FOR_LEARNERS: u64 = 4;
 /// Checkpoints that an acceptor can go back to when it trims its log.
 pub const CHECKPOINTS_KEPT: usize = 128;
 
+/// One repair can complete any number of checkpoints, but a frame has little room beside its batches.
+pub const CHECKPOINTS_PER_FRAME: usize = 4;
+
 /// Checkpoints come closer than [`CHECKPOINT_SPACING`] where `keep` demands it, but take at most a
 /// third of the log.
 pub const CHECKPOINT_SPACING_MIN: u64 = 3;

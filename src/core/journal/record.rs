@@ -232,6 +232,15 @@ pub(super) const fn padded(body: usize) -> usize {
     RECORD_LEN + body.next_multiple_of(8)
 }
 
+/// The most bytes of a promise, a watermark, a trim, a membership and this many checkpoints in a frame.
+pub const fn bookkeeping_max(checkpoints: usize) -> usize {
+    let membership = size_of::<MembershipBody>() + 2 * LIVES_MAX * size_of::<U64>() + LIST_MAX;
+    2 * padded(0)
+        + padded(size_of::<U64>())
+        + padded(membership)
+        + checkpoints * padded(size_of::<CheckpointBody>())
+}
+
 /// A record whose header is whole, and what follows it.
 pub(super) struct RawRecord<'a> {
     pub header: &'a RecordHeader,

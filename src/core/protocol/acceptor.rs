@@ -26,7 +26,8 @@ use super::safety::shared_run::SharedRun;
 use super::safety::store::Store;
 use super::{Nanos, Process, Setup};
 use crate::journal::OldBatches;
-use crate::limits::{MS, READ_INSTANCES};
+use crate::journal::record::bookkeeping_max;
+use crate::limits::{CHECKPOINTS_PER_FRAME, MS, READ_INSTANCES};
 use contacts::Contacts;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
@@ -59,6 +60,7 @@ const SCRUB_EVERY: Nanos = 20 * MS;
 /// Bytes that a turn's frame needs at most beside its accepted batches: for headers, a promise, the
 /// membership, a few checkpoints, and padding.
 const FRAME_ROOM: usize = 2048;
+const _: () = assert!(bookkeeping_max(CHECKPOINTS_PER_FRAME) <= FRAME_ROOM);
 /// How far ahead of what it has complete an acceptor stores repairs, and looks for instances in one
 /// go.
 const SCAN: u64 = 4096;

@@ -11,13 +11,10 @@
 use super::checkpoint::{CheckpointFinder, CheckpointPlace, Piece};
 use crate::journal::LogCheckpoint;
 use crate::journal::summary::Summary;
-use crate::limits::{CHECKPOINTS_KEPT, KEPT_FOR_LEARNERS, MS, STORE_MAX};
+use crate::limits::{CHECKPOINTS_KEPT, CHECKPOINTS_PER_FRAME, KEPT_FOR_LEARNERS, MS, STORE_MAX};
 use crate::protocol::Nanos;
 use wire::{CHECKPOINT, CONTROL, Checkpoint, EntryHeader, Pressure, ProcessStatus, Retention};
 use zerocopy::FromBytes;
-
-/// One repair can complete any number of checkpoints, but a frame has little room beside its batches.
-const CHECKPOINTS_PER_FRAME: usize = 4;
 
 /// The saved positions in the log below the instance `as_of`: see [`Retention`].
 #[derive(Clone, Copy, Debug)]
