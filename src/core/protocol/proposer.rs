@@ -240,6 +240,8 @@ impl Proposer {
         (self.fitness.progress, self.candidate.starts_at, self.moved) = (now, now, moved);
         self.election.start(now);
         self.receive_space(space, drops);
+        // Without this packet a move there and back would look as if it had forgotten decisions.
+        self.heartbeat(To::Group(Role::Proposer), 0, out);
     }
 
     /// Learns what is decided by now.
