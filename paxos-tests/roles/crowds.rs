@@ -208,6 +208,22 @@ fn drawn_ids_collide_and_everybody_finds_a_free_one() {
 }
 
 #[test]
+fn a_new_leader_leaves_a_drawn_id_to_the_client_that_its_predecessor_admitted() {
+    let script = |seed: u64| {
+        format!(
+            "suspicion after {}; 3 acceptors; 3 proposers; {} auto learners; pass 2s; ids are drawn from 900 to 908; \
+             lose 5%; 8 auto clients submit 5 values at 10/s; pass 2ms; crash proposer 1; \
+             expect 40 delivered within 30s",
+            ["250ms", "5s"][seed as usize % 2],
+            [1, 20][seed as usize / 2 % 2]
+        )
+    };
+    sweep_and(24, script, |world| {
+        assert!(world.ended().iter().all(|ended| ended.stop == Stop::Done), "{:?}", world.ended());
+    });
+}
+
+#[test]
 fn a_drawn_id_is_used_again_but_never_one_that_somebody_has_chosen() {
     let again = "1 auto client submits 1 value; expect clients done within 5s; wait 20s; ".repeat(4);
     let world = run(&format!(

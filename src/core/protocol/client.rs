@@ -487,7 +487,7 @@ impl Process for Client {
 
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {
         match timer {
-            SETTLE => self.settled = true,
+            SETTLE => (self.settled, self.identity.yields_id) = (true, false),
             QUESTION => {} // the turn asks again
             HEARTBEAT => self.attend(now, out),
             _ => {

@@ -32,6 +32,7 @@ impl Client {
     /// Starts over under a drawn id. It keeps the values that it was offered, and has sent none of them.
     pub(super) fn begin_as(&mut self, setup: Setup) {
         self.identity = IdentityCheck::new(&setup);
+        self.identity.yields_id = true;
         self.attendance = Attendance::new(&setup, self.attendance.traits);
         self.session = setup.me.incarnation | AUTO_MARK;
         (self.knows_latest, self.timer_set, self.leader, self.log_id) = (false, false, None, 0);

@@ -39,7 +39,7 @@ struct Holder {
     address: SocketAddr,
     traits: u8,
     heard: Nanos,
-    /// Until then an earlier start may take its place.
+    /// Until then an earlier start may take its place. It is 0 once a leader is known to have granted the id.
     tied_until: Nanos,
     contest: Option<Contest>,
 }
@@ -172,6 +172,13 @@ impl GuestList {
         (IdVerdict::Pending, holder.address)
     }
 
+    /// A leader has granted this start its id.
+    fn confirm(&mut self, start: ProcessId) {
+        if let Some(at) = self.place_of_start(start) {
+            self.holders[at].tied_until = 0;
+        }
+    }
+
     /// Takes the answer to a question. Returns the rival that it defeats.
     fn answered(&mut self, now: Nanos, guest: ProcessId, hello: &Hello) -> Option<Greeter> {
         let at = self.place_of_start(guest)?;
@@ -233,12 +240,27 @@ impl Proposer {
         self.claim_id(now, Greeter { start, address: from, traits: None }, out).0 == IdVerdict::Granted
     }
 
+    /// A follower hears an entry, so a leader has granted the id, and its client can no longer draw another
+    /// one. The follower may have missed that claim, or have heard a rival first.
+    pub(super) fn hears_entry(&mut self, now: Nanos, from: SocketAddr, start: ProcessId, out: &mut Outbox) {
+        let is_unconfirmed_rival = |holder: &Holder| holder.start != start && holder.tied_until != 0;
+        if let Ok(at) = self.guests.place(start)
+            && is_unconfirmed_rival(&self.guests.holders[at])
+        {
+            self.guests.holders.remove(at);
+        }
+        if self.guests.place(start).is_err() {
+            self.claim_id(now, Greeter { start, address: from, traits: None }, out);
+        }
+        self.guests.confirm(start);
+    }
+
     fn claim_id(&mut self, now: Nanos, guest: Greeter, out: &mut Outbox) -> (IdVerdict, SocketAddr) {
         // A full cluster must still take the replicas of its nodes, and a migration.
         let is_reserved = guest.start.id == MIGRATION || self.acceptors.set.index(guest.start.id).is_some();
         let verdict = self.guests.claim(now, guest, is_reserved, out);
-        if let Some(at) = self.guests.place_of_start(guest.start).filter(|_| self.leads()) {
-            self.guests.holders[at].tied_until = 0;
+        if self.leads() {
+            self.guests.confirm(guest.start);
         }
         self.leader.queue.is_crowded = self.guests.is_crowded();
         verdict

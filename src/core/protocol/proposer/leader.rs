@@ -149,6 +149,9 @@ impl Proposer {
             self.follower.askers.asks(now, packet.sender, body.number());
         }
         if !self.leads() {
+            if body.entry(client, piece).is_some() {
+                self.hears_entry(now, from, packet.sender, out);
+            }
             if self.should_lead(now) && now >= self.leader.explained {
                 self.leader.explained = now + EXPLAIN;
                 self.announce(now, To::Group(Role::Client), 0, out);

@@ -20,6 +20,8 @@ pub struct IdentityCheck {
     /// Whether it ends a later start of its id. A new client or learner waits for the leader's verdict,
     /// because the clock of the holder's host may be ahead.
     pub defends_id: bool,
+    /// Whether it gives way even to a later start. That suits a client that can still draw another id.
+    pub yields_id: bool,
     /// A member list that has given its id away after this version shows that its node was replaced.
     pub listed_since: u32,
     suspect: Nanos,
@@ -45,6 +47,7 @@ impl IdentityCheck {
             quiet_until: 0,
             quiet_for: QUIET.start,
             defends_id: true,
+            yields_id: false,
             listed_since: 0,
             suspect: setup.suspect,
             objections: None,
@@ -131,7 +134,9 @@ impl IdentityCheck {
             out.follow_members(&list);
         }
         if let Body::Hello(hello, ..) = packet.body {
-            if sender.incarnation > self.me.incarnation && self.defends_id {
+            if self.yields_id && sender.incarnation != self.me.incarnation && hello.level().is_some() {
+                out.stop(Stop::SameId { at: from });
+            } else if sender.incarnation > self.me.incarnation && self.defends_id {
                 self.tell_predecessor(from, out);
                 // The answer names that start, so that no other one ends.
                 out.send(To::Peer(from), &Hello { answered: sender.incarnation.into() }, &[]);
