@@ -176,7 +176,8 @@ fn serve(
         let answer = move || {
             let secrets = lock(&shared.0).clone();
             if let Err(error) = answer(&stream, &connections, &secrets, &shared.1) {
-                log::info!(target: "paxos", "sent no snapshot to {:?}: {error}", stream.peer_addr());
+                let peer = stream.peer_addr().map_or("a peer that has left".into(), |peer| peer.to_string());
+                log::info!(target: "paxos", "sent no snapshot to {peer}: {error}");
             }
         };
         let mut threads = lock(threads);
