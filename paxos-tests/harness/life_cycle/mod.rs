@@ -122,6 +122,7 @@ struct Sequence {
     cluster: Deployment,
     model: Model,
     backup: Option<Uncertain>,
+    has_killed_backup: bool,
     /// Where in the model's order the learner's file begins.
     output_start: usize,
 }
@@ -135,8 +136,14 @@ impl Sequence {
         process::output("mount -t tmpfs disks disks");
         cluster.configure(&mut random);
         cluster.start(&everything());
-        let mut sequence =
-            Sequence { random, cluster, model: Model::default(), backup: None, output_start: 0 };
+        let mut sequence = Sequence {
+            random,
+            cluster,
+            model: Model::default(),
+            backup: None,
+            has_killed_backup: false,
+            output_start: 0,
+        };
         sequence.write();
         sequence.compare();
         sequence
@@ -234,8 +241,13 @@ impl Sequence {
         // The number of rounds depends on timing, and must not change the later steps.
         let later = self.random.fork();
         self.flood(KEEP);
+        // A killed backup is a silent learner, for which the acceptors keep four times `keep` instead of once.
+        let times = if self.has_killed_backup { 8 } else { 5 };
         for round in 0.. {
-            assert!(round < 8, "five times `keep` was written, and an acceptor has not trimmed");
+            assert!(
+                round < 2 * (times - 1),
+                "{times} times `keep` was written, and an acceptor has not trimmed"
+            );
             if round == 4 {
                 // A new leader keeps the log for learners that it has not heard yet. The remaining
                 // rounds span a checkpoint.

@@ -57,6 +57,7 @@ impl Sequence {
     fn back_up(&mut self) -> Uncertain {
         let ((kept, client), line) = (self.begin_load(), format!("paxos backup {}", self.cluster.conf()));
         self.interrupt(&format!("{line} {BACKUP}"));
+        self.has_killed_backup = true;
         if self.random.bool() {
             process::run(&format!("{line} {BACKUP}"));
             let is_draft = |file: fs::DirEntry| {
