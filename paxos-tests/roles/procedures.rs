@@ -64,6 +64,27 @@ fn a_replica_that_is_ahead_of_a_recovery_continues_from_its_older_snapshot() {
 }
 
 #[test]
+fn replicas_that_save_and_close_beyond_the_survivor_still_have_a_state_that_fits() {
+    // The replicas are idle at first, so they have nothing to save before their first command.
+    let script = |seed: u64| {
+        let calls = "replicas get 3 calls; expect replicas answer within 9s";
+        format!(
+            "within what is claimed; suspicion after 400ms; 3 durable acceptors; 3 proposers; 2 replicas; \
+             client 11 submits 0 values; pass 3s; replicas get 1 calls; expect replicas answer within 9s; {calls}; \
+             pass 500ms; cut the power of acceptor 3; {calls}; {}; {calls}; end replicas; pass 1s; \
+             recover from acceptor 3; revive proposer 1; revive replica 1; revive replica 2; {RESTART}",
+            ["pass 300ms", "replicas save; pass 300ms"][seed as usize % 2]
+        )
+    };
+    sweep_and(4, script, |world| {
+        assert!(
+            world.tally().contains_key("older snapshot loaded")
+                && !world.tally().contains_key("state refused")
+        );
+    });
+}
+
+#[test]
 fn a_new_leader_does_not_read_the_log_again_when_the_recovered_acceptor_answers_late() {
     run("suspicion after 1000ms; leaders propose 16 instances ahead; 3 durable acceptors; 2 proposers; \
          1 replicas; client 11 submits 400 values of 1400 bytes; expect clients done within 60s; replicas save; \

@@ -48,7 +48,7 @@ fn a_service_keeps_its_state_through_its_life_cycle() {
 
 #[test]
 fn every_backup_restores_and_every_recovery_brings_the_service_back() {
-    let coverage = explore(8, Scope { is_life_cycle: true, ..Scope::default() }, "--life-cycles");
+    let coverage = explore(24, Scope { is_life_cycle: true, ..Scope::default() }, "--life-cycles");
     reaches(&coverage, &["restored", "restore killed", "recovered", "older snapshot loaded"]);
 }
 

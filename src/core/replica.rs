@@ -52,7 +52,7 @@ use rollout::Rollout;
 use saving::{Persistence, SaveSchedule};
 use search::PeerSearch;
 use service::{Needs, Unsupported};
-use store::StoredState;
+use store::{Displaced, StoredState};
 
 /// How long a closing replica waits for the log to record its last save. The earlier record is safe, too.
 const LINGER: Nanos = 200 * MS;
@@ -212,7 +212,8 @@ impl Replica {
     #[inline]
     pub fn applied(&mut self, position: Position, length: usize) {
         self.digests.applied(self.prefix.last, position);
-        if self.prefix.last.replace(position).is_none() && self.saves.persistence == Persistence::Unknown {
+        // No file holds the empty state, so a replica that is ahead of a recovery could not go back to it.
+        if self.prefix.last.replace(position).is_none() && self.saves.persistence != Persistence::Database {
             self.saves.request();
         }
         self.saves.applied(length as u64);
@@ -277,10 +278,15 @@ impl Replica {
         }
     }
 
-    /// Returns the position under which the host must write the snapshot, if it must. It then tells
-    /// [`Replica::snapshot_written`].
-    pub fn captured(&mut self, now: Nanos, capture: Capture) -> Result<Option<Position>, NoSave> {
-        self.saves.captured(now, self.prefix, capture)
+    /// Returns the position under which the host must write the snapshot, if it must, and in place of
+    /// which one. It then tells [`Replica::snapshot_written`].
+    pub fn captured(
+        &mut self,
+        now: Nanos,
+        capture: Capture,
+    ) -> Result<Option<(Position, Displaced)>, NoSave> {
+        let position = self.saves.captured(now, self.prefix, capture)?;
+        Ok(position.map(|position| (position, self.saves.displaced)))
     }
 
     /// The snapshot is durable and has this length. `None`: it failed, and will be retried.

@@ -68,7 +68,7 @@ impl Directory for SnapshotDirectory {
 mod tests {
     use super::*;
     use crate::Position;
-    use paxos_core::replica::store::SnapshotStore;
+    use paxos_core::replica::store::{Displaced, SnapshotStore};
     use twox_hash::XxHash3_64;
 
     type Store = SnapshotStore<SnapshotDirectory>;
@@ -82,7 +82,11 @@ mod tests {
     }
 
     fn save(path: &Path, state: &str) {
-        load(path).unwrap().0.save(POSITION, |to| to.write_all(state.as_bytes())).unwrap();
+        load(path)
+            .unwrap()
+            .0
+            .save(POSITION, Displaced::Previous, |to| to.write_all(state.as_bytes()))
+            .unwrap();
     }
 
     fn damage(path: &Path) {
@@ -109,7 +113,7 @@ mod tests {
         save(path.path(), "first");
         let (mut store, _) = load(path.path()).unwrap();
         assert_eq!(SnapshotDirectory::lock(path.path()).unwrap_err().kind(), ErrorKind::ResourceBusy);
-        store.save(POSITION.next(), |_| Err(ErrorKind::Other.into())).unwrap_err();
+        store.save(POSITION.next(), Displaced::Previous, |_| Err(ErrorKind::Other.into())).unwrap_err();
         assert_eq!(store.install(POSITION.next(), |_| Ok(())).unwrap_err().kind(), ErrorKind::AlreadyExists);
         store.install(POSITION, |_| panic!("a repeated restore finds its snapshot there")).unwrap();
         drop(store);
@@ -125,7 +129,7 @@ mod tests {
             damage(path.path());
             let (mut store, state) = load(path.path()).unwrap();
             assert_eq!((&state[..], store.damage().count()), ("first", 1));
-            store.save(POSITION, |_| Err(ErrorKind::StorageFull.into())).unwrap_err();
+            store.save(POSITION, Displaced::Previous, |_| Err(ErrorKind::StorageFull.into())).unwrap_err();
         }
         assert!(path.path().join("snapshot.damaged").exists());
     }

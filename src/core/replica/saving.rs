@@ -1,7 +1,7 @@
 //! When a replica saves its state, and which position is durable as a result.
 
 use super::Prefix;
-use super::store::StoredState;
+use super::store::{Displaced, StoredState};
 use crate::limits::{MS, REPLICAS};
 use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::Position;
@@ -68,6 +68,10 @@ pub(super) struct SaveSchedule {
     /// meanwhile, but reports the failure until a snapshot succeeds.
     snapshot_retry: Option<Nanos>,
     owes_snapshot: bool,
+    /// The previous snapshot is one save behind the newest, so the acceptors still have the log after it.
+    has_spare: bool,
+    /// What the snapshot of the last capture displaces.
+    pub displaced: Displaced,
 }
 
 impl SaveSchedule {
@@ -92,6 +96,8 @@ impl SaveSchedule {
             not_before: 0,
             snapshot_retry: None,
             owes_snapshot: false,
+            has_spare: false,
+            displaced: Displaced::Previous,
         }
     }
 
@@ -150,6 +156,9 @@ impl SaveSchedule {
         prefix: Prefix,
         capture: Capture,
     ) -> Result<Option<Position>, NoSave> {
+        // A recovery may drop the end of the log, so the last save must not leave two snapshots there.
+        let keeps_spare = self.is_closing && self.has_spare && self.growth < GROWTH_MIN;
+        self.displaced = if keeps_spare { Displaced::Current } else { Displaced::Previous };
         (self.growth, self.has_new_values) = (0, false);
         self.snapshot_retry.take_if(|_| self.owes_snapshot);
         if matches!(self.persistence, Persistence::Unknown | Persistence::Volatile) {
@@ -186,6 +195,7 @@ impl SaveSchedule {
     pub fn written(&mut self, now: Nanos, bytes: Option<u64>) {
         let (last, saved) = self.writing.take().expect("a write was begun");
         self.snapshot_retry = bytes.is_none().then_some(now + PAUSE_MAX);
+        self.has_spare = bytes.is_some() && self.failures == 0 && self.snapshot.and(self.saved).is_some();
         let Some(bytes) = bytes else { return self.failed(now) };
         self.snapshot = Some((last, bytes));
         if self.persistence == Persistence::Snapshots {
@@ -242,6 +252,28 @@ mod tests {
             })
         };
         assert_eq!([0, 10 << 20, 1 << 30].map(mebibytes), [16, 40, 512].map(Some));
+    }
+
+    #[test]
+    fn a_last_save_soon_after_another_one_leaves_the_snapshot_before_both() {
+        let last_displaces = |earlier_saves: u64, growth: u64, has_fetched: bool| {
+            let mut saves = resumed(Some(5));
+            saves.saved = at(2).filter(|_| !has_fetched);
+            for save in 0..earlier_saves {
+                saves.captured(0, Prefix { last: at(2 + save), until: at(3 + save) }, SNAPSHOT).unwrap();
+                assert_eq!(saves.displaced, Displaced::Previous);
+                saves.written(0, Some(5));
+            }
+            saves.applied(growth);
+            saves.request_last();
+            saves.captured(0, Prefix { last: at(8), until: at(9) }, SNAPSHOT).unwrap();
+            saves.displaced
+        };
+        assert_eq!([last_displaces(1, 1, false), last_displaces(2, 1, true)], [Displaced::Current; 2]);
+        assert_eq!(
+            [last_displaces(0, 1, false), last_displaces(1, GROWTH_MIN, false), last_displaces(1, 1, true)],
+            [Displaced::Previous; 3]
+        );
     }
 
     #[test]

@@ -30,6 +30,13 @@ pub trait Directory {
     fn sync(&mut self) -> io::Result<()>;
 }
 
+/// Which of the two snapshots a new one displaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Displaced {
+    Previous,
+    Current,
+}
+
 /// What a replica has saved.
 pub struct SnapshotStore<D> {
     directory: D,
@@ -122,6 +129,7 @@ impl<D: Directory> SnapshotStore<D> {
     pub fn save(
         &mut self,
         head: impl Into<SnapshotHead>,
+        displaced: Displaced,
         state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<u64> {
         let bytes = self.write(UNFINISHED, head.into(), state).inspect_err(|error| {
@@ -135,7 +143,9 @@ impl<D: Directory> SnapshotStore<D> {
         }
         (self.ahead, self.loaded) = (Vec::new(), None);
         let is_damaged = self.damage.iter().any(|(name, _)| *name == CURRENT);
-        if_present(self.directory.rename(CURRENT, if is_damaged { DAMAGED } else { PREVIOUS }))?;
+        if is_damaged || displaced == Displaced::Previous {
+            if_present(self.directory.rename(CURRENT, if is_damaged { DAMAGED } else { PREVIOUS }))?;
+        }
         self.damage.clear();
         self.directory.rename(UNFINISHED, CURRENT)?;
         self.directory.sync()?;
@@ -162,7 +172,7 @@ impl<D: Directory> SnapshotStore<D> {
                 return Err(io::Error::new(ErrorKind::AlreadyExists, sentence));
             }
         }
-        self.save(head, state).map(drop)
+        self.save(head, Displaced::Previous, state).map(drop)
     }
 
     /// Keeps a diverged state for inspection. Even an incomplete file makes every later load fail.

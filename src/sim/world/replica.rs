@@ -18,7 +18,7 @@ use paxos_core::protocol::{Nanos, Stop};
 use paxos_core::replica::calls::{CallId, Calls, Command, ReplyBatch};
 use paxos_core::replica::envelope::{Change, Envelope};
 use paxos_core::replica::service::{Machine, Unsupported};
-use paxos_core::replica::store::SnapshotStore;
+use paxos_core::replica::store::{Displaced, SnapshotStore};
 use paxos_core::replica::{Action, Capture, Replica};
 use std::collections::BTreeMap;
 use wire::{ProcessId, Role, level};
@@ -60,7 +60,7 @@ pub struct ReplicaHost {
 }
 
 enum Job {
-    Write(Position, Image),
+    Write(Position, Displaced, Image),
     Fetch(Option<(Position, Image)>),
     Restore(Image),
     TimeOut(CallId),
@@ -145,8 +145,8 @@ impl World {
         let directory = &self.service.disks[&replica.id].directory;
         directory.fail_after(Some(self.chance.below(9)));
         for (_, job) in replica.jobs {
-            if let Job::Write(position, image) = job {
-                let _ = replica.store.save(image.head(position), |to| image.write(to));
+            if let Job::Write(position, displaced, image) = job {
+                let _ = replica.store.save(image.head(position), displaced, |to| image.write(to));
             }
         }
         directory.fail_after(None);
@@ -387,9 +387,11 @@ impl World {
                 self.service.model.check(&replica.state);
                 let committed = self.service.disk(replica.id).committed();
                 let capture = Capture { has_snapshot: with_snapshot, committed };
-                if let Some(position) = replica.core.captured(local, capture).expect("it can save") {
+                if let Some((position, displaced)) =
+                    replica.core.captured(local, capture).expect("it can save")
+                {
                     let image = replica.live.image(replica.state);
-                    self.schedule(replica, Job::Write(position, image));
+                    self.schedule(replica, Job::Write(position, displaced, image));
                 }
             }
             Action::Fetch { peer, .. } => {
@@ -444,8 +446,8 @@ impl World {
 
     fn finish(&mut self, replica: &mut ReplicaHost, job: Job, local: Nanos) {
         match job {
-            Job::Write(position, image) => {
-                let bytes = replica.store.save(image.head(position), |to| image.write(to)).ok();
+            Job::Write(position, displaced, image) => {
+                let bytes = replica.store.save(image.head(position), displaced, |to| image.write(to)).ok();
                 replica.core.snapshot_written(local, bytes);
                 replica.has_failed_to_save |= bytes.is_none();
                 replica.core.save_problem = if bytes.is_some() { "" } else { "the disk is full" }.into();

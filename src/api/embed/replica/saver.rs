@@ -7,7 +7,7 @@ use crate::embed::directory::SnapshotDirectory;
 use crate::embed::{Failure, FailureKind, Position, lock, spawn};
 use paxos_core::replica::Service;
 use paxos_core::replica::snapshot::SnapshotHead;
-use paxos_core::replica::store::{AHEAD, SnapshotStore, StoredState};
+use paxos_core::replica::store::{AHEAD, Displaced, SnapshotStore, StoredState};
 use std::io::{self, Write};
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ pub struct Saver {
 }
 
 enum Job {
-    Save(SnapshotHead, Snapshot),
+    Save(SnapshotHead, Displaced, Snapshot),
     SetAside(SnapshotHead, Snapshot),
 }
 
@@ -54,8 +54,9 @@ impl Saver {
         let thread = spawn("snapshot", move || {
             while let Ok(Some(job)) = queue.recv() {
                 match job {
-                    Job::Save(head, state) => {
-                        mailbox.send(Event::Written(lock(&writer).save(head, |to| write(state, to))))
+                    Job::Save(head, displaced, state) => {
+                        let written = lock(&writer).save(head, displaced, |to| write(state, to));
+                        mailbox.send(Event::Written(written))
                     }
                     Job::SetAside(head, state) => {
                         if let Err(error) = lock(&writer).set_aside(head, |to| write(state, to)) {
@@ -86,8 +87,10 @@ impl Saver {
     }
 
     /// [`Event::Written`] follows.
-    pub fn write(&self, head: SnapshotHead, state: Snapshot) {
-        self.jobs.send(Some(Job::Save(head, state))).expect("the thread runs until this is dropped");
+    pub fn write(&self, head: SnapshotHead, displaced: Displaced, state: Snapshot) {
+        self.jobs
+            .send(Some(Job::Save(head, displaced, state)))
+            .expect("the thread runs until this is dropped");
     }
 
     /// Keeps a diverged state. Without one the file only marks the directory.

@@ -377,8 +377,8 @@ impl<M: StateMachine> Worker<M> {
             core.captured(self.shared.clock.now(), Capture { has_snapshot: snapshot.is_some(), committed });
         let was_volatile = std::mem::replace(&mut self.is_volatile, plan == Err(NoSave::Unsupported));
         match plan.map(|position| position.zip(snapshot)) {
-            Ok(Some((position, snapshot))) => {
-                self.saver.write(self.shared.machine.lock().head(position), snapshot)
+            Ok(Some(((position, displaced), snapshot))) => {
+                self.saver.write(self.shared.machine.lock().head(position), displaced, snapshot)
             }
             Ok(None) => self.note_save(core, None),
             Err(NoSave::Declined) => {
