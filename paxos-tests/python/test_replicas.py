@@ -261,8 +261,13 @@ def test_a_replica_whose_digest_differs_ends(config):
         def digest(self):
             return str(self.value)
 
-    machines = [Hashed(), Hashed(), Hashed()]
-    machines[2].value = 1000
+    # A different first state would not do, because a replica that starts late takes a peer's state.
+    class Faulty(Hashed):
+        def apply(self, command):
+            self.value += 1000
+            return super().apply(command)
+
+    machines = [Hashed(), Hashed(), Faulty()]
     replicas = [paxos.Replica(config, 2 + n, f"replica-{n}", machine) for n, machine in enumerate(machines)]
     until(lambda: replicas[0].call(b"", LONG) and replicas[2].failure())
     assert replicas[2].failure().kind is paxos.FailureKind.DIVERGED
