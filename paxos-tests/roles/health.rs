@@ -46,6 +46,14 @@ fn an_acceptor_that_misses_the_proposals_is_no_spare() {
 }
 
 #[test]
+fn the_only_replica_may_serve_although_nobody_hears_the_proposer_of_its_node() {
+    let world = run(
+        "nodes 1 2 3; 3 durable acceptors; 1 replicas with timers; nobody hears proposer 1; judge the verdicts",
+    );
+    assert!(world.tally().contains_key("healthy"));
+}
+
+#[test]
 fn failed_replicas_are_found() {
     is_found("replica 2 fails; replica 3 fails", "replica-failed");
     run(&format!("{SERVICE}; replica 2 fails; expect node 2 not ready"));

@@ -164,10 +164,12 @@ impl World {
         Some(pulse)
     }
 
-    /// Whether a tool on another host hears this process.
+    /// Whether a tool on another host hears the replica in this process.
     pub(super) fn is_heard_outside(&self, start: usize) -> bool {
         let process = self.processes[start].as_ref().filter(|process| process.paused_until <= self.now);
-        process.is_some_and(|process| process.roles().all(|role| self.are_linked(role.me, OUTSIDE)))
+        let mut guests =
+            process.iter().flat_map(|process| process.roles()).filter(|role| role.me.role.is_guest());
+        process.is_some() && guests.all(|role| self.are_linked(role.me, OUTSIDE))
     }
 
     pub(super) fn are_linked(&self, one: ProcessId, other: ProcessId) -> bool {
