@@ -68,8 +68,9 @@ pub(super) struct SaveSchedule {
     /// meanwhile, but reports the failure until a snapshot succeeds.
     snapshot_retry: Option<Nanos>,
     owes_snapshot: bool,
-    /// The previous snapshot is one save behind the newest, so the acceptors still have the log after it.
-    has_spare: bool,
+    /// The saved position of the previous snapshot, while that is only one save behind. The acceptors then
+    /// still have the log after it, unless the order has migrated.
+    spare: Option<Position>,
     /// What the snapshot of the last capture displaces.
     pub displaced: Displaced,
 }
@@ -96,7 +97,7 @@ impl SaveSchedule {
             not_before: 0,
             snapshot_retry: None,
             owes_snapshot: false,
-            has_spare: false,
+            spare: None,
             displaced: Displaced::Previous,
         }
     }
@@ -157,7 +158,8 @@ impl SaveSchedule {
         capture: Capture,
     ) -> Result<Option<Position>, NoSave> {
         // A recovery may drop the end of the log, so the last save must not leave two snapshots there.
-        let keeps_spare = self.is_closing && self.has_spare && self.growth < GROWTH_MIN;
+        let has_spare = self.spare.take().zip(prefix.until).is_some_and(|(at, end)| at.log_id == end.log_id);
+        let keeps_spare = self.is_closing && has_spare && self.growth < GROWTH_MIN;
         self.displaced = if keeps_spare { Displaced::Current } else { Displaced::Previous };
         (self.growth, self.has_new_values) = (0, false);
         self.snapshot_retry.take_if(|_| self.owes_snapshot);
@@ -195,8 +197,8 @@ impl SaveSchedule {
     pub fn written(&mut self, now: Nanos, bytes: Option<u64>) {
         let (last, saved) = self.writing.take().expect("a write was begun");
         self.snapshot_retry = bytes.is_none().then_some(now + PAUSE_MAX);
-        self.has_spare = bytes.is_some() && self.failures == 0 && self.snapshot.and(self.saved).is_some();
         let Some(bytes) = bytes else { return self.failed(now) };
+        self.spare = self.snapshot.and(self.saved).filter(|_| self.failures == 0);
         self.snapshot = Some((last, bytes));
         if self.persistence == Persistence::Snapshots {
             self.durable = Some(last);
@@ -274,6 +276,23 @@ mod tests {
             [last_displaces(0, 1, false), last_displaces(1, GROWTH_MIN, false), last_displaces(1, 1, true)],
             [Displaced::Previous; 3]
         );
+    }
+
+    #[test]
+    fn a_last_save_keeps_no_snapshot_that_a_migration_or_many_reads_have_left_behind() {
+        for (log_id, saves_reads) in [(9, false), (7, true)] {
+            let mut saves = resumed(Some(5));
+            saves.saved = at(2);
+            saves.captured(0, Prefix { last: at(2), until: at(3) }, SNAPSHOT).unwrap();
+            saves.written(0, Some(5));
+            if saves_reads {
+                saves.captured(0, Prefix { last: at(2), until: at(7) }, NOTHING).unwrap();
+            }
+            saves.request_last();
+            let end = at(8).map(|end| Position { log_id, ..end });
+            saves.captured(0, Prefix { last: end, until: end.map(Position::next) }, SNAPSHOT).unwrap();
+            assert_eq!(saves.displaced, Displaced::Previous);
+        }
     }
 
     #[test]
