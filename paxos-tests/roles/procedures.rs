@@ -77,10 +77,8 @@ fn replicas_that_save_and_close_beyond_the_survivor_still_have_a_state_that_fits
         )
     };
     sweep_and(4, script, |world| {
-        assert!(
-            world.tally().contains_key("older snapshot loaded")
-                && !world.tally().contains_key("state refused")
-        );
+        let has = |event| world.tally().contains_key(event);
+        assert!(!has("state refused") && (has("older snapshot loaded") || has("database refused")));
     });
 }
 

@@ -82,7 +82,10 @@ impl World {
             Health,
             "node {id} is called ready without its replica"
         );
-        if has_spare && self.is_running(Role::Proposer, None) && self.serves_outsiders() {
+        // Where no proposer is heard, `ready` speaks only of the acceptors, as before the first one starts.
+        let has_proposer =
+            self.alive().any(|role| role.me.role == Role::Proposer && self.is_heard_at(role.me, vantage));
+        if has_spare && has_proposer && self.serves_outsiders() {
             let others: Vec<u16> = self.acceptors.iter().copied().filter(|other| *other != id).collect();
             let other = self.chance.pick(&others);
             let stopped = Who { role: Role::Acceptor, id: Some(other) };

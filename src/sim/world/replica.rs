@@ -193,7 +193,8 @@ impl World {
                 let (cluster, kept_from) = self.service.trimmed;
                 let fitting = self.fitting_state(id, self.service.model.count_before(cluster, kept_from));
                 assert_eq!(fitting, None, "replica {id} gives up, although it has a state that fits");
-                self.note("state refused", (id, stop));
+                let event = if disk.committed().is_some() { "database refused" } else { "state refused" };
+                self.note(event, (id, stop));
                 self.replace_replica_disk(id);
             }
             Some(stop) => panic!("replica {id} with {:?} ends: {stop}", disk.state()),

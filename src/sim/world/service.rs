@@ -275,6 +275,10 @@ impl World {
             if !self.await_answers(end)? {
                 return Ok(false);
             }
+            // So may calls, which set timers again.
+            if !self.are_replicas_at_rest() {
+                return self.await_rest(end);
+            }
             let length = self.service.model.len();
             let is_stirred =
                 |world: &World| world.service.model.len() > length || !world.are_replicas_at_rest();

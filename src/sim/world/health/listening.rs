@@ -97,6 +97,16 @@ impl World {
         }
     }
 
+    pub(super) fn is_heard_at(&self, sender: ProcessId, vantage: Vantage) -> bool {
+        let tool = match vantage {
+            Vantage::Outside => OUTSIDE,
+            Vantage::Host(id) => ProcessId { role: Role::Acceptor, id, incarnation: 0 },
+        };
+        // With a key or without multicast, only processes that hear the tool reach it.
+        let needs_answer = self.conditions.unicast || self.opener.is_some();
+        self.reaches(sender, tool) && (!needs_answer || self.reaches(tool, sender))
+    }
+
     /// Hands the view what the reactor sends for a role once in each period.
     fn report(
         &self,
@@ -110,13 +120,7 @@ impl World {
         else {
             return;
         };
-        let tool = match vantage {
-            Vantage::Outside => OUTSIDE,
-            Vantage::Host(id) => ProcessId { role: Role::Acceptor, id, incarnation: 0 },
-        };
-        // With a key or without multicast, only processes that hear the tool reach it.
-        let needs_answer = self.conditions.unicast || self.opener.is_some();
-        if !self.reaches(sender.me, tool) || needs_answer && !self.reaches(tool, sender.me) {
+        if !self.is_heard_at(sender.me, vantage) {
             return;
         }
         let mut status = ProcessStatus::new_zeroed();
