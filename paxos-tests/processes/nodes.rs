@@ -165,9 +165,14 @@ fn a_node_goes_on_when_the_loop_that_ran_its_reactor_ends_times_out_or_gets_comp
     });
     assert_eq!(run(&first), 1402);
     drop((second, third));
-    for timeout in [0; 20].into_iter().chain([1, 50]).map(Duration::from_millis) {
-        assert!(matches!(first.try_call(b"count", timeout), Err(CallError::OutcomeUnknown { .. })));
-    }
+    let timeouts = [0; 20].into_iter().chain([1, 50]).map(Duration::from_millis);
+    let results: Vec<_> = timeouts.map(|timeout| first.try_call(b"count", timeout)).collect();
+    // Each caller submits its command, however short its timeout, until admission is full. That takes at
+    // least two commands, and fewer than all only if this process stalled in one of its last commands.
+    let admitted = results.iter().take_while(|each| matches!(each, Err(CallError::OutcomeUnknown { .. })));
+    let held = &results[admitted.count()..];
+    assert!(held.len() <= results.len() - 2, "{results:?}");
+    assert!(held.iter().all(|each| matches!(each, Err(CallError::NotSubmitted(_)))), "{results:?}");
 }
 
 #[test]

@@ -33,11 +33,13 @@ impl Admission {
 
     /// The state machine has applied this many commands in this time.
     ///
-    /// The window grows only while callers use it up, like that of TCP in RFC 7661. Otherwise a quiet
-    /// period of quick commands would admit a whole burst of slow ones.
+    /// The window grows past its first size only while callers use it up, like that of TCP in RFC 7661.
+    /// Otherwise a quiet period of quick commands would admit a whole burst of slow ones. It returns to
+    /// that size by itself, because a thread that loses its processor once looks like a slow command.
     pub fn measure(&mut self, commands: u64, took: Nanos) {
         let affordable = APPLY_BACKLOG.saturating_mul(commands) / took.max(1);
-        let wanted = if core::mem::take(&mut self.was_limiting) { 2 * self.window } else { self.window };
+        let most = if core::mem::take(&mut self.was_limiting) { usize::MAX } else { FIRST_WINDOW };
+        let wanted = (2 * self.window).min(most).max(self.window);
         self.window = wanted.min(affordable as usize).max(WINDOW_MIN);
     }
 }
@@ -72,6 +74,15 @@ mod tests {
         for _ in 0..100 {
             assert!(admission.admits(0));
             admission.measure(1, 100);
+        }
+        assert_eq!(round(&mut admission, 100), 32);
+    }
+
+    #[test]
+    fn lone_calls_restore_the_first_window_after_one_stall() {
+        let mut admission = Admission::default();
+        for took in [APPLY_BACKLOG, 100, 100, 100, 100, 100] {
+            admission.measure(1, took);
         }
         assert_eq!(round(&mut admission, 100), 32);
     }
