@@ -84,6 +84,31 @@ fn a_packet_reads_the_same_in_the_simulators_story_in_a_dump_and_in_a_story_of_t
     }
 }
 
+#[cfg(not(planted))]
+#[test]
+fn the_tools_follow_values_through_fragments() {
+    let script = "all clients make long entries; 3 acceptors; 1 proposer; 1 learner; expect one leader within 5s; \
+                  client 1 submits 10 values of 50000 bytes at 200/s; pass 20ms; lose 5%; \
+                  expect all delivered within 10s";
+    let script = Script::parse(script).expect("well formed");
+    let (run, bytes) = traces::traced_aloud(1, &script, Watch::default(), Story::Untold);
+    assert_eq!(run.result, Ok(()));
+    let report = checked(vec![bytes.clone()], Order::Guess);
+    assert!(report.is_fine(), "{}", report.text(&["trace".into()]));
+    for poor in Poor::ALL {
+        let report = checked(poor.of(1, &bytes), poor.order());
+        assert!(report.is_fine(), "{poor:?}: {}", report.text(&["trace".into(), "other".into()]));
+    }
+    let dumped = traces::dumped(&bytes);
+    let first = dumped.lines().find(|line| line.contains("2a-fragment")).expect("something spans");
+    let instance = first.split(' ').find_map(|word| word.strip_prefix('i')?.parse().ok()).expect(first);
+    let story = traces::told(&bytes, Subject::Instance(instance));
+    for what in ["submitted", "proposed", "DECIDED", "acknowledged"] {
+        assert!(story.contains(what), "{what}: {story}");
+    }
+    assert_eq!(traces::counted(&bytes)["values_chosen"], 10);
+}
+
 /// Whether a planted bug shows on the wire.
 #[cfg(planted)]
 enum Shows {

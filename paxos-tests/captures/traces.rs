@@ -101,6 +101,13 @@ pub fn told(bytes: &[u8], subject: wire_tool::story::Subject) -> String {
     wire_tool::story::tell(input(bytes), subject, &found, &mut Silent)
 }
 
+/// What `wire stat --json` says of a capture.
+#[cfg(not(planted))]
+pub fn counted(bytes: &[u8]) -> serde_json::Value {
+    let stat = wire_tool::stat::stat(input(bytes), &Default::default(), &mut Silent);
+    serde_json::from_str(&wire_tool::stat::json(&stat)).expect("JSON")
+}
+
 /// How a capture can be poor.
 #[cfg(not(planted))]
 #[derive(Clone, Copy, Debug)]

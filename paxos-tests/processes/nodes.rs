@@ -320,6 +320,32 @@ fn wire_check_judges_the_traces_of_nodes_with_their_local_packets() {
     }
 }
 
+#[test]
+fn instances_that_span_packets_reach_a_late_node_and_survive_a_restart() {
+    for cluster in [nodes(3, false, ""), sealed(3, true)] {
+        let trace = cluster.conf().with_file_name("3.pcapng");
+        let mut third = cluster.role("node", 3, &["--trace", trace.to_str().unwrap()]);
+        let [first, second] = [1, 2].map(|id| serve(cluster.conf(), id));
+        let command = [b"count".as_slice(), &[0; 3000]].concat();
+        // Only the leader's calls span, and not right after a loss.
+        until(|| {
+            for replica in [&first, &second] {
+                let calls: Vec<_> = (0..100).map(|_| replica.call_async(&command)).collect();
+                calls.into_iter().for_each(|call| drop(block_on(call).unwrap()));
+            }
+            let mut datagrams = Capture::new(File::open(&trace).map_err(|error| error.to_string())?);
+            let spans = datagrams.any(|got| got.is_ok_and(|got| got.bytes[3] == Kind::Phase2aFragment as u8));
+            spans.then_some(()).ok_or("nothing spans".into())
+        });
+        let expected = count(&first) + 1;
+        third.terminates();
+        drop((first, second));
+        // The third replica has no state, so it reads the whole log from the disks.
+        let all = [1, 2, 3].map(|id| serve(cluster.conf(), id));
+        assert_eq!(count(&all[2]), expected);
+    }
+}
+
 struct Strict;
 
 impl Host for Strict {

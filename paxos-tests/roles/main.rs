@@ -14,6 +14,7 @@ mod health;
 mod leaders;
 mod learners;
 mod levels;
+mod long_entries;
 mod members;
 mod memory;
 mod mistakes;

@@ -42,6 +42,8 @@ const WINDOW_TIME: Nanos = 4 * MS;
 pub struct Driver {
     /// What the role wants done. The caller takes notices and delivered values from it.
     pub out: Outbox,
+    /// See [`crate::protocol::LogSizes::pipeline`].
+    pub(crate) pipeline: usize,
     me: ProcessId,
     gate: Gate,
     neighbours: Option<Neighbours>,
@@ -151,12 +153,13 @@ impl Driver {
     pub fn new(setup: &Setup, roster: Roster, options: DriverOptions<'_>) -> Driver {
         let mut out = Outbox::new(setup.layout, setup.me);
         out.is_unicast = roster.is_unicast();
-        out.has_gaps = setup.me.role == Role::Proposer && setup.sizes.headroom > 0;
+        out.headroom = setup.sizes.headroom;
         if let Some(keys) = &options.keys {
             out.seal_with(Sealer::new(keys.first(), setup.layout.cluster, setup.me, options.encrypts));
         }
         Driver {
             out: if options.is_durable { out.durable() } else { out },
+            pipeline: setup.sizes.pipeline as usize,
             me: setup.me,
             encrypts: options.encrypts,
             neighbours: Neighbours::new(setup.me.role, &roster),

@@ -175,7 +175,7 @@ pub const FETCH_BURST_DURABLE: u64 = 256;
 /// Old instances that an acceptor reads from its disk at once: as many as it sends in a turn.
 pub const READ_INSTANCES: u64 = FETCH_BURST_DURABLE;
 
-/// Repairs that a leader sends in one turn.
+/// Packets with repairs that a leader sends in one turn.
 pub const REPAIR_BURST: u64 = 256;
 
 /// Bytes of batches that an acceptor keeps before it refuses more.
@@ -223,6 +223,13 @@ pub const PATIENCE: u64 = 500 * MS;
 
 /// With fewer undecided instances a batch leaves before it is full.
 pub const NAGLE_INSTANCES: u64 = 4;
+
+/// A client makes entries that span several packets while so many full packets of it are undecided. With
+/// fewer, long entries would leave too few in flight to keep all nodes busy.
+pub const LONG_ENTRY_BACKLOG: usize = 16;
+
+/// After a loss a leader wants no long entries for this long. One lost fragment has all of them repeated.
+pub const LONG_ENTRY_PAUSE: u64 = 200 * MS;
 
 /// The roles of a node share the batches of a run from this many bytes on. Shorter ones are cheaper to copy.
 pub const SHARED_RUN_MIN: usize = 2 << 10;

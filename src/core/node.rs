@@ -14,6 +14,7 @@
 //! for its siblings included (invariant 4). The learner is busy until its values are consumed.
 
 mod disk;
+mod fragments;
 mod inbox;
 mod kinship;
 mod lines;
@@ -40,7 +41,7 @@ use core::net::SocketAddr;
 use disk::Disk;
 use routing::Audience;
 use slot::RoleSlot;
-use wire::{Packet, ProcessId, Refusal, Role};
+use wire::{Packet, ProcessId, Reassembly, Refusal, Role};
 
 /// The order of turns: first those that others wait for.
 const TURN_ORDER: [Role; 4] = [Role::Acceptor, Role::Learner, Role::Client, Role::Proposer];
@@ -58,6 +59,7 @@ pub struct Node<M> {
     has_replica: bool,
     /// Holds packets for siblings while they are decrypted, or sealed for a trace.
     scratch: Vec<u8>,
+    reassembly: Reassembly,
 }
 
 /// What one read of a socket has brought from one address.
@@ -104,6 +106,7 @@ impl<M: Medium> Default for Node<M> {
             disk: Disk::None,
             has_replica: false,
             scratch: Vec::new(),
+            reassembly: Reassembly::default(),
         }
     }
 }
@@ -123,6 +126,7 @@ impl<M: Medium> Node<M> {
         assert!(self.slots[at].is_none(), "a node has each role once");
         driver.roster_mut().join_node();
         self.scratch.reserve(routing::SCRATCH);
+        self.reassembly = Reassembly::new(driver.pipeline);
         let mut slot = RoleSlot::new(role, driver, address, buffers, self.role_count() > 0);
         slot.start(now);
         self.slots[at] = Some(Box::new(slot));
@@ -292,7 +296,12 @@ impl<M: Medium> Node<M> {
                 proposer.has_replica = self.has_replica && self.has(Role::Learner);
                 self.copy_applied(now, slot);
             }
-            _ => {}
+            HostedRole::Client(client) => {
+                if let Some(proposer) = self.proposer() {
+                    client.allow_long_entries(proposer.welcomes_long_entries(now));
+                }
+            }
+            HostedRole::Learner(None) => {}
         }
         slot.act(now, env);
         if let Some(job) = self.disk.start_write(slot) {

@@ -129,6 +129,7 @@ impl World {
             Sentence::Migrate => self.migrate()?,
             Sentence::NoMulticast => self.leave_multicast()?,
             Sentence::Members(step) => self.change_members(*step)?,
+            Sentence::LongEntries => self.conditions.has_long_entries = true,
             Sentence::Named => self.conditions.is_named = true,
             Sentence::Sealed => self.use_key()?,
             Sentence::BeginCounting => self.baseline = *self.counts(),

@@ -25,6 +25,7 @@
 //! pause learner 2 for 3s        learners have 32 KiB         packets of 1252 bytes
 //! move acceptor 3                                            (it has another address, and all that it knows)
 //! there is no multicast                                      (the first sentence: everybody gets copies)
+//! all clients make long entries                              (not only those in the node of the leader)
 //! end proposer 1                                             (as SIGTERM does: it takes its leave)
 //! proposer 1 restarts every 2s after 60ms                    (starts every 2 s, and crashes 60 ms later)
 //! proposer 1 sleeps 3s of every 4s
@@ -430,6 +431,7 @@ pub enum Sentence {
     FarAbove,
     Migrate,
     NoMulticast,
+    LongEntries,
     Sealed,
     BeginCounting,
     /// Waits end early after this many events.

@@ -117,6 +117,8 @@ pub(super) struct Conditions {
     /// Everybody gets a copy of what is sent to its groups.
     pub unicast: bool,
     pub is_named: bool,
+    /// Clients outside nodes make long entries too, even while packets get lost.
+    pub has_long_entries: bool,
     /// The roles with one of these ids share a process.
     pub nodes: Vec<u16>,
     pub view: LearnerView,
@@ -157,6 +159,8 @@ pub struct World {
     pub(super) baseline: Counts,
     /// Opens sealed packets. `None`: the cluster has no key.
     opener: Option<Opener>,
+    /// Puts together the fragments that are sent, because the checker judges whole packets.
+    reassembly: wire::Reassembly,
     /// How late timers wake a process at most.
     pub(super) late: Nanos,
     /// Whose turns take longer, and by how much; the last word counts.
@@ -227,6 +231,7 @@ impl World {
                 sizes: LogSizes::default(),
                 unicast: false,
                 is_named: false,
+                has_long_entries: false,
                 nodes: Vec::new(),
                 level: Some(wire::level::HIGHEST),
                 oldest_level: wire::level::HIGHEST,
@@ -239,6 +244,7 @@ impl World {
             performed: 0,
             baseline: Counts::default(),
             opener: None,
+            reassembly: wire::Reassembly::new(1),
             late: 0,
             slow_turns: Vec::new(),
             slow_programs: Vec::new(),

@@ -193,6 +193,20 @@ impl Judge {
             }
         }
         self.judged(Rule::Starts);
+        self.says(at, place, packet);
+    }
+
+    /// A packet that was put together from fragments, after [`Judge::packet`] has seen each of them.
+    pub fn reassembled(&mut self, place: Place, packet: &Packet) {
+        let (sender, cluster) = (packet.sender, packet.header.cluster.get());
+        if let Some(at) = self.start((sender.role, sender.id, sender.incarnation, cluster), place) {
+            self.says(at, place, packet);
+        }
+    }
+
+    /// Judges what a packet of the start at this index says.
+    fn says(&mut self, at: usize, place: Place, packet: &Packet) {
+        let (sender, cluster) = (packet.sender, packet.header.cluster.get());
         self.owns(place, packet);
         self.marks(at, place, packet);
         match packet.body {
@@ -247,6 +261,14 @@ impl Judge {
                     }
                 }
             }
+            // The capture may lack another fragment. This one still shows that something was proposed.
+            Body::Phase2aFragment(body, _) => {
+                let (instance, ballot) = (body.whole.instance.get(), body.whole.ballot(sender));
+                self.with_log(packet, instance, |log, _, alarms| {
+                    log.proposed((instance, ballot), None, true, place, alarms);
+                });
+            }
+            Body::RepairFragment(..) | Body::SubmitFragment(..) => {}
             Body::Watermark(body) => self.claims(place, packet, body.decided_until.get()),
             Body::Heartbeat(body) => self.claims(place, packet, body.decided_until.get()),
             Body::CatchUp(body, _) => self.claims(place, packet, body.have_until.get()),

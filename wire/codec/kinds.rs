@@ -5,6 +5,7 @@ mod ack;
 mod admission;
 mod catch_up;
 mod checkpoint;
+mod fragment;
 mod health;
 mod heartbeat;
 mod hello;
@@ -32,6 +33,10 @@ pub use ack::{Ack, AckRecord, BEYOND_BITS, SessionStatus};
 pub use admission::{Admission, IdVerdict};
 pub use catch_up::{CatchUp, Fetch};
 pub use checkpoint::Checkpoint;
+pub use fragment::{
+    FRAGMENTS_MAX, Fragment, Phase2aFragment, Piece, RepairFragment, SPAN_MAX, Spanning, SubmitFragment,
+    TailName,
+};
 pub use health::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 pub use heartbeat::Heartbeat;
 pub use hello::{Hello, traits};
@@ -235,6 +240,12 @@ kinds! {
     ServiceReport = 37,
     /// The leader tells a client or learner whether it may use its id.
     Admission = 38,
+    /// A piece of a 2a that spans several packets.
+    Phase2aFragment = 39 (bytes: &'a [u8]),
+    /// A piece of a value that spans several packets.
+    RepairFragment = 40 (bytes: &'a [u8]),
+    /// A piece of a submit that spans several packets.
+    SubmitFragment = 41 (bytes: &'a [u8]),
 }
 
 /// What a kind's declaration says beside its fields.

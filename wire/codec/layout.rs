@@ -115,6 +115,7 @@ pub(crate) const BYTES: Tail = Tail {
 };
 pub(crate) const FILLING: Tail =
     Tail { what: TailContent::Bytes { least: 1 }, doc: "Nothing but length, at least one byte.", ..BYTES };
+pub(crate) const PIECE: Tail = Tail { doc: "A piece of the tail of the whole packet.", ..FILLING };
 pub(crate) const PADDING: Tail = Tail {
     name: "padding",
     all: "padding",

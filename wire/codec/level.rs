@@ -10,7 +10,7 @@ use crate::{Body, Packet};
 pub const BASE: u8 = 1;
 /// The level of release 0.3. It adds control entries, and with them the saved positions of replicas.
 pub const CONTROLS: u8 = 2;
-/// The level of release 0.4. It adds changes of members, and named services with versions.
+/// The level of release 0.4. It adds changes of members, named services with versions, and fragments.
 pub const MEMBERS: u8 = 3;
 /// The highest level that this program supports.
 pub const HIGHEST: u8 = MEMBERS;
@@ -36,6 +36,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::Members(..) | Body::Settings(..) => MEMBERS,
         Body::ServiceReport(_) => MEMBERS,
         Body::Admission(_) => MEMBERS,
+        _ if packet.kind.is_fragment() => MEMBERS,
         _ => BASE,
     }
 }

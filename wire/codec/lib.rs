@@ -41,6 +41,7 @@ pub mod manual;
 mod packet;
 pub mod pcapng;
 mod ranges;
+mod reassembly;
 mod refusal;
 pub mod sealing;
 mod service_name;
@@ -68,6 +69,7 @@ pub use packet::{
     BATCH_AT, Layout, PACKET_MAX, PACKET_MIN, Packet, Stamp, draft, encode, encode_in_place, split,
 };
 pub use ranges::{RANGES_MAX, Range, RangeRecord};
+pub use reassembly::{Reassembly, Route, WholePacket};
 pub use refusal::Refusal;
 pub use service_name::{ParseServiceNameError, ServiceName};
 

@@ -81,6 +81,13 @@ impl Layout {
         self.packet - HEADER_LEN - body - self.trailer
     }
 
+    /// Bytes of the longest batch that fills whole [fragments](crate::Fragment). `None`: two of them would be too
+    /// long, as with jumbo frames.
+    pub const fn span_room(&self) -> Option<usize> {
+        let stride = self.room_behind(size_of::<crate::Phase2aFragment>());
+        if 2 * stride <= crate::SPAN_MAX { Some(crate::SPAN_MAX / stride * stride) } else { None }
+    }
+
     /// Bytes of the longest entry that fits in a packet with no other entry.
     pub const fn entry_room(&self) -> usize {
         self.batch_room() - ENTRY_OVERHEAD

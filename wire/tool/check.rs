@@ -29,6 +29,8 @@ pub use wire::judge::Rule;
 use crate::capture::CapturedDatagram;
 use crate::dump::{CaptureInput, DatagramStream, Host, Merge, StreamItem};
 use crate::outline::{Front, Outline, Part, parts};
+use crate::wholes::Wholes;
+use wire::Packet;
 use wire::judge::{Judge, Place};
 
 /// Whether the packets of the captures are in the order in which they were sent.
@@ -75,6 +77,7 @@ struct CaptureChecker {
     judge: Judge,
     report: CheckReport,
     ordinal: u64,
+    wholes: Wholes,
 }
 
 impl CaptureChecker {
@@ -85,7 +88,8 @@ impl CaptureChecker {
             Order::AsHappened => true,
             Order::Unknown => false,
         };
-        CaptureChecker { order, judge: Judge::new(ordered), report: CheckReport::default(), ordinal: 0 }
+        let (report, wholes) = Default::default();
+        CaptureChecker { order, judge: Judge::new(ordered), report, ordinal: 0, wholes }
     }
 
     /// Checks the next datagram of an input.
@@ -110,6 +114,12 @@ impl CaptureChecker {
                     self.report.packets += 1;
                     self.judge.packet(place, &packet);
                     self.raise(Some((&place, &packet)));
+                    if let Some(bytes) = self.wholes.complete(&packet)
+                        && let Ok(whole) = Packet::parse_opened(&bytes)
+                    {
+                        self.judge.reassembled(place, &whole);
+                        self.raise(Some((&place, &whole)));
+                    }
                 }
                 Part::Cut((_, Some(outline))) | Part::Sealed(outline, _) => self.cut(place, &outline),
                 Part::Cut((_, None)) => self.report.cut += 1,

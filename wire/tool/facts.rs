@@ -15,6 +15,8 @@ pub fn instances<'a>(packet: &Packet<'a>) -> impl Iterator<Item = Range> + use<'
     let (one, ranges, runs): (_, &[RangeRecord], &[Run]) = match packet.body {
         Body::Phase2a(body, _) => (Some(body.instance.get()), &[], &[]),
         Body::Repair(body, _) => (Some(body.instance.get()), &[], &[]),
+        Body::Phase2aFragment(body, _) => (Some(body.whole.instance.get()), &[], &[]),
+        Body::RepairFragment(body, _) => (Some(body.whole.instance.get()), &[], &[]),
         Body::Phase2b(_, _, ranges) | Body::CatchUp(_, ranges) | Body::Fetch(_, ranges) => {
             (None, ranges, &[])
         }
@@ -29,6 +31,7 @@ pub fn instances<'a>(packet: &Packet<'a>) -> impl Iterator<Item = Range> + use<'
 pub fn led_ballot(packet: &Packet) -> Option<Ballot> {
     let ballot = match packet.body {
         Body::Phase2a(body, _) => body.ballot(packet.sender),
+        Body::Phase2aFragment(body, _) => body.whole.ballot(packet.sender),
         Body::Watermark(body) => body.ballot.get(),
         Body::Ack(body, _) if packet.has(flags::LEADING) => body.ballot.get(),
         _ => return None,

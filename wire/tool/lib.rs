@@ -22,3 +22,4 @@ pub mod story;
 mod text;
 mod version5;
 mod votes;
+mod wholes;

@@ -5,7 +5,8 @@ use super::version5;
 use core::fmt;
 use wire::MAGIC_ENCRYPTED;
 use wire::{
-    Ballot, HEADER_LEN, Header, Kind, Packet, Phase2a, ProcessId, Refusal, Repair, Role, Submit, VERSION,
+    Ballot, HEADER_LEN, Header, Kind, Packet, Phase2a, Piece, ProcessId, Refusal, Repair, Role, Submit,
+    VERSION,
 };
 use zerocopy::FromBytes;
 
@@ -90,12 +91,19 @@ impl Outline<'_> {
         let front = front.unwrap_or(Front::Other);
         Some(Outline { header, sender, kind, sequence: header.sequence(), front, bytes })
     }
+
+    /// Whether it is a whole packet, or shows that it is the first fragment of one.
+    pub fn begins_message(&self) -> bool {
+        let piece_at = HEADER_LEN + self.kind.whole().parts().body.size;
+        !self.kind.is_fragment() || self.bytes.get(piece_at + core::mem::offset_of!(Piece, index)) == Some(&0)
+    }
 }
 
 impl Front {
     fn of(header: &Header, sender: ProcessId, kind: Kind, body: &[u8]) -> Option<Front> {
         let carried = usize::from(header.length.get()).saturating_sub(HEADER_LEN + header.trailer());
-        Some(match kind {
+        // A fragment begins with the fixed body of the whole packet.
+        Some(match kind.whole() {
             Kind::Submit if header.version == version5::VERSION => Front::Submit {
                 session: sender.incarnation,
                 number: u64::from_be_bytes(*body.first_chunk()?),

@@ -3,6 +3,8 @@
 use super::capture::{CapturedDatagram, SkippedFrames};
 use super::dump::{CaptureInput, Filter, Host, Merge};
 use super::outline::{Outline, Part, parts};
+use super::wholes::Wholes;
+use wire::Packet;
 
 /// A packet in a capture. Several interfaces or captures may show the same packet; each is a
 /// sighting.
@@ -19,6 +21,23 @@ pub struct Sighting<'a> {
     /// `None` if the packet is malformed, or was cut within its header.
     pub outline: Option<Outline<'a>>,
     pub part: Part<'a>,
+    /// The packet that this fragment completes.
+    whole: Option<&'a [u8]>,
+}
+
+impl<'a> Sighting<'a> {
+    /// What the sender says: the packet itself, or the one that this fragment completes. Of one that was cut
+    /// there is only the outline.
+    pub fn message(&self) -> Option<(Outline<'a>, Option<Packet<'a>>)> {
+        let outline = self.outline?;
+        match self.part {
+            Part::Packet(packet) if !packet.kind.is_fragment() => Some((outline, Some(packet))),
+            Part::Packet(_) => {
+                Some((Outline::of(self.whole?)?, Some(Packet::parse_opened(self.whole?).ok()?)))
+            }
+            _ => outline.begins_message().then_some((outline, None)),
+        }
+    }
 }
 
 /// Calls `see` for every packet of the inputs, by time. A packet without an outline is shown only
@@ -29,7 +48,7 @@ pub fn each(
     host: &mut dyn Host,
     mut see: impl FnMut(Sighting),
 ) -> SkippedFrames {
-    let mut start_ns = None;
+    let (mut start_ns, mut wholes) = (None, Wholes::default());
     Merge::new(inputs).each(host, |file, datagram| {
         let start = *start_ns.get_or_insert(datagram.time_ns);
         let time_ns = i128::from(datagram.time_ns) - i128::from(start);
@@ -44,7 +63,9 @@ pub fn each(
                 Part::Malformed(_) => None,
             };
             if wanted || outline.is_some() {
-                see(Sighting { file, time_ns, datagram, comment: comment.take(), wanted, outline, part });
+                let whole = if let Part::Packet(packet) = &part { wholes.complete(packet) } else { None };
+                let (comment, whole) = (comment.take(), whole.as_deref());
+                see(Sighting { file, time_ns, datagram, comment, wanted, outline, part, whole });
             }
         }
     })

@@ -94,7 +94,8 @@ impl Stat {
         self.span_ns = Some((first.min(time_ns), last.max(time_ns)));
         self.packets.add(time_ns, 1);
         let values_before = self.hops.values;
-        if let Part::Packet(packet) = &sighting.part {
+        let Some((outline, packet)) = sighting.message() else { return };
+        if let Some(packet) = &packet {
             row.carry(packet);
             row.repeats += u64::from(self.hops.follow(packet, time_ns));
             self.lead(packet, time_ns);
@@ -117,7 +118,7 @@ impl Stat {
 
 /// Whether packets of this kind repair losses: they request what is missing, or carry it.
 fn repairs(kind: Kind) -> bool {
-    matches!(kind, Kind::CatchUp | Kind::Fetch | Kind::Repair)
+    matches!(kind.whole(), Kind::CatchUp | Kind::Fetch | Kind::Repair)
 }
 
 #[cfg(test)]

@@ -62,17 +62,14 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
         }
     };
     sighting::each(inputs, &Filter::default(), host, |sighting| {
-        let Some(outline) = sighting.outline else { return };
-        let packet = match sighting.part {
-            Part::Packet(packet) => packet,
-            Part::Cut(_) => {
-                found.cut += 1;
-                if let Front::Submit { session, number } = outline.front {
-                    piece((outline.sender.id, session, number), None, None);
-                }
-                return;
+        let is_cut = matches!(sighting.part, Part::Cut((_, Some(_))));
+        found.cut += u64::from(is_cut);
+        let Some((outline, packet)) = sighting.message() else { return };
+        let Some(packet) = packet else {
+            if is_cut && let Front::Submit { session, number } = outline.front {
+                piece((outline.sender.id, session, number), None, None);
             }
-            Part::Sealed(..) | Part::Malformed(_) => return,
+            return;
         };
         match packet.body {
             Body::Phase1b(_, lives, _) | Body::Phase2b(_, lives, _) if found.acceptors == 0 => {

@@ -225,9 +225,9 @@ impl Roster {
             if bytes > 0 {
                 self.proposed = Some(now);
             }
-            if relays.has_long_queues(now)
-                && out.runs(held).any(|(_, bytes, _)| bytes[KIND_AT] == Kind::Repair as u8)
-            {
+            let is_repair =
+                |bytes: &[u8]| Kind::from_wire(bytes[KIND_AT]).map(Kind::whole) == Some(Kind::Repair);
+            if relays.has_long_queues(now) && out.runs(held).any(|(_, bytes, _)| is_repair(bytes)) {
                 relays.repairs(now);
             }
             let new = relays.watch_repeats(now, bytes, out);
@@ -530,7 +530,7 @@ pub fn is_shared(bytes: &[u8]) -> bool {
 }
 
 /// The kinds of proposals.
-pub const PROPOSALS: &[Kind] = &[Kind::Phase2a, Kind::Watermark];
+pub const PROPOSALS: &[Kind] = &[Kind::Phase2a, Kind::Watermark, Kind::Phase2aFragment];
 
 /// Where the header of a packet has its kind, which is readable in encrypted packets, too.
 const KIND_AT: usize = core::mem::offset_of!(Header, kind);

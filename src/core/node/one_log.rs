@@ -29,6 +29,9 @@ impl<M> Node<M> {
         run: &PacketRun<'_>,
         env: &mut impl Environment<M>,
     ) {
+        if run.packets()[0].kind.is_fragment() {
+            return self.reassemble(now, audience, arrival, run, env);
+        }
         let [client, mut proposer, acceptor, mut learner] = audience.among(&mut self.slots);
         let (packets, mut shared) = (run.packets(), None);
         if let Some(slot) = acceptor {

@@ -23,7 +23,7 @@ pub const SCRATCH: usize = 64 << 10;
 #[derive(Clone, Copy)]
 pub struct Audience {
     /// A bit for each role's [`index`].
-    roles: u8,
+    pub roles: u8,
     pub group: Option<Role>,
 }
 

@@ -177,7 +177,9 @@ impl VerifiedBackup {
 impl RestoreOptions {
     /// Returns each directory that gets a state, with that state.
     fn assign<'a>(&self, contents: &'a Contents) -> Result<Vec<(usize, &'a StoredService)>, Misfit> {
-        if let excess @ 1.. = usize::from(contents.longest_batch).saturating_sub(self.batch_room) {
+        let fragments_room = if contents.level >= wire::level::MEMBERS { wire::SPAN_MAX } else { 0 };
+        if usize::from(contents.longest_batch) > self.batch_room.max(fragments_room) {
+            let excess = usize::from(contents.longest_batch) - self.batch_room;
             return Err(Misfit::Packets(excess));
         }
         let mut assigned = Vec::new();

@@ -215,6 +215,7 @@ impl Acceptor {
     fn repaired(&mut self, packet: &Packet<'_>, out: &mut Outbox) {
         let Body::Repair(body, batch) = packet.body else { return };
         let instance = body.instance.get();
+        self.catch_up.weigh(packet);
         self.catch_up.repaired(instance);
         self.healing.repaired(instance);
         if self.state.wants(instance, SCAN) && self.has_room(batch.as_bytes().len(), out) {

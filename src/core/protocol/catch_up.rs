@@ -19,10 +19,15 @@ use super::{Nanos, Notice, Outbox, Setup};
 use crate::limits::{CATCH_UP_MAX, MS, US};
 use patience::Patience;
 use request_size::RequestSize;
+use wire::Packet;
 
 pub struct CatchUpTimer {
     random: Random,
+    /// Packets that the receive buffer can take at a time, and the length of each.
     limit: u64,
+    packet: usize,
+    /// How many packets the last repair took. Its neighbours are probably as long.
+    repair_packets: u64,
     request_size: RequestSize,
     /// How far beyond its frontier the process keeps batches. It must not wait for an answer beyond that.
     reach: u64,
@@ -65,6 +70,8 @@ impl CatchUpTimer {
         CatchUpTimer {
             random: Random::new(seed),
             limit: 16,
+            packet: wire::PACKET_MAX,
+            repair_packets: 1,
             request_size: RequestSize::default(),
             reach: CATCH_UP_MAX,
             path: 0,
@@ -86,11 +93,17 @@ impl CatchUpTimer {
     /// traffic.
     pub fn space(&mut self, space: u32, packet: usize) {
         self.limit = (share(space) / cost(packet) / 2).clamp(1, CATCH_UP_MAX);
+        self.packet = packet;
+    }
+
+    /// A repair came, which may have spanned several packets.
+    pub fn weigh(&mut self, repair: &Packet<'_>) {
+        self.repair_packets = usize::from(repair.header.length.get()).div_ceil(self.packet) as u64;
     }
 
     /// How many batches the receive buffer can take at a time.
     pub fn limit(&self) -> u64 {
-        self.limit
+        self.limit.div_ceil(self.repair_packets)
     }
 
     /// Somebody else is asked from now on, so the silence of the others before says nothing.
@@ -184,7 +197,8 @@ impl CatchUpTimer {
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
             out.notice(Notice::CatchingUp { from: frontier, until: known });
         }
-        let until = known.min(frontier + self.limit.min(self.reach).min(self.request_size.next_request(out)));
+        let until =
+            known.min(frontier + self.limit().min(self.reach).min(self.request_size.next_request(out)));
         // Over a long path a late answer is likelier than a lost one, and a second copy is expensive.
         // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.
         let is_lost = core::mem::take(&mut self.highest) > frontier || self.probed == Some(frontier);

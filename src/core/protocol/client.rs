@@ -12,6 +12,7 @@
 
 mod acks;
 mod identity;
+mod long_entries;
 mod moving;
 mod resume;
 mod sending;
@@ -31,6 +32,7 @@ use super::safety::identity::IdentityCheck;
 use super::{Nanos, Process, Setup};
 use crate::limits::{ACCEPTORS_MAX, CLIENT_BYTES, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
+use long_entries::LongEntries;
 use resume::Resumption;
 use wire::status::state;
 use wire::{AckRecord, Ballot, HEADER_LEN, LISTED, Packet, ProcessStatus, Role, Submit, traits};
@@ -60,6 +62,10 @@ const FRONT: usize = HEADER_LEN + size_of::<Submit>();
 /// One entry, kept until it is decided.
 #[derive(Clone, Copy, Debug, Default)]
 struct SentEntry {
+    /// Where its packet begins in the client's memory.
+    place: u32,
+    /// It has room for several packets.
+    is_long: bool,
     length: usize,
     /// How it tells where values end: see [`wire::EntryHeader::ends`].
     ends: u16,
@@ -69,6 +75,14 @@ struct SentEntry {
     sends: u16,
     /// The sequence number of the packet in which it was sent last.
     sequence: u64,
+}
+
+impl SentEntry {
+    /// Where its next byte goes.
+    #[inline]
+    fn end(&self) -> usize {
+        self.place as usize + FRONT + self.length
+    }
 }
 
 /// What a person wants to know of a client.
@@ -101,10 +115,14 @@ pub struct Client {
     knows_latest: bool,
     /// When a leader first named the latest session of a drawn id.
     first_answer: Option<Nanos>,
+    /// Bytes of an entry that fills one packet.
     room: usize,
+    /// Bytes that the open entry may have.
+    open_room: usize,
+    long: LongEntries,
     slots: Box<[SentEntry]>,
-    /// By slot: a packet, with the entry in its place.
-    bytes: Box<[u8]>,
+    /// Packets, each with an entry in its place.
+    bytes: Vec<u8>,
     /// Where values end in the open entry, as far as they were handed in one by one.
     ends: Vec<u16>,
     /// The open entry lists that, because a value in it may have a newline.
@@ -173,8 +191,10 @@ impl Client {
             knows_latest: false,
             first_answer: None,
             room,
+            open_room: room,
+            long: LongEntries::default(),
             slots: vec![SentEntry::default(); window].into_boxed_slice(),
-            bytes: vec![0; window * (FRONT + room + setup.layout.trailer)].into_boxed_slice(),
+            bytes: vec![0; window * (FRONT + room + setup.layout.trailer)],
             ends: Vec::with_capacity(room),
             lists: false,
             decided_until: 0,
@@ -315,12 +335,14 @@ impl Client {
     pub fn has_room_for(&self, length: usize) -> bool {
         let free = self.slots.len() as u64 - (self.closed_until - self.decided_until);
         // One may be open, and almost full. A value that ends in an entry takes a list of one end.
-        free > 1 && (free as usize - 1) * (self.value_room() - 2 * END) > length
+        let room = self.room - self.resumption.reserved() - 2 * END;
+        free > 1 && (free as usize - 1) * room > length && !self.lacks_long_entries(0)
     }
 
     /// Whether an eighth of the packets that it can keep is free. To wait for more would let the cluster run dry.
     pub fn has_much_room(&self) -> bool {
         8 * (self.closed_until - self.decided_until) <= 7 * self.slots.len() as u64
+            && !self.lacks_long_entries(1)
     }
 
     /// Begins this session in the log, if it has not begun. That ends the earlier ones of this client
@@ -340,9 +362,9 @@ impl Client {
     /// Appends a piece and its `end` to the open entry. `values`: how many values end in these bytes.
     #[inline]
     fn append<const N: usize>(&mut self, piece: &[u8], end: &[u8; N], values: usize) {
-        let (at, stride) = (self.slot(self.closed_until), self.stride());
+        let at = self.slot(self.closed_until);
         let slot = &mut self.slots[at];
-        let (place, behind) = self.bytes[at * stride + FRONT + slot.length..].split_at_mut(piece.len());
+        let (place, behind) = self.bytes[slot.end()..].split_at_mut(piece.len());
         place.copy_from_slice(piece);
         behind[..N].copy_from_slice(end);
         slot.length += piece.len() + N;
@@ -402,16 +424,10 @@ impl Client {
         number as usize & (self.slots.len() - 1) // a power of two
     }
 
-    /// Bytes of an entry for values and the list of their ends.
+    /// Bytes of the open entry for values and the list of their ends.
     #[inline]
     fn value_room(&self) -> usize {
-        self.room - self.resumption.reserved()
-    }
-
-    /// Bytes of a full packet, so that full ones adjoin.
-    #[inline]
-    fn stride(&self) -> usize {
-        FRONT + self.room + self.setup.layout.trailer
+        self.open_room - self.resumption.reserved()
     }
 
     /// Whether every slot holds a closed entry.
@@ -421,22 +437,22 @@ impl Client {
     }
 
     fn close_entry(&mut self) {
-        let (at, stride) = (self.slot(self.closed_until), self.stride());
+        let at = self.slot(self.closed_until);
         let slot = &mut self.slots[at];
         slot.ends = slot.values as u16; // no packet has more
         if core::mem::take(&mut self.lists) {
             slot.ends |= LISTED;
             for end in &self.ends {
-                self.bytes[at * stride + FRONT + slot.length..][..END].copy_from_slice(&end.to_be_bytes());
+                self.bytes[slot.end()..][..END].copy_from_slice(&end.to_be_bytes());
                 slot.length += END;
             }
         }
         self.append_digest();
         self.ends.clear();
+        self.note_closed(self.slots[at]);
         self.closed_until += 1;
         if !self.is_full() {
-            let at = self.slot(self.closed_until);
-            self.slots[at] = SentEntry::default();
+            self.begin_entry();
         }
     }
 
@@ -529,6 +545,7 @@ impl Process for Client {
         if self.open() && (self.ended || self.sends_at_once()) {
             self.close_entry();
         }
+        self.adapt_entry_length(self.turned_until < self.closed_until);
         self.turned_until = self.closed_until;
         if !self.knows_latest {
             if !core::mem::replace(&mut self.timer_set, true) {

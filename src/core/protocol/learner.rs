@@ -429,6 +429,7 @@ impl Process for Learner {
                 }
             }
             Body::Repair(body, _) if packet.has(flags::DECIDED) => {
+                self.catch_up.weigh(packet);
                 self.catch_up.repaired(body.instance.get());
             }
             Body::Admission(body) if self.attendance.hears_verdict(now, packet.sender, body, out) => {

@@ -1,5 +1,7 @@
 //! The only way out of a role: packets, timers, delivered values, notices, the wish to stop.
 
+mod fragments;
+
 use alloc::vec::Vec;
 
 use super::notice::{Notice, Stop};
@@ -10,7 +12,7 @@ use crate::journal::Frame;
 use crate::limits::{MS, OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES};
 use core::net::SocketAddr;
 use wire::sealing::{Destination, SEQUENCE_MAX, Sealer};
-use wire::{FixedBody, HEADER_LEN, Hello, Layout, ProcessId, Range, Role, Stamp};
+use wire::{FixedBody, HEADER_LEN, Hello, Layout, PACKET_MAX, ProcessId, Range, Role, Stamp};
 
 /// The time of a timer that is not armed.
 const NEVER: Nanos = Nanos::MAX;
@@ -79,8 +81,8 @@ pub struct Outbox {
     pub elsewhere: u64,
     /// What the driver has measured. No timeout should be shorter.
     pub round_trips: RoundTrips,
-    /// Whether the role's slots are longer than its full packets, see [`Outbox::send_in_place`].
-    pub has_gaps: bool,
+    /// See [`super::LogSizes::headroom`].
+    pub headroom: usize,
     /// Whether any group is a unicast group.
     pub is_unicast: bool,
     /// So many plain learners need their own copies that they hear of decisions from the leader alone.
@@ -129,7 +131,7 @@ impl Outbox {
             repeats: 0,
             elsewhere: 0,
             round_trips: RoundTrips::default(),
-            has_gaps: false,
+            headroom: 0,
             is_unicast: false,
             is_wide: false,
             vote_round_trip: 0,
@@ -241,7 +243,7 @@ impl Outbox {
     /// Queues a packet without copying its long tail. `packet` is at `at` in the role's own memory,
     /// see [`super::Process::send_buffer`]. It has room for header and body, then the tail, then
     /// room for the trailer. It must not change before the end of the turn, so it can be queued
-    /// only once in a turn.
+    /// only once in a turn. A packet for a sibling may be longer than `mtu` allows.
     pub fn send_in_place<B: FixedBody>(
         &mut self,
         to: To,
@@ -251,18 +253,16 @@ impl Outbox {
     ) {
         let is_direct = self.is_sibling(to);
         let encrypts = !is_direct && self.sealer().is_some_and(Sealer::encrypts);
-        // Packets with gaps between them form no run, which would cost far more than a copy.
-        if encrypts || self.has_gaps || self.room() == 0 || self.sequence == SEQUENCE_MAX {
+        // A proposer's slots include the headroom. Packets with gaps between them form no run, which would
+        // cost far more than a copy.
+        let has_gaps = self.headroom > 0 && self.me.role == Role::Proposer;
+        if encrypts || has_gaps || self.room() == 0 || self.sequence == SEQUENCE_MAX {
             let tail = &packet[HEADER_LEN + size_of::<B>()..packet.len() - self.layout.trailer];
             return self.send_flagged(to, flags, body, &[tail]); // the role's memory must stay in the clear
         }
-        wire::draft(
-            packet,
-            self.layout,
-            self.me,
-            Stamp { sequence: self.sequence, log: self.log_id, flags },
-            body,
-        );
+        let layout = if is_direct { Layout { packet: PACKET_MAX, ..self.layout } } else { self.layout };
+        let stamp = Stamp { sequence: self.sequence, log: self.log_id, flags };
+        wire::draft(packet, layout, self.me, stamp, body);
         if !is_direct {
             finish(self.sealer(), packet, to);
         }

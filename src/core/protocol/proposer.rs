@@ -10,6 +10,7 @@
 //! - [`forwarding`]: sends clients on after a migration.
 //! - `guests`: gives each id to one client or learner.
 //! - `sibling`: shares work with the learner of its node.
+//! - `long_entries`: asks for entries that span several packets.
 //! - [`fitness`]: judges whether this proposer had better leave the lead to another one. `heartbeat` tells it.
 //!
 //! A proposer always has the state of all these files. Its [`Stage`] tells what it is at present.
@@ -25,6 +26,7 @@ mod guests;
 mod heartbeat;
 mod leader;
 mod levels;
+mod long_entries;
 mod members;
 mod repair;
 mod resend;
@@ -422,6 +424,7 @@ impl Process for Proposer {
             Body::Repair(body, batch) => {
                 let (instance, ballot) = (body.instance.get(), body.ballot.get());
                 if packet.has(flags::DECIDED) {
+                    self.catch_up.weigh(packet);
                     self.catch_up.repaired(instance);
                     self.outranked(now, ballot, false, out);
                     self.proposals.learn(packet);

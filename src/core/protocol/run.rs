@@ -3,9 +3,9 @@
 use wire::{Body, Packet};
 
 /// The most packets that the kernel joins.
-const PACKETS_MAX: usize = 64;
+pub const PACKETS_MAX: usize = 64;
 
-/// Proposals of one ballot, or entries of one client, or else a single packet.
+/// Proposals of one ballot, entries of one client, fragments of one kind, or else a single packet.
 ///
 /// They agree in all that admission looks at: the sender, the cluster, the log and the ballot. Their
 /// sequence numbers rise, and none is longer than the one before. So whoever may see the first may see all.
@@ -33,7 +33,7 @@ impl<'a> PacketRun<'a> {
         let is_alike = match (&last.body, &next.body) {
             (Body::Phase2a(last, _), Body::Phase2a(next, _)) => last.round == next.round,
             (Body::Submit(..), Body::Submit(..)) => true,
-            _ => false,
+            _ => last.kind == next.kind && next.kind.is_fragment(),
         };
         let (before, after) = (last.header, next.header);
         !(is_alike
@@ -60,11 +60,19 @@ impl<'a> PacketRun<'a> {
     /// Hands `take` the runs among packets of `segment` bytes that were authentic before, or that never left
     /// this process. It drops malformed ones, as any receiver would.
     #[inline]
-    pub fn split(bytes: &'a [u8], segment: usize, mut take: impl FnMut(&PacketRun<'a>)) {
+    pub fn split(bytes: &'a [u8], segment: usize, take: impl FnMut(&PacketRun<'a>)) {
+        PacketRun::gather(bytes.chunks(segment), take);
+    }
+
+    /// Like [`PacketRun::split`], for packets of any lengths.
+    #[inline]
+    pub fn gather(packets: impl Iterator<Item = &'a [u8]>, mut take: impl FnMut(&PacketRun<'a>)) {
         let mut run = PacketRun::default();
-        for bytes in bytes.chunks(segment) {
+        for bytes in packets {
             let Ok(packet) = Packet::parse_opened(bytes) else { continue };
-            if run.ends_before(&packet) {
+            // An inbox stores a run back to back, so only its last packet may be shorter.
+            let has_ended = matches!(run.bytes[..], [first, .., last] if last.len() < first.len());
+            if has_ended || run.ends_before(&packet) {
                 take(&run);
                 run.clear();
             }

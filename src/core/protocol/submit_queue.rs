@@ -1,6 +1,7 @@
 //! The submit queue of a leader: puts each client's entries in order, and acknowledges them.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -11,7 +12,9 @@ use super::safety::proposals::EntryLog;
 use super::safety::sessions::Sessions;
 use crate::limits::SESSIONS;
 use core::net::SocketAddr;
-use wire::{Ack, AckRecord, BEYOND_BITS, Entry, Role, SessionStatus, flags, sequence_field};
+use wire::{
+    Ack, AckRecord, BEYOND_BITS, ENTRY_OVERHEAD, Entry, Role, SPAN_MAX, SessionStatus, flags, sequence_field,
+};
 use zerocopy::{FromZeros, IntoBytes};
 
 /// What every client may have on the way, in packets.
@@ -70,6 +73,8 @@ pub struct SubmitQueue {
     /// By client id: the place of its session in `clients`.
     index: Box<[u16]>,
     pool: Box<[u8]>,
+    /// By place in the pool: the entries that are too long for it.
+    long: BTreeMap<u16, Box<[u8]>>,
     /// By place in the pool: the length of the entry, and how it tells where values end.
     kept: Box<[(u16, u16)]>,
     free: Vec<u16>,
@@ -87,7 +92,7 @@ pub struct SubmitQueue {
 }
 
 impl SubmitQueue {
-    /// For entries of up to `room` bytes. So many may wait, and half as many clients are served at once.
+    /// A packet holds an entry of `room` bytes. So many entries may wait, and half as many clients are served at once.
     pub fn new(room: usize, waiting: u16) -> SubmitQueue {
         let clients = usize::from(waiting / 2).max(CLIENTS_LEAST);
         SubmitQueue {
@@ -96,6 +101,7 @@ impl SubmitQueue {
             clients: Vec::with_capacity(clients),
             index: vec![NONE; SESSIONS].into_boxed_slice(),
             pool: vec![0; usize::from(waiting) * room].into_boxed_slice(),
+            long: BTreeMap::new(),
             kept: vec![(0, 0); waiting.into()].into_boxed_slice(),
             free: (0..waiting).collect(),
             due: Vec::with_capacity(clients),
@@ -147,7 +153,8 @@ impl SubmitQueue {
         if entry.number < session.logged || session.waiting[place] != NONE {
             session.shared_until = now + ACTIVE;
         }
-        let known = entry.piece.len() > self.room || entry.number < session.logged;
+        let known =
+            entry.piece.len() > self.room.max(SPAN_MAX - ENTRY_OVERHEAD) || entry.number < session.logged;
         if !known && entry.number == session.logged && session.waiting[place] == NONE && log.append(entry) {
             session.logged += 1;
             // A client with one entry in flight gets a single ack, on decision, and so wakes only
@@ -363,7 +370,11 @@ impl SubmitQueue {
         session.waiting[place] = free;
         session.waits += 1;
         self.kept[usize::from(free)] = (entry.piece.len() as u16, entry.ends);
-        self.pool[usize::from(free) * self.room..][..entry.piece.len()].copy_from_slice(entry.piece);
+        if entry.piece.len() > self.room {
+            self.long.insert(free, entry.piece.into());
+        } else {
+            self.pool[usize::from(free) * self.room..][..entry.piece.len()].copy_from_slice(entry.piece);
+        }
     }
 
     fn drain(&mut self, at: usize, log: &mut impl EntryLog) {
@@ -375,7 +386,10 @@ impl SubmitQueue {
                 return;
             }
             let (length, ends) = self.kept[usize::from(slot)];
-            let piece = &self.pool[usize::from(slot) * self.room..][..length.into()];
+            let piece = match self.long.get(&slot) {
+                Some(piece) => piece,
+                None => &self.pool[usize::from(slot) * self.room..][..length.into()],
+            };
             let (client, incarnation, number) = (session.client, session.incarnation, session.logged);
             if !log.append(Entry { client, incarnation, number, ends, piece }) {
                 return;
@@ -383,6 +397,7 @@ impl SubmitQueue {
             session.waiting[place] = NONE;
             session.waits -= 1;
             session.logged += 1;
+            self.long.remove(&slot);
             self.free.push(slot);
         }
     }
@@ -392,6 +407,7 @@ impl SubmitQueue {
         let session = &mut self.clients[at];
         for place in &mut session.waiting {
             if *place != NONE {
+                self.long.remove(place);
                 self.free.push(core::mem::replace(place, NONE));
             }
         }

@@ -78,7 +78,9 @@ impl GroupSocket {
         // These may lie unread for a while, and so should not wake the process.
         let kinds: &[Kind] = match (role, group) {
             (Role::Learner, Role::Acceptor) => PROPOSALS,
-            (Role::Proposer, Role::Learner) => &[Kind::Phase2a, Kind::Watermark, Kind::Phase2b],
+            (Role::Proposer, Role::Learner) => {
+                &[Kind::Phase2a, Kind::Phase2aFragment, Kind::Watermark, Kind::Phase2b]
+            }
             _ => return None,
         };
         // The kernel may join packets of several kinds. So a recorded packet could come to another socket than

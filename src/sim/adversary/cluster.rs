@@ -42,6 +42,8 @@ pub(super) struct ClusterShape {
     pub is_long: bool,
     /// The cluster has a key.
     pub is_sealed: bool,
+    /// Clients outside nodes make long entries too.
+    pub has_long_entries: bool,
     /// Processes of an older release take part, and the log has their level.
     pub is_mixed: bool,
     /// Plain learners report saved positions, so clients depend on them.
@@ -87,6 +89,7 @@ impl ClusterShape {
             has_checkpoints: false,
             trims: chance.percent(if focus == Some(Area::CatchUp) { 70 } else { 45 }),
             is_sealed: chance.percent(if storms { 5 } else { 25 }),
+            has_long_entries: storms && chance.percent(35),
             is_mixed: false,
             learners_save: false,
             service: "",
@@ -180,6 +183,9 @@ impl ClusterShape {
     }
 }
 
+/// Values that are long enough to fill long entries, and that go on after the first decision.
+pub(super) const SPANNING_LOAD: &str = "6 values of 25000 bytes at 50/s";
+
 impl Adversary {
     /// Starts the cluster.
     pub(super) fn begin(&mut self) {
@@ -211,6 +217,9 @@ impl Adversary {
         }
         if self.cluster.is_sealed {
             self.say("packets are sealed");
+        }
+        if self.cluster.has_long_entries {
+            self.say("all clients make long entries");
         }
         if !self.cluster.ordinary {
             self.draw_handicaps();
@@ -359,6 +368,7 @@ impl Adversary {
         let draw = self.chance.between(if self.cluster.layout.has_replicas { 3 } else { 0 }, 1_000);
         self.cluster.is_long |= draw <= 2;
         let values = match draw {
+            600.. if self.cluster.has_long_entries => SPANNING_LOAD,
             0 => "5000 values of 1400 bytes", // more instances than a learner's largest window
             1..=2 => "2 values of 1048576 bytes",
             3..=60 => self.chance.pick(&[

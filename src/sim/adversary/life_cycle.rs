@@ -1,6 +1,6 @@
 //! What an operator does to a service over the years: backups, restores, recoveries and moves.
 
-use super::cluster::ClusterShape;
+use super::cluster::{ClusterShape, SPANNING_LOAD};
 use super::members::Reshuffle;
 use super::{Adversary, Area, Episode};
 use crate::chance::Chance;
@@ -115,7 +115,8 @@ impl Adversary {
 
     /// More than the acceptors keep, for long enough that replicas save meanwhile.
     fn write_much(&mut self) {
-        self.next_client("120 values of 1200 bytes at 100/s");
+        let spans = self.cluster.has_long_entries && self.chance.percent(50);
+        self.next_client(if spans { SPANNING_LOAD } else { "120 values of 1200 bytes at 100/s" });
     }
 
     /// The acceptors come up first, and trim what they may. From now on only the faults happen that the

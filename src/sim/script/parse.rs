@@ -176,6 +176,7 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         ["nobody", "is", "cut", "off"] => Sentence::NobodyCutOff,
         ["the", "cluster", "moves"] => Sentence::Migrate,
         ["there", "is", "no", "multicast"] => Sentence::NoMulticast,
+        ["all", "clients", "make", "long", "entries"] => Sentence::LongEntries,
         ["heal"] => Sentence::Heal,
         ["calm"] => Sentence::Calm,
         ["group", group, "is", "deaf"] => Sentence::Cut(Cut { group: Some(role(group)?), ..Cut::default() }),

@@ -78,7 +78,7 @@ impl World {
             }
         };
         self.counts.sent[packet.kind as usize] += 1;
-        self.awaited = self.awaited.filter(|kind| *kind != packet.kind);
+        self.awaited = self.awaited.filter(|kind| *kind != packet.kind.whole());
         let tag = u64::from_le_bytes(packet.header.tag);
         self.digest = mix(self.digest, tag ^ self.now);
         if let Some(trace) = &mut self.trace {
@@ -87,16 +87,24 @@ impl World {
         if let Body::Phase1a(body) = packet.body {
             sender.campaign = body.ballot.get();
         }
-        let durable = self.storage.shadows.get(&me.id).filter(|_| me.role == Role::Acceptor);
-        let justified = self.checker.is_justified(&packet, &sender.evidence);
-        let checked = self.checker.sent(self.now, &packet, durable, &self.streams).and(justified);
-        self.found(checked)?;
+        if !packet.kind.is_fragment() {
+            self.check_sent(sender, &packet)?;
+        } else if let Some(whole) = self.reassembly.complete(origin.address, &packet) {
+            let whole = Packet::parse_opened(&whole);
+            hold!(whole.is_ok(), Bytes, "{me} sends fragments of what nobody reads: {packet}");
+            whole.map_or(Ok(()), |whole| self.check_sent(sender, &whole))?;
+            self.count(match packet.kind {
+                Kind::Phase2aFragment => "long batch proposed",
+                Kind::RepairFragment => "long batch repaired",
+                _ => "long entry sent in fragments",
+            });
+        }
         if !leaves {
             self.tell(format_args!("{packet} → (within the node)"));
             return Ok(());
         }
         if me.role.is_guest() && sender.program == Program::Plain {
-            let checked = self.check_contacts(sender, run, packet.kind);
+            let checked = self.check_contacts(sender, run, packet.kind.whole());
             self.found(checked)?;
         }
         let id = self.packets.put(sealed);
@@ -118,6 +126,13 @@ impl World {
             self.carry(&old, None, told);
         }
         Ok(())
+    }
+
+    fn check_sent(&mut self, sender: &RoleState, packet: &Packet<'_>) -> Result<(), Failure> {
+        let durable = self.storage.shadows.get(&sender.me.id).filter(|_| sender.me.role == Role::Acceptor);
+        let justified = self.checker.is_justified(packet, &sender.evidence);
+        let checked = self.checker.sent(self.now, packet, durable, &self.streams).and(justified);
+        self.found(checked)
     }
 
     /// Holds a packet of a plain client or learner against invariant 18.
@@ -294,7 +309,7 @@ impl World {
             |role: &Role| *role == me.role || shared.is_some_and(|group| listens_to(*role).contains(&group));
         let audience = READ_ORDER.iter().copied().filter(shares).filter_map(|role| process.io.role(role));
         let mut hops =
-            audience.map(|to| Hop { from: sent.origin.me, to: to.me, kind: sent.kind, group, link });
+            audience.map(|to| Hop { from: sent.origin.me, to: to.me, kind: sent.kind.whole(), group, link });
         let passes = wait.is_some() && hops.clone().all(|hop| self.network.passes(&hop));
         let held = passes && hops.any(|hop| self.network.holds(&hop));
         let fate = if passes { self.network.fate(&mut self.chance, link) } else { Default::default() };

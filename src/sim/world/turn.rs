@@ -67,6 +67,7 @@ impl World {
         if let Some(driver) = process.node.driver_mut(Role::Acceptor) {
             driver.out.epoch = self.wall_clock(driver.me().id) - local;
         }
+        self.allow_long_entries(process);
         self.advance_job(start, process)?;
         for owner in READ_ORDER {
             self.read(start, process, owner)?;
@@ -88,6 +89,17 @@ impl World {
             self.run_programs(start, process)?;
         }
         Ok(())
+    }
+
+    /// Tells a client without a leader beside it what a node would. So its long entries meet the network's faults,
+    /// as those of a node do only after a change of the leader.
+    fn allow_long_entries(&self, process: &mut Process) {
+        if let Some(client) = process.node.client_mut().filter(|_| self.conditions.has_long_entries) {
+            let mut proposers = self.processes.iter().flatten().filter_map(|other| other.node.proposer());
+            client.allow_long_entries(
+                proposers.find_map(|proposer| proposer.welcomes_long_entries(Nanos::MAX)),
+            );
+        }
     }
 
     /// Reads the sockets of a role: no more than the reactor reads in one turn.

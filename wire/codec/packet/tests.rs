@@ -51,6 +51,7 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
     let members = [FoundingMember::new(1, 0xA1), FoundingMember::new(2, 0xB2)];
     let value = Repair { instance: 7.into(), ballot: ballot.into() };
     let to = SocketAddr::from(([127, 0, 0, 1], 9999));
+    let tail = b"the tail of a long packet";
     vec![
         encoded(learner, flags::ASK, &Hello { answered: 0.into() }, &[]),
         encoded(acceptor, 0, &Hello { answered: 0x99.into() }, &[]),
@@ -186,6 +187,19 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             },
             &[],
         ),
+        encoded(
+            proposer,
+            flags::ASK,
+            &Phase2a::new(7, 5, 3).fragment(Piece::cut(tail, 10, 0, 0).0),
+            &[&tail[..10]],
+        ),
+        encoded(
+            acceptor,
+            flags::DECIDED,
+            &value.fragment(Piece::cut(tail, 10, 1, 0xE1E2).0),
+            &[&tail[10..20]],
+        ),
+        encoded(client, 0, &Submit::new(9, 12).fragment(Piece::cut(tail, 10, 2, 0xE1E2).0), &[&tail[20..]]),
     ]
 }
 

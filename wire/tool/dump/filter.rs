@@ -6,7 +6,10 @@ use crate::facts::instances;
 use crate::outline::Part;
 use std::fmt;
 use wire::layout::Form;
-use wire::{Ballot, BallotField, Body, Kind, Packet, ProcessId, Range, Role};
+use wire::{
+    Ballot, BallotField, Body, EntryHeader, Kind, Packet, Phase2aFragment, ProcessId, Range, RepairFragment,
+    Role,
+};
 use zerocopy::FromBytes;
 
 /// The filter options. A packet must pass all that are given. The doc comments are the help texts
@@ -106,7 +109,7 @@ impl Filter {
 
     fn wants_front(&self, kind: Kind, sender: ProcessId) -> bool {
         !self.malformed
-            && (self.kinds.is_empty() || self.kinds.contains(&kind))
+            && (self.kinds.is_empty() || self.kinds.contains(&kind) || self.kinds.contains(&kind.whole()))
             && (self.from.is_empty() || self.from.contains(&sender.into()))
     }
 
@@ -156,6 +159,8 @@ impl BallotId {
     fn is_in(self, packet: &Packet) -> bool {
         let runs = match packet.body {
             Body::Phase2a(body, _) => return self.is(body.ballot(packet.sender)),
+            Body::Phase2aFragment(body, _) => return self.is(body.whole.ballot(packet.sender)),
+            Body::RepairFragment(body, _) => return self.is(body.whole.ballot.get()),
             Body::Phase1b(_, _, runs) => runs,
             _ => &[],
         };
@@ -175,7 +180,13 @@ impl BallotId {
 /// Whether a packet carries or acknowledges values of this client.
 fn concerns(packet: &Packet, client: u16) -> bool {
     match packet.body {
-        Body::Submit(..) => packet.sender.id == client,
+        Body::Submit(..) | Body::SubmitFragment(..) => packet.sender.id == client,
+        // A long batch has one entry, so its first piece tells whose it is.
+        Body::Phase2aFragment(Phase2aFragment { piece, .. }, bytes)
+        | Body::RepairFragment(RepairFragment { piece, .. }, bytes) => {
+            piece.index == 0
+                && EntryHeader::ref_from_prefix(bytes).is_ok_and(|(entry, _)| entry.client == client)
+        }
         Body::Ack(_, acks) => acks.iter().any(|ack| ack.client.get() == client),
         Body::Phase2a(_, batch) | Body::Repair(_, batch) => {
             batch.entries().any(|entry| entry.client == client)

@@ -113,7 +113,7 @@ fn repair(stat: &Stat) -> String {
         "repairs: {} catch-up, {} fetch, {} value; {share:.1} % of the bytes\n",
         number(of(|kind| kind == wire::Kind::CatchUp).packets),
         number(of(|kind| kind == wire::Kind::Fetch).packets),
-        number(of(|kind| kind == wire::Kind::Repair).packets),
+        number(of(|kind| kind.whole() == wire::Kind::Repair).packets),
     )
 }
 

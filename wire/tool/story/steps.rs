@@ -88,12 +88,9 @@ impl<'a> Teller<'a> {
 
     pub fn see(&mut self, sighting: &Sighting) {
         let time_ns = sighting.time_ns;
-        let Some(outline) = &sighting.outline else { return };
-        let packet = match &sighting.part {
-            Part::Packet(packet) => Some(packet),
-            Part::Cut(_) => None,
-            Part::Sealed(..) | Part::Malformed(_) => return,
-        };
+        let message = sighting.message().filter(|_| !matches!(sighting.part, Part::Sealed(..)));
+        let Some((outline, packet)) = &message else { return };
+        let packet = packet.as_ref();
         let sender = outline.sender;
         let stamp = (sender.role, sender.id, sender.incarnation, outline.sequence);
         let again = self.seen.contains(&stamp);

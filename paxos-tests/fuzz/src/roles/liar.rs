@@ -178,7 +178,14 @@ impl Liar {
         let log = if choice & 0xf0 == 0xd0 { u32::from(choice & 3) } else { self.log };
         let stamp = Stamp { sequence: self.sequence.saturating_sub(late), log, flags };
         let mut bytes = vec![0; PACKET_MAX];
-        let length = wire::encode(&mut bytes, self.layout, sender, stamp, body, tail);
+        let length = wire::encode(
+            &mut bytes,
+            wire::Layout { packet: PACKET_MAX, ..self.layout },
+            sender,
+            stamp,
+            body,
+            tail,
+        );
         bytes.truncate(length);
         bytes
     }

@@ -40,7 +40,7 @@ impl Beats {
     /// Whether a packet of this kind shows that the cluster is at work.
     #[inline]
     pub fn is_activity(kind: Kind) -> bool {
-        matches!(kind, Kind::Phase2a | Kind::Phase1a)
+        matches!(kind, Kind::Phase2a | Kind::Phase2aFragment | Kind::Phase1a)
     }
 
     /// Decides which of the packets in the outbox go to quiet listeners.

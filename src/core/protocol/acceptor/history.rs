@@ -51,14 +51,14 @@ impl History {
     pub fn send(&mut self, state: &AcceptorState, out: &mut Outbox) {
         let Some(mut job) = self.jobs.pop_front() else { return };
         let burst = if out.is_durable() { FETCH_BURST_DURABLE } else { FETCH_BURST };
-        let (mut sent, mut looked) = (0, 0);
+        let (first_packet, mut looked) = (out.sequence(), 0);
         while let Some(range) = job.ranges.first_mut() {
             range.first = range.first.max(state.store().kept_from());
             if range.is_empty() || range.first >= state.store().top() {
                 job.ranges.remove(0);
                 continue;
             }
-            if sent >= burst || looked >= SCAN || out.room() < 64 {
+            if out.sequence() - first_packet >= burst || looked >= SCAN || out.room() < 64 {
                 break;
             }
             if range.first < state.store().held_from() {
@@ -72,7 +72,6 @@ impl History {
             looked += 1;
             if let Some(copy) = state.copy(instance).filter(|copy| copy.is_decided() || job.undecided) {
                 copy.send(To::Peer(job.to), out);
-                sent += 1;
             }
         }
         self.put_back(state, job, out);

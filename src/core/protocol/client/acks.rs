@@ -3,7 +3,7 @@
 use super::super::flow::cost;
 use super::super::notice::{Notice, Stop};
 use super::super::outbox::Outbox;
-use super::{AcceptorsHeard, Client, FIRST_CREDIT, Nanos, SentEntry};
+use super::{AcceptorsHeard, Client, FIRST_CREDIT, Nanos};
 use core::net::SocketAddr;
 use wire::{AckRecord, Body, Packet, Retention, SessionStatus, flags};
 use zerocopy::FromZeros;
@@ -144,12 +144,15 @@ impl Client {
             let was_full = self.is_full();
             let at = self.slot(self.decided_until);
             self.progress.decided += self.slots[at].values;
+            self.note_decided(self.slots[at]);
             self.hash_decided();
             self.decided_until += 1;
             if was_full {
-                let at = self.slot(self.closed_until);
-                self.slots[at] = SentEntry::default();
+                self.begin_entry();
             }
+        }
+        if self.makes_long_entries() {
+            self.renew_empty_entry();
         }
         self.sent_until = self.sent_until.max(self.decided_until);
     }

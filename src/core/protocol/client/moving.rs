@@ -47,8 +47,9 @@ impl Client {
             self.close_entry();
         }
         let unused = 2 * END + CARRIED_MAX + self.resumption.reserved();
-        let pieces = self.room.div_ceil(setup.fill().entry_room() - unused);
-        let entries = (self.closed_until - self.decided_until) as usize * pieces;
+        let room = setup.fill().entry_room() - unused;
+        let pieces = |number| self.slots[self.slot(number)].length.max(self.room).div_ceil(room);
+        let entries: usize = (self.decided_until..self.closed_until).map(pieces).sum();
         let mut next = Client::with_window(setup.clone(), entries + 1);
         if self.id().is_none() {
             next.attendance.traits = self.attendance.traits;
@@ -58,6 +59,7 @@ impl Client {
         }
         let number = self.decided_until;
         (next.decided_until, next.sent_until, next.closed_until) = (number, number, number);
+        next.begin_entry();
         next.former = self.former;
         next.resumption = core::mem::take(&mut self.resumption).rewound();
         next.ended = self.ended;
@@ -79,9 +81,8 @@ impl Client {
 
     /// A closed entry that is not decided.
     pub(super) fn entry(&self, number: u64) -> Entry<'_> {
-        let at = self.slot(number);
-        let slot = &self.slots[at];
-        let piece = &self.bytes[at * self.stride() + FRONT..][..slot.length];
+        let slot = &self.slots[self.slot(number)];
+        let piece = &self.bytes[slot.place as usize + FRONT..slot.end()];
         Entry { client: self.setup.me.id, incarnation: self.session, number, ends: slot.ends, piece }
     }
 }

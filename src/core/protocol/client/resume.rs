@@ -6,7 +6,7 @@
 
 use super::super::outbox::{Outbox, To};
 use super::super::safety::sessions::{InputNote, OMITTED_DIGEST};
-use super::{Client, FRONT, Nanos, QUESTION};
+use super::{Client, Nanos, QUESTION};
 use alloc::boxed::Box;
 use core::hash::Hasher;
 use wire::{AckRecord, DIGESTED, Role, Submit};
@@ -105,10 +105,10 @@ impl Client {
         let digest = hashers.closed.finish().to_be_bytes();
         hashers.closed.write(rest);
         self.resumption.hashers = Some(hashers);
-        let (at, stride) = (self.slot(self.closed_until), self.stride());
+        let at = self.slot(self.closed_until);
         let slot = &mut self.slots[at];
         if slot.values > 0 {
-            self.bytes[at * stride + FRONT + slot.length..][..DIGEST].copy_from_slice(&digest);
+            self.bytes[slot.end()..][..DIGEST].copy_from_slice(&digest);
             slot.length += DIGEST;
             slot.ends |= DIGESTED;
         }

@@ -36,16 +36,16 @@ impl Client {
 
     #[inline]
     fn send_to(&mut self, now: Nanos, number: u64, to: To, out: &mut Outbox) {
-        let (at, stride) = (self.slot(number), self.stride());
+        let at = self.slot(number);
         let slot = &mut self.slots[at];
         let again = slot.sends > 0;
         out.repeats += u64::from(again);
         (slot.sent, slot.sends, slot.sequence) = (now, slot.sends.saturating_add(1), out.sequence());
         let body = Submit { ends: slot.ends.into(), ..Submit::new(self.session, number) };
-        let (place, end) = (at * stride, FRONT + slot.length);
+        let (place, end) = (slot.place as usize, FRONT + slot.length);
         let packet = &mut self.bytes[place..][..end + self.setup.layout.trailer];
-        if again {
-            out.send(to, &body, &[&packet[FRONT..end]]); // perhaps more than once in this turn
+        if again || packet.len() > self.setup.layout.packet && !out.is_sibling(to) {
+            out.send_spanning(to, 0, &body, &packet[FRONT..end]); // perhaps more than once in this turn
         } else {
             out.send_in_place(to, 0, &body, (packet, place));
         }

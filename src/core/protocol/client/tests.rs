@@ -1,5 +1,6 @@
 //! What a client submits, when, to whom, and when it is done; through packets.
 
+mod long_entries;
 mod paths;
 mod sessions;
 mod values;

@@ -19,7 +19,9 @@ use super::sendings::Sendings;
 use super::{FLOW, HeardAcceptor, IDLE, Nanos, Proposer, RETRANSMIT, Setup};
 use crate::limits::{ACCEPTORS_MAX, ACK_DELAY, MS, NAGLE_INSTANCES, VOTES_GATHER};
 use core::net::SocketAddr;
-use wire::{Ack, BATCH_AT, Ballot, Body, CHECKPOINT, DIGESTED, MIGRATION, Packet, Role, flags, level};
+use wire::{
+    Ack, Ballot, Body, CHECKPOINT, DIGESTED, MIGRATION, PACKET_MAX, Packet, Phase2a, Role, flags, level,
+};
 
 /// When the leader tells the watermark again while nothing else carries it.
 const IDLE_DELAYS: [Nanos; 3] = [MS, 10 * MS, 100 * MS];
@@ -67,6 +69,8 @@ pub(super) struct Leader {
     /// The watermark that was told last, and how often since then.
     told_watermark: (u64, usize),
     idle_timer_set: bool,
+    /// See [`Proposer::pause_long_entries`].
+    pub long_entries_from: Nanos,
 }
 
 impl Leader {
@@ -92,6 +96,7 @@ impl Leader {
             explained: 0,
             told_watermark: (0, 0),
             idle_timer_set: false,
+            long_entries_from: 0,
         }
     }
 
@@ -179,6 +184,9 @@ impl Proposer {
         if entry.ends & DIGESTED != 0 && (migrates || self.proposals.sessions().level < level::CONTROLS) {
             return; // older learners would print the digest
         }
+        if piece.len() > self.setup.layout.entry_room() && self.proposals.sessions().level < level::MEMBERS {
+            return; // older processes cannot read fragments
+        }
         self.leader.queue.submit(now, from, packet.header.sequence(), entry, &mut self.proposals);
     }
 
@@ -218,6 +226,9 @@ impl Proposer {
         self.leader.turned_until = self.proposals.proposed_until();
         self.send_missed(now, out);
         self.send_new(now, out);
+        if out.is_wide {
+            self.pause_long_entries(now);
+        }
         if out.is_wide && self.leader.told_watermark.0 < self.decided_until() {
             (self.leader.told_watermark, self.leader.idle_timer_set) = ((self.decided_until(), 1), false);
             self.watermark(To::Group(Role::Acceptor), 0, out);
@@ -260,8 +271,13 @@ impl Proposer {
             }
             let instance = self.leader.sent_until;
             let length = self.proposals.window().bytes(instance).map_or(0, <[u8]>::len);
-            let length = self.setup.layout.batch_packet(length);
-            if cost(length) > credit {
+            let mut length = self.setup.layout.batch_packet(length);
+            let is_long = length > self.setup.layout.packet;
+            if is_long {
+                (length, credit) = (self.fragments_length(instance, out), self.leader.flow.open());
+            }
+            // Every receiver allows the cost of the longest packet. Fragments may exceed that, and must still leave.
+            if cost(length.min(PACKET_MAX)) > credit {
                 if !core::mem::replace(&mut self.leader.blocked, true) {
                     out.arm(FLOW, now + FlowControl::AGAIN);
                 }
@@ -271,8 +287,11 @@ impl Proposer {
                 out.again();
                 return;
             }
-            credit -= cost(length);
+            credit = credit.saturating_sub(cost(length));
             self.send_2a(now, instance, out);
+            if is_long {
+                self.proposals.sent_long(instance);
+            }
             self.leader.flow.sent(instance, length);
             self.leader.sent_until += 1;
         }
@@ -295,21 +314,27 @@ impl Proposer {
         let streak = u64::from(STREAK).min(self.setup.sizes.pipeline.div_ceil(16));
         let asks = u64::from(self.leader.looping_calls) >= streak
             && self.proposals.sessions().level >= level::MEMBERS;
-        let (body, packet, at) = self.proposals.proposal(instance);
-        let to = To::Group(Role::Acceptor);
+        let (to, flags) = (To::Group(Role::Acceptor), if asks { flags::ASK } else { 0 });
         if again {
-            let batch = &packet[BATCH_AT..packet.len() - self.setup.layout.trailer];
-            if out.is_wide {
-                // The timeout may only mean that the link is full. Learners ask for what they miss.
-                let acceptors = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
-                for acceptor in acceptors.filter(|heard| now < heard.at + self.setup.suspect) {
-                    out.send(To::Peer(acceptor.address), &body, &[batch]);
-                }
-            } else {
-                out.send(to, &body, &[batch]); // perhaps more than once in this turn
-            }
+            self.repeat_2a(now, self.proposals.proposed_batch(instance), out);
+        } else if self.proposals.window().long_batch(instance).is_some() {
+            let (body, batch) = self.proposals.proposed_batch(instance);
+            out.send_first_fragments(to, flags, &body, batch);
         } else {
-            out.send_in_place(to, if asks { flags::ASK } else { 0 }, &body, (packet, at));
+            let (body, packet, at) = self.proposals.proposal(instance);
+            out.send_in_place(to, flags, &body, (packet, at));
+        }
+    }
+
+    /// Sends a copy, because a turn may repeat a proposal more than once.
+    fn repeat_2a(&self, now: Nanos, (body, batch): (Phase2a, &[u8]), out: &mut Outbox) {
+        if !out.is_wide {
+            return out.send_spanning(To::Group(Role::Acceptor), 0, &body, batch);
+        }
+        // The timeout may only mean that the link is full. Learners ask for what they miss.
+        let acceptors = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
+        for acceptor in acceptors.filter(|heard| now < heard.at + self.setup.suspect) {
+            out.send_spanning(To::Peer(acceptor.address), 0, &body, batch);
         }
     }
 

@@ -59,7 +59,7 @@ struct Handed {
 
 #[derive(Default)]
 pub(super) struct Repairs {
-    /// Repairs that this turn has sent.
+    /// Packets with repairs that this turn has sent.
     sent: u64,
     orphans: heapless::Vec<Orphan, ORPHANS_MAX>,
     handed: heapless::Vec<Handed, HANDED_MAX>,
@@ -242,7 +242,8 @@ impl Proposer {
                 }
                 let sequence = out.sequence();
                 repair.send(to, out);
-                self.repairs.sent += 1;
+                self.repairs.sent += out.sequence() - sequence;
+                self.pause_long_entries(now);
                 out.repeats += 1;
                 if shared || !is_crowded {
                     self.leader.sendings.mark(instance, now, sequence);

@@ -51,6 +51,7 @@ impl Proposer {
                 }
                 left -= 1;
                 out.repeats += 1;
+                self.pause_long_entries(now);
                 self.send_2a(now, instance, out);
             }
         }

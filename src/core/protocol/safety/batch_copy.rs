@@ -22,6 +22,6 @@ impl BatchCopy<'_> {
     pub fn send(&self, to: To, out: &mut Outbox) {
         let body = Repair { instance: self.instance.into(), ballot: self.ballot.into() };
         let flags = if self.decided { flags::DECIDED } else { 0 };
-        out.send_flagged(to, flags, &body, &[self.batch]);
+        out.send_spanning(to, flags, &body, self.batch);
     }
 }

@@ -12,7 +12,7 @@ use zerocopy::{FromZeros, IntoBytes};
 pub struct IdentityCheck {
     me: ProcessId,
     cluster: u32,
-    /// The longest packet of this configuration.
+    /// The longest packet of this configuration, or the longest that fragments give.
     longest: usize,
     rounds: RoundLimit,
     quiet_until: Nanos,
@@ -43,7 +43,7 @@ impl IdentityCheck {
             rounds: RoundLimit::new(ballot),
             me: setup.me,
             cluster: setup.layout.cluster,
-            longest: setup.layout.packet,
+            longest: setup.layout.packet.max(setup.layout.batch_packet(wire::SPAN_MAX)),
             quiet_until: 0,
             quiet_for: QUIET.start,
             defends_id: true,

@@ -65,7 +65,7 @@ impl LearnedLog {
         LearnedLog {
             log: LogFollower::new(&acceptors, setup.suspect).following(from.map_or(0, |from| from.log_id)),
             window: InstanceWindow::new(&acceptors, setup.sizes.reach() as usize, setup.sizes.reach(), space),
-            deliver: Deliver::new(format, from.unwrap_or_default(), space.batch),
+            deliver: Deliver::new(format, from.unwrap_or_default(), space.batch.max(wire::SPAN_MAX)),
             digest: Digest::new(setup.sizes.interval),
             founders: acceptors.clone(),
             members: None,
@@ -210,6 +210,7 @@ impl LearnedLog {
             }
         } else {
             self.window.learn(packet);
+            self.window.make_room_for(packet);
         }
         if let Body::Repair(body, batch) = packet.body
             && packet.has(flags::DECIDED)

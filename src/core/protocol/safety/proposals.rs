@@ -279,6 +279,10 @@ impl Proposals {
         if self.ballots.may_learn(ballot) {
             self.window.learn(packet);
         }
+        // A candidate or a leader may still have to send what is decided.
+        if self.stage() == Stage::Following {
+            self.window.make_room_for(packet);
+        }
     }
 
     /// See [`InstanceWindow::point_into`].
@@ -482,6 +486,23 @@ impl Proposals {
     /// packet, and where that is in [`InstanceWindow::memory`].
     #[inline]
     pub fn proposal(&mut self, instance: u64) -> (Phase2a, &mut [u8], usize) {
+        let body = self.phase2a(instance);
+        let (packet, at) = self.window.packet(instance).expect("what is proposed is held");
+        (body, packet, at)
+    }
+
+    /// The body and the batch of that 2a, for a sender that copies them. A long batch is sent only so.
+    pub fn proposed_batch(&self, instance: u64) -> (Phase2a, &[u8]) {
+        (self.phase2a(instance), self.window.bytes(instance).expect("what is proposed is held"))
+    }
+
+    /// The long batch of this instance was sent, and all instances below it.
+    pub fn sent_long(&mut self, instance: u64) {
+        self.window.forget_long_batches(instance);
+    }
+
+    #[inline]
+    fn phase2a(&self, instance: u64) -> Phase2a {
         assert!(
             self.stage() == Stage::Leading && instance < self.proposed_until,
             "only a closed batch is sent"
@@ -493,9 +514,7 @@ impl Proposals {
                 || self.window.held(instance) == Some(self.ballot()),
             "no outvoted batch is sent"
         );
-        let body = Phase2a::new(instance, self.decided_until(), self.ballot().round());
-        let (packet, at) = self.window.packet(instance).expect("what is proposed is held");
-        (body, packet, at)
+        Phase2a::new(instance, self.decided_until(), self.ballot().round())
     }
 
     /// What a leader says of what is decided, when it has sent all instances below `sent_until`.

@@ -40,6 +40,11 @@ impl SharedRun {
         Some(SharedRun { ballot: head.ballot(sender), first, stride, bytes: share(length)? })
     }
 
+    /// A run of one batch, which is put together from these pieces.
+    pub(super) fn copy_of(instance: u64, ballot: Ballot, pieces: &[&[u8]]) -> SharedRun {
+        SharedRun { ballot, first: instance, stride: 0, bytes: pieces.concat().into() }
+    }
+
     /// The bytes of all its batches.
     #[inline]
     pub fn bytes(&self) -> &Bytes {
@@ -70,8 +75,9 @@ pub struct RunTable {
 impl RunTable {
     /// For a window with this many slots.
     pub fn new(slots: usize) -> RunTable {
-        assert!(slots < u16::MAX.into());
-        RunTable { runs: Vec::with_capacity(slots + 1), free: Vec::with_capacity(slots + 1), offered: None }
+        let places = slots + 2; // with the offered run, and one that is about to replace another
+        assert!(places <= u16::MAX.into());
+        RunTable { runs: Vec::with_capacity(places), free: Vec::with_capacity(places), offered: None }
     }
 
     pub fn clear(&mut self) {
@@ -85,12 +91,17 @@ impl RunTable {
         if let Some(former) = self.offered.take() {
             self.release(former);
         }
-        let Some(run) = run else { return };
+        self.offered = run.map(|run| self.insert(run.clone()));
+    }
+
+    /// Adds a run with one user.
+    pub fn insert(&mut self, run: SharedRun) -> RunId {
         let id = self.free.pop().unwrap_or_else(|| {
             self.runs.push(Default::default());
-            RunId::new(self.runs.len() as u16).expect("there is one more place than slots at most")
+            RunId::new(self.runs.len() as u16).expect("the places were counted")
         });
-        (self.runs[index(id)], self.offered) = ((run.clone(), 1), Some(id));
+        self.runs[index(id)] = (run, 1);
+        id
     }
 
     /// If the offered run has this batch, adds a user to that run.

@@ -1,8 +1,8 @@
 //! The instance window: which batches a process holds, and which instances are decided.
 //!
 //! The window is a ring of fixed slots. A slot points into a [shared run](super::shared_run), or else has the
-//! batch in its own room. It holds each batch with the ballot in which it was proposed. The *frontier* is the
-//! first instance that is not known decided.
+//! batch in its own room. A *long* batch, which spans several packets, is always in a run. The window holds each
+//! batch with the ballot in which it was proposed. The *frontier* is the first instance that is not known decided.
 //! That instance is decided if its batch is held and one of these holds:
 //!
 //! 1. A majority voted for it in the ballot of that batch [Lamport01 §2.2].
@@ -20,8 +20,12 @@ use super::quorum::{Acceptors, VoteTally, lives};
 use super::sessions::last_tail;
 use super::shared_run::{RunId, RunTable, SharedRun};
 use crate::protocol::safety::ranges::first_ranges;
-use wire::{Ballot, Batch, Body, Packet, Range, RangeRecord, flags};
+use wire::{Ballot, Batch, Body, Packet, Range, RangeRecord, SPAN_MAX, flags};
 use zerocopy::FromZeros;
+
+/// Decided long batches are kept for this part of the window's reach: 64 instances, or 580 KB. Acceptors
+/// repair older ones.
+const LONG_HISTORY_PART: u64 = 64;
 
 /// The batch of one instance. In an empty slot all is 0, so a slot takes no memory before it is used.
 #[derive(Clone, Copy, Debug, FromZeros)]
@@ -50,7 +54,7 @@ impl HeldBatch {
 pub struct SlotLayout {
     /// Room for what precedes the batch in a packet.
     pub front: usize,
-    /// The longest batch.
+    /// The longest batch that fits one packet.
     pub batch: usize,
     /// Room for what follows the batch.
     pub back: usize,
@@ -67,6 +71,8 @@ pub struct InstanceWindow {
     /// The room of all slots.
     bytes: Box<[u8]>,
     runs: RunTable,
+    /// Long batches below are forgotten.
+    long_from: u64,
     frontier: u64,
     /// The highest ballot that told a watermark, and that watermark.
     watermark: (Ballot, u64),
@@ -105,6 +111,7 @@ impl InstanceWindow {
             slots: <[HeldBatch]>::new_box_zeroed_with_elems(slots).expect("memory for the window"),
             bytes: vec![0; slots * space.whole()].into_boxed_slice(),
             runs: RunTable::new(slots),
+            long_from: 0,
             frontier: 0,
             watermark: (Ballot::ZERO, 0),
             known: 0,
@@ -177,7 +184,37 @@ impl InstanceWindow {
         self.slot(instance).map(|slot| self.payload(slot))
     }
 
-    /// The memory of the packet that proposes an instance, and where that begins in
+    /// The bytes of the batch held, if it is long.
+    #[inline]
+    pub fn long_batch(&self, instance: u64) -> Option<&[u8]> {
+        let slot = self.slot(instance).filter(|slot| usize::from(slot.length) > self.space.batch)?;
+        Some(self.payload(slot))
+    }
+
+    /// Forgets the long batches that lie some way below this instance and the frontier. A ring full of them would
+    /// take six times the memory, and new ones would be written to memory that no processor's cache has.
+    #[inline]
+    pub fn forget_long_batches(&mut self, below: u64) {
+        let until = below.min(self.frontier).saturating_sub(self.ahead / LONG_HISTORY_PART);
+        for instance in self.long_from.max(until.saturating_sub(self.slots.len() as u64))..until {
+            if self.long_batch(instance).is_some() {
+                self.replace(HeldBatch { instance, ..HeldBatch::new_zeroed() });
+            }
+        }
+        self.long_from = until;
+    }
+
+    /// Does that if this packet has brought another long batch.
+    #[inline]
+    pub fn make_room_for(&mut self, packet: &Packet<'_>) {
+        if let Body::Phase2a(_, batch) | Body::Repair(_, batch) = packet.body
+            && batch.as_bytes().len() > self.space.batch
+        {
+            self.forget_long_batches(self.frontier);
+        }
+    }
+
+    /// The memory of the packet that proposes an instance whose batch is not long, and where that begins in
     /// [`InstanceWindow::memory`]. The batch is in place, with room for the rest of the packet
     /// around it.
     #[inline]
@@ -264,18 +301,22 @@ impl InstanceWindow {
     }
 
     /// Appends entries to a slot that is open, of which the last one has this tail. Returns `false`, and
-    /// changes nothing, if they do not fit.
+    /// changes nothing, if they do not fit. An empty slot also takes a long batch, and then nothing more.
     #[inline]
     pub fn append(&mut self, instance: u64, pieces: [&[u8]; 2], tail: usize) -> bool {
         let at = instance as usize & self.mask;
-        assert!(
-            self.slots[at].instance == instance && !self.slots[at].decided && self.slots[at].run.is_none()
-        );
-        let mut end = usize::from(self.slots[at].length);
+        assert!(self.slots[at].instance == instance && !self.slots[at].decided);
+        let (mut end, length) = (usize::from(self.slots[at].length), pieces[0].len() + pieces[1].len());
         let room = self.space.batch - if end == 0 { 0 } else { self.space.headroom };
-        if end + pieces[0].len() + pieces[1].len() > room {
-            return false;
+        if end + length > room {
+            let is_long = end == 0 && length <= SPAN_MAX;
+            if is_long {
+                let run = self.runs.insert(SharedRun::copy_of(instance, self.slots[at].ballot, &pieces));
+                (self.slots[at].length, self.slots[at].run) = (length as u16, Some(run));
+            }
+            return is_long;
         }
+        assert!(self.slots[at].run.is_none());
         for piece in pieces {
             let place = self.batch(at) + end;
             self.bytes[place..][..piece.len()].copy_from_slice(piece);
@@ -436,7 +477,7 @@ impl InstanceWindow {
     #[inline]
     fn put_batch(&mut self, instance: u64, ballot: Ballot, batch: Batch<'_>, decided: bool) -> bool {
         let bytes = batch.as_bytes();
-        if !self.reaches(instance) || bytes.len() > self.space.batch {
+        if !self.reaches(instance) || bytes.len() > self.space.batch.max(SPAN_MAX) {
             return false;
         }
         let at = instance as usize & self.mask;
@@ -457,8 +498,10 @@ impl InstanceWindow {
                 return false;
             }
         }
-        let (run, mut tail) = (self.runs.acquire(instance, ballot, bytes), 0);
-        if run.is_none() {
+        let (mut run, mut tail) = (self.runs.acquire(instance, ballot, bytes), 0);
+        if run.is_none() && bytes.len() > self.space.batch {
+            run = Some(self.runs.insert(SharedRun::copy_of(instance, ballot, &[bytes])));
+        } else if run.is_none() {
             let place = self.batch(at);
             self.bytes[place..][..bytes.len()].copy_from_slice(bytes);
             tail = last_tail(batch) as u16;

@@ -109,3 +109,22 @@ fn where_the_order_is_known_a_vote_comes_after_its_proposal() {
     run(Bench::new()).breaks(Rule::Proposed);
     run(Bench::in_any_order()).gives_no_alarm();
 }
+
+#[test]
+fn values_in_fragments_are_compared_once_they_are_whole() {
+    use wire::{Piece, Spanning};
+    let proposes = |letters: [&str; 2], captured: usize| {
+        let mut bench = Bench::new();
+        for (letter, pieces) in letters.into_iter().zip([3, captured]) {
+            let batch = batch(0, &letter.repeat(3000));
+            for index in 0..pieces {
+                let (piece, bytes) = Piece::cut(&batch, 1200, index, 0);
+                bench.proposer(1, &Phase2a::new(0, 0, 1).fragment(piece), &[bytes]);
+            }
+        }
+        bench
+    };
+    proposes(["a", "a"], 3).gives_no_alarm();
+    proposes(["a", "b"], 2).gives_no_alarm();
+    proposes(["a", "b"], 3).breaks(Rule::OneValue);
+}

@@ -6,7 +6,7 @@ use wire::layout::{Declared, Form, Parts, Struct, Tail, TailContent};
 use wire::status::state;
 use wire::{
     AckRecord, BEYOND_BITS, Ballot, BallotField, Batch, Body, FoundingMember, Heard, Listener, Packet,
-    ProcessStatus, Purpose, Role,
+    Phase2a, Piece, ProcessStatus, Purpose, Repair, Role, Submit,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromBytes, IntoBytes};
@@ -26,6 +26,11 @@ const RENAMED: [(&str, &str); 10] = [
     ("learners", "learner"),
 ];
 
+fn fragment(object: &mut Object, piece: &Piece, bytes: &[u8]) {
+    fields(object, &Piece::LAYOUT, piece.as_bytes(), &[]);
+    object.number("bytes", bytes.len() as u64);
+}
+
 /// Prints the body of a packet and its tail. Most fields come from the declaration of the kind.
 pub fn tell(object: &mut Object, packet: &Packet) {
     let Parts { body: declared, tails } = packet.kind.parts();
@@ -39,6 +44,19 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             object.ballot("ballot", body.ballot(packet.sender));
             fields(object, declared, bytes, &["round"]);
             entries(object, batch);
+        }
+        Body::Phase2aFragment(body, piece) => {
+            object.ballot("ballot", body.whole.ballot(packet.sender));
+            fields(object, &Phase2a::LAYOUT, body.whole.as_bytes(), &["round"]);
+            fragment(object, &body.piece, piece);
+        }
+        Body::RepairFragment(body, piece) => {
+            fields(object, &Repair::LAYOUT, body.whole.as_bytes(), &[]);
+            fragment(object, &body.piece, piece);
+        }
+        Body::SubmitFragment(body, piece) => {
+            fields(object, &Submit::LAYOUT, body.whole.as_bytes(), &["ends"]);
+            fragment(object, &body.piece, piece);
         }
         Body::Submit(body, piece) => {
             fields(object, declared, bytes, &["ends"]);

@@ -134,11 +134,14 @@ impl Liar {
         }
     }
 
-    /// Of a stream: up to a packet full, with newlines or without.
+    /// Of a stream: up to a packet full or a few fragments, with newlines or without.
     pub(super) fn piece(&self, input: &mut Input<'_>) -> Vec<u8> {
         let choice = input.byte();
-        let length =
-            if choice < 0xf0 { usize::from(choice >> 2) + 1 } else { usize::from(choice & 15) * 92 + 2 };
+        let length = match usize::from(choice) {
+            short @ ..0xf0 => short / 4 + 1,
+            0xfd => 2900,
+            long => long % 16 * 92 + 2,
+        };
         let mut piece = vec![b'a' + choice % 16; length];
         if choice & 3 != 3 {
             piece[(length - 1) / (usize::from(choice & 3) + 1)] = b'\n';

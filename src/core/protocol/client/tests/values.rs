@@ -7,8 +7,8 @@ fn values(client: &Client) -> Vec<Vec<u8>> {
     let (mut values, mut unfinished) = (Vec::new(), Vec::new());
     for number in client.decided_until..client.closed_until + u64::from(client.open()) {
         let at = client.slot(number);
-        let SentEntry { length, ends, .. } = client.slots[at];
-        let piece = &client.bytes[at * client.stride() + FRONT..][..length];
+        let SentEntry { place, length, ends, .. } = client.slots[at];
+        let piece = &client.bytes[place as usize + FRONT..][..length];
         let entry = Submit { ends: ends.into(), ..Submit::new(1, number) }.entry(1, piece).expect("an entry");
         for value in entry.values() {
             unfinished.extend_from_slice(value);

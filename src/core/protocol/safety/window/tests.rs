@@ -281,3 +281,32 @@ fn only_a_lone_entry_uses_the_headroom() {
     let mut fits = |instance, length| window.append(instance, [&vec![0; length], &[]], 0);
     assert_eq!([fits(0, 100), fits(0, 81), fits(0, 80), fits(1, 200)], [true, false, true, true]);
 }
+
+// ---------------------------------------------------------------------- long batches
+
+#[test]
+fn a_long_batch_is_held_whole_and_nothing_is_appended_to_it() {
+    let (mut window, text) = (window(), "x".repeat(5000));
+    assert!(put(&mut window, 0, B1, &text) && put(&mut window, 1, B1, "short"));
+    assert_eq!((window.long_batch(0), window.long_batch(1)), (Some(&bytes(&text)[..]), None));
+    window.open(2, B1);
+    assert!(window.append(2, [&bytes(&text), &[]], 5000) && !window.append(2, [&bytes("y"), &[]], 1));
+    assert_eq!((window.long_batch(2), window.tail(2)), (Some(&bytes(&text)[..]), 5000));
+    assert!(put(&mut window, 0, B2, "short"));
+    assert_eq!((window.long_batch(0), window.bytes(0)), (None, Some(&bytes("short")[..])));
+    assert!(!put(&mut window, 3, B1, &"x".repeat(SPAN_MAX)), "no fragments can carry that");
+}
+
+#[test]
+fn only_long_batches_below_the_frontier_make_room() {
+    let (mut window, long) = (window(), "x".repeat(5000));
+    for (instance, text) in [(0, &long[..]), (1, "short"), (2, &long)] {
+        put_decided(&mut window, instance, B1, text);
+    }
+    assert_eq!((window.advance(), window.advance()), (Some(0), Some(1)));
+    window.forget_long_batches(0);
+    assert_eq!(window.history(), 0);
+    window.forget_long_batches(AHEAD);
+    assert_eq!([0, 1, 2].map(|instance| window.decided(instance).is_some()), [false, true, true]);
+    assert_eq!((window.history(), window.advance()), (1, Some(2)));
+}
