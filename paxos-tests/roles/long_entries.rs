@@ -25,12 +25,13 @@ fn load_at_the_leader_takes_far_fewer_instances() {
 }
 
 #[test]
-fn nothing_spans_at_a_follower_with_little_load_a_short_log_or_an_older_level() {
+fn nothing_spans_at_a_follower_with_little_load_a_short_log_small_buffers_or_an_older_level() {
     for (before, load) in [
         ("", "client 2 submits 40 values of 50000 bytes at 200/s"),
         ("", "client 1 submits 40 values of 5000 bytes at 100/s"),
         ("acceptors keep 16000 KiB; ", LOAD),
         ("programs have level 2; ", LOAD),
+        ("proposers have 32 KiB; ", LOAD),
     ] {
         let world = run(&format!("{before}{NODES}; {load}; expect all delivered within 5s"));
         assert_eq!(world.sent(Kind::Phase2aFragment), 0, "{before}{load}");
@@ -63,8 +64,8 @@ fn long_entries_get_through_heavy_loss_with_and_without_a_key_and_multicast() {
 fn a_buffer_that_cannot_hold_one_long_batch_still_gets_all() {
     let script = |_| {
         format!(
-            "{ROLES}; {LOAD}; expect all delivered within 5s; learners have 8 KiB; start learner 3; \
-             expect all delivered within 120s"
+            "{ROLES}; {LOAD}; expect all delivered within 5s; learners have 3 KiB; start learner 3; \
+             expect all delivered within 40s"
         )
     };
     sweep_and(2, script, saw(&["long batch repaired"]));

@@ -228,6 +228,9 @@ pub const NAGLE_INSTANCES: u64 = 4;
 /// fewer, long entries would leave too few in flight to keep all nodes busy.
 pub const LONG_ENTRY_BACKLOG: usize = 16;
 
+/// A leader wants long entries only if every receive buffer has this size, so that three may be unread.
+pub const LONG_ENTRY_SPACE: u32 = 64 << 10;
+
 /// After a loss a leader wants no long entries for this long. One lost fragment has all of them repeated.
 pub const LONG_ENTRY_PAUSE: u64 = 200 * MS;
 

@@ -529,6 +529,10 @@ impl Process for Acceptor {
         status.mark(state::FULL, self.refused.is_some() || self.stays_full);
     }
 
+    fn partial_repair(&mut self) {
+        self.catch_up.partial_repair();
+    }
+
     fn receive_space(&mut self, space: u32, drops: u32) {
         self.catch_up.space(space, self.setup.layout.packet);
         self.vote_timing.receive_space(space, drops, self.setup.layout.packet);

@@ -134,6 +134,13 @@ impl CatchUpTimer {
         }
     }
 
+    /// Part of a repair came. A small receive buffer needs many sendings for all of it, so the wait must not grow.
+    pub fn partial_repair(&mut self) {
+        if let Some(waiting) = &mut self.waiting {
+            waiting.silent = false;
+        }
+    }
+
     /// The end of a turn. `frontier` is the first missing instance, and everything below `known` is
     /// decided. Sets `timer`. If it is time to ask for missing instances, returns the end of those
     /// to ask for.

@@ -280,6 +280,8 @@ pub struct FlowControl {
     /// The receive buffer of this process. While it knows no receiver it assumes that they have as
     /// much.
     own_space: u32,
+    /// The smallest receive buffer that it knew when it last looked at the receivers.
+    least_space: u32,
     /// The cost up to which the leader sends without looking at the receivers again, and until when.
     ample: (u64, Nanos),
     asks_at: Nanos,
@@ -303,6 +305,7 @@ impl FlowControl {
             suspect,
             left_lately: (0, 0),
             own_space: u32::MAX,
+            least_space: 0,
             ample: (0, 0),
             asks_at: 0,
             ended: heapless::HistoryBuf::new(),
@@ -312,6 +315,12 @@ impl FlowControl {
     /// What this process's own receive buffers hold.
     pub fn own_space(&mut self, space: u32) {
         self.own_space = space;
+    }
+
+    /// The smallest of those and the receivers' buffers, as of the last sending.
+    #[inline]
+    pub fn least_space(&self) -> u32 {
+        self.least_space
     }
 
     /// A new ballot begins to send with this instance.
@@ -416,6 +425,8 @@ impl FlowControl {
             let waits = receiver.left || receiver.role == Role::Learner;
             receiver.silence(now) < if waits { FORGIVEN } else { suspect }
         });
+        self.least_space =
+            self.receivers.iter().map(|receiver| receiver.space).fold(self.own_space, u32::min);
         let idle = |acceptor: &&TrackedReceiver| sent.since(acceptor.read_until) <= acceptor.allowed() / 4;
         let majority_idle = acceptors(&self.receivers).filter(idle).count() >= self.majority;
         for receiver in &mut self.receivers {

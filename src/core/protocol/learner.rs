@@ -583,6 +583,10 @@ impl Process for Learner {
         }
     }
 
+    fn partial_repair(&mut self) {
+        self.catch_up.partial_repair();
+    }
+
     fn receive_space(&mut self, space: u32, drops: u32) {
         (self.space, self.drops) = (space, drops);
         self.catch_up.space(space, self.setup.layout.packet);

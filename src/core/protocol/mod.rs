@@ -65,6 +65,9 @@ pub trait Process {
         packets.iter().for_each(|packet| self.packet(now, from, packet, out));
     }
 
+    /// Fragments of a repair came, but not yet all of them. Nobody has admitted their sender.
+    fn partial_repair(&mut self) {}
+
     /// Whether the proposals, the votes and a sibling's acks since the last turn have left it anything to
     /// do. Any other packet causes a turn.
     fn needs_turn(&mut self) -> bool {

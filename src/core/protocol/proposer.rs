@@ -636,6 +636,10 @@ impl Process for Proposer {
         self.setup.address = address;
     }
 
+    fn partial_repair(&mut self) {
+        self.catch_up.partial_repair();
+    }
+
     fn receive_space(&mut self, space: u32, drops: u32) {
         (self.space, self.drops) = (space, drops);
         self.leader.flow.own_space(space);

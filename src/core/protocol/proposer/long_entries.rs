@@ -5,7 +5,7 @@
 use super::super::outbox::Outbox;
 use super::super::safety::succession::LogPhase;
 use super::{Nanos, Proposer};
-use crate::limits::{KEPT_FOR_LEARNERS, LONG_ENTRY_PAUSE, PACKET_COST};
+use crate::limits::{KEPT_FOR_LEARNERS, LONG_ENTRY_PAUSE, LONG_ENTRY_SPACE, PACKET_COST};
 use wire::{Phase2a, SPAN_MAX, level};
 
 impl Proposer {
@@ -15,6 +15,7 @@ impl Proposer {
         let (sessions, sizes) = (self.proposals.sessions(), &self.setup.sizes);
         let is_welcome = self.leads()
             && now >= self.leader.long_entries_from
+            && self.leader.flow.least_space() >= LONG_ENTRY_SPACE
             && sessions.level >= level::MEMBERS
             && matches!(sessions.phase, LogPhase::Open)
             // Acceptors trim at checkpoints, so what lies between two must fit the bound of the log.
