@@ -13,7 +13,8 @@ use super::safety::sessions::Sessions;
 use crate::limits::SESSIONS;
 use core::net::SocketAddr;
 use wire::{
-    Ack, AckRecord, BEYOND_BITS, ENTRY_OVERHEAD, Entry, Role, SPAN_MAX, SessionStatus, flags, sequence_field,
+    Ack, AckRecord, BEYOND_BITS, ENTRY_OVERHEAD, Entry, MIGRATION, Role, SPAN_MAX, SessionStatus, flags,
+    sequence_field,
 };
 use zerocopy::{FromZeros, IntoBytes};
 
@@ -327,10 +328,10 @@ impl SubmitQueue {
             self.clients.len()
         } else {
             // The client that was silent for longest gives way. It loses nothing: its session lives
-            // in the log.
+            // in the log. Clients that are held back never fall silent, and may be waiting for a migration.
             let (oldest, session) =
                 self.clients.iter().enumerate().min_by_key(|(_, session)| session.heard)?;
-            if !is_silent(session) {
+            if !is_silent(session) && client != MIGRATION {
                 return None;
             }
             self.index[usize::from(session.client)] = NONE;

@@ -369,6 +369,16 @@ fn one_client_too_many_takes_the_place_of_one_that_has_been_silent() {
 }
 
 #[test]
+fn a_migration_gets_a_place_however_many_clients_are_active() {
+    let mut bench = Bench::new();
+    for client in 0..CLIENTS_MAX as u16 {
+        bench.comes(client, 5, &[0]);
+    }
+    bench.comes(MIGRATION, 5, &[0]);
+    assert_eq!(bench.log.entries.last(), Some(&(MIGRATION, 5, 0)));
+}
+
+#[test]
 fn the_credit_doubles_with_every_ack_up_to_a_share_of_the_clients_that_are_there() {
     let mut bench = Bench::new();
     let mut alone = vec![];
