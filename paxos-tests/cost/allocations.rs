@@ -1,7 +1,7 @@
 //! Nothing on the packet path allocates once it is warm: neither the roles, nor what reads and sends packets.
 //!
 //! What an acceptor without a disk accepts it keeps, and so must take memory for: by the block, once in many
-//! hundreds of packets.
+//! hundreds of packets. And a window that cannot share a batch of several packets takes memory for that batch.
 
 mod driven;
 

@@ -11,8 +11,9 @@ pub const PACKETS_MAX: usize = 64;
 /// sequence numbers rise, and none is longer than the one before. So whoever may see the first may see all.
 #[derive(Default)]
 pub struct PacketRun<'a> {
-    packets: heapless::Vec<Packet<'a>, PACKETS_MAX>,
-    bytes: heapless::Vec<&'a [u8], PACKETS_MAX>,
+    // With lengths of `usize` the compiler clears all 5 KB for each run.
+    packets: heapless::Vec<Packet<'a>, PACKETS_MAX, u8>,
+    bytes: heapless::Vec<&'a [u8], PACKETS_MAX, u8>,
 }
 
 impl<'a> PacketRun<'a> {
