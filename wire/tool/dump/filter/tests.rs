@@ -28,18 +28,25 @@ fn kinds_and_senders_are_alternatives_and_both_must_hold() {
 }
 
 #[test]
+fn a_kind_includes_its_fragments() {
+    let of = |kind| wanted(&Filter { kinds: vec![kind], ..Filter::default() });
+    assert_eq!(of(Kind::Submit), ["C1 submit", "C1 submit-fragment"]);
+    assert_eq!(of(Kind::SubmitFragment), ["C1 submit-fragment"]);
+}
+
+#[test]
 fn an_instance_is_looked_for_in_proposals_values_ranges_and_runs() {
     let about = |first, last| {
         wanted(&Filter { instances: Some(InstanceFilter { first, last }), ..Filter::default() })
     };
     let seven =
         ["A2 1b", "P1 2a", "A2 2b", "L1 catch-up", "P1 fetch", "A2 value", "A2 value"].map(String::from);
-    assert_eq!(about(7, 7), seven);
+    assert_eq!(about(7, 7), [&seven[..], &["P1 2a-fragment".into(), "A2 value-fragment".into()]].concat());
     // Ranges are [3..5) and [7..9), runs [7..8) and [8..10).
     assert_eq!(about(9, u64::MAX), ["A2 1b"]);
     assert_eq!(about(4, 4), ["A2 2b", "L1 catch-up", "P1 fetch", "P1 fetch"]);
     assert!(about(5, 6).is_empty() && about(10, 1000).is_empty());
-    assert_eq!(about(0, u64::MAX).len(), 9);
+    assert_eq!(about(0, u64::MAX).len(), 11);
 }
 
 #[test]
@@ -76,6 +83,7 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "L1 hello",
         "P1 admission",
         "A2 members",
+        "C1 submit-fragment",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();
@@ -85,7 +93,7 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
 #[test]
 fn a_client_is_looked_for_in_submits_acks_and_batches() {
     let of = |client| wanted(&Filter { clients: vec![client], ..Filter::default() });
-    assert_eq!(of(1), ["C1 submit", "P1 ack", "P1 2a", "A2 value"]);
+    assert_eq!(of(1), ["C1 submit", "P1 ack", "P1 2a", "A2 value", "C1 submit-fragment"]);
     assert_eq!(of(2), ["P1 2a", "A2 value"]);
     assert_eq!(of(7), ["P1 ack"]);
     assert_eq!(wanted(&Filter { clients: vec![2, 7], ..Filter::default() }).len(), 3);
