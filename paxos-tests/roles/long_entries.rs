@@ -77,7 +77,7 @@ fn a_new_leader_finds_long_batches_and_takes_long_entries() {
         format!(
             "{NODES}; {LOAD}; pass {}ms; disk of acceptors takes 20ms; pass 50ms; end proposer 1; \
              revive acceptor 1; expect all delivered within 20s",
-            40 + 7 * seed
+            40 + 7 * seed % 100
         )
     };
     sweep_and(3, script, saw(&["long batch proposed"]));
@@ -86,7 +86,7 @@ fn a_new_leader_finds_long_batches_and_takes_long_entries() {
             "{ROLES}; {LOAD}; pass {}ms; proposers hear no 2b; learners hear nothing; pass 30ms; \
              crash proposer 1; cut the power of acceptors; {REVIVE}; start proposer 3; heal; \
              expect all delivered within 20s",
-            40 + 7 * seed
+            40 + 7 * seed % 100
         )
     };
     sweep_and(3, script, saw(&["long batch repaired"]));
