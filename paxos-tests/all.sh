@@ -5,7 +5,8 @@
 #   --quick  only what everyday work needs: format, Rust tests without real processes, two plain runs
 #   --long   also longer runs: new seeds, the large models, cargo deny, 20 minutes of chaos, the Debian package
 #   --shell  only the shell suite, with the release build (built first if it is missing)
-# Steps that mostly wait run beside each other: STEPS at once (default: 2 for each processor).
+# Steps that mostly wait run beside each other: STEPS at once (default: 2 for each processor; the longer runs of --long,
+# 1 more than there are processors).
 # At the end it prints a table and `N passed, N failed, N skipped`, and fails if a step failed. results-all/ (or RESULTS)
 # keeps what each step printed, beside the outputs of its processes.
 set -euo pipefail
@@ -29,6 +30,7 @@ scripts=$root/scripts
 jobs=${STEPS:-$((2 * $(nproc)))}
 step_limit=300 # seconds for a run of the suite
 patience=900   # for a step that builds, computes, or holds many tests
+leisure=900    # for one that gets only the processor time that the others leave
 cd "$root"
 fresh_results "${RESULTS:-$suite/results-all}"
 base=$RESULTS
@@ -184,7 +186,7 @@ declared() {
         case ${words[0]} in
         scenario | checked) "${words[0]}" "$script" "${words[@]:1}" ;;
         plain) beside "$script ${words[*]:1}" $patience "$suite/$script" "${words[@]:1}" ;;
-        behind) behind "$script ${words[*]:1}" $patience "$suite/$script" "${words[@]:1}" ;;
+        behind) behind "$script ${words[*]:1}" $leisure "$suite/$script" "${words[@]:1}" ;;
         *) beside "$script: unknown kind of step '${words[0]}'" 10 false ;;
         esac
     done < <(cd "$suite" && grep "^# $1: " -- *.sh */*.sh)
@@ -327,7 +329,7 @@ fi
 
 if [[ $long ]]; then
     wait_for_steps 0
-    jobs=$(nproc) step_limit=3600 patience=3600
+    jobs=${STEPS:-$(($(nproc) + 1))} step_limit=3600 patience=3600 leisure=14400
     export PATH=$root/target/tools/bin:$PATH
     for tool in cargo-deny cargo-deb; do
         command -v $tool >/dev/null || behind "install $tool" $patience env -u RUSTC_WORKSPACE_WRAPPER \
@@ -340,20 +342,18 @@ if [[ $long ]]; then
     unset PAXOS_BIN WIRE_BIN FORGE_BIN "${test_build[@]%%=*}"
     behind "cargo build --release" $patience cargo build --release
     behind "build the earlier releases" $patience "$suite/compat/run.sh" build
-    wait_for_steps 0
     behind "cargo clippy" $patience cargo clippy --workspace --all-targets -- -D warnings
+    wait_for_steps 0
     beside "cargo deny: licences, bans and sources" 300 cargo deny --workspace check licenses bans sources
     beside "cargo deny: advisories" 300 "$BASH" -c '
         cargo deny fetch db || { echo "skipped: the database of advisories cannot be fetched"; exit 77; }
         cargo deny --workspace check advisories'
     # Each run tries seeds that no run has tried. The name of the step repeats a failure, and so does FIRST_SEED.
     first_seed=${FIRST_SEED:-$((EPOCHSECONDS * 100000))}
-    for offset in 0 5000 10000; do
-        options=(sim --from $((first_seed + offset)) --seeds 5000)
-        beside "paxos ${options[*]}" $patience target/release/paxos -qq "${options[@]}"
-    done
+    options=(sim --from "$first_seed" --seeds 15000)
+    behind "paxos ${options[*]}" $leisure target/release/paxos -qq "${options[@]}"
     # Each takes gigabytes, so they run one at a time.
-    beside "the large models" $patience env "${test_build[@]}" \
+    behind "the large models" $leisure env "${test_build[@]}" \
         cargo test --workspace --test model -- --ignored --test-threads 1 --nocapture
     beside "run_package.sh" 3600 "$suite/run_package.sh"
     # Life cycles begin on the last release of protocol level 1, so that their upgrade raises the level.
