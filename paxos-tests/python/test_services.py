@@ -162,6 +162,18 @@ def test_an_argument_that_refuses_its_fields_ends_no_replica(node):
     assert till.pay(Price("EUR")) == "EUR"
 
 
+def test_a_bad_decimal_is_refused_in_words(node):
+    class Till(paxos.Service):
+        @paxos.command
+        def pay(self, amount: decimal.Decimal) -> decimal.Decimal:
+            return amount
+
+    call = node.service(Till()).replica.call
+    assert b"amount: 'lots' is not a decimal number" in call(b'{"pay": {"amount": "lots"}}', LONG)
+    assert b"amount: a Decimal must be finite" in call(b'{"pay": {"amount": "NaN"}}', LONG)
+    assert call(b'{"pay": {"amount": "1.10"}}', LONG) == b'{"ok":"1.10"}'
+
+
 def test_a_member_of_a_union_never_arrives_as_another():
     deposit, withdrawal = (dataclasses.make_dataclass(name, [("amount", int)]) for name in ("In", "Out"))
 

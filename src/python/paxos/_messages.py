@@ -132,7 +132,11 @@ def _finite(number: Any) -> float:
 
 
 def _decimal(text: str) -> decimal.Decimal:
-    if not (number := decimal.Decimal(text)).is_finite():  # comparing it would raise in every replica
+    try:
+        number = decimal.Decimal(text)
+    except decimal.InvalidOperation:
+        raise ValueError(f"{text[:40]!r} is not a decimal number") from None
+    if not number.is_finite():  # comparing it would raise in every replica
         raise ValueError("a Decimal must be finite")
     return number
 
