@@ -344,6 +344,9 @@ if [[ $long ]]; then
     behind "build the earlier releases" $patience "$suite/compat/run.sh" build
     behind "cargo clippy" $patience cargo clippy --workspace --all-targets -- -D warnings
     wait_for_steps 0
+    # A thousand processes start in time only if no other step takes processors from them.
+    alone "run_crowd.sh 1000" $step_limit "$suite/run_crowd.sh" "$scripts" 1000
+    alone "run_crowd.sh 1000 unicast" $step_limit "$suite/run_crowd.sh" "$scripts" 1000 unicast
     beside "cargo deny: licences, bans and sources" 300 cargo deny --workspace check licenses bans sources
     beside "cargo deny: advisories" 300 "$BASH" -c '
         cargo deny fetch db || { echo "skipped: the database of advisories cannot be fetched"; exit 77; }

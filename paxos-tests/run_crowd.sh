@@ -2,8 +2,6 @@
 # run_crowd.sh DIR N [unicast]: N learners start at once beside three nodes, and print the same values. `paxos status`,
 # `paxos top` and `paxos exporter` then show all of them. DIR is not used.
 # ci: scenario 40
-# long: scenario 1000
-# long: scenario 1000 unicast
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/lib/run.sh"
