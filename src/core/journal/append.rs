@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::string::ToString;
+use alloc::vec;
 use alloc::vec::Vec;
 
 use super::index::LogIndex;
@@ -126,8 +127,7 @@ impl<M: Medium> Journal<M> {
     /// frame without a header is a sign of damage.
     pub(super) fn begin(&mut self, segment: u64) -> io::Result<()> {
         let length = self.medium.segment_len();
-        let mut summary = self.summary.frame(segment, &self.index);
-        summary = summary.filter(|frame| frame.length() as u64 <= summary_max(length));
+        let summary = self.summary_within(segment, summary_max(length));
         let sector = self.medium.physical_sector() as usize;
         let used = SECTOR + summary.as_ref().map_or(0, Frame::length);
         let taken = (used.next_multiple_of(sector) - SECTOR) as u64;
@@ -139,23 +139,44 @@ impl<M: Medium> Journal<M> {
         bytes.resize(sector, 0);
         self.write_durably(segment, 0, &bytes)?;
         if taken > 0 {
-            let mut frame = summary.unwrap_or_else(|| Frame::with_capacity(0));
-            frame.fill(taken);
-            bytes.truncate(SECTOR);
-            bytes.extend_from_slice(frame.finish(self.epoch, 0, 0).0);
-            // A large sector holds the header and the start of the summary. It is written again
-            // while the segment has nothing else that could be lost with it.
-            let (shared, rest) = bytes.split_at(sector);
-            if sector > SECTOR {
-                self.write_durably(segment, 0, shared)?;
-            }
-            if !rest.is_empty() {
-                self.write_durably(segment, sector as u64, rest)?;
-            }
+            self.write_summary(&header, summary)?;
         }
         (self.segment, self.length, self.at) = (segment, length, SECTOR as u64 + taken);
         self.index.begin(segment);
         self.medium.prepare(segment + 1);
+        Ok(())
+    }
+
+    /// Writes the summary of a segment that has only its header so far. If frames followed an unfinished
+    /// summary, every later start would take it for damage.
+    pub(super) fn finish_summary(&mut self, header: &SegmentHeader) -> io::Result<()> {
+        let (segment, sector) = (header.number.get(), self.medium.physical_sector());
+        // Behind a header that a power cut spoils, parts of the first try would look like lost frames.
+        if let rest @ 1.. = (header.frames_at() as u64).saturating_sub(sector) {
+            self.write_durably(segment, sector, &vec![0; rest as usize])?;
+        }
+        self.write_summary(header, self.summary_within(segment, header.summary.get()))
+    }
+
+    fn summary_within(&self, segment: u64, room: u64) -> Option<Frame> {
+        self.summary.frame(segment, &self.index).filter(|frame| frame.length() as u64 <= room)
+    }
+
+    /// Fills the space that a durable header leaves for the summary.
+    fn write_summary(&mut self, header: &SegmentHeader, summary: Option<Frame>) -> io::Result<()> {
+        let (segment, sector) = (header.number.get(), self.medium.physical_sector() as usize);
+        let mut frame = summary.unwrap_or_else(|| Frame::with_capacity(0));
+        frame.fill(header.summary.get());
+        let bytes = [header.as_bytes(), frame.finish(self.epoch, 0, 0).0].concat();
+        // A large sector holds the header and the start of the summary. It is written again
+        // while the segment has nothing else that could be lost with it.
+        let (shared, rest) = bytes.split_at(sector.min(bytes.len()));
+        if sector > SECTOR {
+            self.write_durably(segment, 0, shared)?;
+        }
+        if !rest.is_empty() {
+            self.write_durably(segment, sector as u64, rest)?;
+        }
         Ok(())
     }
 

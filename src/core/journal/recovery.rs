@@ -74,9 +74,13 @@ impl<M: Medium> Journal<M> {
         journal.require(Features { level_2: report.level_2, level_3: report.level_3, converted: false })?;
         match end {
             Some(end) if !report.lost() => {
+                let unfinished = end.unfinished;
                 journal.resume(end)?;
                 let read_whole = from.segment + u64::from(from.offset > 0);
                 journal.index_older(&numbers, read_whole)?;
+                if let Some(header) = unfinished {
+                    journal.finish_summary(&header)?;
+                }
             }
             _ => journal.begin_anew(report.lost(), memory)?,
         }
@@ -126,7 +130,7 @@ impl<M: Medium> Journal<M> {
     }
 
     fn resume(&mut self, end: LogEnd) -> io::Result<()> {
-        let LogEnd { place, length, epoch, number, chain, remains, doubtful, index } = end;
+        let LogEnd { place, length, epoch, number, chain, remains, doubtful, index, .. } = end;
         self.index = index;
         // The bytes after a doubtful frame prove it. They stay until another frame does.
         let from = if doubtful { remains.start.max(place.offset + SECTOR as u64) } else { remains.start };

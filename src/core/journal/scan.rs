@@ -35,6 +35,8 @@ pub struct LogEnd {
     pub remains: Range<u64>,
     /// The last frame has a damaged body. Only the bytes after that frame tell it from a torn one.
     pub doubtful: bool,
+    /// The header of the last segment, if that has no frame and its summary is not whole.
+    pub unfinished: Option<SegmentHeader>,
     /// Of the segments that were read.
     pub index: LogIndex,
 }
@@ -257,11 +259,7 @@ impl<S: SegmentSource> Scan<'_, S> {
             self.find(place, LogFault::Padding);
         }
         // The summary was durable before the first frame.
-        if cursor.segment.header.is_some_and(|header| {
-            cursor.at == header.frames_at()
-                && cursor.at > SECTOR
-                && header.summary(&cursor.segment.bytes).is_none()
-        }) {
+        if cursor.follows_broken_summary() {
             self.find(LogPosition { offset: SECTOR as u64, ..place }, LogFault::Summary);
         }
         let mut contents = Contents::default();
@@ -390,6 +388,7 @@ impl<S: SegmentSource> Scan<'_, S> {
             chain: cursor.chain,
             remains,
             doubtful: cursor.doubtful,
+            unfinished: cursor.segment.header.filter(|_| cursor.follows_broken_summary()),
             index: core::mem::replace(&mut self.index, LogIndex::new(0)),
         })
     }
@@ -439,6 +438,12 @@ impl Continuation {
 impl Cursor {
     fn place(&self) -> LogPosition {
         LogPosition { segment: self.segment.number, offset: self.at as u64 }
+    }
+
+    fn follows_broken_summary(&self) -> bool {
+        self.segment.header.is_some_and(|header| {
+            self.at == header.frames_at() && self.at > SECTOR && header.summary(&self.segment.bytes).is_none()
+        })
     }
 
     /// Returns whether the frame here was written whole, though nothing after it proves that. Every

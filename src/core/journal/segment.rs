@@ -38,7 +38,7 @@ pub fn is_readable(format: u32) -> bool {
 
 /// The first sector of a segment. It is durable before the first frame of the segment is written.
 /// All frames of earlier segments are durable before that. So a header proves that they were there.
-#[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
 #[repr(C)]
 pub struct SegmentHeader {
     pub magic: [u8; 4],

@@ -7,7 +7,7 @@ use crate::failure::{Failure, hold};
 use crate::network::Who;
 use crate::process::Process;
 use crate::script::{DiskFate, DiskTrouble};
-use paxos_core::journal::{Journal, Owner};
+use paxos_core::journal::{Journal, LogFault, Owner};
 use paxos_core::limits::MS;
 use paxos_core::node::DiskJob;
 use paxos_core::protocol::Nanos;
@@ -139,6 +139,8 @@ impl World {
         if damaged.is_none() {
             let lost = journal.missing(memory.only_on_disk());
             hold!(lost.is_empty(), Memory, "{me} cannot read from its disk what was decided: {lost:?}");
+            let alarm = report.damage.iter().find(|damage| !matches!(damage.what, LogFault::TornTail { .. }));
+            hold!(alarm.is_none(), Memory, "{me} reports damage to a healthy disk: {alarm:?}");
         }
         let has_cause = damaged == Some(true);
         hold!(

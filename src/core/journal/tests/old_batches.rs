@@ -157,6 +157,32 @@ fn without_a_summary_the_log_is_read_from_an_earlier_one_on() {
 }
 
 #[test]
+fn a_start_finishes_a_summary_that_a_crash_has_interrupted() {
+    let whole = long();
+    // A crash comes after so many writes and syncs.
+    for (sector, first_crash) in [(512, 1), (512, 2), (512, 3), (4096, 1), (4096, 2), (4096, 3), (4096, 4)] {
+        let mut crashed = whole.clone();
+        crashed.physical_sector = sector;
+        let (mut journal, ..) = open(&mut crashed, 0);
+        let next = journal.segment + 1;
+        assert!(journal.medium.create(next).unwrap());
+        journal.medium.fails_after = Some(first_crash);
+        let _ = journal.begin(next);
+        crashed.fails_after = None;
+        for second_crash in 0..9 {
+            let mut disk = crashed.clone();
+            disk.fails_after = Some(second_crash);
+            let _ = Journal::open(&mut disk, OWNER, 0, &mut Memory::default());
+            disk.lose_power(|sector| sector % 2 == 0);
+            open(&mut disk, 0).0.commit(&mut frame(3)).expect("room");
+            let (mut journal, report, _) = open(&mut disk, 0);
+            assert!(report.is_clean(), "{sector}, {first_crash}, {second_crash}: {report:?}");
+            assert!(journal.missing(ALL).is_empty());
+        }
+    }
+}
+
+#[test]
 fn an_outvoted_batch_is_not_read_when_its_successor_and_the_index_are_both_lost() {
     let mut whole = MemoryDisk::new(LONG);
     let (mut journal, _, _) = open(&mut whole, 0xe1);

@@ -51,7 +51,7 @@ fn a_power_cut_at_any_write_loses_no_committed_frame() {
             journal.commit(&mut frame(3)).unwrap();
             let (report, lines) = all_records(&mut disk);
             assert!(lines.starts_with(&lines_of(1..=committed as u64)));
-            assert!(report.damage.iter().all(|damage| damage.what == LogFault::Summary), "{report:?}");
+            assert!(report.is_clean(), "{operations} operations, sectors {survivors:b}: {report:?}");
         }
     }
 }
