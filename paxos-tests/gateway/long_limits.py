@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import resource
+import signal
 import socket
 import subprocess
 import threading
@@ -11,7 +12,7 @@ import time
 import unittest
 from pathlib import Path
 
-from cluster import LONG, Cluster, is_ready, request, until
+from cluster import LONG, PAXOS, Cluster, is_ready, request, until
 
 MANY = {"Content-Type": "application/x-ndjson"}
 MIB = 1 << 20
@@ -112,3 +113,13 @@ class Limits(unittest.TestCase):
         read = request(fresh, f"/v1/values?after={positions[0]}&limit={len(positions) - 1}").lines()
         self.assertEqual([value["position"] for value in read], positions[1:])
         self.assertEqual(len(request(fresh, "/v1/values?from=oldest&limit=1").lines()), 1)
+
+    def test_a_trimmed_start_is_gone_also_if_the_acceptor_says_so_late(self):
+        self.post(200)
+        self.cluster.kill(1, signal.SIGTERM)
+        acceptor = self.cluster.spawn("acceptor", PAXOS, "acceptor", "1", "paxos.conf")
+        self.cluster.spawn("proposer", PAXOS, "proposer", "1", "paxos.conf")
+        until("the roles decide", lambda: request(self.port, "/v1/values", b"again").status == 200)
+        acceptor.send_signal(signal.SIGSTOP)
+        threading.Timer(0.3, acceptor.send_signal, [signal.SIGCONT]).start()
+        self.assertEqual(request(self.port, "/v1/values?from=start").refusal(), (410, "trimmed"))

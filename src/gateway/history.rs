@@ -66,7 +66,9 @@ impl HistoryTurn {
                 Err(Error::TimedOut) => {
                     let reached = learner
                         .position()
-                        .filter(|reached| Some(*reached) != self.cursor.from || progressed.is_none());
+                        .filter(|reached| Some(*reached) != self.cursor.from || progressed.is_none())
+                        // A learner is at the start even before it hears that the first values are trimmed.
+                        .filter(|reached| *reached != Position::START || self.is_order_empty());
                     if let Some(reached) = reached.filter(|_| self.cursor.is_between_values()) {
                         self.cursor.from = Some(reached);
                     }
@@ -102,6 +104,10 @@ impl HistoryTurn {
         }
         self.flush();
         Ok(())
+    }
+
+    fn is_order_empty(&self) -> bool {
+        lock(&self.feed.recent).before_last(0) == Some(Position::START)
     }
 
     fn flush(&mut self) -> bool {
