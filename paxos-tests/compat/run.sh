@@ -44,7 +44,8 @@ if [[ $* == *long_* ]]; then build_releases "${ONLY_RELEASE-}"; fi
 
 required=1 enter_private_net
 # Each acceptor fills 128 MiB with zeros, which is most of the time that the quick tests would take on a disk.
-if [[ $* != *long_* ]] && mount -t tmpfs -o size=8g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
+# The rolling upgrades bound each pause, which must not include the time that other tests keep a disk busy.
+if [[ $* != *long_data* ]] && mount -t tmpfs -o size=8g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
 cd "$here"
 if [[ $1 == record ]]; then exec python3 record.py "${@:2}"; fi
 exec python3 -m unittest -v "$@"
