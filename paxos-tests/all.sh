@@ -5,8 +5,8 @@
 #   --quick  only what everyday work needs: format, Rust tests without real processes, two plain runs
 #   --long   also longer runs: new seeds, the large models, cargo deny, 20 minutes of chaos, the Debian package
 #   --shell  only the shell suite, with the release build (built first if it is missing)
-# Steps that mostly wait run beside each other: STEPS at once (default: 2 for each processor; the longer runs of --long,
-# 1 more than there are processors).
+# Steps that mostly wait run beside each other: STEPS at once. The default is 2 for each processor.
+# The steps that --long adds default to the number of processors plus 1.
 # At the end it prints a table and `N passed, N failed, N skipped`, and fails if a step failed. results-all/ (or RESULTS)
 # keeps what each step printed, beside the outputs of its processes.
 set -euo pipefail

@@ -44,7 +44,7 @@ if [[ $* == *long_* ]]; then build_releases "${ONLY_RELEASE-}"; fi
 
 required=1 enter_private_net
 # Each acceptor fills 128 MiB with zeros, which is most of the time that the quick tests would take on a disk.
-# The rolling upgrades bound each pause, which must not include the time that other tests keep a disk busy.
+# The rolling upgrades limit each pause in delivery, and a disk that other tests keep busy would lengthen it.
 if [[ $* != *long_data* ]] && mount -t tmpfs -o size=8g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
 cd "$here"
 if [[ $1 == record ]]; then exec python3 record.py "${@:2}"; fi

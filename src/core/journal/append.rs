@@ -151,7 +151,7 @@ impl<M: Medium> Journal<M> {
     /// summary, every later start would take it for damage.
     pub(super) fn finish_summary(&mut self, header: &SegmentHeader) -> io::Result<()> {
         let (segment, sector) = (header.number.get(), self.medium.physical_sector());
-        // Behind a header that a power cut spoils, parts of the first try would look like lost frames.
+        // A power cut may spoil the header. Leftovers of the first try would then look like lost frames.
         if let rest @ 1.. = (header.frames_at() as u64).saturating_sub(sector) {
             self.write_durably(segment, sector, &vec![0; rest as usize])?;
         }

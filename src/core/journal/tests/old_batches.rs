@@ -159,7 +159,7 @@ fn without_a_summary_the_log_is_read_from_an_earlier_one_on() {
 #[test]
 fn a_start_finishes_a_summary_that_a_crash_has_interrupted() {
     let whole = long();
-    // A crash comes after so many writes and syncs.
+    // `first_crash` and `second_crash` count the writes and syncs that succeed before each crash.
     for (sector, first_crash) in [(512, 1), (512, 2), (512, 3), (4096, 1), (4096, 2), (4096, 3), (4096, 4)] {
         let mut crashed = whole.clone();
         crashed.physical_sector = sector;
