@@ -94,10 +94,7 @@ impl ClusterJudge<'_> {
             );
         }
         // Without a leader or a majority no replica is ready, and other findings say why.
-        if !unready.is_empty()
-            && self.has_majority()
-            && cluster.leader(self.now).is_some_and(ObservedProcess::leads_steadily)
-        {
+        if !unready.is_empty() && self.has_majority() && cluster.leader(self.now).is_some() {
             self.findings.problem(
                 "replica-unready",
                 format!("these replicas do not answer yet: {}", senders(unready)),
@@ -112,7 +109,8 @@ impl ClusterJudge<'_> {
 #[cfg(test)]
 mod tests {
     use crate::health::scene::{S, Scene};
-    use wire::ReplicaCondition;
+    use wire::status::state;
+    use wire::{ReplicaCondition, Role};
 
     #[test]
     fn a_report_on_a_replica_ages_and_that_of_a_failure_outlives_its_program() {
@@ -133,6 +131,16 @@ mod tests {
         scene.replica(1, |report| report.is_ready = 0);
         assert_eq!(scene.findings(), []);
         scene.replica(1, |report| report.is_ready = 0);
+        assert_eq!(scene.problems(), ["replica-unready"]);
+    }
+
+    #[test]
+    fn a_change_of_the_leader_hides_no_unready_replica() {
+        let mut scene = Scene::healthy();
+        scene.replica(1, |report| report.is_ready = 0);
+        scene.replica(1, |report| report.is_ready = 0);
+        scene.say(scene.key(Role::Proposer, 1), |status| status.state = state::READY.into());
+        scene.say(scene.key(Role::Proposer, 2), |status| status.mark(state::LEADING, true));
         assert_eq!(scene.problems(), ["replica-unready"]);
     }
 }
