@@ -60,6 +60,14 @@ fn failed_replicas_are_found() {
 }
 
 #[test]
+fn a_failed_replica_is_found_although_the_proposer_of_its_node_cannot_catch_up() {
+    run(&format!(
+        "{SERVICE}; proposers hear no catch-up; restart proposer 3; replica 3 fails; pass 1s; \
+        expect node 3 not ready; expect status finds replica-failed"
+    ));
+}
+
+#[test]
 fn a_stuck_replica_is_found() {
     is_found("program of replica 3 takes 1000s; replica 1 gets 3 calls; pass 5s", "replica-stuck");
 }

@@ -369,6 +369,14 @@ impl<M> Node<M> {
         if let HostedRole::Proposer(proposer) = self.role(Role::Proposer)? { Some(proposer) } else { None }
     }
 
+    /// The highest protocol level that a role knows the log to have. The acceptor may hear of it while the
+    /// proposer cannot catch up.
+    pub fn log_level(&self) -> u8 {
+        let servers =
+            [Role::Proposer, Role::Acceptor].into_iter().filter_map(|role| self.role(role)?.process());
+        servers.map(Process::log_level).max().unwrap_or(wire::level::BASE)
+    }
+
     #[inline]
     pub fn client(&self) -> Option<&Client> {
         if let HostedRole::Client(client) = self.role(Role::Client)? { Some(client) } else { None }

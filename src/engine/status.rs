@@ -43,7 +43,7 @@ pub struct Reporter {
     page: u64,
     /// Only the roles that speak for a replica have it.
     pub pulse: Option<PulseSlot>,
-    /// The protocol level of the log, as the node's proposer knows it.
+    /// The protocol level of the log, as the node knows it.
     pub log_level: u8,
 }
 

@@ -99,6 +99,8 @@ pub struct Acceptor {
     reports: MemberReports,
     /// It was not blind when it was last looked at.
     sees: bool,
+    /// The highest protocol level that a proposer has announced for the log.
+    log_level: u8,
 }
 
 impl Acceptor {
@@ -137,6 +139,7 @@ impl Acceptor {
             promise_budget,
             reports: MemberReports::default(),
             sees: true,
+            log_level: level::BASE,
             setup,
         }
     }
@@ -405,7 +408,10 @@ impl Process for Acceptor {
                 let unix_ns = out.epoch.saturating_add(now).into();
                 out.send(To::Peer(from), &wire::ClockReading { unix_ns, ..*body }, &[]);
             }
-            Body::Retention(body) => self.state.hears_retention(body, out),
+            Body::Retention(body) => {
+                self.log_level = self.log_level.max(body.level);
+                self.state.hears_retention(body, out);
+            }
             Body::Checkpoint(body) => self.state.hears_checkpoint(body),
             Body::Hello(hello, ..) if packet.has(flags::ASK) => match packet.sender.role {
                 Role::Acceptor => self.announce_due = true,
@@ -518,6 +524,10 @@ impl Process for Acceptor {
         self.history.send_old(&self.state, old, out);
     }
 
+    fn log_level(&self) -> u8 {
+        self.log_level
+    }
+
     fn status(&self, now: Nanos, status: &mut ProcessStatus) {
         self.state.status(now, status);
         status.ballot = self.promised().into();
@@ -571,6 +581,7 @@ impl Hash for Acceptor {
             promise_budget: _,
             reports: _,
             sees: _,
+            log_level: _,
         } = self;
         (state, vote_timing.due, settled, refusal_due, announce_due).hash(hasher);
     }

@@ -143,9 +143,7 @@ impl World {
         if let Some(pulse) =
             self.pulse(start, process).filter(|_| matches!(role, Role::Proposer | Role::Client))
         {
-            let level =
-                process.node.proposer().map_or(level::BASE, |proposer| proposer.proposals().sessions().level);
-            pulse.send(self.now, level, &mut out);
+            pulse.send(self.now, process.node.log_level(), &mut out);
         }
         let from = SocketAddr::new(host_of(sender.me), sender.address.port());
         for (_, bytes) in out.queued(&[]) {
