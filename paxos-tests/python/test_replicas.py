@@ -223,7 +223,7 @@ def test_a_request_id_gets_the_first_reply_at_any_replica(config, node):
     assert logged.command() == b"x" != logged.bytes
 
 
-class Leases(Counter):
+class Leases(paxos.StateMachine):
     timers = paxos.Timers()
     expired = ()
 
@@ -236,6 +236,12 @@ class Leases(Counter):
     def on_timer(self, key):
         self.expired += ((key, self.timers.now()),)
 
+    def snapshot(self):
+        return pickle.dumps(self.expired)
+
+    def restore(self, state):
+        self.expired = pickle.loads(state)
+
 
 def test_timers_fire_alike_everywhere_and_survive_a_restart(config, node):
     first, second = node.replica(Leases()), paxos.Replica(config, 2, "second", Leases())
@@ -246,6 +252,8 @@ def test_timers_fire_alike_everywhere_and_survive_a_restart(config, node):
     [(key, fired_at)] = second.read(lambda machine: machine.expired, LONG)
     assert key == b"0.05" and fired_at >= set_at + 0.049
     assert first.read_local(lambda machine: machine.expired) == ((key, fired_at),)
+    with paxos.Replica(config, 3, "late", Leases()) as late:
+        assert late.read(lambda machine: machine.expired, LONG) == ((key, fired_at),)
     first.close()
     with node.replica(Leases()) as again:
         assert 900 < again.read_local(lambda machine: machine.timers.remaining(b"1000")) < 1000
