@@ -369,8 +369,8 @@ impl<M> Node<M> {
         if let HostedRole::Proposer(proposer) = self.role(Role::Proposer)? { Some(proposer) } else { None }
     }
 
-    /// The highest protocol level that a role knows the log to have. The acceptor may hear of it while the
-    /// proposer cannot catch up.
+    /// The protocol level of the log, as far as this node knows. The acceptor counts too, because
+    /// it hears the level even while the proposer cannot catch up.
     pub fn log_level(&self) -> u8 {
         let servers =
             [Role::Proposer, Role::Acceptor].into_iter().filter_map(|role| self.role(role)?.process());

@@ -151,8 +151,10 @@ impl Learner {
     }
 
     /// Where another learner would resume this one. `None` while values wait to be received, and until the
-    /// cluster has confirmed the position at which this one started. [`Position::START`] belongs to every order, so
-    /// it may be returned before the learner hears that the first values are trimmed.
+    /// cluster has confirmed the position at which this one started.
+    ///
+    /// [`Position::START`] needs no confirmation. A learner may return it before it hears that the
+    /// acceptors have trimmed the first values.
     pub fn position(&mut self) -> Option<Position> {
         let subscription = self.subscription.get_mut().ok().filter(|subscription| subscription.is_empty())?;
         subscription.turn(Some(Duration::ZERO)).ok()?;

@@ -115,7 +115,7 @@ pub trait Process {
     }
     /// Goes on in that cluster, where this process has a new start.
     fn go_over(&mut self, _setup: Setup) {}
-    /// A proposer or an acceptor: the protocol level that its log is known to have reached.
+    /// The protocol level of the log, as far as a proposer or an acceptor knows.
     fn log_level(&self) -> u8 {
         wire::level::BASE
     }
