@@ -1,16 +1,43 @@
 #!/usr/bin/env bash
-# measure.sh DIR: measures what docs/reference/performance.md shows, and writes the tables and the plot into DIR.
-# It takes about twelve minutes after the builds, and needs root for its network namespaces. Leave the machine idle meanwhile.
+# measure.sh [--all] DIR: measures what docs/reference/performance.md shows, and writes the tables and the plots into DIR.
+# It needs root for its network namespaces. Leave the machine idle meanwhile.
+#
+# By default it measures calls, streaming, options, failover and catch-up, in about twelve minutes after the builds.
+# --all adds every other section. That needs valgrind, wrk, iptables and Python's venv, and fetches the other systems.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
-if (($# != 1)); then
-    echo "usage: measure.sh DIR" >&2
+root=$(dirname "$here")
+suite=$root/paxos-tests
+target=$(readlink -m "${CARGO_TARGET_DIR:-$root/target}")
+wants_all=''
+if [[ ${1-} == --all ]]; then
+    wants_all=1
+    shift
+fi
+if (($# != 1)) || [[ $1 == -* ]]; then
+    echo "usage: measure.sh [--all] DIR" >&2
     exit 2
 fi
 mkdir -p "$1"
 results=$(readlink -f "$1")
-[[ ${PAXOS_BIN-} ]] || "$here/start.sh" rebuild
-export PAXOS_BIN=${PAXOS_BIN:-$here/../target/release/paxos}
+
+cargo_in_root() { (cd "$root" && CARGO_TARGET_DIR=$target cargo "$@"); }
+
+if [[ $wants_all ]]; then
+    for tool in valgrind wrk iptables python3; do
+        PATH=$PATH:/usr/sbin:/sbin command -v "$tool" >/dev/null || { echo "measure.sh: $tool is missing; install it" >&2 && exit 2; }
+    done
+    cargo_in_root build --release
+    cargo_in_root bench -p paxos-tests --bench typed --bench services --no-run # This also builds the harness.
+    # Link-time optimization would hide which function an instruction belongs to.
+    CARGO_PROFILE_RELEASE_LTO=off target=$target/without-lto cargo_in_root build --release -p paxos-tests --bin counts
+    python3 -m venv --clear "$target/measure"
+    "$target/measure/bin/pip" install --quiet --disable-pip-version-check pysyncobj
+    BUILT=$target/release "$suite/python/assemble.sh" "$target"/measure/lib/python*/site-packages
+elif [[ -z ${PAXOS_BIN-} ]]; then
+    "$here/start.sh" rebuild
+fi
+export PAXOS_BIN=${PAXOS_BIN:-$target/release/paxos}
 
 # bench NAME ARGUMENT...
 bench() {
@@ -19,7 +46,7 @@ bench() {
 }
 
 { git -C "$here" describe --always --dirty || true; uname -sr; nproc; grep -m 1 'model name' /proc/cpuinfo; } >"$results/machine.txt"
-"$here/../paxos-tests/peers/calls.sh" --plot "$results/calls.svg" >"$results/calls.md"
+"$suite/peers/calls.sh" --plot "$results/calls.svg" >"$results/calls.md"
 
 short=(--runs 3 --duration 1 --no-raw)
 bench volatile "${short[@]}" --size 64,1024,32768 --reserve 1GiB
@@ -35,3 +62,30 @@ bench link link --runs 3 --duration 2
 bench link-unicast link --runs 3 --duration 2 --unicast
 bench failover failover --kills 10
 bench catch-up catch-up --runs 3 --rate 200000
+[[ $wants_all ]] || exit 0
+
+failures=()
+# section NAME COMMAND...: a failure does not cost the results of the later sections.
+section() {
+    echo "${*:2}" | tee "$results/$1.txt"
+    "${@:2}" >>"$results/$1.txt" 2>&1 || failures+=("$1")
+}
+
+# The benchmark fails if it misses its goal, but the figures are valid then.
+# shellcheck disable=SC2317,SC2329 # called by section
+typed_calls() { cargo_in_root bench -p paxos-tests --bench typed || grep -q 'the goal is missed' "$results/typed.txt"; }
+
+section default-profile "$suite/peers/calls.sh" --default-profile --only calls --systems multicast,omnipaxos --storage volatile --at leader
+section python "$target/measure/bin/python" "$suite/python/compare.py" 7
+section counts env COUNTS_BIN="$target/without-lto/release/counts" "$suite/cost/counts.sh" --causes
+section typed typed_calls
+section keys cargo_in_root bench -p paxos-tests --bench services -- keys
+section members env HARNESS_BIN="$target/release/harness" "$suite/harness/run.sh" members 2
+section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 3 --seconds 2
+PATH+=:$target/peers-programs/bin:$target/peers-programs/usr/bin # Here compare.sh has unpacked NATS and etcd.
+section fanout "$here/fanout.sh" --runs 3 --results "$results/fanout"
+section crowd env RESULTS="$results/crowd" "$suite/run_crowd.sh" "$here" 1000
+section gateway "$suite/gateway/run.sh" bench
+section stalled-readers "$suite/gateway/run.sh" long_limits -k stalled_readers
+for name in "${failures[@]}"; do echo "measure.sh: the section $name has failed; see $results/$name.txt" >&2; done
+((${#failures[@]} == 0))

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# counts.sh [--check | --record | ARGUMENT...]: counts the instructions and system calls of a replicated call.
+# counts.sh [--check | --record | --causes | ARGUMENT...]: counts the instructions and system calls of a replicated call.
 # An argument is a shape such as 256x64 (calls in flight, and their bytes), or a line for the configuration.
 #   --check   fails if a count is a tenth above counts.txt, which is for the build of all.sh
 #   --record  writes that file
+#   --causes  also groups the instructions by module, which is exact only in a build without link-time optimization
 # COUNTS_BIN names the program. By default --check and --record take the one that all.sh has built, and otherwise this
 # script builds a release. If PROFILES names an empty directory, it gets the files for callgrind_annotate.
 # ci: plain --check
@@ -21,6 +22,7 @@ elif [[ -z ${COUNTS_BIN-} ]]; then
     (cd "$suite" && cargo build --release --bin counts)
     export COUNTS_BIN=$suite/../target/release/counts
 fi
+[[ $mode != --causes ]] || shift
 (($#)) || set -- 1x64 16x64 256x64 4096x64 256x1024
 required=1 enter_private_net
 
@@ -34,6 +36,7 @@ awk 'BEGIN { print "# per call   instructions, system calls: leader     follower
 
 case $mode in
 --record) cp "$scratch/table" "$baseline" ;;
+--causes) awk -f "$suite/cost/causes.awk" "$scratch/counts" "$directory"/*.node[12].* ;;
 --check)
     awk 'BEGIN { split("- instructions_at_the_leader system_calls_at_the_leader instructions_at_a_follower system_calls_at_a_follower", name) }
         /^#/ { next }
