@@ -96,7 +96,7 @@ nats_knows_sync() {
 
 # Ours as `paxos bench` starts it, but for the learner and the client that the generator starts.
 start_paxos() {
-    local port group
+    local i port group
     port=$(free_ports 4)
     CONF=$place/paxos.conf
     for group in clients proposers acceptors learners; do
@@ -107,6 +107,8 @@ start_paxos() {
     start_acceptors 1 2 3
     start_proposers 1 2
     start learner1 learner 1 </dev/null >/dev/null
+    # Creating the journals takes seconds on a slow disk. The peers' start is not measured either.
+    for i in 1 2 3; do until_ready "acceptor $i" "$program" ready "$i" "$CONF"; done
     generator=(paxos "$program" "$CONF")
 }
 
