@@ -46,6 +46,13 @@ bench() {
 }
 
 { git -C "$here" describe --always --dirty || true; uname -sr; nproc; grep -m 1 'model name' /proc/cpuinfo; } >"$results/machine.txt"
+# A virtual machine whose host is busy gives far lower figures, above all where processes wake each other.
+ticks_at_start=$(head -n 1 /proc/stat)
+note_steal_time() {
+    awk '{ sign = NR == 1 ? -1 : 1; steal += sign * $9; for (i = 2; i <= 9; i++) all += sign * $i }
+        END { printf "steal time: %.0f %%\n", all ? 100 * steal / all : 0 }' <<<"$ticks_at_start"$'\n'"$(head -n 1 /proc/stat)" >>"$results/machine.txt"
+}
+trap note_steal_time EXIT
 "$suite/peers/calls.sh" --plot "$results/calls.svg" >"$results/calls.md"
 
 short=(--runs 3 --duration 1 --no-raw)
