@@ -3,7 +3,8 @@
 # It needs root for its network namespaces. Leave the machine idle meanwhile.
 #
 # By default it measures calls, streaming, options, failover and catch-up, in about twelve minutes after the builds.
-# --all adds every other section. That needs valgrind, wrk, iptables and Python's venv, and fetches the other systems.
+# --all adds every other section, and takes half an hour. It needs valgrind, wrk, iptables and Python's venv, and fetches
+# the other systems.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 root=$(dirname "$here")

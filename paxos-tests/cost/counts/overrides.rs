@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 const SECOND: Nanos = 1_000_000_000;
 /// The wall clock when the virtual clock was 0.
 const EPOCH: Nanos = 1_800_000_000 * SECOND;
-// What work costs in virtual time. The figures are roughly those of the machine in performance.md,
+// What work costs in virtual time. The figures are roughly those of a current x86-64 server,
 // so that timers get their usual share.
 const CLOCK_TIME: Nanos = 20;
 const POLL_TIME: Nanos = 5_000;
