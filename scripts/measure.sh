@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# measure.sh [--all] DIR: measures what docs/reference/performance.md shows, and writes the tables and the plots into DIR.
+# measure.sh [--all] DIR: writes the tables and plots of docs/reference/performance.md into DIR.
 # It needs root for its network namespaces. Leave the machine idle meanwhile.
 #
-# By default it measures calls, streaming, options, failover and catch-up, in about twelve minutes after the builds.
-# --all adds every other section, and takes half an hour. It needs valgrind, wrk, iptables and Python's venv, and fetches
-# the other systems.
+# By default it measures calls, streaming, options, failover and catch-up. That takes about twelve
+# minutes after the builds. --all measures the whole page in half an hour. It needs valgrind, wrk,
+# iptables and Python's venv, and it downloads etcd, NATS and PySyncObj.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 root=$(dirname "$here")
@@ -47,7 +47,7 @@ bench() {
 }
 
 { git -C "$here" describe --always --dirty || true; uname -sr; nproc; grep -m 1 'model name' /proc/cpuinfo; } >"$results/machine.txt"
-# A virtual machine whose host is busy gives far lower figures, above all where processes wake each other.
+# A busy host lowers the figures of a virtual machine, so the results include the steal time.
 ticks_at_start=$(head -n 1 /proc/stat)
 note_steal_time() {
     awk '{ sign = NR == 1 ? -1 : 1; steal += sign * $9; for (i = 2; i <= 9; i++) all += sign * $i }
@@ -73,13 +73,13 @@ bench catch-up catch-up --runs 3 --rate 200000
 [[ $wants_all ]] || exit 0
 
 failures=()
-# section NAME COMMAND...: a failure does not cost the results of the later sections.
+# section NAME COMMAND...: records a failure instead of exiting, so later sections still run.
 section() {
     echo "${*:2}" | tee "$results/$1.txt"
     "${@:2}" >>"$results/$1.txt" 2>&1 || failures+=("$1")
 }
 
-# The benchmark fails if it misses its goal, but the figures are valid then.
+# The benchmark fails if it misses its goal, but its figures are still valid.
 # shellcheck disable=SC2317,SC2329 # called by section
 typed_calls() { cargo_in_root bench -p paxos-tests --bench typed || grep -q 'the goal is missed' "$results/typed.txt"; }
 
@@ -90,7 +90,8 @@ section typed typed_calls
 section keys cargo_in_root bench -p paxos-tests --bench services -- keys
 section members env HARNESS_BIN="$target/release/harness" "$suite/harness/run.sh" members 2
 section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 3 --seconds 2
-PATH+=:$target/peers-programs/bin:$target/peers-programs/usr/bin # Here compare.sh has unpacked NATS and etcd.
+# The later sections use the NATS and etcd that compare.sh has unpacked.
+PATH+=:$target/peers-programs/bin:$target/peers-programs/usr/bin
 section fanout "$here/fanout.sh" --runs 3 --results "$results/fanout"
 section crowd env RESULTS="$results/crowd" "$suite/run_crowd.sh" "$here" 1000
 section gateway "$suite/gateway/run.sh" bench

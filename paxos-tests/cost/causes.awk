@@ -1,5 +1,6 @@
-# Reads the counts of a call, and then callgrind's files (SHAPE.nodeID.*). It prints a Markdown table of the instructions
-# by cause, at the leader and at a follower. Node 1 leads, because it has the lowest id.
+# Prints a Markdown table of the instructions per call by cause, at the leader and at a follower.
+# It reads the output of `counts`, and then callgrind's files (SHAPE.nodeID.*).
+# Node 1 leads, because it has the lowest id.
 
 BEGIN { causes = split("the four roles;callers and `apply`;packets, checksums and copies;node, reactor and the rest", title, ";") }
 
@@ -16,13 +17,13 @@ function instructions(shape, node, cause) {
 FNR == NR { shape_at[++shapes] = $1; per_call[$1, "node1"] = $2; per_call[$1, "node2"] = $4; next }
 FNR == 1 { last = split(FILENAME, path, "/"); split(path[last], part, "."); shape = part[1]; node = part[2] }
 
-# A function's name follows only the first mention of its number, which may be as a callee.
+# Callgrind names a function only once, possibly as a callee, and then refers to it by number.
 /^c?fn=/ {
     number = substr($1, index($1, "("))
     if (NF > 1) cause_by_number[number] = cause_of($2)
     if (/^fn/) cause = cause_by_number[number]
 }
-# The next line has the inclusive cost of the call, which the callee's own lines count.
+# The next line is the inclusive cost of a call. Adding it would count the callee twice.
 /^calls=/ { getline; next }
 /^[-+*0-9]/ { sum[shape, node, cause] += $2; total[shape, node] += $2 }
 

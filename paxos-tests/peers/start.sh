@@ -107,7 +107,7 @@ start_paxos() {
     start_acceptors 1 2 3
     start_proposers 1 2
     start learner1 learner 1 </dev/null >/dev/null
-    # Creating the journals takes seconds on a slow disk. The peers' start is not measured either.
+    # Creating the journals takes seconds on a slow disk, and no system's start-up is measured.
     for i in 1 2 3; do until_ready "acceptor $i" "$program" ready "$i" "$CONF"; done
     generator=(paxos "$program" "$CONF")
 }
