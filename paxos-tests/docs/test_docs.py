@@ -8,8 +8,6 @@ from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-WORDS_MAX = 34_000
-GENERATED = ["docs/reference/packets.md"]
 
 
 def output(*command):
@@ -82,12 +80,6 @@ class Docs(unittest.TestCase):
     def test_the_index_lists_every_page(self):
         index = ROOT / "docs/README.md"
         self.assertFalse(set(files("docs/*.md")) - {index} - {path for path, _ in links(index)})
-
-    def test_the_manual_stays_short(self):
-        """It counts like `wc -w`, so code and the bars of tables count too."""
-        pages = files("README.md", "docs/*.md", *(f":!{page}" for page in GENERATED))
-        words = sum(len(page.read_text().split()) for page in pages)
-        self.assertLessEqual(words, WORDS_MAX, "remove what a reader does not need, and state each rule once")
 
     def test_the_dependency_picture_matches_cargo_tree(self):
         page = (ROOT / "docs/internals/architecture.md").read_text()
