@@ -151,9 +151,10 @@ pub struct Outgoing<'a> {
 impl Driver {
     /// Allocates everything it will ever use.
     pub fn new(setup: &Setup, roster: Roster, options: DriverOptions<'_>) -> Driver {
-        let mut out = Outbox::new(setup.layout, setup.me);
-        out.is_unicast = roster.is_unicast();
-        out.headroom = setup.sizes.headroom;
+        let mut out = Outbox::new(setup.layout, setup.me).with_host(|host| {
+            host.is_unicast = roster.is_unicast();
+            host.headroom = setup.sizes.headroom;
+        });
         if let Some(keys) = &options.keys {
             out.seal_with(Sealer::new(keys.first(), setup.layout.cluster, setup.me, options.encrypts));
         }
@@ -185,7 +186,7 @@ impl Driver {
     pub fn start<R: Process + ?Sized>(&mut self, now: Nanos, buffers: ReceiveBuffers, role: &mut R) {
         self.set_buffers(buffers, role);
         role.start(now, &mut self.out);
-        self.gate.presence().set_guest_state(&self.out); // on a busy host many packets come before the first turn
+        self.gate.presence().set_guest_state(self.out.guest()); // on a busy host many packets come before the first turn
     }
 
     /// Step 1 of a turn.
@@ -292,7 +293,7 @@ impl Driver {
         self.gate.accept(now, Inlet { from, socket: self.gate.socket_of(arrival.group) }, packet)?;
         self.check_neighbours(now, from, packet)?;
         if let Some((peer, round_trip)) = self.gate.presence().sample.take() {
-            self.out.round_trips = self.paths.measured(now, peer, round_trip);
+            self.host_mut().round_trips = self.paths.measured(now, peer, round_trip);
             self.set_buffers(self.buffers, role);
         }
         self.note_sender(now, from, packet);
@@ -380,7 +381,7 @@ impl Driver {
         }
         let result = input(role);
         role.turn(now, &mut self.out);
-        self.gate.presence().set_guest_state(&self.out);
+        self.gate.presence().set_guest_state(self.out.guest());
         result
     }
 
@@ -396,7 +397,11 @@ impl Driver {
         persist: impl FnOnce(&mut Frame) -> Result<(), E>,
         send: impl FnOnce(Outgoing<'_>),
     ) -> Result<(), E> {
+        let has_packets = !self.out.is_empty();
         let copies = self.roster.spread(now, &mut self.out, held);
+        if has_packets {
+            self.host_mut().is_wide = self.roster.is_wide();
+        }
         self.out.persist_then_send(persist, |out| send(Outgoing { out, roster: &self.roster, held, copies }))
     }
 
@@ -418,8 +423,8 @@ impl Driver {
             copies => LAN_SPACE / (2 * copies) * 3,
         };
         // Many copies fill the link, and a window that grew with its queue would fill it further.
-        let trips = self.out.round_trips;
-        let delay = if self.out.is_wide { trips.distance } else { trips.farthest };
+        let trips = self.out.host().round_trips;
+        let delay = if self.out.host().is_wide { trips.distance } else { trips.farthest };
         let link = link.saturating_mul((delay / WINDOW_TIME).max(1) as usize);
         role.receive_space(u32::try_from(buffers.space.min(link)).unwrap_or(u32::MAX), buffers.drops);
     }

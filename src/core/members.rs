@@ -6,7 +6,6 @@
 
 mod query;
 mod refusal;
-mod routing;
 
 pub use query::{SETTINGS_MAX, SettingsQuery};
 pub use refusal::ChangeRefusal;

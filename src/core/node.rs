@@ -228,7 +228,7 @@ impl<M: Medium> Node<M> {
 
     #[inline]
     fn audience(&self, owner: Role, group: Option<Role>, bytes: &[u8]) -> Audience {
-        match self.driver(owner).filter(|driver| !driver.out.siblings.is_empty()) {
+        match self.driver(owner).filter(|driver| !driver.out.host().siblings.is_empty()) {
             Some(driver) => routing::audience(driver.roster(), owner, group, bytes),
             None => Audience::only(owner, group),
         }

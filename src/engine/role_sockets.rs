@@ -107,14 +107,12 @@ impl RoleSockets {
     /// now. Returns the role's new address then.
     pub fn refresh(&mut self, now: Nanos, driver: &mut Driver) -> io::Result<Option<SocketAddr>> {
         if self.me.role == Role::Acceptor {
-            driver.out.epoch = self.clock.epoch();
+            driver.host_mut().epoch = self.clock.epoch();
         }
-        if std::mem::take(&mut driver.out.has_new_members)
-            && let Some(list) = driver.out.members.clone()
-        {
+        if let Some(list) = driver.out.take_new_members() {
             self.endpoints.follow_members(&list, driver.roster_mut());
             if self.me.role == Role::Acceptor {
-                driver.out.settings =
+                driver.host_mut().settings =
                     self.conf.shared_text(&list, self.me.id, paxos_core::members::SETTINGS_MAX);
             }
         }

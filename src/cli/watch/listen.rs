@@ -78,10 +78,8 @@ impl GroupReceiver {
         let failed = |error: std::io::Error| format!("the proposers' group cannot be read: {error}");
         let now = self.clock.now();
         self.endpoints.changed();
-        if std::mem::take(&mut self.outbox.has_new_members)
-            && let Some(list) = &self.outbox.members
-        {
-            self.endpoints.follow_members(list, &mut self.roster);
+        if let Some(list) = self.outbox.take_new_members() {
+            self.endpoints.follow_members(&list, &mut self.roster);
         }
         self.endpoints.resolve(now, &mut self.roster);
         if self.endpoints.are_outdated(now) {

@@ -84,7 +84,7 @@ pub struct RelayTree {
     counted: (Nanos, u64),
     /// Until then it pays to have others pass proposals on.
     pays_until: Nanos,
-    /// [`Outbox::repeats`] at the end of the last turn.
+    /// [`crate::protocol::outbox::OutboxCounters::repeats`] at the end of the last turn.
     repeats: u64,
     avoided_until: Nanos,
     /// How long votes take, and until when the link counts as slow because of that.
@@ -173,7 +173,10 @@ impl RelayTree {
     /// Gives up the relays if the leader has only repeated itself for a while: a link between two of them
     /// may be broken. Takes the bytes of this turn's proposals, and returns how many are surely new.
     pub fn watch_repeats(&mut self, now: Nanos, bytes: usize, out: &Outbox) -> usize {
-        let packets = out.repeats.saturating_sub(core::mem::replace(&mut self.repeats, out.repeats));
+        let packets = out
+            .counters()
+            .repeats
+            .saturating_sub(core::mem::replace(&mut self.repeats, out.counters().repeats));
         let repeated = packets as usize * out.layout().packet;
         let is_stuck =
             bytes > 0 && bytes <= repeated && self.horizon(now) + self.lull(now) / 2 > self.pays_until;

@@ -41,7 +41,7 @@ pub struct Roster {
     /// Bytes behind the body of a packet.
     trailer: usize,
     introductions: Introductions,
-    /// See [`Outbox::is_settled`].
+    /// See [`crate::protocol::outbox::GuestState::is_settled`].
     is_settled: bool,
     trickles: [Trickle; 4],
     /// This role belongs to a node, which delivers to its siblings without the network.
@@ -57,7 +57,7 @@ pub struct Roster {
     relays: Option<RelayTree>,
     /// When this process last sent proposals or a watermark to all.
     proposed: Option<Nanos>,
-    /// See [`Outbox::is_wide`].
+    /// See [`crate::protocol::outbox::HostFacts::is_wide`].
     is_wide: bool,
     /// What this process passes on.
     forwarding: Forwarding,
@@ -208,6 +208,11 @@ impl Roster {
         self.relays.as_mut().filter(|_| !follows).map_or(1, |relays| relays.copies(now).max(1))
     }
 
+    #[inline]
+    pub(super) fn is_wide(&self) -> bool {
+        self.is_wide
+    }
+
     /// The packets in the outbox are about to be sent: asks others to pass the proposals on, if it pays.
     /// Returns how many copies leave from here. `held` is the role's own memory.
     #[inline]
@@ -215,8 +220,7 @@ impl Roster {
         if self.is_unicast() && !out.is_empty() {
             self.ration(now, out);
             self.trailer = out.layout().trailer;
-            out.is_wide = self.is_wide;
-            self.beats.decide(now, out, held);
+            self.beats.decide(now, self.is_wide, out, held);
         }
         if let Some(relays) = &mut self.relays {
             let is_spread =
@@ -232,8 +236,8 @@ impl Roster {
             }
             let new = relays.watch_repeats(now, bytes, out);
             // The watermarks of an idle cluster add up in a crowd, but are no load.
-            if out.round_trips.distance < super::relay::FAR && self.beats.active == now {
-                relays.note_round_trip(now, out.vote_round_trip);
+            if out.host().round_trips.distance < super::relay::FAR && self.beats.active == now {
+                relays.note_round_trip(now, out.vote_round_trip());
                 relays.sends(now, new);
             }
             relays.ask(now, out);
@@ -356,7 +360,8 @@ impl Roster {
         let known = &mut self.heard[self.last];
         (known.at, known.rivalled) = (now, None);
         let Some(hello) = hello.filter(|_| sender.role.is_guest()) else { return };
-        let traits = hello.level().map(|_| if out.level >= level::MEMBERS { hello.traits() } else { 0 });
+        let traits =
+            hello.level().map(|_| if out.host().level >= level::MEMBERS { hello.traits() } else { 0 });
         if traits.is_some() && core::mem::replace(&mut known.traits, traits) != traits {
             if self.me.role == Role::Proposer && !known.is(traits::PLAIN) {
                 self.next = Some(now); // it wants to know at once who else is there
@@ -381,7 +386,7 @@ impl Roster {
         // one, so the address in the member list counts first.
         let rank = |entry: &RosterEntry| {
             (
-                out.members.is_some() && self.is_listed_at(entry.sender, entry.address),
+                out.members().is_some() && self.is_listed_at(entry.sender, entry.address),
                 entry.sender.incarnation,
             )
         };
@@ -441,8 +446,8 @@ impl Roster {
 
     /// Forgets who is silent. An observer says that it is there, and a proposer who else is.
     pub fn turn(&mut self, now: Nanos, out: &mut Outbox) {
-        self.is_settled = out.is_settled;
-        let (before, is_quiet) = (self.heard.len(), out.traits & traits::QUIET != 0);
+        self.is_settled = out.guest().is_settled;
+        let (before, is_quiet) = (self.heard.len(), out.guest().traits & traits::QUIET != 0);
         self.heard.retain(|known| {
             let lease = match known.sender.role {
                 Role::Observer if is_quiet => introductions::OBSERVER_LEASE,

@@ -86,7 +86,7 @@ impl<M> Node<M> {
         if !out.is_empty() {
             env.send(sender, outgoing.transmits());
         }
-        if out.siblings.is_empty() || out.is_untouched() {
+        if out.host().siblings.is_empty() || out.is_untouched() {
             return;
         }
         if env.is_traced() {
@@ -164,7 +164,7 @@ impl<M> Node<M> {
         let all = self.slots.each_ref().map(|slot| slot.as_ref().map(|slot| (slot.name(), slot.address)));
         for slot in self.slots.iter_mut().flatten() {
             let others = all.into_iter().flatten().filter(|(role, _)| *role != slot.name());
-            slot.driver.out.siblings = others.map(|(_, address)| address).collect();
+            slot.driver.host_mut().siblings = others.map(|(_, address)| address).collect();
         }
     }
 

@@ -405,7 +405,7 @@ impl Process for Acceptor {
                 self.changed(now, change, out);
             }
             Body::ClockReading(body) if packet.sender.role == Role::Learner => {
-                let unix_ns = out.epoch.saturating_add(now).into();
+                let unix_ns = out.host().epoch.saturating_add(now).into();
                 out.send(To::Peer(from), &wire::ClockReading { unix_ns, ..*body }, &[]);
             }
             Body::Retention(body) => {

@@ -8,6 +8,7 @@
 //! need peers; the guests of a small cluster; and those whose servers are too old to tell two
 //! holders of one id apart.
 
+use super::outbox::GuestState;
 use super::random::Random;
 use super::safety::identity::IdentityCheck;
 use super::{Nanos, Outbox, Setup, Stop, To};
@@ -76,7 +77,7 @@ impl Attendance {
     /// Follow it with [`Attendance::tick`].
     pub fn start(&mut self, now: Nanos, identity: &mut IdentityCheck, out: &Outbox) {
         self.started = now;
-        self.has_old_servers = out.level < level::MEMBERS;
+        self.has_old_servers = out.host().level < level::MEMBERS;
         identity.defends_id = self.has_old_servers;
         self.hurry(now);
     }
@@ -168,22 +169,32 @@ impl Attendance {
     #[inline]
     pub fn turn(&mut self, ask: u8, out: &mut Outbox) {
         while let Some(server) = self.owed.pop() {
-            out.send_flagged(To::Peer(server), if out.is_unicast { 0 } else { ask }, &out.greeting(), &[]);
+            out.send_flagged(
+                To::Peer(server),
+                if out.host().is_unicast { 0 } else { ask },
+                &out.greeting(),
+                &[],
+            );
         }
     }
 
     /// Greets if that is due, and returns when to call it again. `ask`: [`flags::ASK`] to ask the
     /// leader for the watermark, or 0.
     pub fn tick(&mut self, now: Nanos, ask: u8, identity: &mut IdentityCheck, out: &mut Outbox) -> Nanos {
-        let has_changed = core::mem::replace(&mut out.traits, self.traits) != self.traits;
+        let has_changed = out.guest().traits != self.traits;
         let leader = self.leader.filter(|(_, heard)| now < heard + GUEST_BEAT * 3 / 2 + self.heartbeat);
         let is_admitted = leader.zip(self.admitted).is_some_and(|((leader, _), (by, _))| leader == by);
         let is_settled = is_admitted && self.traits & traits::QUIET != 0 && !self.has_term(Admission::MIXED);
-        if core::mem::replace(&mut out.is_settled, is_settled) && !is_settled {
+        if out.guest().is_settled && !is_settled {
             self.hurried = now;
         }
 
-        (out.is_crowded, out.awaits_log_end) = (self.is_crowded(), ask != 0);
+        out.publish_guest(GuestState {
+            traits: self.traits,
+            is_settled,
+            is_crowded: self.is_crowded(),
+            awaits_log_end: ask != 0,
+        });
         let has_waited = now >= self.started + VERDICT_TIME && !self.is_pending;
         identity.defends_id |= self.admitted.is_some() || self.has_old_servers || has_waited;
 

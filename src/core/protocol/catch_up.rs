@@ -169,7 +169,7 @@ impl CatchUpTimer {
             self.request_size = RequestSize::default();
             return None;
         }
-        self.path = out.round_trips.through_leader() + self.patience.extra(now, frontier);
+        self.path = out.host().round_trips.through_leader() + self.patience.extra(now, frontier);
         let flows = core::mem::take(&mut self.flows);
         if flows {
             self.request_size.note_turn(now);
@@ -190,7 +190,7 @@ impl CatchUpTimer {
             if has_moved {
                 waiting.moved = now;
             }
-            if (flows || has_moved && out.is_unicast) && now.saturating_sub(waiting.moved) < COPIES {
+            if (flows || has_moved && out.host().is_unicast) && now.saturating_sub(waiting.moved) < COPIES {
                 (waiting.frontier, waiting.silent, waiting.doublings) = (frontier, false, 0);
                 waiting.until = now + self.path + self.random.between(ANSWER.start, ANSWER.end);
             }
@@ -344,7 +344,7 @@ mod tests {
     #[test]
     fn over_a_long_path_the_answer_gets_its_time_and_a_timeout_only_probes() {
         let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
-        out.round_trips.farthest = 30 * MS;
+        out = out.with_host(|host| host.round_trips.farthest = 30 * MS);
         let now = waits(&mut catch_up, 0, 0, 1000, &mut out);
         assert_eq!(catch_up.step(now, 0, 1000, &mut out), Some(16));
         let now = waits(&mut catch_up, now + 60 * MS, 0, 1000, &mut out);

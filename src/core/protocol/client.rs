@@ -481,7 +481,8 @@ impl Process for Client {
                 self.timer_set &= self.knows_latest || self.first_answer.is_none();
             }
             if out.hear_members(packet) {
-                self.voters = out.members.iter().flat_map(|list| list.voters()).map(|node| node.id).collect();
+                self.voters =
+                    out.members().iter().flat_map(|list| list.voters()).map(|node| node.id).collect();
             }
             self.acked(now, from, packet, out);
             self.hears_successor(packet, out);
@@ -541,7 +542,7 @@ impl Process for Client {
 
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
         self.attendance.turn(0, out);
-        self.rto.set_path(out.round_trips.through_leader());
+        self.rto.set_path(out.host().round_trips.through_leader());
         if self.open() && (self.ended || self.sends_at_once()) {
             self.close_entry();
         }

@@ -378,7 +378,7 @@ impl Learner {
             None => records(&window.missing::<RANGES_MAX>(until)),
         };
         if !missing.is_empty() {
-            out.repeats += 1;
+            out.count_repeats(1);
             let body = CatchUp { have_until: self.delivered_until().into() };
             out.send(To::Group(Role::Proposer), &body, &[missing.as_bytes()]);
         }

@@ -1,15 +1,22 @@
 //! The only way out of a role: packets, timers, delivered values, notices, the wish to stop.
+//!
+//! A role also reads the [`HostFacts`] here, and publishes a few facts about itself for its driver.
 
 mod fragments;
+mod host;
+mod members;
+mod published;
+
+pub use host::HostFacts;
+pub use published::{GuestState, OutboxCounters};
 
 use alloc::vec::Vec;
 
 use super::notice::{Notice, Stop};
-use super::rto::RoundTrips;
 use super::safety::output::LineOutput;
 use super::{Nanos, TIMERS};
 use crate::journal::Frame;
-use crate::limits::{MS, OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES};
+use crate::limits::{OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES};
 use core::net::SocketAddr;
 use wire::sealing::{Destination, SEQUENCE_MAX, Sealer};
 use wire::{FixedBody, HEADER_LEN, Hello, Layout, PACKET_MAX, ProcessId, Range, Role, Stamp};
@@ -48,15 +55,12 @@ impl Queued {
 pub struct Outbox {
     layout: Layout,
     me: ProcessId,
-    /// The highest protocol level that the process advertises. The simulator also runs lower ones.
-    pub level: u8,
-    /// The host's wall clock when `now` was 0, in nanoseconds since 1970. Acceptors tell it to replicas.
-    pub epoch: Nanos,
-    /// The newest member list that the role knows. The engine finds the others by it.
-    pub members: Option<wire::MemberList>,
-    pub has_new_members: bool,
-    /// What an acceptor tells a new node of the configuration. The engine keeps it up to date.
-    pub settings: alloc::string::String,
+    host: HostFacts,
+    guest: GuestState,
+    counters: OutboxCounters,
+    vote_round_trip: Nanos,
+    members: Option<wire::MemberList>,
+    has_new_members: bool,
     /// What seals the packets. `None`: they are not sealed.
     sealer: Option<Sealer>,
     /// The log that every packet names.
@@ -70,33 +74,6 @@ pub struct Outbox {
     packets: Vec<Queued>,
     /// Those for a role of the same node. They stay [drafts](wire::draft), because they never leave the process.
     direct: Vec<Queued>,
-    /// The addresses of the node's other roles.
-    pub siblings: heapless::Vec<SocketAddr, 3>,
-    /// Packets that did not fit.
-    pub overflowed: u64,
-    /// Packets that repeat what was sent before, or ask for what is missing. For the statistics
-    /// only.
-    pub repeats: u64,
-    /// Packets of another log, which were ignored. For the statistics only.
-    pub elsewhere: u64,
-    /// What the driver has measured. No timeout should be shorter.
-    pub round_trips: RoundTrips,
-    /// See [`super::LogSizes::headroom`].
-    pub headroom: usize,
-    /// Whether any group is a unicast group.
-    pub is_unicast: bool,
-    /// So many plain learners need their own copies that they hear of decisions from the leader alone.
-    pub is_wide: bool,
-    /// The leader's smoothed round trip from a proposal to a vote, including queues.
-    pub vote_round_trip: Nanos,
-    /// What a client or learner says about itself, see [`wire::traits`].
-    pub traits: u8,
-    /// It is quiet, and a leader that it hears has admitted it. So it hears the other servers rarely.
-    pub is_settled: bool,
-    /// Whether the leader has told this client or learner that there is a crowd. `None`: it cannot know yet.
-    pub is_crowded: Option<bool>,
-    /// This learner still asks the leader how far the log goes.
-    pub awaits_log_end: bool,
     /// When each timer of the role is due, or [`NEVER`].
     timers: [Nanos; TIMERS],
     output: LineOutput,
@@ -113,11 +90,12 @@ impl Outbox {
         Outbox {
             layout,
             me,
-            level: wire::level::HIGHEST,
-            epoch: (me.incarnation >> 22).saturating_mul(MS),
+            host: HostFacts::new(me),
+            guest: GuestState::default(),
+            counters: OutboxCounters::default(),
+            vote_round_trip: 0,
             members: None,
             has_new_members: false,
-            settings: Default::default(),
             sealer: None,
             log_id: 0,
             sequence: 0,
@@ -126,19 +104,6 @@ impl Outbox {
             used: 0,
             packets: Vec::with_capacity(OUTBOX_PACKETS),
             direct: Vec::with_capacity(OUTBOX_PACKETS),
-            siblings: heapless::Vec::new(),
-            overflowed: 0,
-            repeats: 0,
-            elsewhere: 0,
-            round_trips: RoundTrips::default(),
-            headroom: 0,
-            is_unicast: false,
-            is_wide: false,
-            vote_round_trip: 0,
-            traits: 0,
-            is_settled: false,
-            is_crowded: None,
-            awaits_log_end: false,
             timers: [NEVER; TIMERS],
             output: LineOutput::default(),
             notices: heapless::Vec::new(),
@@ -213,13 +178,13 @@ impl Outbox {
         // A disk may hold a batch that no packet of this configuration can carry.
         let length = size_of::<B>() + tail.iter().map(|piece| piece.len()).sum::<usize>();
         if self.room() == 0 || length > self.layout.room_behind(0) {
-            self.overflowed += 1;
+            self.counters.overflowed += 1;
             return;
         }
         // No number may be used twice. Receivers would take the packets for old ones, and a seal
         // must be unique.
         if self.sequence == SEQUENCE_MAX {
-            self.overflowed += 1;
+            self.counters.overflowed += 1;
             return self.stop(Stop::Numbers);
         }
         let stamp = Stamp { sequence: self.sequence, log: self.log_id, flags };
@@ -255,7 +220,7 @@ impl Outbox {
         let encrypts = !is_direct && self.sealer().is_some_and(Sealer::encrypts);
         // A proposer's slots include the headroom. Packets with gaps between them form no run, which would
         // cost far more than a copy.
-        let has_gaps = self.headroom > 0 && self.me.role == Role::Proposer;
+        let has_gaps = self.host.headroom > 0 && self.me.role == Role::Proposer;
         if encrypts || has_gaps || self.room() == 0 || self.sequence == SEQUENCE_MAX {
             let tail = &packet[HEADER_LEN + size_of::<B>()..packet.len() - self.layout.trailer];
             return self.send_flagged(to, flags, body, &[tail]); // the role's memory must stay in the clear
@@ -273,7 +238,7 @@ impl Outbox {
     #[inline]
     pub fn is_sibling(&self, to: To) -> bool {
         // Siblings share a host, so the ports tell them apart sooner.
-        matches!(to, To::Peer(to) if self.siblings.iter().any(|sibling| sibling.port() == to.port() && *sibling == to))
+        matches!(to, To::Peer(to) if self.host.siblings.iter().any(|sibling| sibling.port() == to.port() && *sibling == to))
     }
 
     #[inline]
@@ -284,12 +249,12 @@ impl Outbox {
 
     /// The plain hello of this process.
     pub fn greeting(&self) -> Hello {
-        Hello::with_traits(self.level, self.traits)
+        Hello::with_traits(self.host.level, self.guest.traits)
     }
 
     /// The group of all servers that must know this client or learner. Proposers listen to either.
     pub fn servers(&self) -> Role {
-        if self.me.role == Role::Learner && self.is_unicast { Role::Acceptor } else { Role::Proposer }
+        if self.me.role == Role::Learner && self.host.is_unicast { Role::Acceptor } else { Role::Proposer }
     }
 
     /// Says that the process ends, so that nobody waits for it. It does so twice, since nobody answers.
@@ -594,11 +559,11 @@ mod tests {
         while out.room() > 0 {
             out.send(To::Group(Role::Proposer), &Submit::new(9, 0), &[&piece]);
         }
-        assert_eq!(out.overflowed, 0);
+        assert_eq!(out.counters().overflowed, 0);
         out.send(To::Group(Role::Proposer), &Submit::new(9, 0), &[&piece]);
-        assert_eq!(out.overflowed, 1);
+        assert_eq!(out.counters().overflowed, 1);
         out.sent();
         out.send(To::Group(Role::Proposer), &Submit::new(9, 0), &[&piece, &[0; 17]]);
-        assert_eq!((out.overflowed, out.len()), (2, 0), "one byte too long");
+        assert_eq!((out.counters().overflowed, out.len()), (2, 0), "one byte too long");
     }
 }

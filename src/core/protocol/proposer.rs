@@ -545,7 +545,7 @@ impl Process for Proposer {
                 if self.stage() == Stage::Leading && self.leader.flow.asks_for_reports(now) {
                     // Counted as a repeat, a long stall makes the leader bypass a broken chain of relays.
                     let last = self.leader.sendings.get(self.leader.sent_until.saturating_sub(1));
-                    out.repeats += u64::from(now.saturating_sub(last.at) >= STALL);
+                    out.count_repeats(u64::from(now.saturating_sub(last.at) >= STALL));
                     self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
                 }
             }

@@ -29,9 +29,9 @@ impl RoleSockets {
     /// Counts a turn of the role, and takes the counts of its outbox.
     pub fn count_turn(&mut self, out: &Outbox) {
         self.stats.turns += 1;
-        self.stats.repeats = out.repeats;
-        self.stats.elsewhere = out.elsewhere;
-        self.overflowed = out.overflowed;
+        self.stats.repeats = out.counters().repeats;
+        self.stats.elsewhere = out.counters().elsewhere;
+        self.overflowed = out.counters().overflowed;
     }
 
     /// Sends the role's status to the proposers' group, where `paxos status` hears it. `state` is one

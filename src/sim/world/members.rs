@@ -205,8 +205,7 @@ impl World {
     pub(super) fn follow_members(&self, process: &mut Process) {
         for role in READ_ORDER.into_iter().filter(|_| self.conditions.unicast) {
             let Some(driver) = process.node.driver_mut(role) else { continue };
-            let is_news = core::mem::take(&mut driver.out.has_new_members);
-            let Some(list) = driver.out.members.as_ref().filter(|_| is_news) else { continue };
+            let Some(list) = driver.out.take_new_members() else { continue };
             let listed = |role| {
                 list.nodes.iter().map(move |node| {
                     ListedMember::new(role, node.id, address::listed(role, node.id).map(address::numbered))

@@ -256,7 +256,7 @@ impl World {
         let mut driver = Driver::new(&setup, self.roster(setup.me), options);
         driver.set_loopback(!self.conditions.unicast);
         // Release 0.2 does not report what a replica has saved, and a replica's hello must say that it does.
-        driver.out.level = if role == Role::Learner && self.is_replica(id) {
+        driver.host_mut().level = if role == Role::Learner && self.is_replica(id) {
             process.level.max(level::CONTROLS)
         } else {
             process.level

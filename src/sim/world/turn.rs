@@ -65,7 +65,7 @@ impl World {
             process.node.set_buffers(process.buffers);
         }
         if let Some(driver) = process.node.driver_mut(Role::Acceptor) {
-            driver.out.epoch = self.wall_clock(driver.me().id) - local;
+            driver.host_mut().epoch = self.wall_clock(driver.me().id) - local;
         }
         self.allow_long_entries(process);
         self.advance_job(start, process)?;

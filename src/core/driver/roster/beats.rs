@@ -5,7 +5,7 @@
 //! watermarks, votes and announcements while values flow. Afterwards it gets them ever more rarely,
 //! because they only make up for a loss and show that the sender lives.
 //!
-//! Votes for [many](Outbox::is_wide) of them would outweigh the values, so these only ever get a few. The
+//! Votes for [many](super::Roster::is_wide) of them would outweigh the values, so these only ever get a few. The
 //! leader's watermarks tell them what is decided.
 
 use crate::limits::GUEST_BEAT;
@@ -44,7 +44,7 @@ impl Beats {
     }
 
     /// Decides which of the packets in the outbox go to quiet listeners.
-    pub fn decide(&mut self, now: Nanos, out: &Outbox, held: &[u8]) {
+    pub fn decide(&mut self, now: Nanos, is_wide: bool, out: &Outbox, held: &[u8]) {
         let mut is_queued = [false; PAUSES.len()];
         for (to, bytes) in out.queued(held) {
             let (To::Group(group), Some((kind, length))) = (to, headers(bytes).next()) else { continue };
@@ -57,7 +57,7 @@ impl Beats {
         // The first packets after a value all pass, however close together they are.
         let idle = now.saturating_sub(self.active + GUEST_BEAT / 4);
         for (at, longest) in PAUSES.into_iter().enumerate() {
-            let pause = if at == VOTES && out.is_wide { longest } else { longest.min(idle / 2) };
+            let pause = if at == VOTES && is_wide { longest } else { longest.min(idle / 2) };
             self.skipped[at] = now < self.sent[at] + pause;
             if is_queued[at] && !self.skipped[at] {
                 self.sent[at] = now;

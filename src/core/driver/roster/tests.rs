@@ -111,7 +111,7 @@ fn a_replaced_host_that_restarts_takes_no_copies_from_the_member_in_the_list() {
     for order in [[member, replaced], [replaced, member]] {
         let (mut roster, mut buffer) = (roster(Role::Proposer, 1), [0; 100]);
         let mut out = Outbox::new(LAYOUT, roster.me);
-        out.members = Some(wire::MemberList::default());
+        out.follow_members(&wire::MemberList::default());
         for (from, sender) in order {
             let length = wire::encode(&mut buffer, LAYOUT, sender, Stamp::default(), &out.greeting(), &[]);
             roster.hears(0, address(from), &Packet::parse(&buffer[..length]).unwrap(), &mut out);

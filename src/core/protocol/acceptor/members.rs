@@ -54,9 +54,9 @@ impl Acceptor {
     pub(super) fn tell_settings(from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
         if let Body::Settings(question, padding) = packet.body
             && packet.has(flags::ASK)
-            && (1..=padding.len()).contains(&out.settings.len())
+            && (1..=padding.len()).contains(&out.host().settings.len())
         {
-            let settings = out.settings.clone();
+            let settings = out.host().settings.clone();
             out.send(To::Peer(from), question, &[settings.as_bytes()]);
         }
     }

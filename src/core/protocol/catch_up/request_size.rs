@@ -32,11 +32,12 @@ impl RequestSize {
     /// Ends the present answer, and returns how many instances to ask for next.
     pub fn next_request(&mut self, out: &Outbox) -> u64 {
         // One long answer is enough to break up a tree of relays, so passive learners and crowds begin slowly.
-        let is_modest = out.is_crowded == Some(true) || out.traits & wire::traits::PASSIVE != 0;
+        let is_modest =
+            out.guest().is_crowded == Some(true) || out.guest().traits & wire::traits::PASSIVE != 0;
         let initial = if is_modest { REQUEST_MIN } else { CATCH_UP_MAX };
         let (request, repairs) = (self.request.get_or_insert(initial), core::mem::take(&mut self.repairs));
         if let Some((first, last)) = self.times.take() {
-            let time = ANSWER_TIME.max(out.round_trips.through_leader());
+            let time = ANSWER_TIME.max(out.host().round_trips.through_leader());
             let fitting = (repairs * time).checked_div(last - first).unwrap_or(u64::MAX);
             *request = fitting.clamp(REQUEST_MIN, CATCH_UP_MAX.min(2 * *request));
         }

@@ -39,7 +39,7 @@ impl Client {
         let at = self.slot(number);
         let slot = &mut self.slots[at];
         let again = slot.sends > 0;
-        out.repeats += u64::from(again);
+        out.count_repeats(u64::from(again));
         (slot.sent, slot.sends, slot.sequence) = (now, slot.sends.saturating_add(1), out.sequence());
         let body = Submit { ends: slot.ends.into(), ..Submit::new(self.session, number) };
         let (place, end) = (slot.place as usize, FRONT + slot.length);

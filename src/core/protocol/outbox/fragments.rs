@@ -24,13 +24,13 @@ impl Outbox {
 
     /// How many packets carry a tail of this length, and how long they are together.
     pub fn fragments_size<B: Spanning>(&self, tail: usize) -> (usize, usize) {
-        let (stride, packet) = (self.stride::<B>(), self.layout.packet - self.headroom);
+        let (stride, packet) = (self.stride::<B>(), self.layout.packet - self.host.headroom);
         let count = tail.div_ceil(stride);
         (count, count * (packet - stride) + tail)
     }
 
     fn stride<B: Spanning>(&self) -> usize {
-        self.layout.room_behind(size_of::<B::Fragment>()) - self.headroom
+        self.layout.room_behind(size_of::<B::Fragment>()) - self.host.headroom
     }
 
     fn send_fragments<B: Spanning>(
@@ -44,7 +44,7 @@ impl Outbox {
         let count = tail.len().div_ceil(stride);
         // A disk may hold a batch that no packet of this configuration can carry.
         if tail.len() > SPAN_MAX || self.room() < count {
-            self.overflowed += 1;
+            self.counters.overflowed += 1;
             return;
         }
         for index in (first % count..count).chain(0..first % count) {
@@ -83,7 +83,7 @@ mod tests {
     #[test]
     fn a_first_sending_is_one_run_that_leaves_the_headroom_free() {
         let mut out = Outbox::new(LAYOUT, setup(Role::Client, 1, 9).me);
-        out.headroom = 20;
+        out.host.headroom = 20;
         out.send_first_fragments(TO, 0, &Submit::new(9, 3), &[b'x'; 9000]);
         let runs: Vec<_> = out.runs(&[]).map(|(_, bytes, segment)| (bytes.len(), segment)).collect();
         let (packets, bytes) = out.fragments_size::<Submit>(9000);

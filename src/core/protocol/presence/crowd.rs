@@ -5,8 +5,9 @@
 
 use super::{Asked, IDLE_RENEWAL, KnownStart, Presence, REPEATS};
 use crate::limits::{CROWD, MS, US};
+use crate::protocol::Nanos;
+use crate::protocol::outbox::GuestState;
 use crate::protocol::token_bucket::TokenBucket;
-use crate::protocol::{Nanos, Outbox};
 use wire::{Body, Kind, Packet, Role, traits};
 
 /// A server challenges 2,000 new guests a second. The replies to a burst of 64 fit the smallest default buffer.
@@ -29,10 +30,8 @@ const SLOWER: u64 = 8;
 
 #[derive(Default)]
 pub struct CrowdControl {
-    /// Copies of the fields of [`Outbox`] with these names.
-    traits: u8,
-    is_crowded: Option<bool>,
-    awaits_log_end: bool,
+    /// What the role published in its last turn.
+    guest: GuestState,
     /// Some server has asked this guest through a group.
     pub has_seen_detour: bool,
     newcomers: TokenBucket,
@@ -49,11 +48,9 @@ impl CrowdControl {
 }
 
 impl Presence {
-    /// Copies the state of a guest from its role's outbox.
     #[inline]
-    pub fn set_guest_state(&mut self, out: &Outbox) {
-        (self.crowd.traits, self.crowd.is_crowded) = (out.traits, out.is_crowded);
-        self.crowd.awaits_log_end = out.awaits_log_end;
+    pub fn set_guest_state(&mut self, state: GuestState) {
+        self.crowd.guest = state;
     }
 
     /// Takes note of a packet that came through a multicast group. Returns whether it is of another
@@ -65,13 +62,13 @@ impl Presence {
             self.crowd.detours.try_spend(now, DETOUR_COST, DETOUR_BURST);
         }
         packet.sender.role == Role::Learner
-            && self.crowd.traits & traits::PLAIN != 0
+            && self.crowd.guest.traits & traits::PLAIN != 0
             && packet.sender.id != self.me.id
     }
 
     /// Whether the packet only shows that a guest, or the server of a quiet guest, still runs.
     pub(super) fn is_routine(&self, packet: &Packet<'_>) -> bool {
-        let is_quiet = self.crowd.traits & traits::QUIET != 0;
+        let is_quiet = self.crowd.guest.traits & traits::QUIET != 0;
         match packet.body {
             Body::Hello(..) => is_quiet || packet.sender.role.is_guest(),
             Body::Report(_) => packet.sender.role.is_guest(),
@@ -84,15 +81,15 @@ impl Presence {
     /// How long the question for this packet can wait. A guest that follows a leader can do without the acceptors
     /// meanwhile. Until then it may need them to tell which log is the present one.
     pub(super) fn question_delay(&self, packet: &Packet<'_>, is_believed: bool) -> Nanos {
-        let can_wait = self.crowd.is_crowded == Some(true)
-            && (is_believed || packet.sender.role == Role::Acceptor && !self.crowd.awaits_log_end)
+        let can_wait = self.crowd.guest.is_crowded == Some(true)
+            && (is_believed || packet.sender.role == Role::Acceptor && !self.crowd.guest.awaits_log_end)
             && (packet.kind == Kind::Phase2b || self.is_routine(packet));
         if can_wait { 1 + self.secret % SPREAD } else { 0 }
     }
 
     /// The first pause before a question is repeated.
     pub(super) fn retry_pause(&self) -> Nanos {
-        match self.crowd.is_crowded {
+        match self.crowd.guest.is_crowded {
             // Several tries must fit into the time in which an answer still counts.
             Some(true) => (self.patience / 8).clamp(self.again, SLOWER * self.again),
             _ => self.again,
@@ -107,7 +104,7 @@ impl Presence {
         // In a crowd a lost question may be repeated only with the next greeting, seconds later.
         let has_failed = asked.times > REPEATS && now >= asked.first + DETOUR_AFTER;
         let (is_due, cost) = if self.me.role.is_guest() {
-            let may_begin = self.crowd.is_crowded == Some(false) || self.crowd.has_seen_detour;
+            let may_begin = self.crowd.guest.is_crowded == Some(false) || self.crowd.has_seen_detour;
             (has_failed && may_begin, DETOUR_COST)
         } else {
             let guests = self.count_guests(now);

@@ -1,6 +1,7 @@
 //! Whom a process asks, when, and along which path.
 
 use super::*;
+use crate::protocol::outbox::GuestState;
 use crate::protocol::tests::{TestPacket, address, setup};
 use wire::Stamp;
 
@@ -55,9 +56,9 @@ fn questions_of_learner(is_crowded: Option<bool>, awaits_log_end: bool, secret: 
     let (setup, acceptor) = (setup(Role::Learner, 1, 9), setup(Role::Acceptor, 2, 5).me);
     let (mut presence, mut out) =
         (Presence::new(setup.me, 5_000 * MS, secret), Outbox::new(setup.layout, setup.me));
-    (out.traits, out.is_crowded) = (wire::traits::PLAIN | wire::traits::QUIET, is_crowded);
-    out.awaits_log_end = awaits_log_end;
-    presence.set_guest_state(&out);
+    let traits = wire::traits::PLAIN | wire::traits::QUIET;
+    out.publish_guest(GuestState { traits, is_settled: false, is_crowded, awaits_log_end });
+    presence.set_guest_state(out.guest());
     let beat = TestPacket::new(acceptor, Stamp::default(), &Hello { answered: 0.into() }, &[]);
     let step = |ms: u64| {
         if ms % 100 == 1 {

@@ -102,7 +102,7 @@ impl AcceptorWatch {
     /// Asks all acceptors for a sign of life, which also proves that they hear this proposer.
     pub fn ask(&mut self, now: Nanos, out: &mut Outbox) {
         self.asked = now;
-        out.send_flagged(To::Group(Role::Acceptor), flags::ASK, &Hello::greeting(out.level), &[]);
+        out.send_flagged(To::Group(Role::Acceptor), flags::ASK, &Hello::greeting(out.host().level), &[]);
     }
 
     /// An acceptor speaks from a life that is over, as far as this proposer knows. The proposer

@@ -32,7 +32,7 @@ impl Proposer {
     /// Asks each acceptor that holds the level back for a greeting. Its periodic one may always be lost,
     /// as when the heartbeats of all acceptors overflow a small buffer together.
     pub(super) fn ask_for_levels(&self, now: Nanos, out: &mut Outbox) {
-        let level = out.level;
+        let level = out.host().level;
         if self.proposals.sessions().level >= level {
             return;
         }
@@ -87,7 +87,7 @@ impl Proposer {
         let sessions = self.proposals.sessions();
         let requests = &mut self.leader.controls.requests;
         requests.retain(|(_, control)| sessions.is_changed_by(*control));
-        let level = self.levels.of_new_log(out.level);
+        let level = self.levels.of_new_log(out.host().level);
         let raise = Control::Raise { level };
         let control = if !requests.is_empty() {
             Some(requests.remove(0).1)
@@ -117,7 +117,7 @@ impl Proposer {
     #[inline]
     pub(super) fn awaits_greeting(&self, now: Nanos, out: &Outbox) -> bool {
         self.proposals.proposed_until() == 0
-            && self.levels.of_new_log(out.level) > level::BASE
+            && self.levels.of_new_log(out.host().level) > level::BASE
             && self.levels.lacks_greeting(self.acceptors.heard_lately(now))
     }
 

@@ -273,10 +273,10 @@ impl Proposer {
         (verdict, holder): (IdVerdict, SocketAddr),
         out: &mut Outbox,
     ) {
-        let Some(traits) = guest.traits.filter(|_| out.level >= level::MEMBERS) else { return };
+        let Some(traits) = guest.traits.filter(|_| out.host().level >= level::MEMBERS) else { return };
         if !self.leads() {
             // A quiet guest gets nothing else from here, and would look for this proposer elsewhere.
-            if out.is_unicast && traits & traits::QUIET != 0 {
+            if out.host().is_unicast && traits & traits::QUIET != 0 {
                 self.identity.answer(guest.address, out);
             }
             return;

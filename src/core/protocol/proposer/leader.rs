@@ -226,10 +226,10 @@ impl Proposer {
         self.leader.turned_until = self.proposals.proposed_until();
         self.send_missed(now, out);
         self.send_new(now, out);
-        if out.is_wide {
+        if out.host().is_wide {
             self.pause_long_entries(now);
         }
-        if out.is_wide && self.leader.told_watermark.0 < self.decided_until() {
+        if out.host().is_wide && self.leader.told_watermark.0 < self.decided_until() {
             (self.leader.told_watermark, self.leader.idle_timer_set) = ((self.decided_until(), 1), false);
             self.watermark(To::Group(Role::Acceptor), 0, out);
         }
@@ -266,7 +266,7 @@ impl Proposer {
         let wanted = (closed_until - self.leader.sent_until) * cost(self.setup.layout.packet);
         let mut credit = self.leader.flow.credit_for(wanted, now, out);
         while self.leader.sent_until < closed_until {
-            if out.is_wide && self.leader.flow.fills_link(self.frontier()) {
+            if out.host().is_wide && self.leader.flow.fills_link(self.frontier()) {
                 return; // the next decision makes room
             }
             let instance = self.leader.sent_until;
@@ -328,7 +328,7 @@ impl Proposer {
 
     /// Sends a copy, because a turn may repeat a proposal more than once.
     fn repeat_2a(&self, now: Nanos, (body, batch): (Phase2a, &[u8]), out: &mut Outbox) {
-        if !out.is_wide {
+        if !out.host().is_wide {
             return out.send_spanning(To::Group(Role::Acceptor), 0, &body, batch);
         }
         // The timeout may only mean that the link is full. Learners ask for what they miss.

@@ -207,7 +207,7 @@ impl Proposer {
         let shares = asker.0 == Role::Learner
             && !self.leader.flow.has_left(asker)
             && match is_crowded {
-                true => !out.is_unicast && body.have_until.get() > 0,
+                true => !out.host().is_unicast && body.have_until.get() > 0,
                 false => !self.guests.is_passive(packet.sender),
             };
         // A learner that gets instance 0 begins there. If this process went on from a checkpoint, the
@@ -244,7 +244,7 @@ impl Proposer {
                 repair.send(to, out);
                 self.repairs.sent += out.sequence() - sequence;
                 self.pause_long_entries(now);
-                out.repeats += 1;
+                out.count_repeats(1);
                 if shared || !is_crowded {
                     self.leader.sendings.mark(instance, now, sequence);
                 }
@@ -318,8 +318,9 @@ impl Proposer {
         let sure = self.helpers(now, packet).find(|said| said.complete_until > first);
         // The acceptor of this node shares its link with the proposals, so it helps only on a second request.
         let is_first = self.repairs.is_handed_once((packet.sender.role, packet.sender.id));
-        let is_remote =
-            |said: &HeardAcceptor| said.complete_until > first && !out.siblings.contains(&said.address);
+        let is_remote = |said: &HeardAcceptor| {
+            said.complete_until > first && !out.host().siblings.contains(&said.address)
+        };
         let sure = self.helpers(now, packet).find(is_remote).filter(|_| is_first).or(sure);
         // With holes of its own further down, an acceptor may still hold what is asked for.
         let helper = sure.or_else(|| self.helpers(now, packet).next());

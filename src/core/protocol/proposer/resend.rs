@@ -22,7 +22,7 @@ impl Proposer {
     /// out, though it has heard packets that left later. The order of packets tells of a loss, not
     /// the time that has passed, which a long queue stretches (RFC 9002 §6.1.1).
     pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
-        self.leader.rto.set_path(out.round_trips.quorum);
+        self.leader.rto.set_path(out.host().round_trips.quorum);
         if !self.may_have_lost() {
             return;
         }
@@ -50,7 +50,7 @@ impl Proposer {
                     return; // the next votes show the rest
                 }
                 left -= 1;
-                out.repeats += 1;
+                out.count_repeats(1);
                 self.pause_long_entries(now);
                 self.send_2a(now, instance, out);
             }
@@ -83,7 +83,7 @@ impl Proposer {
     /// Measures a round trip by the newest vote, if the leader sent its instance only once. Such a
     /// vote has not waited for anything else. The acceptor of this node tells nothing about the network.
     pub(super) fn measure(&mut self, now: Nanos, from: SocketAddr, vote: &Phase2b, out: &mut Outbox) {
-        if out.siblings.contains(&from) {
+        if out.host().siblings.contains(&from) {
             return;
         }
         let top = self.proposals.window().tally.top(self.proposals.ballot()).min(vote.room.read_until.get());
@@ -92,7 +92,7 @@ impl Proposer {
             let sending = self.leader.sendings.get(top - 1);
             if sending.times == 1 {
                 self.leader.rto.measured(now.saturating_sub(sending.at));
-                out.vote_round_trip = self.leader.rto.round_trip();
+                out.publish_vote_round_trip(self.leader.rto.round_trip());
             }
         }
     }
@@ -113,7 +113,7 @@ impl Proposer {
         let waiting = undecided.filter(|instance| !self.has_majority(*instance));
         let probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
         for instance in probe.iter().cycle().take(PROBE_PACKETS) {
-            out.repeats += 1;
+            out.count_repeats(1);
             self.send_2a(now, *instance, out);
         }
         if probe.is_empty() {

@@ -67,7 +67,7 @@ impl IdentityCheck {
     /// An earlier start of this id runs. If the member list has given the id to a new node, that may be the
     /// replaced one. It ends by itself once it hears the list, so only lasting objections count.
     fn give_way(&mut self, now: Nanos, at: SocketAddr, out: &mut Outbox) {
-        let node = out.members.as_ref().and_then(|list| list.node(self.me.id));
+        let node = out.members().and_then(|list| list.node(self.me.id));
         let recent = self.objections.filter(|(_, last)| now < last + 2 * self.suspect);
         let since = recent.map_or(now, |(first, _)| first);
         self.objections = Some((since, now));
@@ -81,7 +81,7 @@ impl IdentityCheck {
         let is_successor = |list: &&MemberList| {
             list.log == out.log_id() && list.node(self.me.id).is_some_and(|node| node.since > 0)
         };
-        let list = out.members.as_ref().filter(is_successor).and_then(MemberList::to_bytes);
+        let list = out.members().filter(is_successor).and_then(MemberList::to_bytes);
         if let Some(list) = list.filter(|_| matches!(self.me.role, Role::Acceptor | Role::Proposer)) {
             out.send(To::Peer(to), &Members::new_zeroed(), &[list.as_bytes()]);
         }

@@ -90,7 +90,9 @@ impl LogFollower {
         out: &mut Outbox,
     ) -> PacketAdmission {
         if out.hear_members(packet) {
-            out.members.iter().for_each(|list| self.follow_members(list));
+            if let Some(list) = out.members() {
+                self.follow_members(list);
+            }
         }
         let own = self.log_id;
         match self.judge(now, packet) {
@@ -99,7 +101,7 @@ impl LogFollower {
                 PacketAdmission::Granted
             }
             LogRelation::Other => {
-                out.elsewhere += 1;
+                out.count_packet_of_other_log();
                 PacketAdmission::Refused
             }
             LogRelation::MajorityElsewhere(new) if has_delivered => {

@@ -102,7 +102,7 @@ impl AcceptorState {
             self.membership.heard_proposer(now, packet);
             if let Body::Phase1a(_) = packet.body {
                 // It promises nothing, but it is there.
-                out.send(To::Peer(from), &Hello::greeting(out.level), &[]);
+                out.send(To::Peer(from), &Hello::greeting(out.host().level), &[]);
             }
             return (false, MembershipChange::None);
         }

@@ -4,6 +4,18 @@ use crate::protocol::Outbox;
 use wire::{Body, MemberList, Packet};
 
 impl Outbox {
+    /// The newest member list that the role knows.
+    #[inline]
+    pub fn members(&self) -> Option<&MemberList> {
+        self.members.as_ref()
+    }
+
+    /// Returns the member list once after each change. The engine finds the other nodes by it.
+    #[inline]
+    pub fn take_new_members(&mut self) -> Option<MemberList> {
+        if core::mem::take(&mut self.has_new_members) { self.members.clone() } else { None }
+    }
+
     /// The process finds the others by this list from now on, if it is news. Returns whether it is.
     pub fn follow_members(&mut self, list: &MemberList) -> bool {
         let is_news = self.is_news((list.log, list.version));

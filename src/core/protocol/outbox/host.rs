@@ -1,0 +1,65 @@
+//! What the host tells a role. Roles can only read it, because writing needs the [`Driver`].
+
+use super::Outbox;
+use crate::driver::Driver;
+use crate::limits::MS;
+use crate::protocol::Nanos;
+use crate::protocol::rto::RoundTrips;
+use alloc::string::String;
+use core::net::SocketAddr;
+use wire::ProcessId;
+
+/// Facts about the process and its network. The driver, the node and the engine keep them current.
+pub struct HostFacts {
+    /// The highest protocol level that the process advertises. The simulator also runs lower ones.
+    pub level: u8,
+    /// The host's wall clock when `now` was 0, in nanoseconds since 1970. Acceptors tell it to replicas.
+    pub epoch: Nanos,
+    /// What an acceptor tells a new node of the configuration.
+    pub settings: String,
+    /// The addresses of the node's other roles.
+    pub siblings: heapless::Vec<SocketAddr, 3>,
+    /// What the driver has measured. No timeout should be shorter.
+    pub round_trips: RoundTrips,
+    /// See [`crate::protocol::LogSizes::headroom`].
+    pub headroom: usize,
+    /// Whether any group is a unicast group.
+    pub is_unicast: bool,
+    /// So many plain learners need their own copies that they hear of decisions from the leader alone.
+    pub is_wide: bool,
+}
+
+impl HostFacts {
+    pub fn new(me: ProcessId) -> HostFacts {
+        HostFacts {
+            level: wire::level::HIGHEST,
+            epoch: (me.incarnation >> 22).saturating_mul(MS),
+            settings: String::new(),
+            siblings: heapless::Vec::new(),
+            round_trips: RoundTrips::default(),
+            headroom: 0,
+            is_unicast: false,
+            is_wide: false,
+        }
+    }
+}
+
+impl Outbox {
+    /// Sets facts on a new outbox. A role only borrows its outbox, so it cannot call this.
+    pub fn with_host(mut self, set: impl FnOnce(&mut HostFacts)) -> Outbox {
+        set(&mut self.host);
+        self
+    }
+
+    #[inline]
+    pub fn host(&self) -> &HostFacts {
+        &self.host
+    }
+}
+
+impl Driver {
+    #[inline]
+    pub fn host_mut(&mut self) -> &mut HostFacts {
+        &mut self.out.host
+    }
+}

@@ -1,0 +1,64 @@
+//! What a role publishes about itself. The driver and the engine can only read it.
+
+use super::Outbox;
+use crate::protocol::Nanos;
+
+/// The standing of a client or learner with the servers.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct GuestState {
+    /// What the guest says about itself, see [`wire::traits`].
+    pub traits: u8,
+    /// The guest is quiet, and a leader that it hears has admitted it. So it hears the other servers rarely.
+    pub is_settled: bool,
+    /// Whether the leader has told the guest that there is a crowd. `None`: the guest cannot know yet.
+    pub is_crowded: Option<bool>,
+    /// This learner still asks the leader how far the log goes.
+    pub awaits_log_end: bool,
+}
+
+/// Counts of a role's packets since its start.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct OutboxCounters {
+    /// Packets that did not fit into the outbox.
+    pub overflowed: u64,
+    /// Packets that repeat what was sent before, or ask for what is missing.
+    pub repeats: u64,
+    /// Packets of another log, which the role ignored.
+    pub elsewhere: u64,
+}
+
+impl Outbox {
+    #[inline]
+    pub fn guest(&self) -> GuestState {
+        self.guest
+    }
+
+    #[inline]
+    pub fn counters(&self) -> OutboxCounters {
+        self.counters
+    }
+
+    /// The leader's smoothed round trip from a proposal to a vote, including queues.
+    #[inline]
+    pub fn vote_round_trip(&self) -> Nanos {
+        self.vote_round_trip
+    }
+
+    pub(in crate::protocol) fn publish_guest(&mut self, state: GuestState) {
+        self.guest = state;
+    }
+
+    #[inline]
+    pub(in crate::protocol) fn publish_vote_round_trip(&mut self, time: Nanos) {
+        self.vote_round_trip = time;
+    }
+
+    #[inline]
+    pub(in crate::protocol) fn count_repeats(&mut self, packets: u64) {
+        self.counters.repeats += packets;
+    }
+
+    pub(in crate::protocol) fn count_packet_of_other_log(&mut self) {
+        self.counters.elsewhere += 1;
+    }
+}
