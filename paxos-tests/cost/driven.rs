@@ -8,6 +8,7 @@ use paxos_core::protocol::proposer::Proposer;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Outbox, Process, Setup, To};
+use paxos_core::timer_wheel::TimerWheel;
 use std::net::{Ipv4Addr, SocketAddr};
 use wire::{Layout, Packet, ProcessId, Role};
 
@@ -38,6 +39,7 @@ pub struct Node<R, G> {
     role: R,
     address: SocketAddr,
     out: Outbox,
+    wheel: TimerWheel,
     inbox: Vec<(SocketAddr, Vec<u8>)>,
     /// Something but a packet or a timer asks for a turn.
     again: bool,
@@ -74,6 +76,7 @@ impl<R: Process, G: Gauge> Node<R, G> {
             gauge: G::default(),
             address,
             out: Outbox::new(LAYOUT, me),
+            wheel: TimerWheel::default(),
             inbox: Vec::new(),
             again: true,
         };
@@ -84,17 +87,17 @@ impl<R: Process, G: Gauge> Node<R, G> {
 
     /// Takes a turn, if there is a reason for it.
     fn turn(&mut self, now: Nanos) {
-        let due = self.out.next_timer().is_some_and(|at| at <= now);
+        let due = self.out.next_timer(&mut self.wheel).is_some_and(|at| at <= now);
         if self.inbox.is_empty() && !due && !self.again {
             return;
         }
-        let Node { role, out, inbox, .. } = self;
+        let Node { role, out, wheel, inbox, .. } = self;
         let read = inbox.len().min(READ);
         self.again = self.gauge.watch(|| {
             for (from, bytes) in &inbox[..read] {
                 role.packet(now, *from, &Packet::parse(bytes).expect("what roles send can be read"), out);
             }
-            for timer in out.take_due_timers(now) {
+            for timer in out.take_due_timers(now, wheel) {
                 role.timer(now, timer, out);
             }
             role.turn(now, out);

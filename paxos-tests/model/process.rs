@@ -8,6 +8,7 @@ use paxos_core::journal::{Frame, FrameHeader, LogMembership, LogRecord};
 use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::{LogSizes, Outbox, Process as _, Setup, Stop, To};
+use paxos_core::timer_wheel::TimerWheel;
 use std::hash::DefaultHasher;
 use wire::{Ballot, Body, Packet, Phase1b, Phase2b, ProcessId, RangeRecord, Role, Run};
 
@@ -130,9 +131,10 @@ impl<'a> Process<'a> {
     /// Runs from the start until the acceptor may assume that its id is free.
     fn begin(&mut self) -> Vec<PacketId> {
         self.acceptor.start(0, &mut self.out);
+        let mut wheel = TimerWheel::default();
         // The first timer of an acceptor ends its wait for another process with its id.
-        let settled = self.out.next_timer().expect("it arms timers when it starts");
-        for timer in self.out.take_due_timers(settled) {
+        let settled = self.out.next_timer(&mut wheel).expect("it arms timers when it starts");
+        for timer in self.out.take_due_timers(settled, &mut wheel) {
             self.acceptor.timer(0, timer, &mut self.out);
         }
         self.turn()

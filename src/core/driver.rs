@@ -7,6 +7,7 @@
 //!    run of them to the role.
 //! 3. [`Driver::act`] fires the timers that are due, and lets the role act once.
 //! 4. [`Driver::persist_then_send`] makes the turn durable, and only then releases its packets.
+//!    [`Driver::end_turn`] then puts the new timers on the node's wheel.
 //!
 //! The steps are separate calls, and a driver owns no socket, buffer or journal. So one caller can
 //! take several drivers through each step together.
@@ -25,7 +26,8 @@ pub use directory::{ADDRESSES_MAX, Directory, ListedMember};
 
 use crate::journal::{Frame, Journal, Medium};
 use crate::limits::{LAN_SPACE, MS};
-use crate::protocol::{Nanos, Outbox, Process, Setup, To, presence};
+use crate::protocol::{Nanos, Outbox, Process, Setup, TIMERS, To, presence};
+use crate::timer_wheel::TimerWheel;
 use core::net::SocketAddr;
 use gate::Gate;
 use neighbours::Neighbours;
@@ -37,6 +39,8 @@ use wire::{Keys, Kind, Packet, ProcessId, Refusal, Role};
 
 /// The window grows by [`LAN_SPACE`] with each such part of a round trip. That is 0.7 Gbit/s.
 const WINDOW_TIME: Nanos = 4 * MS;
+/// The timer for the greetings that unicast needs.
+const ROSTER_TIMER: usize = TIMERS - 1;
 
 /// Everything between one role and the system that it runs on.
 pub struct Driver {
@@ -50,6 +54,8 @@ pub struct Driver {
     passes: Passes,
     paths: Paths,
     roster: Roster,
+    /// The time for which [`ROSTER_TIMER`] is armed.
+    roster_deadline: Option<Nanos>,
     encrypts: bool,
     is_loopback: bool,
     /// How many copies of each proposal leave from here.
@@ -168,6 +174,7 @@ impl Driver {
             paths: Paths::new(setup),
             gate: Gate::new(setup, roster.is_unicast(), options),
             roster,
+            roster_deadline: None,
             is_loopback: true,
             copies: 1,
             buffers: ReceiveBuffers::default(),
@@ -355,23 +362,21 @@ impl Driver {
         }
     }
 
-    /// Step 3. `input` runs between the timers and the role's turn, and may hand the role values.
+    /// Step 3.
     #[inline]
-    pub fn act<R: Process + ?Sized, T>(
-        &mut self,
-        now: Nanos,
-        role: &mut R,
-        input: impl FnOnce(&mut R) -> T,
-    ) -> T {
-        if self.out.next_timer().is_some_and(|next| next <= now) {
-            for timer in self.out.take_due_timers(now) {
-                match timer {
-                    presence::TIMER => self.ask(now),
-                    _ => role.timer(now, timer, &mut self.out),
-                }
+    pub fn act<R: Process + ?Sized>(&mut self, now: Nanos, wheel: &mut TimerWheel, role: &mut R) {
+        self.arm_roster_timer();
+        let mut is_roster_due = false;
+        for timer in self.out.take_due_timers(now, wheel) {
+            match timer {
+                ROSTER_TIMER => is_roster_due = true,
+                presence::TIMER => self.ask(now),
+                _ => role.timer(now, timer, &mut self.out),
             }
         }
-        if self.roster.next.is_some_and(|next| now >= next) {
+        // The roster goes last, because it reads the guest state that the role's timers publish.
+        if is_roster_due {
+            self.roster_deadline = None;
             self.roster.turn(now, &mut self.out);
         }
         let copies = self.roster.copies(now);
@@ -379,10 +384,8 @@ impl Driver {
             self.copies = copies;
             self.set_buffers(self.buffers, role);
         }
-        let result = input(role);
         role.turn(now, &mut self.out);
         self.gate.presence().set_guest_state(self.out.guest());
-        result
     }
 
     /// Step 4. `held` is the role's [`Process::send_buffer`].
@@ -405,11 +408,19 @@ impl Driver {
         self.out.persist_then_send(persist, |out| send(Outgoing { out, roster: &self.roster, held, copies }))
     }
 
-    /// When the next turn is due, even if no packet arrives.
+    /// Puts the timers that a turn has armed on the wheel.
     #[inline]
-    pub fn deadline(&self) -> Option<Nanos> {
-        let timer = self.out.next_timer();
-        self.roster.next.map_or(timer, |next| Some(next.min(timer.unwrap_or(next))))
+    pub fn end_turn(&mut self, wheel: &mut TimerWheel) {
+        self.arm_roster_timer();
+        self.out.schedule(wheel);
+    }
+
+    #[inline]
+    fn arm_roster_timer(&mut self) {
+        if let Some(next) = self.roster.next.filter(|next| self.roster_deadline != Some(*next)) {
+            self.roster_deadline = Some(next);
+            self.out.arm(ROSTER_TIMER, next);
+        }
     }
 
     /// Tells the role how much senders may have in flight to it.

@@ -21,6 +21,7 @@ pub mod procedures;
 pub mod protocol;
 pub mod replica;
 pub mod text;
+pub mod timer_wheel;
 
 /// The few types that only `std` has. None of them can reach the system.
 mod pure_std {

@@ -31,10 +31,12 @@ use crate::driver::{Arrival, Driver, Outgoing, Receipt, ReceiveBuffers, Transmit
 use crate::journal::{Journal, Medium};
 use crate::protocol::client::Client;
 use crate::protocol::learner::Learner;
+use crate::protocol::outbox::timers_of;
 use crate::protocol::proposer::Proposer;
 use crate::protocol::run::PacketRun;
 use crate::protocol::{Nanos, Outbox, Process};
 use crate::pure_std::io;
+use crate::timer_wheel::TimerWheel;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -54,6 +56,8 @@ pub struct Node<M> {
     slots: [Option<Box<RoleSlot>>; 4],
     /// The last ended run of each role. Multicast loops its farewell back after it has ended.
     departed: [Option<ProcessId>; 4],
+    /// The timers of all roles. A role's requests reach it in that role's turns.
+    wheel: Box<TimerWheel>,
     disk: Disk<M>,
     /// The learner fed a replica in its last turn.
     has_replica: bool,
@@ -103,6 +107,7 @@ impl<M: Medium> Default for Node<M> {
         Node {
             slots: Default::default(),
             departed: [None; 4],
+            wheel: Box::default(),
             disk: Disk::None,
             has_replica: false,
             scratch: Vec::new(),
@@ -168,6 +173,7 @@ impl<M: Medium> Node<M> {
             env.acted(role, process, out);
         }
         let _ = self.release(now, &mut slot, Ok(()), env); // there is nothing to persist
+        self.wheel.cancel(timers_of(role));
         self.departed[index(role)] = Some(slot.driver.me());
         self.introduce_siblings();
         Some(slot.role)
@@ -253,7 +259,9 @@ impl<M: Medium> Node<M> {
     /// that prints lines or copies batches, because its next turn may overwrite them.
     #[inline]
     pub fn step(&mut self, now: Nanos, role: Role, env: &mut impl Environment<M>) -> bool {
-        let Some(mut slot) = self.slots[index(role)].take_if(|slot| slot.is_due(now)) else { return false };
+        let has_timer = self.wheel.advance(now) & timers_of(role) != 0;
+        let is_due = |slot: &mut Box<RoleSlot>| (slot.wants_turn || has_timer) && slot.can_take_turn();
+        let Some(mut slot) = self.slots[index(role)].take_if(is_due) else { return false };
         self.turn(now, &mut slot, env);
         self.slots[index(role)] = Some(slot);
         true
@@ -279,8 +287,16 @@ impl<M: Medium> Node<M> {
 
     /// When [`Node::run`] is due, even if no packet arrives.
     pub fn deadline(&self) -> Option<Nanos> {
-        let deadlines = self.slots.iter().flatten().filter_map(|slot| slot.deadline());
-        Some(deadlines.fold(Nanos::MAX, Nanos::min)).filter(|first| *first < Nanos::MAX)
+        let mut timers = 0;
+        for (role, slot) in Role::GROUPS.iter().zip(&self.slots) {
+            // The timers of a busy role wait, so they must not wake the process.
+            let Some(slot) = slot.as_ref().filter(|slot| slot.can_take_turn()) else { continue };
+            if slot.wants_turn {
+                return Some(0);
+            }
+            timers |= timers_of(*role);
+        }
+        self.wheel.next_deadline(timers).filter(|first| *first < Nanos::MAX)
     }
 
     fn turn(&mut self, now: Nanos, slot: &mut RoleSlot, env: &mut impl Environment<M>) {
@@ -303,7 +319,7 @@ impl<M: Medium> Node<M> {
             }
             HostedRole::Learner(None) => {}
         }
-        slot.act(now, env);
+        slot.act(now, &mut self.wheel, env);
         if let Some(job) = self.disk.start_write(slot) {
             return env.start_job(job);
         }
@@ -314,7 +330,7 @@ impl<M: Medium> Node<M> {
     #[inline]
     fn end_turn(&mut self, slot: &mut RoleSlot, env: &mut impl Environment<M>) {
         slot.wants_turn |= slot.driver.out.take_again();
-        slot.timer = slot.driver.deadline();
+        slot.driver.end_turn(&mut self.wheel);
         if let Some(job) = self.disk.start_read(slot) {
             env.start_job(job);
         }
@@ -405,7 +421,7 @@ impl<M> Node<M> {
 
     /// Whether the role can take no turn now.
     pub fn is_busy(&self, role: Role) -> bool {
-        self.slot(role).is_none_or(|slot| slot.is_busy() || slot.driver.out.stopping().is_some())
+        self.slot(role).is_none_or(|slot| !slot.can_take_turn())
     }
 
     /// Whether a role has asked to stop.

@@ -11,6 +11,7 @@ use crate::protocol::proposer::Proposer;
 use crate::protocol::run::PacketRun;
 use crate::protocol::safety::value_list::ValueCursor;
 use crate::protocol::{Nanos, Process};
+use crate::timer_wheel::TimerWheel;
 use alloc::boxed::Box;
 use core::net::SocketAddr;
 use wire::{Kind, Packet, Role};
@@ -62,8 +63,6 @@ pub struct RoleSlot {
     pub address: SocketAddr,
     pub awaits_disk: bool,
     pub wants_turn: bool,
-    /// The driver's deadline at the end of the last turn. Whatever changes it also asks for a turn.
-    pub timer: Option<Nanos>,
     inbox: Inbox,
     /// How many receive buffers the inbox stands for.
     depth: usize,
@@ -90,7 +89,6 @@ impl RoleSlot {
             address,
             awaits_disk: false,
             wants_turn: true,
-            timer: None,
             inbox: Inbox::new(depth * buffers.space),
             depth,
             taken: 0,
@@ -119,14 +117,8 @@ impl RoleSlot {
     }
 
     #[inline]
-    pub fn deadline(&self) -> Option<Nanos> {
-        let deadline = if self.wants_turn { Some(0) } else { self.timer };
-        deadline.filter(|_| !self.is_busy() && self.driver.out.stopping().is_none())
-    }
-
-    #[inline]
-    pub fn is_due(&self, now: Nanos) -> bool {
-        (self.wants_turn || self.timer.is_some_and(|timer| timer <= now)) && self.deadline().is_some()
+    pub fn can_take_turn(&self) -> bool {
+        !self.is_busy() && self.driver.out.stopping().is_none()
     }
 
     /// Whether no packet waits for the role.
@@ -163,7 +155,7 @@ impl RoleSlot {
     }
 
     /// Steps 2 and 3 of a turn.
-    pub fn act<M>(&mut self, now: Nanos, env: &mut impl Environment<M>) {
+    pub fn act<M>(&mut self, now: Nanos, wheel: &mut TimerWheel, env: &mut impl Environment<M>) {
         let (name, process) = (self.name(), self.role.process_mut().expect("a busy role takes no turn"));
         if core::mem::take(&mut self.has_new_address) {
             self.driver.set_address(self.address, process);
@@ -180,7 +172,7 @@ impl RoleSlot {
             });
         }
         self.wants_turn = !self.inbox.is_empty();
-        self.driver.act(now, process, |_| ());
+        self.driver.act(now, wheel, process);
         env.acted(name, process, &mut self.driver.out);
     }
 

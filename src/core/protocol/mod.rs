@@ -50,8 +50,8 @@ use wire::{Layout, Packet, ProcessId, ProcessStatus, Role};
 /// Monotonic time, nanoseconds since some moment of this process.
 pub type Nanos = u64;
 
-/// How many timers a process has: eight of its role, and [`presence::TIMER`].
-pub const TIMERS: usize = 9;
+/// How many timers a role has: eight of its own, [`presence::TIMER`], and one for its driver's roster.
+pub const TIMERS: usize = 10;
 
 /// One process of one role, as the engine drives it.
 pub trait Process {

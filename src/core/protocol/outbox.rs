@@ -6,23 +6,22 @@ mod fragments;
 mod host;
 mod members;
 mod published;
+mod timers;
 
 pub use host::HostFacts;
 pub use published::{GuestState, OutboxCounters};
+pub(crate) use timers::timers_of;
 
 use alloc::vec::Vec;
 
+use super::Nanos;
 use super::notice::{Notice, Stop};
 use super::safety::output::LineOutput;
-use super::{Nanos, TIMERS};
 use crate::journal::Frame;
 use crate::limits::{OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES};
 use core::net::SocketAddr;
 use wire::sealing::{Destination, SEQUENCE_MAX, Sealer};
 use wire::{FixedBody, HEADER_LEN, Hello, Layout, PACKET_MAX, ProcessId, Range, Role, Stamp};
-
-/// The time of a timer that is not armed.
-const NEVER: Nanos = Nanos::MAX;
 
 /// Where a packet goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,8 +73,7 @@ pub struct Outbox {
     packets: Vec<Queued>,
     /// Those for a role of the same node. They stay [drafts](wire::draft), because they never leave the process.
     direct: Vec<Queued>,
-    /// When each timer of the role is due, or [`NEVER`].
-    timers: [Nanos; TIMERS],
+    timers: timers::TimerRequests,
     output: LineOutput,
     notices: heapless::Vec<Notice, 16>,
     again: bool,
@@ -104,7 +102,7 @@ impl Outbox {
             used: 0,
             packets: Vec::with_capacity(OUTBOX_PACKETS),
             direct: Vec::with_capacity(OUTBOX_PACKETS),
-            timers: [NEVER; TIMERS],
+            timers: Default::default(),
             output: LineOutput::default(),
             notices: heapless::Vec::new(),
             again: false,
@@ -272,17 +270,6 @@ impl Outbox {
             .min(OUTBOX_PACKETS - self.packets.len() - self.direct.len())
     }
 
-    /// Arms a timer of this role, or moves it.
-    #[inline]
-    pub fn arm(&mut self, timer: usize, at: Nanos) {
-        self.timers[timer] = at;
-    }
-
-    #[inline]
-    pub fn disarm(&mut self, timer: usize) {
-        self.timers[timer] = NEVER;
-    }
-
     /// What goes to stdout.
     #[inline]
     pub fn output(&mut self) -> &mut LineOutput {
@@ -391,25 +378,6 @@ impl Outbox {
     #[inline]
     fn memory<'a>(&'a self, packet: &Queued, held: &'a [u8]) -> &'a [u8] {
         if packet.held { held } else { &self.bytes }
-    }
-
-    /// When the next timer is due.
-    #[inline]
-    pub fn next_timer(&self) -> Option<Nanos> {
-        Some(self.timers.iter().fold(NEVER, |first, at| first.min(*at))).filter(|first| *first != NEVER)
-    }
-
-    /// Disarms the timers that are due, and returns them in the order of their times. A timer that
-    /// is armed again meanwhile fires in the next turn at the earliest.
-    pub fn take_due_timers(&mut self, now: Nanos) -> impl Iterator<Item = usize> + use<> {
-        let mut due: heapless::Vec<(Nanos, usize), TIMERS> = heapless::Vec::new();
-        for (timer, at) in self.timers.iter_mut().enumerate() {
-            if *at <= now && *at != NEVER {
-                let _ = due.push((core::mem::replace(at, NEVER), timer)); // there is room for all
-            }
-        }
-        due.sort_unstable();
-        due.into_iter().map(|(_, timer)| timer)
     }
 
     /// Whether the role has left nothing at all since its last turn.

@@ -54,7 +54,7 @@ const SAMPLES: u8 = 3;
 /// How old an answer may get while only routine packets come.
 pub const IDLE_RENEWAL: Nanos = 2 * GUEST_PERIOD;
 /// The timer that [`Presence::ask_all`] arms. No role uses it.
-pub const TIMER: usize = TIMERS - 1;
+pub const TIMER: usize = TIMERS - 2;
 
 /// The starts of other processes that this one has heard.
 pub struct Presence {

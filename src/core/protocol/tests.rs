@@ -3,6 +3,7 @@
 
 use super::{Nanos, Outbox, Process, Setup, To};
 use crate::limits::MS;
+use crate::timer_wheel::TimerWheel;
 use core::net::{Ipv4Addr, SocketAddr};
 use wire::{EntryHeader, FixedBody, Layout, PACKET_MAX, Packet, ProcessId, Role, Stamp};
 use zerocopy::IntoBytes;
@@ -57,6 +58,7 @@ impl TestPacket {
 pub struct Driver<R> {
     pub role: R,
     pub out: Outbox,
+    wheel: TimerWheel,
     pub now: Nanos,
     /// The sequence number of the next packet that the role hears.
     pub sequence: u64,
@@ -65,7 +67,7 @@ pub struct Driver<R> {
 impl<R: Process> Driver<R> {
     pub fn new(setup: Setup, role: impl FnOnce(Setup) -> R) -> Driver<R> {
         let out = Outbox::new(setup.layout, setup.me);
-        Driver { role: role(setup), out, now: 0, sequence: 0 }
+        Driver { role: role(setup), out, wheel: TimerWheel::default(), now: 0, sequence: 0 }
     }
 
     /// A packet of the log [`LOG`] comes.
@@ -100,13 +102,17 @@ impl<R: Process> Driver<R> {
         sent
     }
 
+    pub fn next_timer(&mut self) -> Option<Nanos> {
+        self.out.next_timer(&mut self.wheel)
+    }
+
     /// Lets time pass until the next timer is due, and lets it fire. Returns how long that took, or
     /// `None` if no timer is due before `end`.
     pub fn fire_next_timer(&mut self, end: Nanos) -> Option<Nanos> {
-        let at = self.out.next_timer().filter(|at| *at <= end)?.max(self.now);
+        let at = self.next_timer().filter(|at| *at <= end)?.max(self.now);
         let waited = at - self.now;
         self.now = at;
-        for timer in self.out.take_due_timers(at) {
+        for timer in self.out.take_due_timers(at, &mut self.wheel) {
             self.role.timer(at, timer, &mut self.out);
         }
         Some(waited)

@@ -13,6 +13,7 @@ use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Outbox, Process, Setup};
+use paxos_core::timer_wheel::TimerWheel;
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -63,6 +64,7 @@ pub struct Rig {
     setup: Setup,
     actor: Actor,
     out: Outbox,
+    wheel: TimerWheel,
     now: Nanos,
     drops: u32,
     ended: bool,
@@ -117,6 +119,7 @@ impl Rig {
             setup,
             actor,
             out,
+            wheel: TimerWheel::default(),
             now: 0,
             drops: 0,
             ended: false,
@@ -150,7 +153,7 @@ impl Rig {
     }
 
     pub fn sleep_till_timer(&mut self) {
-        if let Some(at) = self.out.next_timer() {
+        if let Some(at) = self.out.next_timer(&mut self.wheel) {
             self.now = self.now.max(at).min(LAST);
         }
     }
@@ -216,6 +219,7 @@ impl Rig {
         }
         self.actor = Actor::Acceptor(Box::new(acceptor));
         self.out = Outbox::new(self.setup.layout, self.setup.me).durable();
+        self.wheel = TimerWheel::default();
         liar.restarted(self.setup.me);
         self.actor.process().receive_space(212_992, self.drops);
         self.actor.process().start(self.now, &mut self.out);
@@ -242,7 +246,7 @@ impl Rig {
             if self.stopped() {
                 return;
             }
-            for timer in self.out.take_due_timers(self.now) {
+            for timer in self.out.take_due_timers(self.now, &mut self.wheel) {
                 self.actor.process().timer(self.now, timer, &mut self.out);
             }
             self.actor.process().turn(self.now, &mut self.out);
@@ -286,7 +290,7 @@ impl Rig {
         );
         let Ok(()) = sent;
         self.log.last().hash(&mut self.told);
-        self.out.next_timer().hash(&mut self.told);
+        self.out.next_timer(&mut self.wheel).hash(&mut self.told);
         for notice in self.out.take_notices() {
             notice.to_string().hash(&mut self.told);
         }

@@ -345,7 +345,7 @@ fn the_timeout_follows_the_round_trip() {
     bench.submits();
     bench.offers(1, ROOM);
     bench.submits();
-    let waited = bench.out.next_timer().expect("the timer is set") - bench.now;
+    let waited = bench.next_timer().expect("the timer is set") - bench.now;
     assert!((6 * MS..12 * MS).contains(&waited), "{waited} for a round trip of 6 ms");
 }
 
@@ -354,10 +354,10 @@ fn nothing_under_way_needs_no_timer() {
     let mut bench = Bench::led();
     bench.offers(1, 10);
     bench.submits();
-    assert!(bench.out.next_timer().is_some());
+    assert!(bench.next_timer().is_some());
     bench.ack(ballot(1, 1), 1, 1, PLENTY);
     bench.submits();
-    assert!(bench.out.next_timer().is_none());
+    assert!(bench.next_timer().is_none());
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn a_vote_on_the_latest_of_a_long_queue_waits_for_more_but_not_for_long() {
         bench.propose(ballot(1, P1), instance, 0, "x");
         assert_eq!(bench.turn_at(GATHER - 1), [""; 0]);
     }
-    assert_eq!(bench.out.next_timer(), Some(GATHER));
+    assert_eq!(bench.next_timer(), Some(GATHER));
     bench.role.timer(GATHER, VOTE, &mut bench.out);
     let answers = bench.turn_at(GATHER);
     assert!(answers.len() == 1 && answers[0].starts_with("A1 2b 1.P1 [0..135)"), "{answers:?}");

@@ -1,0 +1,111 @@
+//! A role's requests to arm and cancel timers. Its driver carries them out on the node's [`TimerWheel`].
+
+use super::Outbox;
+use crate::protocol::{Nanos, TIMERS};
+use crate::timer_wheel::{CAPACITY, TimerSet, TimerWheel};
+use wire::Role;
+
+const _: () = assert!(first_timer(Role::Observer) + TIMERS <= CAPACITY);
+
+/// The timers of this role on its node's wheel.
+#[inline]
+pub const fn timers_of(role: Role) -> TimerSet {
+    ((1 << TIMERS) - 1) << first_timer(role)
+}
+
+/// Each role numbers its timers from 0. On the wheel, the numbers of the roles follow each other.
+#[inline]
+const fn first_timer(role: Role) -> usize {
+    (role as usize - 1) * TIMERS
+}
+
+/// The requests that the wheel has not seen yet. The last request for a timer counts.
+#[derive(Default)]
+pub struct TimerRequests {
+    armed: heapless::LinearMap<usize, Nanos, TIMERS>,
+    /// The wheel cancels these timers after it has armed the others.
+    cancelled: TimerSet,
+}
+
+impl Outbox {
+    /// Arms a timer of this role, or moves it.
+    #[inline]
+    pub fn arm(&mut self, timer: usize, at: Nanos) {
+        assert!(timer < TIMERS);
+        self.timers.cancelled &= !(1 << timer);
+        let _ = self.timers.armed.insert(timer, at); // The map has room for every timer.
+    }
+
+    #[inline]
+    pub fn disarm(&mut self, timer: usize) {
+        self.timers.cancelled |= 1 << timer;
+    }
+
+    /// Carries out the role's requests.
+    #[inline]
+    pub fn schedule(&mut self, wheel: &mut TimerWheel) {
+        if !self.timers.armed.is_empty() || self.timers.cancelled != 0 {
+            self.timers.drain_into(wheel, first_timer(self.me.role));
+        }
+    }
+
+    /// Carries out the role's requests, and returns when its next timer is due.
+    pub fn next_timer(&mut self, wheel: &mut TimerWheel) -> Option<Nanos> {
+        self.schedule(wheel);
+        wheel.next_deadline(timers_of(self.me.role))
+    }
+
+    /// Carries out the role's requests, and takes its due timers in the order of their deadlines. A timer
+    /// that the role arms meanwhile fires in the next turn at the earliest.
+    #[inline]
+    pub fn take_due_timers<'a>(
+        &mut self,
+        now: Nanos,
+        wheel: &'a mut TimerWheel,
+    ) -> impl Iterator<Item = usize> + use<'a> {
+        self.schedule(wheel);
+        let (role, has_any) = (self.me.role, wheel.advance(now) != 0);
+        core::iter::from_fn(move || {
+            let timer = if has_any { wheel.pop_expired(timers_of(role)) } else { None };
+            timer.map(|timer| timer - first_timer(role))
+        })
+    }
+}
+
+impl TimerRequests {
+    #[inline]
+    fn drain_into(&mut self, wheel: &mut TimerWheel, first: usize) {
+        for (timer, at) in &self.armed {
+            wheel.arm(first + timer, *at);
+        }
+        self.armed.clear();
+        wheel.cancel(core::mem::take(&mut self.cancelled) << first);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::tests::{LAYOUT, setup};
+
+    #[test]
+    fn roles_share_a_wheel_and_the_last_request_for_a_timer_counts() {
+        let mut wheel = TimerWheel::default();
+        let [mut client, mut proposer] =
+            [Role::Client, Role::Proposer].map(|role| Outbox::new(LAYOUT, setup(role, 1, 9).me));
+        proposer.arm(0, 5);
+        proposer.arm(1, 6);
+        assert_eq!(proposer.next_timer(&mut wheel), Some(5));
+        client.arm(0, 10);
+        client.disarm(0);
+        client.disarm(1);
+        client.arm(1, 30);
+        client.arm(TIMERS - 1, 90);
+        client.arm(TIMERS - 1, 20);
+        assert_eq!(Vec::from_iter(client.take_due_timers(50, &mut wheel)), [TIMERS - 1, 1]);
+        assert_eq!(client.next_timer(&mut wheel), None);
+        // Both timers of the proposer have expired meanwhile, but it can still cancel one.
+        proposer.disarm(1);
+        assert_eq!(Vec::from_iter(proposer.take_due_timers(50, &mut wheel)), [0]);
+    }
+}
