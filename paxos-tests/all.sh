@@ -261,7 +261,7 @@ else
         behind "other Rust tests without real processes" 1800 cargo test --workspace --no-fail-fast \
             --test allocations --test check --test fuzz --test kit --test model --test roles --bench codec --bench turns
         # Some of these measure, so no other cluster runs beside them.
-        beside "Rust tests with real processes" 600 cargo test --workspace --test processes --test speed
+        beside "Rust tests with real processes" 600 cargo test --workspace --test processes
         while running "step${active[-1]}" && ((SECONDS < done_by[${active[-1]}])); do sleep 0.1; done
         beside "examples in the API reference" 300 cargo test --workspace --doc
         beside "tests of planted.sh" 120 python3 -B -m unittest discover "$suite/planted"

@@ -68,8 +68,9 @@ echo "cargo \$*: building"
 echo built >>"$work/builds"
 cat
 sleep 0.5
-mkdir -p "\$CARGO_TARGET_DIR/release"
-cp "$work/program" "\$CARGO_TARGET_DIR/release/paxos"
+case "\$*" in *"--profile roles "*) profile=roles ;; *) profile=release ;; esac
+mkdir -p "\$CARGO_TARGET_DIR/\$profile"
+cp "$work/program" "\$CARGO_TARGET_DIR/\$profile/paxos"
 CARGO
 chmod +x "$work/bin/cargo"
 PATH=$work/bin:$PATH
@@ -79,22 +80,25 @@ for target in '' "$work/elsewhere" 'not absolute'; do
     for i in 1 2 3 4 5 6 7 8; do
         (
             if [[ $target ]]; then export CARGO_TARGET_DIR=$target; fi
-            echo "value $i" | "$work/tree copy/scripts/client.sh" $i 'conf/my paxos.conf' 2>/dev/null | tail -n +2 >"$work/out$i"
+            echo "value $i" | "$work/tree copy/scripts/client.sh" $i 'conf/my paxos.conf' 2>"$work/err$i" | tail -n +2 >"$work/out$i"
         ) &
         pids+=($!)
     done
     wait "${pids[@]}"
     expect "builds for eight at once, target '$target'" 1 "$(wc -l <"$work/builds")"
+    expect "starters that say that they build" 1 "$(cat "$work"/err? | grep -c '^start.sh: building ')"
     for i in 1 2 3 4 5 6 7 8; do
         expect "output of starter $i of eight, target '$target'" "$(printf '[%s]\n' client $i 'conf/my paxos.conf'; echo "value $i")" "$(cat "$work/out$i")"
     done
 done
-expect "where a relative CARGO_TARGET_DIR leads" yes "$([[ -x "$work/a b/not absolute/release/paxos" ]] && echo yes)"
+expect "where a relative CARGO_TARGET_DIR leads" yes "$([[ -x "$work/a b/not absolute/roles/paxos" ]] && echo yes)"
 "$work/tree copy/scripts/client.sh" 1 'conf/my paxos.conf' </dev/null >/dev/null
 expect "builds once it is there" 1 "$(wc -l <"$work/builds")"
 "$work/tree copy/scripts/start.sh" rebuild >"$work/out" 2>/dev/null
 expect "builds after rebuild" 2 "$(wc -l <"$work/builds")"
 expect "stdout of rebuild" '' "$(cat "$work/out")"
+printf '#!/bin/sh\necho whole\n' >"$work/tree copy/target/release/paxos"
+expect "the program once both are built" whole "$("$work/tree copy/scripts/client.sh" 1 'conf/my paxos.conf' </dev/null)"
 
 if ((failed)); then
     echo "check_starters FAILED"

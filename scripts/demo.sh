@@ -30,7 +30,9 @@ if [ "${PAXOS_BIN-}" ] || [ -x "$target/release/paxos" ] || ! command -v cargo >
     paxos=$(readlink -f "${PAXOS_BIN:-$target/release/paxos}")
 else
     note "building without optimization, which is quicker; the role scripts build the fast program"
-    (cd "$here/.." && CFLAGS=-O0 CARGO_TARGET_DIR=$target cargo build --profile demo -p paxos --bin paxos)
+    if [ "${1-}" = --watch ]; then features=cli; else features=roles; fi
+    (cd "$here/.." && CFLAGS=-O0 CARGO_TARGET_DIR=$target cargo build --profile demo -p paxos --bin paxos \
+        --no-default-features --features $features)
     paxos=$target/demo/paxos
 fi
 

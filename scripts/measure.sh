@@ -28,7 +28,7 @@ if [[ $wants_all ]]; then
     for tool in valgrind wrk iptables python3; do
         PATH=$PATH:/usr/sbin:/sbin command -v "$tool" >/dev/null || { echo "measure.sh: $tool is missing; install it" >&2 && exit 2; }
     done
-    cargo_in_root build --release
+    cargo_in_root build --release --workspace --exclude paxos-tests
     cargo_in_root bench -p paxos-tests --bench typed --bench services --no-run # This also builds the harness.
     # Link-time optimization would hide which function an instruction belongs to.
     CARGO_PROFILE_RELEASE_LTO=off target=$target/without-lto cargo_in_root build --release -p paxos-tests --bin counts

@@ -100,7 +100,7 @@ crates() {
         tar -xf "$crate" -C "$name" --strip-components 1
         no_strangers "$name/Cargo.lock"
     done
-    for name in paxos-{broadcast,cli,codec,core,engine,gateway,sim,wire,wire-tool}; do patches+=("$name = { path = '$PWD/$name' }"); done
+    for name in paxos-{broadcast,cli,codec,core,engine,gateway,roles,sim,wire,wire-tool}; do patches+=("$name = { path = '$PWD/$name' }"); done
     printf '%s\n' "${patches[@]}" >.cargo/config.toml
     local version
     version="version = '$(sed -n '0,/^version = /s/^version = "\(.*\)"/\1/p' paxos-broadcast/Cargo.toml)', default-features = false"

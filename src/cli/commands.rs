@@ -1,45 +1,34 @@
-//! The command line: one file for each command.
+//! The command line: one file for each command. The four roles are in [`paxos_roles`].
 
-mod acceptor;
 mod acceptor_log;
 mod backup;
 mod bench;
 mod check;
-mod client;
 mod control;
 mod doctor;
-mod error;
 mod gateway;
 mod init;
 mod keygen;
-mod learner;
-pub(crate) mod log_reader;
-mod logger;
 mod manual;
 mod member;
 mod migrate;
 mod node;
-mod proposer;
 mod ready;
 mod recover;
 mod restore;
-mod roles;
 mod sim;
 mod watch;
 
 use crate::finding::{self, Finding};
-use clap::{ArgAction, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use error::CommandError;
 use log::LevelFilter;
-use logger::{LogFormat, Logger, complain};
-use paxos_engine::conf::Conf;
 use paxos_engine::system::IS_LINUX;
+use paxos_roles::logger::complain;
+use paxos_roles::{LogArgs, RoleCommand, acceptor, error, load, log_reader, roles, seconds};
 use std::io::{self, ErrorKind, IsTerminal, Write};
-use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Duration;
-use wire::syntax::duration::Span;
 
 /// Total-order broadcast for a LAN: Multi-Paxos over UDP/IP multicast
 ///
@@ -51,15 +40,8 @@ use wire::syntax::duration::Span;
 pub struct CommandLine {
     #[command(subcommand)]
     command: PaxosCommand,
-    /// Log more: -v every packet, -vv everything
-    #[arg(short, long, global = true, action = ArgAction::Count)]
-    verbose: u8,
-    /// Log less: -q only warnings, -qq only errors
-    #[arg(short, long, global = true, action = ArgAction::Count, conflicts_with = "verbose")]
-    quiet: u8,
-    /// Format of the messages on stderr
-    #[arg(long, global = true, value_enum, value_name = "FORMAT", default_value_t)]
-    log_format: LogFormat,
+    #[command(flatten)]
+    log: LogArgs,
 }
 
 #[derive(Subcommand, Debug)]
@@ -67,14 +49,8 @@ pub struct CommandLine {
 enum PaxosCommand {
     /// Run a node: an acceptor and a proposer in one process
     Node(node::NodeArgs),
-    /// Run an acceptor, which votes on values and stores them; a majority of them must run
-    Acceptor(acceptor::AcceptorArgs),
-    /// Run a proposer, which leads or stands by to lead; at least one must run
-    Proposer(roles::RoleArgs),
-    /// Run a learner, which prints the decided values in order
-    Learner(learner::LearnerArgs),
-    /// Submit every line of stdin as a value, and exit when all are decided
-    Client(client::ClientArgs),
+    #[command(flatten)]
+    Role(RoleCommand),
     /// Serve HTTP: submit values, follow the order, and watch the cluster on a page
     ///
     /// A gateway stores nothing, so run as many as you like. /v1/openapi.json describes the requests.
@@ -185,23 +161,10 @@ pub fn main_of(program: PathBuf, arguments: Vec<std::ffi::OsString>) -> ExitCode
 }
 
 fn execute(cli: &CommandLine) -> ExitCode {
-    Logger::install(log_level(cli), cli.log_format);
-    run(cli).unwrap_or_else(|error| {
-        complain(&error.sentence);
-        error.status.into()
-    })
-}
-
-fn log_level(cli: &CommandLine) -> LevelFilter {
-    match (cli.verbose, cli.quiet) {
-        // Its learner is no concern of the operator.
-        (0, 0) if matches!(cli.command, PaxosCommand::Member(_)) => LevelFilter::Warn,
-        (0, 0) => LevelFilter::Info,
-        (0, 1) => LevelFilter::Warn,
-        (0, _) => LevelFilter::Error,
-        (1, _) => LevelFilter::Debug,
-        (_, _) => LevelFilter::Trace,
-    }
+    // The learner of `paxos member` is no concern of the operator.
+    let is_quiet = matches!(cli.command, PaxosCommand::Member(_));
+    cli.log.install(if is_quiet { LevelFilter::Warn } else { LevelFilter::Info });
+    run(cli).unwrap_or_else(CommandError::report)
 }
 
 fn needs_linux(command: &str) -> String {
@@ -211,12 +174,9 @@ fn needs_linux(command: &str) -> String {
 fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
     match &cli.command {
         PaxosCommand::Node(args) => node::run(args),
-        PaxosCommand::Acceptor(args) => acceptor::run(args),
-        PaxosCommand::Proposer(args) => proposer::run(args),
-        PaxosCommand::Learner(args) => learner::run(args),
-        PaxosCommand::Client(args) => client::run(args),
+        PaxosCommand::Role(command) => command.run(),
         PaxosCommand::Gateway(args) => gateway::run(args),
-        PaxosCommand::Sim(args) => Ok(sim::run(args, cli.quiet > 0)?),
+        PaxosCommand::Sim(args) => Ok(sim::run(args, cli.log.quiet > 0)?),
         PaxosCommand::Bench(_) if !IS_LINUX => Err(needs_linux("bench").into()),
         PaxosCommand::Doctor(_) if !IS_LINUX => Err(CommandError::not_examined(needs_linux("doctor").into())),
         PaxosCommand::Bench(args) => Ok(bench::run(args)?),
@@ -238,18 +198,6 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Log(command) => acceptor_log::run(command),
         PaxosCommand::Man { dir } => Ok(manual::pages(dir)?),
         PaxosCommand::Completions { shell } => manual::completions(*shell),
-    }
-}
-
-fn load(path: &Path) -> Result<Conf, CommandError> {
-    Conf::load(path).map_err(|diagnostics| CommandError::configuration(diagnostics.to_string()))
-}
-
-/// Reads a number of seconds in this range.
-fn seconds(range: RangeInclusive<f64>) -> impl Fn(&str) -> Result<Duration, String> + Clone {
-    move |word| match Span::parse(word).ok().and_then(|span| span.duration()) {
-        Some(time) if range.contains(&time.as_secs_f64()) => Ok(time),
-        _ => Err(format!("write a number of seconds from {} to {}", range.start(), range.end())),
     }
 }
 

@@ -1,13 +1,12 @@
 //! `paxos check`: prints a configuration, and checks whether this host can run a process with it.
 
-pub mod space;
-
 use super::error::{CommandError, ExitStatus};
 use super::{complain, load, print};
 use crate::finding::Severity;
 use paxos_engine::conf::Conf;
 use paxos_engine::disk::files;
 use paxos_engine::heap;
+use paxos_roles::space;
 use std::path::Path;
 use std::process::ExitCode;
 use wire::Keys;

@@ -103,14 +103,15 @@ impl WatchedGateway {
             signal_hook::flag::register(SIGHUP, Arc::clone(&must_reload))
                 .map_err(|error| format!("cannot catch SIGHUP: {error}"))?;
         }
-        let (mut gateway, requests) = Gateway::new().values(&Config::of(conf.clone())).reports()?;
+        let (mut gateway, requests) =
+            Gateway::new().values(&Config::of(conf.clone())).reports().map_err(explain)?;
         gateway = guards.allow_host.iter().fold(gateway, Gateway::allow_host);
         gateway = guards.tokens.iter().fold(gateway, Gateway::tokens);
         if let (Some(certificates), Some(key)) = (&guards.tls_cert, &guards.tls_key) {
             gateway = gateway.tls(certificates, key);
         }
         let watcher = Watcher::open(conf)?;
-        let server = gateway.start(address)?;
+        let server = gateway.start(address).map_err(explain)?;
         log::info!(target: "paxos", "the gateway listens at {}", server.url());
         Ok(WatchedGateway { server, requests, watcher, must_reload })
     }
@@ -135,11 +136,9 @@ impl Drop for NodeGateway {
     }
 }
 
-impl From<StartError> for CommandError {
-    fn from(error: StartError) -> CommandError {
-        match error {
-            StartError::Configuration(sentence) => CommandError::configuration(sentence),
-            _ => error.to_string().into(),
-        }
+pub fn explain(error: StartError) -> CommandError {
+    match error {
+        StartError::Configuration(sentence) => CommandError::configuration(sentence),
+        _ => error.to_string().into(),
     }
 }

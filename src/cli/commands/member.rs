@@ -1,10 +1,10 @@
 //! `paxos member`: lists and changes the nodes of a running cluster.
 
-use super::error::{CommandError, ExitStatus};
+use super::error::CommandError;
 use super::{complain, load, print};
 use clap::{Args, Subcommand};
 use paxos_engine::conf::{self, Conf};
-use paxos_engine::members::{self, MemberChange, MemberError, MemberOutcome};
+use paxos_engine::members::{self, MemberChange, MemberOutcome};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -177,15 +177,4 @@ fn table(outcome: &MemberOutcome) -> String {
     let note =
         if outcome.leader.is_none() { "No leader answers, so the list may be outdated.\n" } else { "" };
     format!("id    {:<width$}  state\n{}{note}", "address", rows.collect::<String>())
-}
-
-impl From<MemberError> for CommandError {
-    fn from(error: MemberError) -> CommandError {
-        let status = match error {
-            MemberError::Configuration(_) => ExitStatus::Configuration,
-            MemberError::Timeout(_) => ExitStatus::Incomplete,
-            MemberError::Refused(_) | MemberError::System(_) => ExitStatus::Failed,
-        };
-        CommandError { status, sentence: format!("paxos: {error}") }
-    }
 }

@@ -107,7 +107,7 @@ pub fn top(path: &Path) -> Result<ExitCode, CommandError> {
 
 pub fn exporter(args: &ExporterArgs) -> Result<ExitCode, CommandError> {
     let mut watcher = watch(&args.conf)?;
-    let (server, mut requests) = Gateway::start_exporter(args.listen)?;
+    let (server, mut requests) = Gateway::start_exporter(args.listen).map_err(super::gateway::explain)?;
     watcher.listener.listen_for(watcher.cluster().warm_up())?;
     log::info!(target: "paxos", "serving the metrics of {} at {}/metrics", args.conf.display(), server.url());
     while !interrupt::is_interrupted() {

@@ -1,6 +1,5 @@
 //! Finds the cluster to which an order has moved. Only the end of the old log says that.
 
-use crate::commands::log_reader::{LogReader, spare_id};
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::succession::LogPhase;
@@ -8,6 +7,7 @@ use paxos_core::protocol::safety::value_list::HEAD;
 use paxos_engine::conf::Conf;
 use paxos_engine::net::interface;
 use paxos_engine::reactor::ReactorOwner;
+use paxos_roles::log_reader::{LogReader, spare_id};
 use std::time::{Duration, Instant};
 
 const TIMEOUT: Duration = Duration::from_secs(5);

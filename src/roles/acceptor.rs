@@ -2,7 +2,7 @@
 
 use super::error::CommandError;
 use super::roles::{self, RoleArgs};
-use super::{check, load};
+use super::{load, space};
 use clap::Args;
 use paxos_engine::conf::{self, Conf, Group, data_directory};
 use paxos_engine::disk::acceptor_start::{AcceptorStart, log_directory};
@@ -42,7 +42,7 @@ pub fn load_for_acceptor(path: &Path, id: u16) -> Result<Conf, CommandError> {
 
 /// Only warns: an acceptor that is short of space must start, so that it can trim.
 pub fn warn_of_shortages(conf: &Conf, directory: Option<&Path>) {
-    for (_, shortage) in check::space::shortages(conf, directory) {
+    for (_, shortage) in space::shortages(conf, directory) {
         log::warn!(target: "paxos", "{shortage}");
     }
 }

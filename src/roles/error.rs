@@ -2,6 +2,7 @@
 //! restart can help.
 
 use paxos_core::protocol::Stop;
+use paxos_engine::members::MemberError;
 use paxos_engine::net::NetError;
 use paxos_engine::reactor::{ReactorError, StartError};
 use std::process::ExitCode;
@@ -40,6 +41,12 @@ impl From<ExitStatus> for ExitCode {
 }
 
 impl CommandError {
+    /// Prints the message, and returns the exit status.
+    pub fn report(self) -> ExitCode {
+        crate::logger::complain(&self.sentence);
+        self.status.into()
+    }
+
     pub fn configuration(sentence: String) -> CommandError {
         CommandError { status: ExitStatus::Configuration, sentence }
     }
@@ -85,6 +92,17 @@ impl From<ReactorError> for CommandError {
 impl From<NetError> for CommandError {
     fn from(error: NetError) -> CommandError {
         error.to_string().into()
+    }
+}
+
+impl From<MemberError> for CommandError {
+    fn from(error: MemberError) -> CommandError {
+        let status = match error {
+            MemberError::Configuration(_) => ExitStatus::Configuration,
+            MemberError::Timeout(_) => ExitStatus::Incomplete,
+            MemberError::Refused(_) | MemberError::System(_) => ExitStatus::Failed,
+        };
+        CommandError { status, sentence: format!("paxos: {error}") }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The client's progress on stderr: a line that is redrawn on a terminal, and a message when
 //! nothing is decided for a while.
 
-use crate::commands::logger::complain;
+use crate::logger::complain;
 use indicatif::{ProgressBar, ProgressStyle};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::client::{AcceptorsHeard, Client};
