@@ -202,3 +202,14 @@ fn a_client_that_resumes_a_file_after_kills_gets_each_line_into_the_order_once()
     let told = std::fs::read_to_string(&acked).expect("it was written");
     assert_eq!(told.lines().last(), Some("6000"));
 }
+
+#[test]
+fn the_count_of_an_earlier_run_is_reset_even_if_the_client_cannot_start() {
+    let cluster = Cluster::new();
+    let wrong = cluster.write("wrong.conf", "nonsense\n");
+    for (before, after) in [("", ""), ("100\n", "100\n0\n"), ("7\n10", "7\n10\n0\n")] {
+        let file = cluster.write("acked", before);
+        cluster.client_of(&wrong, 1, "x\n", &["--acked", file.to_str().expect("a path of ours")]).fails();
+        assert_eq!(std::fs::read_to_string(&file).expect("it exists"), after);
+    }
+}

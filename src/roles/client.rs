@@ -33,7 +33,8 @@ pub struct ClientArgs {
     /// Append the number of decided values to a file, one line whenever it grows
     ///
     /// With a last line of N, the first N lines of stdin are decided, even after a crash of the
-    /// client.
+    /// client. Lines that the client refuses as too long do not count. If the file is not empty, the
+    /// client first appends a 0.
     #[arg(long, value_name = "FILE")]
     acked: Option<PathBuf>,
     /// Skip the lines of stdin that the log already holds from earlier runs of this client
@@ -49,6 +50,8 @@ pub struct ClientArgs {
 }
 
 pub fn run(args: &ClientArgs) -> Result<ExitCode, CommandError> {
+    // This comes first, so that a run that fails to start does not leave an earlier run's count.
+    let acked = args.acked.as_deref().map(AckedFile::open).transpose()?;
     let GuestId { number: id, is_auto } = args.role.id;
     if is_auto && args.resume {
         return Err(
@@ -61,7 +64,6 @@ pub fn run(args: &ClientArgs) -> Result<ExitCode, CommandError> {
         return Err("65535 belongs to `paxos migrate`: give this client another id".to_string().into());
     }
     let conf = load(&args.role.conf)?;
-    let acked = args.acked.as_deref().map(AckedFile::open).transpose()?;
     let mut reactor = Reactor::open(id, ReactorOwner::Program)?;
     let make = if is_auto { Client::auto } else { Client::new };
     reactor.add(&conf, Role::Client, |setup| HostedRole::Client(Box::new(make(setup))))?;

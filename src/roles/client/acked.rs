@@ -7,6 +7,7 @@ use paxos_engine::stdio::stdout::{FULL_DISK_PAUSE, lacks_space};
 use paxos_engine::text::counted;
 use std::fs::File;
 use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -31,7 +32,13 @@ pub struct AckedFile {
 impl AckedFile {
     pub fn open(path: &Path) -> Result<AckedFile, String> {
         let file = File::options().append(true).create(true).open(path);
-        let file = file.map_err(|error| format!("{}: {error}", path.display()))?;
+        let mut file = file.map_err(|error| format!("{}: {error}", path.display()))?;
+        reset_count(&mut file, path).map_err(|error| {
+            format!(
+                "{}: {error}; nothing was submitted, and the file still counts an earlier run",
+                path.display()
+            )
+        })?;
         Ok(AckedFile {
             path: path.into(),
             file,
@@ -107,4 +114,17 @@ impl AckedFile {
         self.warned = false;
         Ok(())
     }
+}
+
+/// Appends a durable 0 to the numbers of an earlier run, which say nothing about this run's input.
+fn reset_count(file: &mut File, path: &Path) -> io::Result<()> {
+    let metadata = file.metadata()?;
+    if !metadata.is_file() || metadata.len() == 0 {
+        return Ok(());
+    }
+    // A full disk may have cut the last line, and a 0 at its end would multiply that number by ten.
+    let mut last = [0];
+    let read = File::open(path).and_then(|file| file.read_exact_at(&mut last, metadata.len() - 1));
+    file.write_all(if read.is_ok() && last == *b"\n" { b"0\n" } else { b"\n0\n" })?;
+    file.sync_data()
 }
