@@ -249,3 +249,14 @@ fn stdout_is_data_and_stderr_is_talk() {
         assert!(process.terminates().stdout.is_empty());
     }
 }
+
+#[test]
+fn an_output_file_with_more_than_the_order_is_not_called_complete() {
+    let cluster = Cluster::new();
+    let _servers = cluster.servers();
+    cluster.client(1, "x\n", &[]).succeeds();
+    let file = cluster.write("order", "x\ny\n");
+    let options = ["--until-now", "--output", file.to_str().expect("a path of ours")];
+    let ended = cluster.role("learner", 1, &options).fails();
+    assert!(ended.code == Some(65) && ended.stderr.contains("2 bytes after the last value"), "{ended:?}");
+}

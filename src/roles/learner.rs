@@ -15,6 +15,7 @@ use paxos_engine::clock;
 use paxos_engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use paxos_engine::stdio::output_file::OutputFile;
 use paxos_engine::stdio::stdout::Stdout;
+use paxos_engine::text::counted;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -122,6 +123,11 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
     let end = roles::run(&args.role, Role::Learner, &mut reactor, |now, reactor| {
         let learner = reactor.learner_mut().filter(|_| is_finite);
         learner.map_or(NextTurn::Whenever, |learner| finish.turn(now, learner))
+    });
+    let closed = reactor.take_output().map_or(Ok(0), Stdout::close);
+    let end = end?;
+    let surplus = closed.map_err(|error| {
+        format!("cannot sync the file of --output, so its end may not be on disk: {error}; check the disk")
     })?;
     let Some(HostedRole::Learner(Some(learner))) = reactor.guest() else {
         unreachable!("the node has a learner")
@@ -142,6 +148,14 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
                  print all, or `--from oldest` if the later ones are enough"
             ),
         ),
+        (End::Command, _) if finish.is_complete && surplus > 0 => {
+            let sentence = format!(
+                "the file of --output differs from the order: it has {} after the last value; keep that \
+                 file, and name another one",
+                counted(surplus, "byte", "bytes")
+            );
+            return Err(CommandError { status: ExitStatus::OrderOver, sentence });
+        }
         (End::Command, _) if finish.is_complete => return Ok(ExitCode::SUCCESS),
         _ => return idle_exit_code(end, learner.lacks(), &conf.path),
     };

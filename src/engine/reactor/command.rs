@@ -68,6 +68,11 @@ impl Reactor {
         self.output = Some(output);
     }
 
+    /// Ends the printing, and returns the output.
+    pub fn take_output(&mut self) -> Option<Stdout> {
+        self.output.take().inspect(|output| output.unwatch(&self.event_loop.poller))
+    }
+
     /// Queues a packet from the learner's address. The next turn sends it.
     pub fn send<B: FixedBody>(&mut self, to: To, body: &B, tail: &[u8]) {
         if let Some(driver) =
@@ -117,8 +122,6 @@ impl Reactor {
 
 impl Drop for Reactor {
     fn drop(&mut self) {
-        if let Some(output) = &self.output {
-            output.unwatch(&self.event_loop.poller);
-        }
+        self.take_output();
     }
 }

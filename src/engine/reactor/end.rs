@@ -74,12 +74,20 @@ pub enum ReactorError {
         "the cluster has moved, and this process cannot follow: {cause}; start it again with the new {path}"
     )]
     Successor { path: PathBuf, cause: StartError },
-    /// Delivered values could not be written to stdout.
-    #[error(
-        "stdout: {0}: the learner cannot print any more values; check the file or device behind stdout, \
-         then start again"
-    )]
+    /// Delivered values could not be written to stdout, or to the file of `--output`.
+    #[error("{}", explain_output(.0))]
     Output(io::Error),
+}
+
+fn explain_output(error: &io::Error) -> String {
+    match error.kind() {
+        // The learner has refused the file's content, and the error names the remedy.
+        io::ErrorKind::InvalidData => format!("--output: {error}"),
+        _ => format!(
+            "stdout: {error}: the learner cannot print any more values; check the file or device behind \
+             stdout, then start again"
+        ),
+    }
 }
 
 fn remedy(journal_error: &io::Error) -> &'static str {

@@ -94,22 +94,24 @@ impl OutputFile {
         }
         let bookmark = if boot != 0 && record.boot == boot { record.latest } else { record.synced };
         let may_have_more = record.is_writing != 0 || bookmark.offset != record.latest.offset;
-        if record.inode != metadata.ino()
-            && may_have_more
-            && let Some(renamed) = find_renamed(path, record.inode.get())
-        {
-            file = open_output(&renamed)?;
+        let target = fs::canonicalize(path)?;
+        let renamed = (record.inode != metadata.ino())
+            .then(|| find_renamed(&target, record.inode.get(), bookmark.offset.get()))
+            .flatten();
+        if may_have_more && let Some(renamed) = &renamed {
+            file = open_output(renamed)?;
         }
         let metadata = file.metadata()?;
         if metadata.len() >= bookmark.offset.get() {
             record.latest = bookmark;
-        } else if metadata.len() > 0 && record.inode != metadata.ino() {
-            return Err(invalid(
-                "it was replaced by a shorter file; move that aside to continue in a new one".into(),
-            ));
+        } else if metadata.len() > 0 {
+            return Err(shortened(path, metadata.len(), bookmark.offset.get()));
         } else {
             if may_have_more {
                 log::warn!(target: "paxos", "{}: the file that a crash interrupted is gone, so its end cannot be checked", path.display());
+            }
+            if renamed.is_none() {
+                warn_of_empty_file(path);
             }
             record.latest.offset = 0.into();
         }
@@ -124,6 +126,7 @@ impl OutputFile {
             column: 0,
             synced_at: Instant::now(),
         };
+        sync_parent(&target)?;
         sync_parent(path)?;
         output.sync()?;
         Ok(output)
@@ -132,6 +135,11 @@ impl OutputFile {
     /// Where the learner must start. `None`: this is its first run.
     pub fn position(&self) -> Option<Position> {
         (self.record.latest.has_position != 0).then(|| self.record.latest.position.into())
+    }
+
+    /// How many bytes the file has after the last value that the learner has delivered.
+    pub(super) fn surplus(&self) -> u64 {
+        self.repeated.end - self.repeated.start
     }
 
     /// Another handle of the file that is being written.
@@ -149,10 +157,23 @@ impl OutputFile {
             return Ok(false);
         }
         self.file.sync_data()?;
-        self.file = open_output(&self.path)?;
-        let metadata = self.file.metadata()?;
+        let file = open_output(&self.path)?;
+        let (former, metadata, written) = (self.file.metadata()?, file.metadata()?, expected.1);
+        let is_renamed = former.ino() != metadata.ino() && former.nlink() > 0;
+        match metadata.len() {
+            0 if is_renamed => {}
+            length if length == written => {}
+            0 => warn_of_empty_file(&self.path),
+            length if length < written && !is_renamed => return Err(shortened(&self.path, length, written)),
+            _ => log::warn!(
+                target: "paxos",
+                "another program has written to {}, so the file may differ from the order",
+                self.path.display()
+            ),
+        }
+        self.file = file;
         (self.record.inode, self.record.latest.offset) = (metadata.ino().into(), metadata.len().into());
-        sync_parent(&self.path)?;
+        sync_parent(&fs::canonicalize(&self.path)?)?;
         self.sync().map(|()| true)
     }
 
@@ -175,6 +196,14 @@ impl OutputFile {
             let offset = self.record.latest.offset + length as u64;
             self.record.latest = Bookmark { has_position: 1, position: position.into(), offset };
             self.record.is_writing = u8::from(!self.repeated.is_empty());
+            // `copytruncate` may have emptied the file during this turn. Later, the part that was written
+            // since would look like an older copy.
+            let end = self.file.metadata()?.len();
+            if end < offset.get() && end <= length as u64 {
+                warn_of_empty_file(&self.path);
+                self.record.latest.offset = end.into();
+                return self.sync();
+            }
             self.save()?;
         }
         let is_synced = self.record.synced.as_bytes() == self.record.latest.as_bytes();
@@ -256,12 +285,13 @@ fn open_record(output: &Path) -> io::Result<(File, Option<Record>)> {
     }
 }
 
-/// The name that rotation gave the output. An inode can be reused, so the name must fit, too.
-fn find_renamed(path: &Path, inode: u64) -> Option<PathBuf> {
+/// The name that rotation gave the output. An inode can be reused, so the name and the length
+/// must fit, too.
+fn find_renamed(path: &Path, inode: u64, length_min: u64) -> Option<PathBuf> {
     let stem = path.file_stem()?.as_encoded_bytes();
     let is_renamed = |entry: &fs::DirEntry| {
         entry.file_name().as_encoded_bytes().starts_with(stem)
-            && entry.metadata().is_ok_and(|file| file.ino() == inode)
+            && entry.metadata().is_ok_and(|file| file.ino() == inode && file.len() >= length_min)
     };
     fs::read_dir(parent(path)).ok()?.flatten().find(is_renamed).map(|entry| entry.path())
 }
@@ -271,99 +301,27 @@ fn boot() -> u64 {
     fs::read("/proc/sys/kernel/random/boot_id").map_or(0, |id| wire::checksum(0, &id))
 }
 
+/// A rotation may be the cause, so this is no error.
+fn warn_of_empty_file(path: &Path) {
+    log::warn!(
+        target: "paxos",
+        "{0} was emptied or removed, so it gets only the values after those that {0}.position records",
+        path.display()
+    );
+}
+
+fn shortened(path: &Path, length: u64, written: u64) -> io::Error {
+    invalid(format!(
+        "the file has only {length} of the {written} bytes that the learner wrote, so values are missing. \
+         Put the right file back. If this one begins with the first value, you can instead remove \
+         {0}.position and start without --after, which completes it. To accept the gap, move {0} aside",
+        path.display()
+    ))
+}
+
 fn invalid(sentence: String) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, sentence)
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::stdout::Stdout;
-    use super::*;
-    use paxos_core::protocol::safety::output::LineOutput;
-    use std::io::Write;
-
-    const VALUES: [&str; 4] = ["one\n", "two\n", "three\n", "four\n"];
-
-    fn open(path: &Path) -> OutputFile {
-        OutputFile::open(path, ValueFormat::Value, false).unwrap()
-    }
-
-    /// Prints one value per turn from where the file says.
-    fn run(path: &Path, until: u64) -> io::Result<()> {
-        let file = open(path);
-        let from = file.position().unwrap_or_default().instance;
-        let mut stdout = Stdout::to_file(file)?;
-        for instance in from..until {
-            let mut output = LineOutput::default();
-            output.print(|bytes| bytes.extend_from_slice(VALUES[instance as usize].as_bytes()));
-            output.position = Some(Position { log_id: 7, instance: instance + 1, index: 0 });
-            stdout.print(&output, &[], |_| false)?;
-        }
-        Ok(())
-    }
-
-    /// Leaves the files as a learner does that dies while it writes these bytes.
-    fn crash(path: &Path, bytes: &[u8]) {
-        let mut file = open(path);
-        file.begin([bytes].into_iter()).unwrap();
-        file.file.write_all(bytes).unwrap();
-    }
-
-    #[test]
-    fn a_crash_at_any_byte_is_continued_also_when_the_file_was_rotated_meanwhile() {
-        for (cut, rotates) in (0..=10).flat_map(|cut| [(cut, false), (cut, true)]) {
-            let directory = tempfile::tempdir().unwrap();
-            let [path, rotated] = ["order", "order.1"].map(|name| directory.path().join(name));
-            run(&path, 1).unwrap();
-            crash(&path, &b"two\nthree\n"[..cut]);
-            if rotates {
-                fs::rename(&path, &rotated).unwrap();
-            }
-            run(&path, 4).unwrap();
-            let [old, new] = [rotated, path].map(|path| fs::read_to_string(path).unwrap_or_default());
-            assert!(old.ends_with('\n') == rotates && new.ends_with("four\n"), "{old:?} {new:?}");
-            assert_eq!(old + &new, VALUES.concat(), "cut at {cut}");
-        }
-    }
-
-    #[test]
-    fn a_power_failure_costs_no_value_whatever_reached_the_disk() {
-        for left in ["one\n", "one\ntw", "one\n\0\0\0\0three\n", "one\ntwo\nthree\n"] {
-            let directory = tempfile::tempdir().unwrap();
-            let path = directory.path().join("order");
-            run(&path, 1).unwrap();
-            let synced = open(&path).record.synced;
-            run(&path, 3).unwrap();
-            let mut file = open(&path);
-            (file.record.boot, file.record.synced) = (1.into(), synced);
-            file.save().unwrap();
-            drop(file);
-            fs::write(&path, left).unwrap();
-            run(&path, 4).unwrap();
-            assert_eq!(fs::read_to_string(path).unwrap(), VALUES.concat(), "{left:?}");
-        }
-    }
-
-    #[test]
-    fn an_existing_file_is_adopted_only_if_it_begins_the_order() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("order");
-        fs::write(&path, "\0ther\n").unwrap();
-        assert_eq!(run(&path, 4).unwrap_err().kind(), ErrorKind::InvalidData);
-        assert_eq!(fs::read_to_string(&path).unwrap(), "\0ther\n");
-        fs::write(&path, "one\nt").unwrap();
-        run(&path, 4).unwrap();
-        assert_eq!(fs::read_to_string(&path).unwrap(), VALUES.concat());
-    }
-
-    #[test]
-    fn a_file_has_one_writer_and_one_format() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("order");
-        run(&path, 1).unwrap();
-        let refusal = |format| OutputFile::open(&path, format, false).err().map(|error| error.kind());
-        assert_eq!(refusal(ValueFormat::Json), Some(ErrorKind::InvalidData));
-        let _first = open(&path);
-        assert_eq!(refusal(ValueFormat::Value), Some(ErrorKind::ResourceBusy));
-    }
-}
+mod tests;

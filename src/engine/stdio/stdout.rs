@@ -150,19 +150,16 @@ impl Stdout {
         }
     }
 
+    /// Makes the file of `--output` durable. Returns how many bytes it has after the last printed value.
+    pub fn close(self) -> io::Result<u64> {
+        self.tracker.map_or(Ok(0), |mut tracker| tracker.sync().map(|()| tracker.surplus()))
+    }
+
     fn means_closed(&self, error: &io::Error) -> bool {
         match error.kind() {
             ErrorKind::BrokenPipe | ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted => true,
             // A terminal that was hung up reports this error. For a file it means a broken disk.
             _ => error.raw_os_error() == Some(libc::EIO) && self.is_closed(),
-        }
-    }
-}
-
-impl Drop for Stdout {
-    fn drop(&mut self) {
-        if let Some(Err(error)) = self.tracker.as_mut().map(OutputFile::sync) {
-            log::warn!(target: "paxos", "could not sync the output, so its end may not be on disk: {error}");
         }
     }
 }
@@ -221,7 +218,15 @@ mod tests {
     }
 
     #[test]
-    fn an_output_that_takes_nothing_is_tried_again_until_the_process_is_told_to_end() {
+    fn a_reader_that_sends_nothing_back_is_still_there() {
+        let (stdout, reader) = pair();
+        reader.shutdown(std::net::Shutdown::Write).unwrap();
+        assert!(!stdout.is_closed());
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_full_disk_is_tried_again_until_the_process_is_told_to_end() {
         // /dev/full is a disk without space.
         let mut full = Stdout::new(File::options().write(true).open("/dev/full").unwrap());
         let mut pauses = 0;
@@ -231,6 +236,14 @@ mod tests {
             pauses < 3
         });
         assert_eq!((written.unwrap(), pauses), (Written::Interrupted, 3));
+    }
+
+    #[test]
+    fn a_busy_reader_is_waited_for_until_the_process_is_told_to_end() {
+        let (mut stalled, _reader) = pair();
+        rustix::io::ioctl_fionbio(&stalled.file, true).unwrap();
+        let written = stalled.write_all(std::iter::repeat(&[b'x'; 4096][..]), |_| false);
+        assert_eq!(written.unwrap(), Written::Interrupted);
 
         let (mut busy, mut reader) = pair();
         rustix::io::ioctl_fionbio(&busy.file, true).unwrap();

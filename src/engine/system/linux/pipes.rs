@@ -13,8 +13,9 @@ pub fn widen(pipe: impl AsFd, bytes: usize) {
 
 /// Whether the other end of a pipe or socket was closed, or a terminal was hung up.
 pub fn is_reader_gone(file: &File) -> bool {
-    // A TCP peer that only stopped sending looks the same, but readers do not do that.
-    let gone = PollFlags::ERR | PollFlags::HUP | PollFlags::RDHUP | PollFlags::NVAL;
-    let mut polled = [PollFd::new(file, PollFlags::RDHUP)];
+    // POLLRDHUP only says that the peer sends no more, as in every pipeline of ksh93. A TCP peer that
+    // has closed looks the same until it rejects the next write.
+    let gone = PollFlags::ERR | PollFlags::HUP | PollFlags::NVAL;
+    let mut polled = [PollFd::new(file, PollFlags::empty())];
     poll(&mut polled, Some(&Timespec::default())).is_ok() && polled[0].revents().intersects(gone)
 }

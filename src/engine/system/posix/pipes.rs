@@ -9,7 +9,8 @@ pub fn widen(_pipe: impl AsFd, _bytes: usize) {}
 /// macOS watches only for what it is asked, and answers `POLLNVAL` for a device that it cannot watch
 /// (`poll_nocancel`). The reader of such a device is still there.
 pub fn is_reader_gone(file: &File) -> bool {
-    let mut polled = [PollFd::new(file, PollFlags::HUP)];
+    // Asking for POLLHUP would watch the direction from the reader, which a reader may shut down.
+    let mut polled = [PollFd::new(file, PollFlags::OUT)];
     poll(&mut polled, Some(&Timespec::default())).is_ok()
         && polled[0].revents().intersects(PollFlags::ERR | PollFlags::HUP)
 }
