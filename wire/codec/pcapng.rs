@@ -96,6 +96,8 @@ pub fn section(file: &mut Vec<u8>, application: &str) {
 /// Describes the process, interface 0. `snap`: bytes of a packet that are kept, its IPv4 headers
 /// included; 0: all.
 pub fn interface(file: &mut Vec<u8>, name: &str, description: &str, snap: usize) {
+    // libpcap refuses a file with a packet that is longer than the stated length.
+    let snap = if snap == 0 { 0 } else { snap + IPV6_MORE };
     block(file, INTERFACE, |file| {
         put(file, &(RAW as u16).to_le_bytes());
         put(file, &[0; 2]);
@@ -112,9 +114,11 @@ pub fn interface(file: &mut Vec<u8>, name: &str, description: &str, snap: usize)
 /// that is 0. An empty comment is none.
 ///
 /// # Panics
-/// When `bytes` is longer than UDP over IPv4 can carry, or `snap` leaves not even the headers.
+/// When `bytes` is longer than UDP can carry, or `snap` leaves not even the headers.
 pub fn packet(file: &mut Vec<u8>, passage: &Passage, bytes: &[u8], snap: usize, comment: &str) {
-    assert!(HEADERS + bytes.len() <= usize::from(u16::MAX) && (snap == 0 || snap >= HEADERS));
+    // The length field of IPv6 counts only the UDP header.
+    let counted = if passage.from.is_ipv4() && passage.to.is_ipv4() { HEADERS } else { 8 };
+    assert!(counted + bytes.len() <= usize::from(u16::MAX) && (snap == 0 || snap >= HEADERS));
     let kept = if snap == 0 { bytes.len() } else { bytes.len().min(snap - HEADERS) };
     let headers = headers(passage, bytes.len() as u16);
     let (original, captured) = (headers.len() + bytes.len(), headers.len() + kept);

@@ -5,6 +5,7 @@ mod check;
 mod dump;
 mod flow;
 mod follow;
+mod reopened;
 mod stat;
 mod story;
 

@@ -10,6 +10,7 @@ pub(crate) mod json;
 mod lines;
 mod merge;
 mod output;
+mod selection;
 mod unsealed;
 pub(crate) mod walk;
 
@@ -18,13 +19,15 @@ pub use filter::{BallotId, Filter, InstanceFilter, SenderId};
 pub(crate) use merge::Merge;
 pub use merge::{CaptureInput, DatagramStream, StreamItem};
 pub use output::{FlushFirst, Output};
+pub(crate) use selection::Selection;
 pub(crate) use unsealed::Unsealed;
 
-use crate::capture::{self, CapturedDatagram, SkippedFrames};
+use crate::capture::{self, CaptureGaps, CapturedDatagram, SkippedFrames};
 use crate::outline::{Part, parts};
 use json::Json;
 pub(crate) use json::Object;
 use lines::LinePrinter;
+use output::OutputHost;
 use std::fmt;
 use std::io::{self, Write};
 use wire::Refusal;
@@ -59,6 +62,10 @@ pub trait Host {
     /// Called when no input has data yet. Flushes the output and waits a moment. Returns false to
     /// stop reading.
     fn wait(&mut self) -> bool;
+    /// Called whenever an input turns out to lack more packets, with all its gaps so far.
+    fn note_gaps(&mut self, _name: &str, _gaps: CaptureGaps) {}
+    /// Called after the last packet, if the result omits something that could not be read.
+    fn warn(&mut self, _sentence: &str) {}
 }
 
 /// Prints every packet of the inputs that the filter accepts, by time, as the data arrive.
@@ -70,6 +77,7 @@ pub fn dump<W: Write>(
     output: &Output<W>,
     host: &mut dyn Host,
 ) -> (DumpSummary, io::Result<()>) {
+    let host = &mut OutputHost { host, output };
     let mut merge = Merge::new(inputs);
     let mut printer = Printer::new(options);
     while let Some((at, datagram)) = merge.next(host) {
@@ -80,6 +88,7 @@ pub fn dump<W: Write>(
             break;
         }
     }
+    printer.selection.report(host);
     (DumpSummary { frames: merge.skipped(), ..printer.summary }, output.finish())
 }
 
@@ -120,7 +129,7 @@ impl fmt::Display for DumpSummary {
 
 /// Filters and prints the packets of one datagram after another.
 struct Printer<'a> {
-    filter: &'a Filter,
+    selection: Selection<'a>,
     /// The time of the first datagram, ns. Printed times are relative to it.
     start_ns: Option<i64>,
     summary: DumpSummary,
@@ -138,13 +147,18 @@ impl<'a> Printer<'a> {
             DumpFormat::Lines => Printed::Lines(LinePrinter::new(options.colour, options.depth)),
             DumpFormat::Json => Printed::Json(Json::default()),
         };
-        Printer { filter: &options.filter, start_ns: None, summary: DumpSummary::default(), format }
+        Printer {
+            selection: Selection::new(&options.filter),
+            start_ns: None,
+            summary: DumpSummary::default(),
+            format,
+        }
     }
 
     fn print(&mut self, to: &mut String, file: &str, datagram: &CapturedDatagram) {
         let start_ns = *self.start_ns.get_or_insert(datagram.time_ns);
         let time_ns = i128::from(datagram.time_ns) - i128::from(start_ns);
-        let in_time = self.filter.wants_time(time_ns);
+        let in_time = self.selection.filter.wants_time(time_ns);
         if in_time {
             match &mut self.format {
                 Printed::Lines(lines) => lines.begin(datagram, time_ns),
@@ -170,7 +184,7 @@ impl<'a> Printer<'a> {
     }
 
     fn part(&mut self, to: &mut String, in_time: bool, part: &Part, bytes: &[u8]) {
-        if !(in_time && self.filter.wants(part)) {
+        if !(in_time && self.selection.select(part)) {
             self.summary.left_out += u64::from(!matches!(part, Part::Cut((_, None))));
             return;
         }

@@ -9,7 +9,7 @@
 mod linux;
 
 #[cfg(target_os = "linux")]
-use linux::join;
+use linux::{drops, join};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use std::fs;
@@ -40,6 +40,9 @@ pub struct Live {
     /// `capture[given..]` was not read yet.
     capture: Vec<u8>,
     given: usize,
+    /// The datagrams that were read, and the drops that the capture has recorded.
+    received: u64,
+    dropped: u64,
     ended: Arc<AtomicBool>,
     key: Option<PathBuf>,
 }
@@ -80,6 +83,8 @@ impl Live {
             datagram: vec![0; DATAGRAM_MAX].into(),
             capture,
             given: 0,
+            received: 0,
+            dropped: 0,
             ended,
             // A relative path starts at the directory of the configuration.
             key: key.map(|key| conf.parent().unwrap_or(Path::new("")).join(key)),
@@ -89,6 +94,19 @@ impl Live {
     /// The key file of the cluster.
     pub fn key_file(&self) -> Option<&Path> {
         self.key.as_deref()
+    }
+
+    fn now_ns(&self) -> u64 {
+        self.base_ns + self.started.elapsed().as_nanos() as u64
+    }
+
+    /// Adds statistics to the capture if the kernel has dropped more, as it does while the output blocks.
+    fn record_drops(&mut self) {
+        let dropped = self.sockets.iter().filter_map(|(socket, _)| drops(socket)).map(u64::from).sum();
+        if std::mem::replace(&mut self.dropped, dropped) != dropped {
+            let time_ns = self.now_ns();
+            pcapng::statistics(&mut self.capture, time_ns, self.received, dropped, "");
+        }
     }
 
     /// Waits a moment for packets, and adds them to the capture.
@@ -106,7 +124,8 @@ impl Live {
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
                     Err(error) => return Err(error),
                 };
-                let time_ns = self.base_ns + self.started.elapsed().as_nanos() as u64;
+                self.received += 1;
+                let time_ns = self.now_ns();
                 let passage = Passage { time_ns, from, to: *group, direction: Direction::In };
                 pcapng::packet(&mut self.capture, &passage, &self.datagram[..length], 0, "");
             }
@@ -123,6 +142,7 @@ impl Read for Live {
             while self.capture.is_empty() && !self.ended.load(Ordering::Relaxed) {
                 self.wait()?;
             }
+            self.record_drops();
         }
         let rest = &self.capture[self.given..];
         let length = rest.len().min(buffer.len());
@@ -169,6 +189,11 @@ fn join(_group: SocketAddr, _interface: &InterfaceSelector) -> io::Result<UdpSoc
     Err(io::Error::other("--live needs Linux; record a process with --trace, or capture with tcpdump"))
 }
 
+#[cfg(not(target_os = "linux"))]
+fn drops(_socket: &UdpSocket) -> Option<u32> {
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -193,7 +218,7 @@ mod tests {
 
     #[test]
     #[cfg(target_os = "linux")]
-    fn what_is_sent_to_a_group_comes_as_a_capture() {
+    fn what_is_sent_to_a_group_comes_as_a_capture_or_is_counted_as_dropped() {
         use crate::capture::Capture;
         use std::{io::Write, net::Ipv4Addr};
         let [_, high, mid, low] = std::process::id().to_be_bytes();
@@ -216,5 +241,13 @@ mod tests {
             assert_eq!(datagram.destination, SocketAddr::from((address, port)));
             assert_eq!(datagram.source, sender.local_addr().expect("it is bound"));
         }
+        socket2::SockRef::from(&capture.reader().sockets[1].0).set_recv_buffer_size(0).expect("it shrinks");
+        for _ in 0..100 {
+            sender.send_to(b"PX 3", (address, 6000)).expect("loopback takes it");
+        }
+        assert!(capture.next().is_some());
+        capture.reader().ended.store(true, Ordering::Relaxed);
+        let read = 1 + capture.by_ref().count() as u64;
+        assert!((1..=100 - read).contains(&capture.gaps().dropped), "{:?}", capture.gaps());
     }
 }

@@ -1,7 +1,7 @@
 //! Reads several captures packet by packet, for the commands that count, draw or follow packets.
 
 use super::capture::{CapturedDatagram, SkippedFrames};
-use super::dump::{CaptureInput, Filter, Host, Merge};
+use super::dump::{CaptureInput, Filter, Host, Merge, Selection};
 use super::outline::{Outline, Part, parts};
 use super::wholes::Wholes;
 use wire::Packet;
@@ -49,13 +49,15 @@ pub fn each(
     mut see: impl FnMut(Sighting),
 ) -> SkippedFrames {
     let (mut start_ns, mut wholes) = (None, Wholes::default());
-    Merge::new(inputs).each(host, |file, datagram| {
+    let (mut selection, mut sealed) = (Selection::new(filter), 0);
+    let skipped = Merge::new(inputs).each(host, |file, datagram| {
         let start = *start_ns.get_or_insert(datagram.time_ns);
         let time_ns = i128::from(datagram.time_ns) - i128::from(start);
         let in_time = filter.wants_time(time_ns);
         let mut comment = datagram.note.comment.as_deref();
         for (bytes, part) in parts(datagram) {
-            let wanted = in_time && filter.wants(&part);
+            let wanted = in_time && selection.select(&part);
+            sealed += u64::from(wanted && matches!(part, Part::Sealed(..)));
             let outline = match part {
                 Part::Packet(_) => Outline::of(bytes),
                 Part::Cut((_, outline)) => outline,
@@ -68,5 +70,13 @@ pub fn each(
                 see(Sighting { file, time_ns, datagram, comment, wanted, outline, part, whole });
             }
         }
-    })
+    });
+    if sealed > 0 {
+        host.warn(&format!(
+            "the result lacks the content of {sealed} of the packets, which are sealed; open them with \
+             --key FILE"
+        ));
+    }
+    selection.report(host);
+    skipped
 }

@@ -14,6 +14,7 @@
 
 mod datagram;
 mod error;
+mod gaps;
 mod input;
 mod link;
 mod pcap;
@@ -28,6 +29,7 @@ mod trace_tests;
 pub use super::version5::TranslatedBodies;
 pub use datagram::{CapturedDatagram, Cause, Note, Truncated};
 pub use error::CaptureError;
+pub use gaps::CaptureGaps;
 pub use link::LinkType;
 pub use wire::pcapng::Direction;
 
@@ -94,6 +96,14 @@ impl<R: Read> Capture<R> {
     /// The frames skipped so far.
     pub fn skipped(&self) -> SkippedFrames {
         self.skipped
+    }
+
+    /// The gaps that the file has recorded so far. The pcap format cannot record any.
+    pub fn gaps(&self) -> CaptureGaps {
+        match &self.format {
+            Some(FileFormat::PcapNg(pcapng)) => pcapng.gaps,
+            _ => CaptureGaps::default(),
+        }
     }
 
     /// The next datagram. It takes over the allocation of `spare`.

@@ -6,7 +6,7 @@
 //! <https://www.ietf.org/archive/id/draft-ietf-opsawg-pcapng-02.html>
 
 use super::input::RecordReader;
-use super::{ByteOrder, CaptureError, LinkType, Note, RECORD_MAX, Record};
+use super::{ByteOrder, CaptureError, CaptureGaps, LinkType, Note, RECORD_MAX, Record};
 use std::io::Read;
 use std::sync::Arc;
 use wire::pcapng::{
@@ -39,6 +39,7 @@ pub struct PcapNg {
     of_process: bool,
     /// Comments on statistics since the last packet. The next packet gets them.
     remark: Option<String>,
+    pub gaps: CaptureGaps,
 }
 
 impl Default for PcapNg {
@@ -49,6 +50,7 @@ impl Default for PcapNg {
             time_ns: 0,
             of_process: false,
             remark: None,
+            gaps: CaptureGaps::default(),
         }
     }
 }
@@ -87,12 +89,7 @@ impl PcapNg {
                     let block = self.block(input, length)?;
                     return self.packet(kind, block).map(Some).map_err(damaged);
                 }
-                STATISTICS if length <= RECORD_MAX => {
-                    let content = self.block(input, length)?;
-                    if let Some(comment) = comment(self.order, content.get(12..).unwrap_or_default()) {
-                        join(&mut self.remark, comment);
-                    }
-                }
+                STATISTICS if length <= RECORD_MAX => self.read_statistics(self.block(input, length)?),
                 // Other blocks, for example of names or keys, have any length.
                 _ if length > RECORD_MAX => input.skip(length)?,
                 _ => drop(self.block(input, length)?),
@@ -134,6 +131,23 @@ impl PcapNg {
         let application = options(self.order, &content[16..]).find(|(code, _)| *code == option::APPLICATION);
         self.of_process = application.is_some_and(|(_, name)| name.starts_with(APPLICATION.as_bytes()));
         Ok(())
+    }
+
+    fn read_statistics(&mut self, content: &[u8]) {
+        let (order, Some(rest)) = (self.order, content.get(12..)) else { return };
+        if let Some(comment) = comment(order, rest) {
+            self.gaps = self.gaps + CaptureGaps::from_comment(&comment);
+            join(&mut self.remark, comment);
+        }
+        if !self.of_process
+            && let Some(interface) = self.interfaces.get_mut(order.u32(content, 0) as usize)
+            && let Some((_, value)) =
+                options(order, rest).find(|(code, value)| *code == option::DROPPED && value.len() == 8)
+        {
+            let new = (order.i64(value, 0) as u64).saturating_sub(interface.dropped);
+            interface.dropped += new;
+            self.gaps.dropped = self.gaps.dropped.saturating_add(new);
+        }
     }
 
     fn packet<'a>(&mut self, kind: u32, content: &'a [u8]) -> Result<Record<'a>, String> {
@@ -243,6 +257,8 @@ struct CapturedInterface {
     snap_length: usize,
     clock: InterfaceClock,
     name: Option<Arc<str>>,
+    /// The drops in its latest statistics, which count from the start of the capture.
+    dropped: u64,
 }
 
 impl CapturedInterface {
@@ -262,7 +278,7 @@ impl CapturedInterface {
                 _ => {}
             }
         }
-        Ok(CapturedInterface { link, snap_length, clock, name })
+        Ok(CapturedInterface { link, snap_length, clock, name, dropped: 0 })
     }
 }
 

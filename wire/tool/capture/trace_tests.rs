@@ -97,3 +97,13 @@ fn no_block_is_longer_than_is_promised_and_each_is_whole_words() {
     statistics(&mut file, 0, 0, 0, &comment);
     assert!(file.len() <= STATISTICS_MAX && file.len() % 4 == 0);
 }
+
+#[test]
+fn the_longest_ipv6_datagram_is_cut_to_the_stated_snap_length() {
+    let (mut described, mut block) = (Vec::new(), Vec::new());
+    interface(&mut described, "A2", "", 96);
+    let from = "[::1]:5000".parse().expect("an address");
+    packet(&mut block, &Passage { from, to: from, ..passage(Direction::In) }, &[0; 65_527], 96, "");
+    let (snap_length, captured_length) = (&described[12..16], &block[20..24]);
+    assert_eq!(snap_length, captured_length);
+}

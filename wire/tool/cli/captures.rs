@@ -1,11 +1,17 @@
 //! Opens the captures that are named on the command line, and reports those that cannot be read.
 
-use crate::capture::{self, Capture};
+use super::reopened::ReopenedFile;
+use crate::capture::{self, Capture, CaptureGaps};
 use crate::dump::{CaptureInput, DatagramStream, Host, Unsealed};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 use wire::Keys;
+
+/// How many captures stay open, which lets them be rotated or removed meanwhile. macOS allows a process
+/// 256 descriptors by default.
+const OPEN_MAX: usize = 128;
 
 /// Reports captures that cannot be read on standard error, and remembers whether there were any.
 /// Commands that read files need not wait for data.
@@ -13,12 +19,21 @@ use wire::Keys;
 pub struct Talk {
     pub failed: bool,
     quiet: bool,
+    /// The gaps of each input that has any.
+    pub gaps: BTreeMap<String, CaptureGaps>,
+    warnings: Vec<String>,
 }
 
 impl Talk {
     /// Reports nothing.
     pub fn quiet() -> Talk {
-        Talk { failed: false, quiet: true }
+        Talk { quiet: true, ..Talk::default() }
+    }
+
+    /// Says what the result lacks. Call it after printing the result, which would scroll it away.
+    pub fn report_omissions(&self) {
+        self.gaps.iter().for_each(|(name, gaps)| say(&format!("{name}: {gaps}")));
+        self.warnings.iter().for_each(|sentence| say(sentence));
     }
 
     pub fn fail(&mut self, what: &str) {
@@ -36,6 +51,14 @@ impl Host for Talk {
 
     fn wait(&mut self) -> bool {
         false // a file has all its data, and reading from a pipe waits
+    }
+
+    fn note_gaps(&mut self, name: &str, gaps: CaptureGaps) {
+        self.gaps.insert(name.into(), gaps);
+    }
+
+    fn warn(&mut self, sentence: &str) {
+        self.warnings.push(sentence.into());
     }
 }
 
@@ -79,7 +102,7 @@ impl CaptureArgs {
         stdin_once(&self.files)?;
         let (mut paths, mut inputs) = (Vec::new(), Vec::new());
         for path in &self.files {
-            match open(path) {
+            match open(path, inputs.len()) {
                 Ok(reader) => {
                     let stream = opened(Capture::new(reader), keys.as_ref());
                     inputs.push(CaptureInput { name: name(path), stream });
@@ -118,13 +141,19 @@ pub fn stdin_once(files: &[PathBuf]) -> Result<(), String> {
     if named > 1 { Err("standard input can be read only once: name - once".into()) } else { Ok(()) }
 }
 
-/// Opens a capture to be read once.
+/// Opens a capture to be read once. `earlier` captures were opened before it.
 ///
 /// # Errors
 /// When there is nothing to be read.
-pub fn open(path: &Path) -> Result<Box<dyn Read>, String> {
+pub fn open(path: &Path, earlier: usize) -> Result<Box<dyn Read>, String> {
     if !is_stdin(path) {
-        return Ok(Box::new(open_file(path)?));
+        let file = open_file(path)?;
+        return Ok(match file.metadata() {
+            Ok(metadata) if earlier >= OPEN_MAX && metadata.is_file() => {
+                Box::new(ReopenedFile::new(path, &metadata))
+            }
+            _ => Box::new(file),
+        });
     }
     if io::stdin().is_terminal() {
         let example = "tcpdump -U -w - udp | wire dump -";
@@ -164,7 +193,7 @@ mod tests {
 
     #[test]
     fn a_missing_file_and_a_directory_are_named() {
-        let told = |path: &str| open(Path::new(path)).err().unwrap_or_default();
+        let told = |path: &str| open(Path::new(path), 0).err().unwrap_or_default();
         assert!(told("/nowhere/run.pcap").starts_with("/nowhere/run.pcap: No such file"));
         assert_eq!(told("/"), "/: a directory; name a capture file in it");
     }
@@ -176,6 +205,20 @@ mod tests {
         let opened = CaptureArgs { files, key: KeyArg::default() }.open(&mut talk);
         assert!(opened.is_err_and(|error| error.contains("name - once")));
         assert!(!talk.failed);
+    }
+
+    #[test]
+    fn one_of_many_files_is_read_whole_without_staying_open() {
+        let path = std::env::temp_dir().join(format!("wire-many-{}", std::process::id()));
+        let text: String = (0..10_000).map(|number| number.to_string()).collect();
+        std::fs::write(&path, &text).unwrap();
+        let [first, early, late] = [0, OPEN_MAX, OPEN_MAX].map(|earlier| open(&path, earlier).unwrap());
+        assert_eq!(io::read_to_string(early).unwrap(), text);
+        std::fs::remove_file(&path).unwrap();
+        std::fs::write(&path, "another").unwrap();
+        assert!(io::read_to_string(late).unwrap_err().to_string().contains("replaced"));
+        assert_eq!(io::read_to_string(first).unwrap(), text);
+        std::fs::remove_file(&path).unwrap();
     }
 
     #[test]

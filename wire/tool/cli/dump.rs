@@ -3,7 +3,7 @@
 use super::captures::{self, name, say};
 use super::follow::Followed;
 use super::write_error;
-use crate::capture::{self, Capture};
+use crate::capture::{self, Capture, CaptureGaps};
 use crate::dump::{
     CaptureInput, DatagramStream, Depth, DumpFormat, DumpOptions, DumpSummary, Filter, FlushFirst, Host,
     Output, dump,
@@ -29,11 +29,12 @@ after a packet say why it was refused or not sent, and what the process missed b
 
 --since and --until use the same seconds. A filter on the content of packets leaves out malformed
 ones. If the capture cut a packet, a filter sees only its kind and sender, and the instance and
-ballot of a 2a or value. --follow prints packets as they arrive; it does not sort them by time.
+ballot of a 2a or value. A warning counts the cut or sealed packets that a filter could not judge.
+--follow prints packets as they arrive; it does not sort them by time.
 
 A summary on standard error counts the frames that hold no packet of the cluster. The exit status is
 1 if a file, or a part of it, could not be read; everything readable is still printed. Supported
-links: Ethernet (with VLAN tags), Linux cooked v1 and v2, BSD loopback and raw IP, with IPv4 only.
+links: Ethernet (with VLAN tags), Linux cooked v1 and v2, BSD loopback and raw IP, with IPv4 or IPv6.
 
 Examples:
   tcpdump -i lo -w run.pcap udp               record on loopback; end it with ^C
@@ -104,8 +105,10 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
         },
     };
     let output = Output::new(stdout.lock());
-    let mut host = Patient { talk: captures::Talk::default(), ended: Arc::default(), output: &output };
-    if args.follow || args.live.is_some() {
+    let is_endless = args.follow || args.live.is_some();
+    let mut host =
+        Patient { is_endless, talk: captures::Talk::default(), ended: Arc::default(), output: &output };
+    if is_endless {
         // The second ^C ends the process even if it is blocked on its output.
         signal_hook::flag::register_conditional_shutdown(SIGINT, 130, host.ended.clone())
             .and_then(|_| signal_hook::flag::register(SIGINT, host.ended.clone()))
@@ -124,7 +127,12 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
         });
     }
     for path in &args.files {
-        match open(path, args.follow, &host.ended, &output) {
+        let stream = if args.follow {
+            follow(path, &host.ended, &output)
+        } else {
+            captures::open(path, inputs.len()).map(|reader| capture_of(reader, &output))
+        };
+        match stream {
             Ok(stream) => {
                 let stream = captures::opened(stream, keys.as_ref());
                 inputs.push(CaptureInput { name: name(path), stream });
@@ -137,24 +145,19 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
     }
     let (summary, written) = dump(inputs, &options, &output, &mut host);
     match written {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(ExitCode::SUCCESS),
-        written => written.map_err(|error| write_error(&error))?,
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => return Err(write_error(&error)),
+        Ok(()) if !host.talk.failed || summary != DumpSummary::default() => say(&summary.to_string()),
+        _ => {}
     }
-    if !host.talk.failed || summary != DumpSummary::default() {
-        say(&summary.to_string());
-    }
+    host.talk.report_omissions();
     Ok(if host.talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-fn open<'a, W: Write>(
+fn follow<'a, W: Write>(
     path: &Path,
-    follow: bool,
     ended: &Arc<AtomicBool>,
     output: &'a Output<W>,
 ) -> Result<Box<dyn DatagramStream + 'a>, String> {
-    if !follow {
-        return Ok(capture_of(captures::open(path)?, output));
-    }
     if captures::is_stdin(path) {
         return Err(
             "standard input is always read until it is closed: leave out --follow, or name a file".into()
@@ -178,6 +181,8 @@ fn capture_of<'a, W: Write>(input: impl Read + 'a, output: &'a Output<W>) -> Box
 
 /// Waits for more data until ^C, for --follow and --live.
 struct Patient<'a, W> {
+    /// Only a signal ends the dump, so the first gap of an input is reported at once.
+    is_endless: bool,
     talk: captures::Talk,
     ended: Arc<AtomicBool>,
     output: &'a Output<W>,
@@ -186,6 +191,17 @@ struct Patient<'a, W> {
 impl<W: Write> Host for Patient<'_, W> {
     fn failed(&mut self, name: &str, error: capture::CaptureError) {
         self.talk.failed(name, error);
+    }
+
+    fn note_gaps(&mut self, name: &str, gaps: CaptureGaps) {
+        if self.is_endless && !self.talk.gaps.contains_key(name) {
+            say(&format!("{name}: {gaps}; the total follows after ^C"));
+        }
+        self.talk.note_gaps(name, gaps);
+    }
+
+    fn warn(&mut self, sentence: &str) {
+        self.talk.warn(sentence);
     }
 
     fn wait(&mut self) -> bool {

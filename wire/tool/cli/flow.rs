@@ -107,6 +107,7 @@ pub fn run(args: FlowArgs) -> Result<ExitCode, String> {
         }
     };
     say(&told(&summary, filtered));
+    talk.report_omissions();
     Ok(if talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 

@@ -1,11 +1,11 @@
 //! Reads a capture that another process is still writing.
 
-use crate::capture::{Capture, CaptureError, SkippedFrames};
+use super::reopened::identity;
+use crate::capture::{Capture, CaptureError, CaptureGaps, SkippedFrames};
 use crate::dump::{DatagramStream, StreamItem};
-use std::fs::{self, File, Metadata};
+use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,12 +18,20 @@ pub struct Followed {
     capture: Option<Capture<Growing>>,
     /// The frames skipped in earlier files.
     skipped: SkippedFrames,
+    /// The gaps in and between earlier files.
+    gaps: CaptureGaps,
     ended: Arc<AtomicBool>,
 }
 
 impl Followed {
     pub fn new(path: PathBuf, ended: Arc<AtomicBool>) -> Followed {
-        Followed { path, capture: None, skipped: SkippedFrames::default(), ended }
+        Followed {
+            path,
+            capture: None,
+            skipped: SkippedFrames::default(),
+            gaps: CaptureGaps::default(),
+            ended,
+        }
     }
 }
 
@@ -47,7 +55,12 @@ impl DatagramStream for Followed {
                 Some(Err(error)) if !error.is_pending() => return StreamItem::Failed(error),
                 _ if capture.reader().replaced => {
                     self.skipped = self.skipped + capture.skipped();
-                    self.capture = None;
+                    self.gaps = self.gaps + capture.gaps();
+                    // Opening comes first, so that no rotation can pass between the check and the opening.
+                    let newest = File::open(&self.path).ok();
+                    let missed = capture.reader().missed_successor(&self.path);
+                    self.gaps.overruns += u64::from(missed.is_some());
+                    self.capture = missed.or(newest).map(|file| Capture::new(Growing::new(file)));
                 }
                 // The file was replaced just now. Its last bytes may have come since the last read.
                 _ if capture.reader().is_replaced_at(&self.path) => {}
@@ -59,6 +72,10 @@ impl DatagramStream for Followed {
 
     fn skipped(&self) -> SkippedFrames {
         self.capture.as_ref().map_or(self.skipped, |capture| self.skipped + capture.skipped())
+    }
+
+    fn gaps(&self) -> CaptureGaps {
+        self.capture.as_ref().map_or(self.gaps, |capture| self.gaps + capture.gaps())
     }
 }
 
@@ -78,11 +95,25 @@ impl Growing {
     /// Whether another file is at the path now, or this one was truncated. If there is no file at
     /// the path, this one may still grow.
     fn is_replaced_at(&mut self, path: &PathBuf) -> bool {
-        let identity = |metadata: &Metadata| (metadata.dev(), metadata.ino());
         if let (Ok(ours), Ok(there)) = (self.file.metadata(), fs::metadata(path)) {
             self.replaced = identity(&ours) != identity(&there) || ours.len() < self.position;
         }
         self.replaced
+    }
+
+    /// `FILE.1`, if it was written after this file. Any files between the two are gone.
+    fn missed_successor(&self, path: &Path) -> Option<File> {
+        let ours = self.file.metadata().ok()?;
+        // If this file was truncated in place, `FILE.1` is at most a copy of it.
+        if ours.len() < self.position {
+            return None;
+        }
+        let mut name = fs::canonicalize(path).unwrap_or_else(|_| path.into()).into_os_string();
+        name.push(".1");
+        let file = File::open(name).ok()?;
+        let theirs = file.metadata().ok()?;
+        (identity(&theirs) != identity(&ours) && theirs.modified().ok()? >= ours.modified().ok()?)
+            .then_some(file)
     }
 }
 

@@ -42,5 +42,6 @@ pub fn run(args: StatArgs) -> Result<ExitCode, String> {
     }
     let counted = stat(inputs, &args.filter, &mut talk);
     super::print(&if args.json { json(&counted) } else { text(&counted) })?;
+    talk.report_omissions();
     Ok(if talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

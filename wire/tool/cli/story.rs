@@ -65,5 +65,6 @@ pub fn run(args: &StoryArgs) -> Result<ExitCode, String> {
     let (_, inputs) = args.captures.open(&mut silent)?;
     let text = tell(inputs, subject, &found, &mut silent);
     super::print(&text)?;
+    talk.report_omissions();
     Ok(if talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

@@ -3,7 +3,7 @@
 pub mod values;
 
 use crate::facts::instances;
-use crate::outline::Part;
+use crate::outline::{Outline, Part};
 use std::fmt;
 use wire::layout::Form;
 use wire::{
@@ -79,32 +79,69 @@ pub struct SenderId {
     pub id: u16,
 }
 
+/// Whether a packet passes a filter. The result of several filters is the least of theirs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum FilterMatch {
+    No,
+    /// The answer lies in a part of the packet that is sealed or was cut off.
+    Unknown,
+    Yes,
+}
+
+impl From<bool> for FilterMatch {
+    fn from(passes: bool) -> FilterMatch {
+        if passes { FilterMatch::Yes } else { FilterMatch::No }
+    }
+}
+
 impl Filter {
     pub(crate) fn wants_time(&self, time_ns: i128) -> bool {
         self.since_ns.is_none_or(|since| since <= time_ns)
             && self.until_ns.is_none_or(|until| time_ns < until)
     }
 
-    pub(crate) fn wants(&self, part: &Part) -> bool {
+    /// `continues_match`: the packet is a later fragment of an entry of one of the `clients`.
+    pub(super) fn judge(&self, part: &Part, continues_match: bool) -> FilterMatch {
         match part {
-            Part::Packet(packet) => {
+            Part::Packet(packet) => FilterMatch::from(
                 self.wants_front(packet.kind, packet.sender)
                     && self.instances.is_none_or(|wanted| instances(packet).any(|range| wanted.meets(range)))
                     && self.ballot.is_none_or(|wanted| wanted.is_in(packet))
-                    && (self.clients.is_empty() || self.clients.iter().any(|id| concerns(packet, *id)))
-            }
-            // It does not show whose values it carries.
-            Part::Cut((_, Some(outline))) | Part::Sealed(outline, _) => {
-                let (instance, ballot) = outline.front.proposal().unzip();
-                self.wants_front(outline.kind, outline.sender)
-                    && self.instances.is_none_or(|wanted| instance.is_some_and(|it| wanted.contains(it)))
-                    && self.ballot.is_none_or(|wanted| ballot.is_some_and(|it| wanted.is(it)))
-                    && self.clients.is_empty()
-            }
+                    && (self.clients.is_empty() || continues_match || self.names_client_of(packet)),
+            ),
+            Part::Cut((_, Some(outline))) | Part::Sealed(outline, _) => self.judge_outline(outline),
             // These have no kind, sender or instance, so any filter for one leaves them out.
-            Part::Cut((_, None)) => !self.malformed && !self.looks_into_packets(),
-            Part::Malformed(_) => self.malformed || !self.looks_into_packets(),
+            Part::Cut((_, None)) if self.looks_into_packets() => FilterMatch::Unknown,
+            Part::Cut((_, None)) => (!self.malformed).into(),
+            Part::Malformed(_) => (self.malformed || !self.looks_into_packets()).into(),
         }
+    }
+
+    pub(super) fn names_client_of(&self, packet: &Packet) -> bool {
+        self.clients.iter().any(|id| concerns(packet, *id))
+    }
+
+    fn judge_outline(&self, outline: &Outline) -> FilterMatch {
+        let (kind, proposal) = (outline.kind.whole(), outline.front.proposal());
+        let has_batch = matches!(kind, Kind::Phase2a | Kind::Repair);
+        let unknown_if =
+            |may_match| if has_batch || may_match { FilterMatch::Unknown } else { FilterMatch::No };
+        let instance = self.instances.map(|wanted| match proposal {
+            Some((instance, _)) => wanted.contains(instance).into(),
+            None => unknown_if(matches!(kind, Kind::Phase1b | Kind::Phase2b | Kind::CatchUp | Kind::Fetch)),
+        });
+        let ballot = self.ballot.map(|wanted| match proposal {
+            Some((_, ballot)) => wanted.is(ballot).into(),
+            None => {
+                unknown_if(kind.parts().body.fields.iter().any(|field| matches!(field.form, Form::Ballot)))
+            }
+        });
+        let client = (!self.clients.is_empty()).then(|| match kind {
+            Kind::Submit => self.clients.contains(&outline.sender.id).into(),
+            _ => unknown_if(kind == Kind::Ack),
+        });
+        let front = self.wants_front(outline.kind, outline.sender).into();
+        [instance, ballot, client].into_iter().flatten().fold(front, FilterMatch::min)
     }
 
     fn wants_front(&self, kind: Kind, sender: ProcessId) -> bool {

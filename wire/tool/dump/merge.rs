@@ -1,7 +1,9 @@
 //! Merges several captures by time. Of each input it holds only the next datagram.
 
 use super::Host;
-use crate::capture::{Capture, CaptureError, CapturedDatagram, SkippedFrames};
+use crate::capture::{Capture, CaptureError, CaptureGaps, CapturedDatagram, SkippedFrames};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 use std::io::Read;
 
 /// How many datagrams come from other inputs before an input without data is asked again.
@@ -14,6 +16,11 @@ pub trait DatagramStream {
 
     /// The frames skipped so far.
     fn skipped(&self) -> SkippedFrames;
+
+    /// The gaps found so far.
+    fn gaps(&self) -> CaptureGaps {
+        CaptureGaps::default()
+    }
 }
 
 /// What a stream returns.
@@ -42,6 +49,10 @@ impl<R: Read> DatagramStream for Capture<R> {
     fn skipped(&self) -> SkippedFrames {
         Capture::skipped(self)
     }
+
+    fn gaps(&self) -> CaptureGaps {
+        Capture::gaps(self)
+    }
 }
 
 /// A stream with the name that messages use.
@@ -56,6 +67,13 @@ pub struct CaptureInput<'a> {
 /// datagrams of one input keep their order even if its clock was set back.
 pub struct Merge<'a> {
     heads: Vec<Head<'a>>,
+    /// The time and index of each input that has a datagram. Of equal times, the input that was named
+    /// first comes first.
+    ready: BinaryHeap<Reverse<(i64, usize)>>,
+    /// The inputs to ask before the next datagram is chosen.
+    due: Vec<usize>,
+    /// The inputs that had no data when they were last asked.
+    pending: Vec<usize>,
     /// Datagrams returned since inputs without data were last asked.
     taken: u32,
     spare: Vec<u8>,
@@ -63,20 +81,31 @@ pub struct Merge<'a> {
 
 /// An input and its next datagram.
 struct Head<'a> {
-    input: CaptureInput<'a>,
+    name: String,
+    /// `None` after its end, so that many files in a row do not all keep their buffers.
+    stream: Option<Box<dyn DatagramStream + 'a>>,
     next: Option<CapturedDatagram>,
-    /// It had no data when it was last asked.
-    pending: bool,
+    skipped: SkippedFrames,
+    gaps: CaptureGaps,
 }
 
 impl<'a> Merge<'a> {
     pub fn new(inputs: Vec<CaptureInput<'a>>) -> Merge<'a> {
-        let head = |input| Head { input, next: None, pending: false };
-        Merge { heads: inputs.into_iter().map(head).collect(), taken: 0, spare: Vec::new() }
+        let (skipped, gaps) = Default::default();
+        let head =
+            |CaptureInput { name, stream }| Head { name, stream: Some(stream), next: None, skipped, gaps };
+        Merge {
+            due: (0..inputs.len()).collect(),
+            heads: inputs.into_iter().map(head).collect(),
+            ready: BinaryHeap::new(),
+            pending: Vec::new(),
+            taken: 0,
+            spare: Vec::new(),
+        }
     }
 
     pub fn name(&self, at: usize) -> &str {
-        &self.heads[at].input.name
+        &self.heads[at].name
     }
 
     /// Takes back a datagram, so that the next one can use its allocation.
@@ -87,23 +116,25 @@ impl<'a> Merge<'a> {
     /// The next datagram, with the index of its input. Waits as long as `host` does.
     pub fn next(&mut self, host: &mut dyn Host) -> Option<(usize, CapturedDatagram)> {
         loop {
-            let all = self.taken >= PATIENCE || self.heads.iter().all(|head| head.next.is_none());
-            if all {
+            if self.taken >= PATIENCE || self.ready.is_empty() {
                 self.taken = 0;
+                self.due.append(&mut self.pending);
             }
-            for head in &mut self.heads {
-                if head.next.is_none() && (all || !head.pending) {
-                    head.ask(&mut self.spare, host);
+            for at in self.due.drain(..) {
+                let head = &mut self.heads[at];
+                head.ask(&mut self.spare, host);
+                match &head.next {
+                    Some(datagram) => self.ready.push(Reverse((datagram.time_ns, at))),
+                    None if head.stream.is_some() => self.pending.push(at),
+                    None => {}
                 }
             }
-            // Of equal times, the input that was named first comes first.
-            let times = self.heads.iter().enumerate();
-            let earliest = times.filter_map(|(at, head)| Some((head.next.as_ref()?.time_ns, at))).min();
-            if let Some((_, at)) = earliest {
+            if let Some(Reverse((_, at))) = self.ready.pop() {
                 self.taken += 1;
+                self.due.push(at);
                 return self.heads[at].next.take().map(|datagram| (at, datagram));
             }
-            if !self.heads.iter().any(|head| head.pending) || !host.wait() {
+            if self.pending.is_empty() || !host.wait() {
                 return None;
             }
         }
@@ -125,23 +156,27 @@ impl<'a> Merge<'a> {
 
     /// The frames that all inputs skipped so far.
     pub fn skipped(&self) -> SkippedFrames {
-        let all = self.heads.iter().map(|head| head.input.stream.skipped());
+        let all = self.heads.iter().map(|head| head.skipped);
         all.fold(SkippedFrames::default(), |sum, skipped| sum + skipped)
     }
 }
 
 impl Head<'_> {
     fn ask(&mut self, spare: &mut Vec<u8>, host: &mut dyn Host) {
-        self.pending = false;
-        loop {
-            match self.input.stream.next(spare) {
+        while let Some(stream) = &mut self.stream {
+            let item = stream.next(spare);
+            self.skipped = stream.skipped();
+            if std::mem::replace(&mut self.gaps, stream.gaps()) != self.gaps {
+                host.note_gaps(&self.name, self.gaps);
+            }
+            match item {
                 StreamItem::Datagram(datagram) => self.next = Some(datagram),
-                StreamItem::Pending => self.pending = true,
+                StreamItem::Pending => {}
                 StreamItem::Failed(error) => {
-                    host.failed(&self.input.name, error);
+                    host.failed(&self.name, error);
                     continue;
                 }
-                StreamItem::End => {}
+                StreamItem::End => self.stream = None,
             }
             return;
         }

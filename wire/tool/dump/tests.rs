@@ -8,11 +8,19 @@ use std::io::Read;
 
 /// Keeps what it hears, and never waits.
 #[derive(Default)]
-struct Heard(Vec<CaptureError>);
+struct Heard(Vec<CaptureError>, Vec<String>);
 
 impl Host for Heard {
     fn failed(&mut self, _: &str, error: CaptureError) {
         self.0.push(error);
+    }
+
+    fn note_gaps(&mut self, _: &str, gaps: CaptureGaps) {
+        self.1.push(gaps.to_string());
+    }
+
+    fn warn(&mut self, sentence: &str) {
+        self.1.push(sentence.into());
     }
 
     fn wait(&mut self) -> bool {
@@ -193,7 +201,8 @@ fn a_reader_that_left_ends_the_dump_with_the_error_of_writing() {
     for (frames, cut) in [(&many[..1], 0), (&many[..2], 1), (&many[..], 0)] {
         let file = pcap(frames);
         let output = Output::new(Left);
-        let (_, _, written) = dump_to(vec![&file[..file.len() - cut]], &DumpOptions::default(), &output);
+        let (_, errors, written) = dump_to(vec![&file[..file.len() - cut]], &DumpOptions::default(), &output);
+        assert!(errors.is_empty(), "the input is not to blame: {errors:?}");
         assert!(written.is_err_and(|error| error.kind() == io::ErrorKind::BrokenPipe));
     }
 }
@@ -369,4 +378,57 @@ fn lines_of_traces_and_of_other_captures_are_aligned_once_a_trace_was_seen() {
     assert_eq!(columns.len(), 2);
     assert!(lines.starts_with("  0.000000 A2 in   127.0.0.1:5000 > "), "{lines}");
     assert!(columns[0] == columns[1], "{lines}");
+}
+
+/// The warnings of `wire dump`, and those of the commands that count, draw or follow packets.
+fn warnings(file: &[u8], filter: Filter) -> [String; 2] {
+    let inputs = || vec![CaptureInput { name: "run".into(), stream: Box::new(Capture::new(file)) }];
+    let mut heard = [Heard::default(), Heard::default()];
+    crate::sighting::each(inputs(), &filter, &mut heard[1], |_| {});
+    let options = DumpOptions { filter, ..DumpOptions::default() };
+    dump(inputs(), &options, &Output::new(io::sink()), &mut heard[0]).1.expect("a sink takes it");
+    heard.map(|heard| heard.1.join("\n"))
+}
+
+#[test]
+fn a_filter_warns_of_the_packets_that_it_cannot_judge() {
+    let seven = || Filter { instances: Some(InstanceFilter { first: 7, last: 7 }), ..Filter::default() };
+    let mut vote = example(wire::Kind::Phase2b);
+    let cut = trace_of(&vote, 50, "");
+    vote[..2].copy_from_slice(&wire::MAGIC_SEALED);
+    let sealed = trace_of(&vote, 1000, "");
+    for (file, remedy) in [(&cut, "--trace-snap 0"), (&sealed, "--key")] {
+        assert!(warnings(file, seven()).iter().all(|text| text.contains(remedy)), "{remedy}");
+        assert_eq!(warnings(file, Filter { kinds: vec![wire::Kind::Phase2a], ..seven() }), ["", ""]);
+    }
+    assert!(warnings(&sealed, Filter::default())[1].contains("--key"));
+}
+
+#[test]
+fn a_gap_is_reported_although_no_packet_follows_it() {
+    let mut file = trace_of(&packet(0), 1000, "");
+    wire::pcapng::statistics(&mut file, 0, 1, 0, "9 packets are left out here: the disk did not keep up");
+    assert!(warnings(&file, Filter::default()).iter().all(|text| text.contains("missing 9 of the packets")));
+}
+
+#[test]
+fn the_filter_for_a_client_keeps_all_fragments_of_its_long_entries() {
+    use wire::{Body, EntryHeader, Layout, Packet, Piece, Stamp};
+    use zerocopy::FromBytes;
+    let bytes = example(wire::Kind::Phase2aFragment);
+    let model = Packet::parse(&bytes).expect("an example is well formed");
+    let Body::Phase2aFragment(&body, _) = model.body else { panic!("{model}") };
+    let frames = [(1, 0), (2, 0), (1, 1), (2, 1)].map(|(client, index): (u16, _)| {
+        let (mut body, mut batch, mut buffer) = (body, [0; 2000], [0; 1472]);
+        EntryHeader::mut_from_prefix(&mut batch).expect("it fits").0.client = client.into();
+        let (piece, tail) = Piece::cut(&batch, 1000, index, 0);
+        (body.piece, body.whole.instance) = (piece, u64::from(10 + client).into());
+        let layout = Layout { packet: 1472, cluster: 1, trailer: 0 };
+        let stamp = Stamp { log: 1, ..Stamp::default() };
+        let length = wire::encode(&mut buffer, layout, model.sender, stamp, &body, &[tail]);
+        on_ethernet(&buffer[..length])
+    });
+    let filter = Filter { clients: vec![1], ..Filter::default() };
+    let (lines, ..) = dumped_with(&[&pcap(&frames)], &DumpOptions { filter, ..DumpOptions::default() });
+    assert_eq!((lines.lines().count(), lines.matches(" i11").count()), (2, 2), "{lines}");
 }

@@ -1,7 +1,7 @@
 //! Opens the sealed packets of a stream.
 
 use super::{DatagramStream, StreamItem};
-use crate::capture::{CapturedDatagram, SkippedFrames};
+use crate::capture::{CaptureGaps, CapturedDatagram, SkippedFrames};
 use crate::version5;
 use wire::Keys;
 use wire::sealing::Opener;
@@ -33,6 +33,10 @@ impl<S: DatagramStream> DatagramStream for Unsealed<S> {
     fn skipped(&self) -> SkippedFrames {
         self.stream.skipped()
     }
+
+    fn gaps(&self) -> CaptureGaps {
+        self.stream.gaps()
+    }
 }
 
 impl DatagramStream for Box<dyn DatagramStream + '_> {
@@ -42,6 +46,10 @@ impl DatagramStream for Box<dyn DatagramStream + '_> {
 
     fn skipped(&self) -> SkippedFrames {
         (**self).skipped()
+    }
+
+    fn gaps(&self) -> CaptureGaps {
+        (**self).gaps()
     }
 }
 

@@ -45,6 +45,18 @@ pub fn join(group: SocketAddr, interface: &InterfaceSelector) -> io::Result<UdpS
     Ok(socket.into())
 }
 
+/// How many datagrams the kernel has dropped at this socket. Kernels before 4.12 do not tell.
+pub fn drops(socket: &UdpSocket) -> Option<u32> {
+    let mut counters = [0u32; libc::SK_MEMINFO_DROPS as usize + 1];
+    let mut length = size_of_val(&counters) as libc::socklen_t;
+    // SAFETY: `counters` has `length` bytes, and the kernel writes no more.
+    let result = unsafe {
+        let counters = counters.as_mut_ptr().cast();
+        libc::getsockopt(socket.as_raw_fd(), libc::SOL_SOCKET, libc::SO_MEMINFO, counters, &mut length)
+    };
+    (result == 0).then_some(counters[libc::SK_MEMINFO_DROPS as usize])
+}
+
 /// Asks for runs of packets (UDP_GRO). Kernels without it deliver single packets, which works as
 /// well.
 fn take_runs(socket: &Socket) {

@@ -48,7 +48,10 @@ fn head(stat: &Stat) -> String {
     };
     also(stat.malformed, "malformed: begin as a packet of ours and are none");
     also(stat.cut_short, "cut by the capture within their header: counted nowhere below");
-    also(all.cut, "cut by the capture: counted by their unchecked headers, what they say is not known");
+    also(
+        all.cut,
+        "cut by the capture, or sealed: counted by their unchecked headers, what they say is not known",
+    );
     also(stat.counts.others, "sightings of packets of further processes: counted nowhere below");
     also(
         stat.counts.old,

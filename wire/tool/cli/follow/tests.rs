@@ -151,3 +151,20 @@ fn it_ends_when_it_is_told_to_even_in_the_middle_of_a_record() {
     ended.store(true, Ordering::Relaxed);
     assert!(matches!(followed.next(&mut Vec::new()), StreamItem::End));
 }
+
+#[test]
+fn a_reader_that_rotations_overtake_reads_what_is_left_and_reports_the_gap() {
+    let place = Place::new("overrun");
+    let path = place.file("run.pcap");
+    let rotate = |sequence| {
+        fs::rename(&path, place.file("run.pcap.1")).expect("renamed");
+        fs::write(&path, pcap(&[sequence])).expect("written");
+    };
+    fs::write(&path, pcap(&[1])).expect("written");
+    let mut followed = Followed::new(path.clone(), Arc::default());
+    assert_eq!(whole(&mut followed), [1]);
+    rotate(2);
+    assert_eq!((whole(&mut followed), followed.gaps().overruns), (vec![2], 0));
+    (3..=5).for_each(rotate);
+    assert_eq!((whole(&mut followed), followed.gaps().overruns), (vec![4, 5], 1));
+}

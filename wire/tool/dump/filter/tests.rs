@@ -8,7 +8,10 @@ fn wanted(filter: &Filter) -> Vec<String> {
     let examples = examples();
     let packets = examples.iter().map(|bytes| Packet::parse(bytes).expect("an example is well formed"));
     let head = |packet: Packet| format!("{} {}", packet.sender, packet.kind);
-    packets.filter(|packet| filter.wants(&Part::Packet(*packet))).map(head).collect()
+    packets
+        .filter(|packet| filter.judge(&Part::Packet(*packet), false) == FilterMatch::Yes)
+        .map(head)
+        .collect()
 }
 
 #[test]
@@ -97,4 +100,22 @@ fn a_client_is_looked_for_in_submits_acks_and_batches() {
     assert_eq!(of(2), ["P1 2a", "A2 value"]);
     assert_eq!(of(7), ["P1 ack"]);
     assert_eq!(wanted(&Filter { clients: vec![2, 7], ..Filter::default() }).len(), 3);
+}
+
+#[test]
+fn a_packet_that_matches_is_never_ruled_out_by_its_beginning() {
+    let filters = [
+        Filter { instances: Some(InstanceFilter { first: 0, last: u64::MAX }), ..Filter::default() },
+        Filter { ballot: Some(BallotId { round: 3, proposer: 1 }), ..Filter::default() },
+        Filter { clients: vec![1], ..Filter::default() },
+    ];
+    for bytes in examples() {
+        let packet = Packet::parse(&bytes).expect("an example is well formed");
+        for filter in &filters {
+            let whole = filter.judge(&Part::Packet(packet), false);
+            for outline in (0..bytes.len()).filter_map(|length| Outline::of(&bytes[..length])) {
+                assert!([whole, FilterMatch::Unknown].contains(&filter.judge_outline(&outline)), "{packet}");
+            }
+        }
+    }
 }

@@ -1,0 +1,61 @@
+//! Counts the packets that a capture is known to lack.
+
+use std::fmt;
+
+/// What is missing from a capture, by cause.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CaptureGaps {
+    /// Datagrams that the kernel dropped before the recording program read them.
+    pub dropped: u64,
+    /// Packets that a process left out of its trace, because the disk was too slow.
+    pub unwritten: u64,
+    /// How often a followed file was rotated again before its reader had opened it.
+    pub overruns: u64,
+}
+
+impl CaptureGaps {
+    /// The gap that a comment on the statistics of a trace describes. The counters beside the comment
+    /// lack the unwritten packets, and include the drops of earlier files.
+    pub(super) fn from_comment(comment: &str) -> CaptureGaps {
+        let count =
+            |before: &str, after: &str| comment.strip_prefix(before)?.split_once(after)?.0.parse().ok();
+        CaptureGaps {
+            dropped: count("the kernel dropped ", " datagrams").unwrap_or(0),
+            unwritten: count("", " packets are left out here").unwrap_or(0),
+            overruns: 0,
+        }
+    }
+}
+
+impl std::ops::Add for CaptureGaps {
+    type Output = CaptureGaps;
+
+    /// Saturates, because a damaged file may state any number.
+    fn add(self, other: CaptureGaps) -> CaptureGaps {
+        CaptureGaps {
+            dropped: self.dropped.saturating_add(other.dropped),
+            unwritten: self.unwritten.saturating_add(other.unwritten),
+            overruns: self.overruns.saturating_add(other.overruns),
+        }
+    }
+}
+
+impl fmt::Display for CaptureGaps {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let CaptureGaps { dropped, unwritten, overruns } = *self;
+        let sentences = [
+            (
+                dropped,
+                format!("the kernel dropped {dropped} of the datagrams, because they were not read in time"),
+            ),
+            (
+                unwritten,
+                format!("the trace is missing {unwritten} of the packets, because its disk was too slow"),
+            ),
+            (overruns, "the file was rotated faster than it was read, so packets may be missing".into()),
+        ];
+        let sentences = sentences.into_iter().filter_map(|(count, sentence)| (count > 0).then_some(sentence));
+        f.write_str(&sentences.collect::<Vec<_>>().join("; "))
+    }
+}
