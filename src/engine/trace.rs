@@ -132,11 +132,9 @@ impl PacketTrace {
         }
     }
 
-    /// Notes that the kernel has dropped this many datagrams since the start, the latest ones at
-    /// this socket.
-    pub fn dropped(&mut self, datagrams: u64, at: SocketAddr) {
-        let new = datagrams.saturating_sub(self.dropped);
-        self.dropped = datagrams;
+    /// Notes that the kernel has dropped this many more datagrams at this socket.
+    pub fn dropped(&mut self, new: u64, at: SocketAddr) {
+        self.dropped += new;
         let comment = Comment::new(format_args!(
             "the kernel dropped {new} datagrams at {at}: no room in the receive buffer"
         ));
@@ -222,6 +220,13 @@ impl Drop for PacketTrace {
         self.statistics(Comment::new(format_args!("the end: {traced} packets, {left_out} left out")));
         self.submit_block();
         self.blocks.wait_until_written(deadline);
+        if self.blocks.is_writing() {
+            log::warn!(
+                target: "paxos",
+                "the trace lacks its last packets, because they could not be written within {} s",
+                END_WAIT.as_secs()
+            );
+        }
         if left_out > 0 {
             log::warn!(
                 target: "paxos",
@@ -247,7 +252,7 @@ impl Comment {
 }
 
 // The longest packet and the reports before it fit an empty block.
-const _: () = assert!(u16::MAX as usize + PACKET_OVERHEAD + 2 * STATISTICS_MAX < TRACE_BLOCK_MIN);
+const _: () = assert!(HEADERS + u16::MAX as usize + PACKET_OVERHEAD + 2 * STATISTICS_MAX < TRACE_BLOCK_MIN);
 
 #[cfg(test)]
 mod tests;

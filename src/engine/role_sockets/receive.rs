@@ -63,10 +63,11 @@ impl RoleSockets {
         let to = self.endpoints.addresses()[socket];
         let drops = receiver.drops.filter(|drops| *drops != state.drops);
         if let Some(drops) = drops {
-            self.stats.drops = self.stats.drops.wrapping_add(drops.wrapping_sub(state.drops));
+            let new = drops.wrapping_sub(state.drops);
+            self.stats.drops = self.stats.drops.wrapping_add(new);
             state.drops = drops;
             if let Some(trace) = trace {
-                trace.dropped(self.stats.drops.into(), to);
+                trace.dropped(new.into(), to);
             }
         }
         self.pass_on(now, receiver, roster);

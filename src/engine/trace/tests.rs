@@ -172,7 +172,9 @@ fn what_the_disk_does_not_keep_up_with_is_left_out_and_counted() {
     trace.received(from, to, &bytes(all, 1000), None);
     drop(trace);
     let bytes = reader.join().expect("it read");
-    let read: Vec<CapturedDatagram> = Capture::new(&bytes[..]).map(Result::unwrap).collect();
+    let mut capture = Capture::new(&bytes[..]);
+    let read: Vec<CapturedDatagram> = capture.by_ref().map(Result::unwrap).collect();
+    assert_eq!(capture.gaps().unwritten, left_out);
     assert_eq!(read.len() as u64 + left_out, all as u64 + 1);
     let last = read.last().expect("the last one");
     let comment = last.note.comment.as_deref().expect("it says what is missing before it");
@@ -180,14 +182,19 @@ fn what_the_disk_does_not_keep_up_with_is_left_out_and_counted() {
 }
 
 #[test]
-fn a_full_disk_ends_the_trace_and_nothing_else() {
+fn a_failed_write_ends_the_trace_and_nothing_else() {
+    let directory = tempdir().unwrap();
+    let path = directory.path().join("a2.pcapng");
+    // The first rotation fails, because a directory is in its way.
+    fs::create_dir(directory.path().join("a2.pcapng.1")).unwrap();
     let (from, to) = addresses();
-    let mut trace = PacketTrace::open(&options(Path::new("/dev/full")), ME).expect("it can be opened");
+    let options = TraceOptions { bytes_max: 8 * TRACE_BLOCK_MIN, ..options(&path) };
+    let mut trace = PacketTrace::open(&options, ME).expect("it can be opened");
     for number in 0..50_000 {
         trace.received(from, to, &bytes(number, 1000), None);
     }
     trace.blocks.wait_until_written(Instant::now() + END_WAIT);
-    assert!(trace.blocks.over);
+    assert!(trace.blocks.over && !read(&path).is_empty());
 }
 
 #[test]
@@ -200,4 +207,32 @@ fn two_processes_do_not_write_one_file() {
     let nowhere = directory.path().join("nowhere/a2.pcapng");
     let refused = PacketTrace::open(&options(&nowhere), ME).err().expect("there is no such directory");
     assert!(refused.to_string().contains("nowhere/a2.pcapng: No such file"), "{refused}");
+}
+
+#[test]
+fn an_empty_file_is_used_and_the_drops_of_all_sockets_add_up() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let mut trace = PacketTrace::open(&options(file.path()), ME).expect("it can be written");
+    trace.dropped(3, addresses().0);
+    trace.dropped(2, addresses().1);
+    drop(trace);
+    let mut capture = Capture::new(file);
+    assert!(capture.next().is_none());
+    assert_eq!(capture.gaps().dropped, 5);
+}
+
+#[test]
+fn rotations_and_restarts_stay_where_a_link_leads() {
+    let directory = tempdir().unwrap();
+    let [link, former] = ["link", "target.1"].map(|name| directory.path().join(name));
+    std::os::unix::fs::symlink("target", &link).unwrap();
+    let (from, to) = addresses();
+    let options = TraceOptions { bytes_max: 8 * TRACE_BLOCK_MIN, ..options(&link) };
+    for count in [options.bytes_max / 1000, 1] {
+        let mut trace = PacketTrace::open(&options, ME).expect("it can be written");
+        (0..count).for_each(|number| trace.received(from, to, &bytes(number, 1000), None));
+        drop(trace);
+        assert!(link.is_symlink() && !read(&former).is_empty());
+        assert_eq!(read(&link).last().map(number), Some(count - 1));
+    }
 }

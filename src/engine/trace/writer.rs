@@ -63,13 +63,18 @@ impl Blocks {
 
     /// Waits until all blocks are written, or until the deadline.
     pub fn wait_until_written(&mut self, deadline: Instant) {
-        while self.writing > 0 && !self.over {
+        while self.is_writing() {
             match self.written.recv_timeout(deadline.saturating_duration_since(Instant::now())) {
                 Ok(block) => self.put_back(block),
                 Err(RecvTimeoutError::Timeout) => return,
                 Err(RecvTimeoutError::Disconnected) => self.over = true,
             }
         }
+    }
+
+    /// Whether the writer still has blocks to write.
+    pub fn is_writing(&self) -> bool {
+        self.writing > 0 && !self.over
     }
 
     fn put_back(&mut self, mut block: TraceBlock) {
@@ -111,24 +116,29 @@ impl Writer {
     pub fn open(options: &TraceOptions, header: Vec<u8>) -> Result<Writer, TraceError> {
         let path = options.path.clone();
         let refused = |error| TraceError::File(path.clone(), error);
-        let (file, direct) = match fs::metadata(&path) {
+        let (path, (file, direct)) = match fs::metadata(&path) {
             Ok(metadata) if metadata.is_dir() => {
                 return Err(TraceError::Directory(path));
             }
             Ok(metadata) if !metadata.is_file() => {
-                (File::options().write(true).open(&path).map_err(refused)?, None)
+                (path.clone(), (File::options().write(true).open(&path).map_err(refused)?, None))
             }
-            Ok(metadata) => {
-                let former = File::open(&path).map_err(refused)?;
+            found => {
+                let former = if found.is_ok() { File::open(&path) } else { create_private(&path) };
+                let former = former.map_err(refused)?;
                 if flock(&former, FlockOperation::NonBlockingLockExclusive).is_err() {
                     return Err(TraceError::InUse(path));
                 }
-                if metadata.len() > 0 {
-                    fs::rename(&path, former_path(&path)).map_err(refused)?;
+                // A rotation must rename the file, and not a symbolic link to it.
+                let target = fs::canonicalize(&path).map_err(refused)?;
+                if former.metadata().map_err(refused)?.len() > 0 {
+                    fs::rename(&target, former_path(&target)).map_err(refused)?;
                 }
-                begin(&path).map_err(refused)?
+                // An empty file stays in place, and `begin` locks it again.
+                flock(&former, FlockOperation::Unlock).map_err(|error| refused(error.into()))?;
+                let files = begin(&target).map_err(refused)?;
+                (target, files)
             }
-            Err(_) => begin(&path).map_err(refused)?,
         };
         Ok(Writer { path, file, direct, length: 0, length_max: options.bytes_max / 2, header })
     }
