@@ -13,12 +13,12 @@ installed=$root/target/bindings
 export PYTHONPATH=$installed/python PKG_CONFIG_PATH=$installed/lib/pkgconfig
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where cargo has a network
     for tool in cargo pkg-config cc python3; do command -v $tool >/dev/null || skip "$tool is missing"; done
-    ls "$built"/{paxos,libpaxos_c.so,libpaxos_python.so,examples/counter,api,api_0_3} >/dev/null 2>&1 ||
-        (cd "$root" && cargo build --workspace --lib --bins --example counter)
+    ls "$built"/{paxos,libpaxos_c.so,libpaxos_python.so,examples/{counter,api_0_4,typed},api,api_0_3} >/dev/null 2>&1 ||
+        (cd "$root" && cargo build --workspace --lib --bins --example counter --example api_0_4 --example typed)
     rm -rf -- "$installed"
     BUILT=$built "$root/scripts/capi.sh" "$installed"
     BUILT=$built "$suite/python/assemble.sh" "$PYTHONPATH"
-    PAXOS_BIN=$built/paxos PAXOS_PYTHON=python3 "$suite/compat/run.sh" test_programs || (($? == SKIPPED))
+    PAXOS_BIN=$built/paxos PAXOS_PYTHON=python3 "$suite/compat/run.sh" test_programs test_services || (($? == SKIPPED))
 fi
 begin "$@" 1000
 

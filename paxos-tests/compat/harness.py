@@ -1,16 +1,20 @@
 """Clusters whose processes come from different builds."""
 
+import contextlib
+import http.client
 import json
 import os
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 FIXTURES = HERE / "fixtures"
-# A build is a directory with paxos, wire and libpaxos_c.so.
+# A build is a directory with paxos, wire and libpaxos_c.so. Typed services also need
+# libpaxos_python.so and examples/typed.
 CURRENT = Path(os.environ["PAXOS_BIN"]).parent
 RELEASES = {
     version: Path(os.environ["PAXOS_RELEASES"], commit, "target/release")
@@ -24,6 +28,8 @@ learners 239.0.0.1 8000
 """
 DURABLE = MULTICAST + "data d%i\n"
 TIMEOUT = 180
+# Multiplies the counts of the long modules.
+SCALE = int(os.environ.get("SCALE", "1"))
 
 
 def since(first):
@@ -50,6 +56,16 @@ def lines(prefix, count):
 
 def objects(output):
     return [json.loads(line) for line in output.splitlines()]
+
+
+def http_request(url, line, body="", headers=()):
+    """Sends a request such as `GET /`. The response has its body in `text`."""
+    connection = http.client.HTTPConnection(url.removeprefix("http://"), timeout=TIMEOUT)
+    with contextlib.closing(connection):
+        connection.request(*line.split(), body.encode(), dict(headers))
+        response = connection.getresponse()
+        response.text = response.read().decode()
+        return response
 
 
 def digest(path):
@@ -102,6 +118,11 @@ class Cluster:
     def start(self, build, role, number, *arguments, conf="paxos.conf", **options):
         command = [build / "paxos", role, str(number), conf, *arguments]
         return self.spawn(f"{role}{number}", command, **options)
+
+    def join(self, build, number, seed="127.0.0.1"):
+        # The node stores the absolute path of its key. This one is valid wherever a fixture is unpacked.
+        options = ["--join", seed, "--key", "/proc/self/cwd/paxos.key"]
+        return self.spawn(f"node{number}", [build / "paxos", "node", str(number), *options])
 
     def serve(self, build, acceptors=(1, 2, 3)):
         for number in acceptors:
@@ -157,6 +178,14 @@ class Cluster:
             subprocess.run(command, check=True)
             self.programs[name, build, headers] = directory / name
         return self.programs[name, build, headers]
+
+    def python(self, build):
+        """The command for a Python with the package of `build`, which that build's own script assembles."""
+        if build not in self.programs:
+            self.programs[build] = tempfile.mkdtemp(prefix="python-", dir=self.path)
+            command = [source(build) / "paxos-tests/python/assemble.sh", self.programs[build]]
+            subprocess.run(command, env=os.environ | {"BUILT": str(build)}, check=True)
+        return ["env", f"PYTHONPATH={self.programs[build]}", sys.executable]
 
     def counter(self, build, calls, size=1):
         command = [self.compile("counter", build), "paxos.conf", "50", "state", str(calls), str(size)]

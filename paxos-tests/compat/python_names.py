@@ -2,10 +2,12 @@
 
 import dataclasses
 import enum
+import importlib.util
 import inspect
 
 import paxos
 
+MODULES = ("paxos.remote", "paxos.testing")
 PROTOCOLS = {"__init__", "__await__", "__iter__", "__next__", "__aiter__", "__anext__"}
 PROTOCOLS |= {"__enter__", "__exit__", "__aenter__", "__aexit__"}
 
@@ -25,7 +27,7 @@ def function(name, value):
 
 
 def members(name, value):
-    public = [base for base in value.__mro__[1:-1] if base.__module__ in ("paxos", "builtins")]
+    public = [base for base in value.__mro__[1:-1] if base.__module__ in ("paxos", "builtins", *MODULES)]
     yield from (f"{name} is a {base.__name__}" for base in public)
     if issubclass(value, enum.Enum):
         yield from (f"{name}.{member.name} is {member.value!r}" for member in value)
@@ -52,3 +54,6 @@ def facts(name, value):
 if __name__ == "__main__":
     for exported in *paxos.__all__, "Path":
         print(*facts(exported, getattr(paxos, exported)), sep="\n")
+    for module in map(importlib.import_module, filter(importlib.util.find_spec, MODULES)):
+        for exported in module.__all__:
+            print(*facts(f"{module.__name__}.{exported}", getattr(module, exported)), sep="\n")

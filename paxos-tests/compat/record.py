@@ -10,15 +10,37 @@ import signal
 import struct
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 from unittest import mock
 
+import gateway_surface
 import surface
-from harness import DURABLE, FIXTURES, MULTICAST, RELEASES, Cluster, lines, since, source, wait_for
-from service import Service
+from harness import (
+    DURABLE,
+    FIXTURES,
+    HERE,
+    MULTICAST,
+    RELEASES,
+    TIMEOUT,
+    Cluster,
+    lines,
+    since,
+    source,
+    wait_for,
+)
+from service import LANGUAGES, Service, typed_services
 
 SEALED = "key keys\nencrypt yes\n"
 ODD_VALUES = b"\n\0\xff\r\n" + b"long" * 5000 + b"\n"
+BUSY_LEADER = """
+import paxos
+with paxos.Node("paxos.conf", 1, "data-1") as node, node.client() as client:
+    node.wait_leadership()
+    client.wait(client.submit(b"first"))
+    client.wait([client.submit(b"%d " % number * 10 * number) for number in range(100)][-1])
+    client.wait(client.submit(b"long" * 25_000))
+"""
 
 
 def pack(cluster, archive, *patterns):
@@ -207,6 +229,88 @@ def positions(build, archive):
         pack(cluster, archive, "paxos.key", "data-?", "recovered", "input", "stopped*", "killed*")
 
 
+@years_ago()
+def joined(build, archive):
+    """Nodes 2 and 3 have joined node 1, which was then removed. Node 4 is added, and has never run."""
+    with Cluster() as cluster:
+        cluster.init(build, 1)
+        first = Service(cluster, build, 1)
+        shutil.copyfile(cluster.path / "paxos.conf", cluster.path / "first.conf")
+        cluster.submit(build, 5, lines(b"before", 200))
+        first.make_history()
+        for number in 2, 3:
+            cluster.run(build, f"paxos member add paxos.conf 127.0.0.1:7{number}00")
+            cluster.join(build, number)
+            cluster.run(build, f"paxos ready {number} paxos.conf --wait 60s")
+        cluster.stop("node2")
+        second = Service(cluster, build, 2, "data-2/cluster.conf")
+        second.check_history(fired=0)
+        second.expect("save", "saved")
+        for change in "lead paxos.conf 3", "remove paxos.conf 1", "add paxos.conf 127.0.0.1:7400":
+            cluster.run(build, f"paxos member {change}")
+        cluster.submit(build, 5, lines(b"after", 200))
+        save_order(cluster, build)
+        members = cluster.run(build, "paxos member list paxos.conf --json").stdout
+        (cluster.path / "members.json").write_bytes(members)
+        cluster.stop()
+        pack(cluster, archive, "paxos.key", "data-?", "order*", "members.json", "first.conf")
+
+
+def long_entries(build, archive):
+    """Instances that span several packets, in two logs and a backup. Node 3 lacks them."""
+    with Cluster() as cluster:
+        cluster.init(build, 3)
+        for number in 1, 2, 3:
+            cluster.start(build, "node", number)
+        cluster.submit(build, 4, b"early\n")
+        cluster.run(build, "paxos ready 3 paxos.conf --spare --wait 60s")
+        cluster.stop("node1", "node3")
+        assert cluster.spawn("node1", [*cluster.python(build), "-c", BUSY_LEADER]).wait(TIMEOUT) == 0
+        cluster.start(build, "node", 1)
+        cluster.submit(build, 4, b"late\n")
+        save_order(cluster, build)
+        cluster.run(build, "paxos backup paxos.conf log.backup --log-only")
+        cluster.stop(how=signal.SIGKILL)
+        assert b"long" * 2000 in cluster.read("data-2/00000001.log"), "no entry is long; record this again"
+        pack(cluster, archive, "paxos.key", "data-?", "log.backup", "order*")
+
+
+@years_ago()
+def typed(language, build, archive):
+    """Three typed services in one order, killed with commands after their snapshots, and their backup."""
+    with Cluster() as cluster:
+        cluster.init(build, 3)
+        services = typed_services(cluster, build, language)
+        for service in services:
+            service.look()
+        for service in services:
+            service.begin_history()
+        # A replay must skip these, as the release did.
+        cluster.submit(build, 4, b'nonsense\n"unknown"\n["waiting",{"timer":{}}]\n["other","count"]\n')
+        for service in services:
+            service.end_history()
+        cluster.run(build, "paxos backup paxos.conf backup")
+        cluster.stop(how=signal.SIGKILL)
+        pack(cluster, archive, "paxos.key", "data-?", "backup")
+
+
+def typed_states(language, build, path):
+    """The states that the release itself makes of that archive."""
+    with Cluster(fixture=f"{path.parent.name}/{path.stem}") as cluster:
+        states = {one.kind: one.settled_state() for one in typed_services(cluster, build, language)}
+        path.write_text(json.dumps(states) + "\n")
+
+
+@years_ago()
+def database(build, archive):
+    """A database with the records that the library has given it."""
+    with Cluster() as cluster:
+        cluster.init(build, 1)
+        command = [*cluster.python(build), HERE / "programs/database.py", "write"]
+        assert cluster.spawn("database", command).wait(TIMEOUT) == 0
+        pack(cluster, archive, "paxos.key", "data-1", "database.json")
+
+
 def all_kinds(build):
     """A capture of the release's example packets, which cover every kind."""
     capture = struct.pack("<IHHIIII", 0xA1B2C3D4, 2, 4, 0, 0, 65535, 101)  # pcap, raw IP
@@ -279,6 +383,15 @@ WRITERS = {
         "grown.tar.gz": grown,
         "positions.tar.gz": positions,
         "python.txt": listing(surface.python),
+    },
+    "0.4.0": {
+        "joined.tar.gz": joined,
+        "long-entries.tar.gz": long_entries,
+        **{f"typed-{language}.tar.gz": partial(typed, language) for language in LANGUAGES},
+        **{f"typed-{language}.json": partial(typed_states, language) for language in LANGUAGES},
+        "database.tar.gz": database,
+        "gateway.txt": listing(gateway_surface.values),
+        "calls.txt": listing(gateway_surface.calls),
     },
     # Last, because some of these compile against the header.
     "0.1.0": {

@@ -4,9 +4,9 @@
 # run.sh record VERSION: writes the fixtures of a release in releases.txt, once.
 # run.sh build: only builds the releases.
 #
-# PAXOS_BIN names the program under test; wire and libpaxos_c.so lie beside it. The modules long_* and `record` run
+# PAXOS_BIN names the program under test; harness.py says what must lie beside it. long_data, long_rolling and `record` run
 # the releases in PAXOS_RELEASES/COMMIT/target/release, and first build the missing ones from git. With
-# ONLY_RELEASE=VERSION they build no other, so name only tests of that release.
+# ONLY_RELEASE=VERSION they build no other, so name only tests of that release. SCALE multiplies the long counts.
 # ci: plain test_fixtures test_surface
 # long: plain long_data long_surface
 # long: plain long_rolling
@@ -15,12 +15,13 @@ here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$here/../lib/run.sh"
 (($#)) || die "usage: run.sh TEST... | run.sh record VERSION | run.sh build"
+[[ ${SCALE-1} =~ ^[1-9][0-9]*$ ]] || die "SCALE must be a whole number of at least 1"
 root=$(dirname "$suite")
 PAXOS_RELEASES=$(realpath -m -- "${PAXOS_RELEASES:-$root/target/releases}")
 
 # build_releases [VERSION]
 build_releases() {
-    local version commit release
+    local version commit release targets
     while read -r version commit; do
         [[ $version == "${1:-$version}" ]] || continue
         release=$PAXOS_RELEASES/$commit
@@ -28,7 +29,13 @@ build_releases() {
         git -C "$root" cat-file -e "$commit" || skip "this checkout lacks the commit $commit"
         mkdir -p -- "$release"
         git -C "$root" archive "$commit" | tar -x -C "$release"
-        (cd "$release" && cargo build --release --workspace --locked --target-dir target)
+        targets=(--lib --bin paxos --bin wire)
+        [[ $version == 0.[123].0 ]] || targets+=(--example typed)
+        # Later releases have this program themselves.
+        [[ $version != 0.4.0 ]] || install -D -m 644 -t "$release/examples" "$here/programs/typed.rs"
+        # Further optimization would take longer than it saves in the tests.
+        (cd "$release" && CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
+            cargo build --release --workspace --locked --target-dir target "${targets[@]}")
     done <"$here/releases.txt"
 }
 
@@ -40,11 +47,10 @@ fi
 PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"
 export PAXOS_BIN PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1
 if [[ $1 == record ]]; then build_releases "${2:?usage: run.sh record VERSION}"; fi
-if [[ $* == *long_* ]]; then build_releases "${ONLY_RELEASE-}"; fi
+if [[ " $*" =~ \ long_(data|rolling) ]]; then build_releases "${ONLY_RELEASE-}"; fi
 
 required=1 enter_private_net
 # Each acceptor fills 128 MiB with zeros, which is most of the time that the quick tests would take on a disk.
-# The rolling upgrades limit each pause in delivery, and a disk that other tests keep busy would lengthen it.
 if [[ $* != *long_data* ]] && mount -t tmpfs -o size=8g tmpfs /dev/shm; then export TMPDIR=/dev/shm; fi
 cd "$here"
 if [[ $1 == record ]]; then exec python3 record.py "${@:2}"; fi

@@ -1,19 +1,22 @@
-"""Drives programs/service.c: a node whose replica has timers and request ids."""
+"""Drives the programs that run a node whose replica has timers and request ids."""
 
 import json
 import subprocess
 
-from harness import FIXTURES, wait_for
+from harness import FIXTURES, HERE, TIMEOUT, http_request, wait_for
 
 HOUR, CENTURY = 3600, 100 * 365 * 24 * 3600
+LANGUAGES = ("rust", "python")
+# The typed services that share the order of a fixture, by their nodes.
+KINDS = {1: "unnamed", 2: "upgraded", 3: "waiting"}
+COMMANDS_AFTER_SNAPSHOT = 4
 
 
-class Service:
-    """Node `number`, with the library of `build`. Its directory is the one that `paxos init` names."""
+class Program:
+    """Node `number`, which answers each line of its input. `paxos init` names its directory."""
 
-    def __init__(self, cluster, build, number, conf="paxos.conf"):
+    def __init__(self, cluster, number, command):
         self.cluster, self.name, self.asked = cluster, f"node{number}", 0
-        command = [cluster.compile("service", build, FIXTURES / "0.3.0"), conf, str(number), f"data-{number}"]
         self.process = cluster.spawn(self.name, command, stdin=subprocess.PIPE, bufsize=0)
 
     def ask(self, line):
@@ -30,12 +33,20 @@ class Service:
         answer = self.ask(line)
         assert answer == expected, f"{self.name} answered `{line}` with {answer}, not {expected}"
 
+    def await_state(self, **expected):
+        wait_for(lambda: expected.items() <= self.look().items(), f"{self.name} to have {expected}")
+
+
+class Service(Program):
+    """programs/service.c, with the library of `build`."""
+
+    def __init__(self, cluster, build, number, conf="paxos.conf"):
+        command = [cluster.compile("service", build, FIXTURES / "0.3.0"), conf, str(number), f"data-{number}"]
+        super().__init__(cluster, number, command)
+
     def look(self):
         """The state. `pending` refers to the timer of a century."""
         return json.loads(self.ask(f"look {CENTURY}"))
-
-    def await_state(self, **expected):
-        wait_for(lambda: expected.items() <= self.look().items(), f"{self.name} to have {expected}")
 
     def make_history(self):
         """Leaves timers and request ids in a snapshot, and more of both in the log after it."""
@@ -54,3 +65,63 @@ class Service:
         self.expect("3 add", "5")
         self.expect("2 timer 1", "reused")
         self.await_state(count=6, fired=fired, pending=1)
+
+
+class TypedService(Program):
+    """programs/typed.rs or programs/typed.py, with the library of `build`."""
+
+    def __init__(self, cluster, build, number, language, kind):
+        self.kind = kind
+        if language == "rust":
+            program = [build / "examples/typed"]
+        else:
+            program = [*cluster.python(build), HERE / "programs/typed.py"]
+        super().__init__(cluster, number, [*program, "paxos.conf", str(number), kind])
+
+    def look(self):
+        return json.loads(self.ask("look"))
+
+    def close(self):
+        self.process.stdin.close()
+        assert self.process.wait(TIMEOUT) == 0
+
+    def post_timer(self, seconds, count):
+        """Sets a timer through the gateway, which leaves the caller's own spelling in the log."""
+        body, key = f'{{ "timer": {{"seconds": {seconds}}} }}', {"Idempotency-Key": f"{self.kind} {seconds}"}
+        answer = http_request(self.ask("url"), "POST /v1/commands", body, key).text
+        assert json.loads(answer) == [count, None], answer
+
+    def begin_history(self):
+        """Leaves a sample, timers, request keys, a rejection and perhaps an upgrade in a snapshot."""
+        self.expect(f"put 1 {self.kind}-first", "1")
+        if self.kind == "upgraded":
+            self.expect("upgrade", "upgraded")
+        self.expect(f"put 1 {self.kind}-again", "taken")
+        self.expect(f"timer {HOUR}", "2")
+        self.post_timer(CENTURY, 3)
+        self.expect("save", "saved")
+
+    def end_history(self):
+        """Leaves more of the same in the log after the snapshot."""
+        self.expect(f"timer {2 * HOUR}", "4")
+        self.post_timer(CENTURY + 1, 5)
+        self.expect(f"put 2 {self.kind}-second", "6")
+        self.expect("count", "7")
+
+    def check_history(self):
+        """Each retry gets its first reply. That needs the stored replies, and the same encoding."""
+        self.expect(f"put 1 {self.kind}-first", "1")
+        self.expect(f"put 1 {self.kind}-again", "taken")
+        self.expect(f"put 2 {self.kind}-second", "6")
+        self.expect(f"put 9 {self.kind}-again", "reused")
+        self.post_timer(CENTURY, 3)
+        self.post_timer(CENTURY + 1, 5)
+
+    def settled_state(self):
+        """The replicated state of a fixture, once its timers of one and two hours have fired."""
+        self.await_state(pending=2)
+        return {name: value for name, value in self.look().items() if name not in ("applied", "agrees")}
+
+
+def typed_services(cluster, build, language):
+    return [TypedService(cluster, build, number, language, kind) for number, kind in KINDS.items()]

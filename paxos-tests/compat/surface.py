@@ -1,14 +1,21 @@
 """Lists what scripts can rely on in a build, one fact per line, by running it."""
 
-import http.client
 import json
-import os
 import re
 import subprocess
-import sys
-import tempfile
 
-from harness import CURRENT, DURABLE, FIXTURES, HERE, MULTICAST, Cluster, lines, source, wait_for
+from harness import (
+    CURRENT,
+    DURABLE,
+    FIXTURES,
+    HERE,
+    MULTICAST,
+    Cluster,
+    http_request,
+    lines,
+    source,
+    wait_for,
+)
 from service import Service
 
 # Every key of every release, in each of its forms.
@@ -45,6 +52,8 @@ SETTINGS = [
     "heartbeat 20000000ns",
     "suspect 1min",
     "status 1h",
+    "founders none",
+    "founders 1,2",
 ]
 # Command lines that end at once, while no cluster runs.
 ENDINGS = [
@@ -86,6 +95,14 @@ ENDINGS = [
     "paxos migrate bad.conf paxos.conf",
     "paxos upgrade bad.conf",
     "paxos release bad.conf",
+    "paxos member list bad.conf",
+    "paxos member add bad.conf 127.0.0.1",
+    "paxos member remove paxos.conf",
+    "paxos node 2 --join 127.0.0.1 --key none.key",
+    "paxos gateway bad.conf",
+    "paxos gateway paxos.conf --tokens none",
+    "paxos learner auto bad.conf --passive",
+    "paxos ready 1 paxos.conf --spare --wait 100ms",
     "wire dump none",
     "wire check none",
     "wire stat bad.conf",
@@ -136,14 +153,10 @@ def benchmarks(build):
 
 
 def python(build):
-    """The names of the Python package. It is assembled by the script of the build's own checkout."""
-    with tempfile.TemporaryDirectory() as directory:
-        environment = os.environ | {"BUILT": str(build), "PYTHONPATH": directory}
-        subprocess.run(
-            [source(build) / "paxos-tests/python/assemble.sh", directory], env=environment, check=True
-        )
-        command = [sys.executable, HERE / "python_names.py"]
-        return set(subprocess.check_output(command, env=environment, text=True).splitlines())
+    """The names of the Python package."""
+    with Cluster() as cluster:
+        command = [*cluster.python(build), HERE / "python_names.py"]
+        return set(subprocess.check_output(command, text=True).splitlines())
 
 
 def flags(cluster, build, command):
@@ -253,14 +266,13 @@ def node_outputs(build):
 
 
 def metrics():
-    connection = http.client.HTTPConnection("127.0.0.1", 9100, timeout=10)
     try:
-        connection.request("GET", "/metrics")
-        page = connection.getresponse().read().decode()
+        return metric_facts(http_request("http://127.0.0.1:9100", "GET /metrics").text)
     except ConnectionError:
-        return
-    finally:
-        connection.close()
+        return ()
+
+
+def metric_facts(page):
     yield from (f"metric {name} is a {kind}" for name, kind in re.findall(r"# TYPE (\w+) (\w+)", page))
     for name, text in re.findall(r"^(\w+)\{(.*)\}", page, re.MULTILINE):
         labels = dict(re.findall(r'(\w+)="(.*?)"', text))

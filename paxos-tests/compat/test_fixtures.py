@@ -4,7 +4,7 @@ import json
 import shutil
 import unittest
 
-from harness import CURRENT, FIXTURES, RELEASES, Cluster, lines, objects, since
+from harness import CURRENT, FIXTURES, RELEASES, TIMEOUT, Cluster, lines, objects, since, wait_for
 from service import Service
 
 
@@ -93,8 +93,8 @@ class Fixtures(unittest.TestCase):
 class Nodes(unittest.TestCase):
     """What releases with nodes have written. Their timers of one and two hours are due by now."""
 
-    def each(self, fixture, check):
-        for version in since("0.3.0"):
+    def each(self, fixture, check, first="0.3.0"):
+        for version in since(first):
             with self.subTest(version), Cluster(fixture=f"{version}/{fixture}") as cluster:
                 check(cluster)
 
@@ -216,6 +216,44 @@ class Nodes(unittest.TestCase):
             self.begins_with(cluster.order(CURRENT, "--format json", "old.conf"), cluster.read("before.json"))
 
         self.each("grown", check)
+
+    def test_joined_nodes_keep_their_member_list_and_need_no_seed(self):
+        def check(cluster):
+            cluster.join(CURRENT, 3)
+            self.continues(Service(cluster, CURRENT, 2, "data-2/cluster.conf"))
+            self.begins_with(cluster.order(CURRENT, "--format json"), cluster.read("order.json"))
+            recorded = json.loads(cluster.read("members.json"))
+
+            def has_the_recorded_list():
+                listed = cluster.run(CURRENT, "paxos member list paxos.conf --json").stdout
+                return not any(differences(recorded, json.loads(listed)))
+
+            wait_for(has_the_recorded_list, f"the members {recorded}")
+            cluster.join(CURRENT, 4, "127.0.0.1:7200")
+            cluster.run(CURRENT, f"paxos ready 4 paxos.conf --spare --wait {TIMEOUT}s")
+            cluster.stop("node3")
+            cluster.submit(CURRENT, 5, b"new\n")
+            self.assertIn(b"removed", cluster.run(CURRENT, "paxos node 1 first.conf", 78).stderr)
+
+        self.each("joined", check, "0.4.0")
+
+    def test_long_entries_reach_a_node_that_lacks_them_and_restore_from_a_backup(self):
+        def serves(cluster, *nodes):
+            for number in nodes:
+                cluster.start(CURRENT, "node", number)
+            cluster.submit(CURRENT, 4, b"new\n")
+            self.assertEqual(cluster.order(CURRENT), cluster.read("order") + b"new\n")
+            cluster.stop()
+
+        def check(cluster):
+            cluster.run(CURRENT, "paxos log verify data-1")
+            serves(cluster, 2, 3)
+            for number in 1, 2, 3:
+                shutil.rmtree(cluster.path / f"data-{number}")
+            self.restore(cluster, "log.backup", has_state=False)
+            serves(cluster, 1, 2, 3)
+
+        self.each("long-entries", check, "0.4.0")
 
     def test_learners_and_a_client_resume(self):
         self.each("positions", self.resumes)

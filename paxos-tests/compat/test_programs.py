@@ -39,6 +39,18 @@ class Programs(unittest.TestCase):
     def test_0_3_in_python(self):
         self.run_alone(lambda _: [os.environ["PAXOS_PYTHON"], HERE / "programs/api_0_3.py"])
 
+    def test_0_4_in_rust(self):
+        self.run_alone(lambda _: [CURRENT / "examples/api_0_4"])
+
+    def test_0_4_in_c(self):
+        self.run_alone(lambda cluster: [cluster.compile("api_0_4", CURRENT, FIXTURES / "0.4.0")])
+
+    def test_0_4_in_c_with_the_current_header(self):
+        self.run_alone(lambda cluster: [cluster.compile("api_0_4", CURRENT, CURRENT_HEADERS)])
+
+    def test_0_4_in_python(self):
+        self.run_alone(lambda _: [os.environ["PAXOS_PYTHON"], HERE / "programs/api_0_4.py"])
+
     def run_alone(self, command):
         """Runs a program that starts its own nodes."""
         with Cluster() as cluster:
@@ -53,9 +65,9 @@ class Programs(unittest.TestCase):
     def test_the_programs_use_every_recorded_name(self):
         for extension, listing, pattern in (
             ("c", "surface.txt", r"(?m)^(?:symbol|constant|type) (\w+)"),
-            ("py", "python.txt", r"(?m)^(?:\w+\.)?(?!__)(\w+)(?: is a field)?$"),
+            ("py", "python.txt", r"(?m)^(?:\w+\.)*(?!__)(\w+)(?: is a field)?$"),
         ):
             names = re.findall(pattern, "".join(path.read_text() for path in FIXTURES.glob(f"*/{listing}")))
-            programs = "".join(path.read_text() for path in HERE.glob(f"programs/api*.{extension}"))
+            programs = "".join(path.read_text() for path in HERE.glob(f"programs/*.{extension}"))
             self.assertTrue(names)
             self.assertEqual(set(names) - set(re.findall(r"\w+", programs)), set())

@@ -1,8 +1,9 @@
-"""No flag, setting, default, exit status, JSON field, metric or C symbol of a release disappears."""
+"""No flag, setting, default, exit status, JSON field, metric, route or C symbol of a release disappears."""
 
 import subprocess
 import unittest
 
+import gateway_surface
 import surface
 from harness import CURRENT
 
@@ -10,6 +11,10 @@ from harness import CURRENT
 class Surface(unittest.TestCase):
     def test_nothing_is_gone(self):
         gone = surface.missing("surface.txt", surface.everything)
+        self.assertFalse(len(gone), "\n" + "\n".join(gone))
+
+    def test_the_gateway_answers_as_before(self):
+        gone = surface.missing("gateway.txt", gateway_surface.values)
         self.assertFalse(len(gone), "\n" + "\n".join(gone))
 
     def test_programs_keep_their_names(self):
