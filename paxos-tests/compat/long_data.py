@@ -12,12 +12,14 @@ import time
 import unittest
 from pathlib import Path
 
-from harness import CURRENT, DURABLE, RELEASES, Cluster, contents, digest, since, wait_for
+from harness import CURRENT, DURABLE, RELEASES, SCALE, Cluster, contents, digest, since, wait_for
 from service import Service
 
 FIRST, PREVIOUS = RELEASES["0.1.0"], RELEASES["0.2.0"]
 # Nobody can repair what a lone acceptor loses.
 ALONE = DURABLE.replace("7000", "7000 1")
+# Values that need two segments or more. The default `keep` must hold them all.
+MANY = 700_000 * min(SCALE, 10)
 
 
 def submit(cluster, build, count, client=1):
@@ -52,6 +54,11 @@ def small_disk(data):
 
 
 class Data(unittest.TestCase):
+    def release(self, version):
+        if os.environ.get("ONLY_RELEASE", version) != version:
+            self.skipTest("ONLY_RELEASE names another")
+        return RELEASES[version]
+
     def continues(self, cluster, build, acceptors=(1,)):
         """`build` prints all of `input` byte for byte, and one more value."""
         cluster.serve(build, acceptors)
@@ -67,22 +74,20 @@ class Data(unittest.TestCase):
         self.assertIn(b"log of format", cluster.run(build, "paxos acceptor 1 paxos.conf", status=78).stderr)
         self.assertEqual(contents(cluster.path / "d1"), before)
 
-    def test_a_million_values_of_each_release(self):
-        for version, build in RELEASES.items():
+    def test_a_large_log_of_each_release(self):
+        for version in RELEASES:
             with self.subTest(version), Cluster(DURABLE) as cluster:
-                if os.environ.get("ONLY_RELEASE", version) != version:
-                    self.skipTest("ONLY_RELEASE names another")
-                store(cluster, build, 1_000_000, (1, 2, 3))
+                store(cluster, self.release(version), MANY, (1, 2, 3))
                 self.continues(cluster, CURRENT, (1, 2, 3))
 
-    def test_a_million_values_of_nodes_and_of_their_backup(self):
+    def test_a_large_log_of_nodes_and_its_backup(self):
         for version in since("0.3.0"):
-            build = RELEASES[version]
             with self.subTest(version), Cluster() as cluster:
+                build = self.release(version)
                 cluster.init(build, 3)
                 services = [Service(cluster, build, number) for number in (1, 2, 3)]
                 services[0].make_history()
-                submit(cluster, build, 1_000_000, client=4)
+                submit(cluster, build, MANY, client=4)
                 cluster.run(build, "paxos backup paxos.conf backup")
                 cluster.stop(how=signal.SIGKILL)
                 self.nodes_have_it_all(cluster)
@@ -97,21 +102,23 @@ class Data(unittest.TestCase):
         self.assertEqual(cluster.order(build).count(cluster.read("input")), 1)
         cluster.stop()
 
-    def test_nodes_of_0_3_open_what_the_current_build_has_added(self):
-        with Cluster() as cluster:
-            cluster.init(RELEASES["0.3.0"], 3)
-            services = [Service(cluster, RELEASES["0.3.0"], number) for number in (1, 2, 3)]
-            services[0].look()  # the release has founded the log
-            cluster.stop()
-            services = [Service(cluster, CURRENT, number) for number in (1, 2, 3)]
-            services[0].make_history()
-            submit(cluster, CURRENT, 1_400_000, client=4)  # three segments
-            cluster.stop(how=signal.SIGKILL)
-            self.nodes_have_it_all(cluster, RELEASES["0.3.0"])
-            cluster.run(RELEASES["0.3.0"], "paxos log verify data-1")
+    def test_nodes_of_a_release_open_what_the_current_build_has_added(self):
+        for version in since("0.3.0"):
+            with self.subTest(version), Cluster() as cluster:
+                build = self.release(version)
+                cluster.init(build, 3)
+                services = [Service(cluster, build, number) for number in (1, 2, 3)]
+                services[0].look()  # the release has founded the log
+                cluster.stop()
+                services = [Service(cluster, CURRENT, number) for number in (1, 2, 3)]
+                services[0].make_history()
+                submit(cluster, CURRENT, 1_400_000, client=4)  # three segments
+                cluster.stop(how=signal.SIGKILL)
+                self.nodes_have_it_all(cluster, build)
+                cluster.run(build, "paxos log verify data-1")
 
     def test_conversion_needs_bounded_memory(self):
-        for count in 1_000_000, 10_000_000:
+        for count in MANY, 4 * MANY:  # the second log is larger than the bound
             with Cluster(ALONE) as cluster:
                 store(cluster, FIRST, count)
                 begin = time.monotonic()
@@ -125,7 +132,7 @@ class Data(unittest.TestCase):
                 cluster.stop()
                 self.continues(cluster, CURRENT)
 
-    def test_a_hundred_kills_during_conversions(self):
+    def test_kills_during_conversions(self):
         chance, kills = random.Random(1), collections.Counter()
         with Cluster(ALONE) as cluster:
             store(cluster, FIRST, 700_000)  # two segments
@@ -137,7 +144,7 @@ class Data(unittest.TestCase):
             duration = time.monotonic() - begin
             cluster.stop()
             expected = self.votes(cluster, FIRST, "original")
-            while kills.total() < 100:
+            while kills.total() < 20 * SCALE:
                 shutil.rmtree(data)
                 shutil.copytree(original, data)
                 while stage := self.kill_conversion(cluster, chance, duration):

@@ -1,17 +1,21 @@
 """A cluster of a release rolls under load to the current build, back, and forward again.
 
 Then it raises its level, if the current build has a higher one.
+
+No restart may make the cluster wait for the suspicion timeout. The clusters roll with a `suspect` so long
+that such a wait outlasts the test, and must deliver values while each server is down.
 """
 
 import itertools
 import json
+import re
 import subprocess
 import threading
 import time
 import unittest
 
-from harness import CURRENT, DURABLE, RELEASES, TIMEOUT, Cluster, wait_for
-from service import Service
+from harness import CURRENT, DURABLE, RELEASES, SCALE, TIMEOUT, Cluster, wait_for
+from service import Service, TypedService
 
 UNICAST = """\
 clients unicast
@@ -23,14 +27,18 @@ key keys
 """
 ROLES = [("acceptor", 1), ("proposer", 1), ("acceptor", 2), ("proposer", 2), ("acceptor", 3)]
 NODES = [("node", 1), ("node", 2), ("node", 3)]
+# Some failovers wait for only a quarter of `suspect`, so even that must exceed the timeout.
+ENDLESS = f"{5 * TIMEOUT}s"
 
 
 class Load:
-    """A client that submits up to 5,000 values a second, and a learner that times their delivery."""
+    """A client that submits up to 2,000 values a second, and a learner that collects the order."""
 
     def __init__(self, cluster, build, number):
         self.cluster, self.number, self.prefix = cluster, number, b"%d:" % number
-        self.sent, self.order, self.delivered, self.longest_pause = [], [], [], 0
+        self.sent, self.order, self.delivered = [], [], []
+        # Beyond this count it only trickles. Otherwise a slow machine would get a longer log to recover.
+        self.quota = 0
         self.ending = threading.Event()
         self.learner = cluster.start(build, "learner", number, stdout=subprocess.PIPE)
         self.client = cluster.start(build, "client", number, stdin=subprocess.PIPE, bufsize=0)
@@ -40,24 +48,18 @@ class Load:
 
     def submit(self):
         with self.client.stdin as values:
-            while not self.ending.wait(0.005):
-                more = [b"%s%097d\n" % (self.prefix, len(self.sent) + at) for at in range(25)]
+            while not self.ending.wait(0.01 if len(self.sent) < self.quota else 0.1):
+                count = 20 if len(self.sent) < self.quota else 1
+                more = [b"%s%097d\n" % (self.prefix, len(self.sent) + at) for at in range(count)]
                 self.sent += more
                 values.write(b"".join(more))
 
     def receive(self):
-        last = None
         with self.learner.stdout as output:
             for line in output:
                 self.order.append(line)
                 if line.startswith(self.prefix):
-                    now = time.monotonic()
-                    self.longest_pause, last = max(self.longest_pause, now - (last or now)), now
                     self.delivered.append(line)
-
-    def advances(self):
-        goal = len(self.sent) + 2000
-        wait_for(lambda: len(self.delivered) >= goal, f"values of client {self.number}")
 
     def finish(self):
         self.ending.set()
@@ -66,6 +68,19 @@ class Load:
         self.cluster.stop(f"learner{self.number}")
         self.threads[1].join()
         assert self.delivered == self.sent, "each value is delivered once, in its client's order"
+
+
+def advance(*loads):
+    """Waits for values that the clients have yet to submit. More follow, during the caller's next step."""
+    for load in loads:
+        load.quota = len(load.sent) + 1000
+    goals = {load: len(load.sent) + 200 for load in loads}
+    wait_for(lambda: all(len(load.delivered) >= goal for load, goal in goals.items()), "new values")
+
+
+def configure(cluster, suspect):
+    rest = re.sub(r"(?m)^(heartbeat|status|suspect) .*\n", "", cluster.read("paxos.conf").decode())
+    (cluster.path / "paxos.conf").write_text(f"{rest}heartbeat 100ms\nstatus 100ms\nsuspect {suspect}\n")
 
 
 def status(cluster):
@@ -97,25 +112,36 @@ class Rolling:
     def test_unicast_with_a_key(self):
         self.roll(UNICAST, ROLES)
 
+    def builds(self):
+        return [CURRENT, self.previous] * SCALE + [CURRENT]
+
     def roll(self, conf, servers):
         with Cluster(conf) as cluster:
+            configure(cluster, ENDLESS)
             cluster.run(self.previous, "paxos keygen keys")
             for role, number in servers:
                 cluster.start(self.previous, role, number)
             # The release alone must found the log, so that the log gets its level.
             cluster.submit(self.previous, 10, b"first\n")
             old, new = Load(cluster, self.previous, 11), Load(cluster, CURRENT, 12)
-            cluster.counter(self.previous, calls=100_000)
-            new.advances()
-            for build in CURRENT, self.previous, CURRENT:
+            cluster.counter(self.previous, calls=100_000 * SCALE)
+            advance(old, new)
+            for build in self.builds():
                 for role, number in servers:
                     cluster.stop(f"{role}{number}")
+                    advance(old, new)
                     cluster.start(build, role, number)
                     await_server(cluster, role, number)
-                    old.advances()
-                    new.advances()
+                    advance(old, new)
                     cluster.says("counter", b"\n%d\n" % (len(cluster.read("counter.out").split()) + 2), "out")
 
+            # The raise needs servers that forget the old processes, which takes `suspect`.
+            configure(cluster, "5s")
+            for role, number in servers:
+                cluster.stop(f"{role}{number}")
+                cluster.start(CURRENT, role, number)
+                await_server(cluster, role, number)
+            advance(old, new)
             can_rise = self.can_rise(cluster)
             if can_rise:
                 refused = cluster.run(CURRENT, "paxos upgrade paxos.conf", status=None)
@@ -125,7 +151,7 @@ class Rolling:
             replies = [int(reply) for reply in cluster.read("counter.out").split()]
             self.assertEqual(replies, list(range(1, len(replies) + 1)))
             self.upgrade(cluster)
-            new.advances()
+            advance(new)
             cluster.counter(CURRENT, calls=1).communicate(timeout=TIMEOUT)
             # The old replica may have been stopped within a call.
             self.assertIn(int(cluster.read("counter.out").split()[-1]) - replies[-1], (1, 2))
@@ -146,14 +172,10 @@ class Rolling:
         wait_for(lambda: cluster.run(CURRENT, "paxos upgrade paxos.conf", None).returncode == 0, "the raise")
 
     def compare(self, cluster, loads, calls):
-        """All learners have seen one order, and no restart has waited for a timeout."""
+        """All learners have seen one order."""
         order = cluster.order(CURRENT)
         self.assertTrue(all(order.startswith(b"".join(load.order)) for load in loads))
-        pause = max(load.longest_pause for load in loads)
-        print(
-            f"{sum(len(load.sent) for load in loads):,} values, {calls:,} calls, longest pause {pause:.2f} s"
-        )
-        self.assertLess(pause, 1)
+        print(f"{sum(len(load.sent) for load in loads):,} values, {calls:,} calls")
 
 
 class From02(Rolling, unittest.TestCase):
@@ -170,29 +192,74 @@ class From03(Rolling, unittest.TestCase):
         """Each build continues from the other's snapshots, with their timers and request ids."""
         with Cluster() as cluster:
             cluster.init(self.previous, 3)
+            configure(cluster, ENDLESS)
             services = {number: Service(cluster, self.previous, number) for number in (1, 2, 3)}
             services[1].make_history()
             count = services[1].look()["count"]
             old, new = Load(cluster, self.previous, 11), Load(cluster, CURRENT, 12)
-            for turn, (build, number) in enumerate(
-                itertools.product((CURRENT, self.previous, CURRENT), services), start=1
-            ):
+            for turn, (build, number) in enumerate(itertools.product(self.builds(), services), start=1):
                 count += 1
                 request = f"{100 + turn} timer 1"
                 services[number].expect(request, str(count))
                 cluster.stop(f"node{number}")
+                advance(old, new)
                 services[number] = Service(cluster, build, number)
                 await_server(cluster, "node", number)
                 for service in services.values():
                     service.expect(request, str(count))
                     service.await_state(count=count, fired=turn, pending=1)
                 services[number].await_state(restored=1)
-                old.advances()
-                new.advances()
+                advance(old, new)
 
             old.finish()
+            configure(cluster, "5s")
+            for number in services:
+                cluster.stop(f"node{number}")
+                services[number] = Service(cluster, CURRENT, number)
+                await_server(cluster, "node", number)
             self.upgrade(cluster)
             for service in services.values():
                 service.expect("2 add", "2")
             new.finish()
             self.compare(cluster, (old, new), count)
+
+
+class From04(From03):
+    previous, level = RELEASES["0.4.0"], 3
+
+    def test_a_typed_service_in_rust(self):
+        self.roll_service("rust")
+
+    def test_a_typed_service_in_python(self):
+        self.roll_service("python")
+
+    def roll_service(self, language):
+        """The builds take each other's commands, snapshots and request keys, and their digests agree."""
+        with Cluster() as cluster:
+            cluster.init(self.previous, 3)
+            services = {
+                one: TypedService(cluster, self.previous, one, language, "upgraded") for one in (1, 2, 3)
+            }
+            services[1].begin_history()
+            services[2].end_history()
+            for sample, (build, number) in enumerate(itertools.product(self.builds(), services), start=10):
+                request = f"put {sample} key-{sample}"
+                count = services[number].ask(request)
+                services[number].close()
+                services[number] = TypedService(cluster, build, number, language, "upgraded")
+                for service in services.values():
+                    service.expect(request, count)
+                self.assertEqual(services[number].look()["applied"], 0, "it has loaded its snapshot")
+                self.agree(services.values())
+            self.upgrade(cluster)
+            for service in services.values():
+                service.check_history()
+            self.agree(services.values())
+
+    def agree(self, services):
+        def have_compared():
+            time.sleep(0.1)
+            next(iter(services)).ask("count")
+            return all(service.look()["agrees"] for service in services)
+
+        wait_for(have_compared, "equal digests")
