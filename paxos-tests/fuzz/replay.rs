@@ -10,6 +10,8 @@ use paxos_core::protocol::random::Random;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+const KINDS: u8 = wire::Kind::ALL.len() as u8;
+
 /// What is tried, and what it is called when it fails.
 struct Case {
     name: String,
@@ -61,8 +63,12 @@ fn replay(target: &str, smoke: u64, body: fn(&[u8])) {
         run(path.display().to_string(), bytes.clone(), body);
     }
     let mut random = Random::new(0x5EED);
-    for number in 0..smoke {
-        let bytes = make(&mut random, &seeds);
+    let cases = std::env::var("PAXOS_FUZZ_CASES").map_or(smoke, |count| count.parse().expect("a number"));
+    for number in 0..cases {
+        let mut bytes = make(&mut random, &seeds);
+        if let ("roles", [kinds, ..], 0) = (target, &mut bytes[..], number % 2) {
+            *kinds = KINDS; // most stored scripts know only the oldest kinds
+        }
         run(format!("case {number} of {target}"), bytes, body);
     }
 }
@@ -121,6 +127,17 @@ fn journal() {
 #[test]
 fn roles() {
     replay("roles", 300, bodies::roles);
+}
+
+#[test]
+fn a_new_packet_kind_changes_no_stored_script() {
+    for (path, bytes) in seeds("roles") {
+        assert!(
+            bytes[0] <= KINDS,
+            "set the first byte of {} to {KINDS}, which means the same today",
+            path.display()
+        );
+    }
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Everybody else: makes packets with right tags that say anything.
 
 mod answer;
+mod cluster;
 mod fields;
+mod fragments;
 mod make;
 mod packets;
 
@@ -10,8 +12,8 @@ use super::super::packet::make_right;
 use paxos_core::protocol::Setup;
 use std::collections::VecDeque;
 use wire::{
-    Ballot, Body, FixedBody, HEADER_LEN, Layout, PACKET_MAX, Packet, Phase2a, ProcessId, RangeRecord, Role,
-    Stamp,
+    Ballot, Body, FixedBody, HEADER_LEN, Kind, Layout, PACKET_MAX, Packet, Phase2a, ProcessId, RangeRecord,
+    Role, Stamp,
 };
 use zerocopy::IntoBytes;
 
@@ -36,10 +38,13 @@ pub struct Liar {
     highest: Ballot,
     /// The log that the role belongs to.
     log: u32,
+    /// The kinds that existed when the script was made.
+    kinds: &'static [Kind],
+    makes_long_pieces: bool,
 }
 
 impl Liar {
-    pub fn new(setup: &Setup) -> Liar {
+    pub fn new(setup: &Setup, kinds: &'static [Kind]) -> Liar {
         Liar {
             layout: Layout { packet: PACKET_MAX, ..setup.layout },
             me: setup.me,
@@ -51,7 +56,14 @@ impl Liar {
             instance: 0,
             highest: Ballot::ZERO,
             log: 7,
+            kinds,
+            makes_long_pieces: false,
         }
+    }
+
+    /// A choice that came with this kind must take no bytes from a script that is older.
+    pub fn knows(&self, kind: Kind) -> bool {
+        self.kinds.contains(&kind)
     }
 
     /// The role has started again.

@@ -1,6 +1,7 @@
 //! Any packets, timers and turns into a role.
 //!
-//! The bytes are a script. The first says which role, in which cluster; then follow steps: turns,
+//! The bytes are a script. The first says how many packet kinds the script knows, so that a new kind
+//! does not change its meaning. The second says which role, in which cluster; then follow steps: turns,
 //! sleeps, packets. A packet is an answer to what the role said (so that a proposer comes to lead),
 //! or made of fields that the bytes choose, or one of these with damage; its tag is right, for a
 //! liar can make it so. Nobody can tell a lie that fits from the truth, so what a role *believes*
@@ -13,6 +14,7 @@ mod rig;
 use super::input::Input;
 use liar::Liar;
 use rig::Rig;
+use wire::Kind;
 
 /// Bytes of a script that are read: two or three thousand steps.
 const SCRIPT_MAX: usize = 8192;
@@ -27,8 +29,9 @@ pub fn roles(bytes: &[u8]) {
 /// What the role said, as a hash.
 fn run(bytes: &[u8]) -> u64 {
     let mut input = Input::new(bytes);
+    let kinds = &Kind::ALL[..usize::from(input.byte()).clamp(1, Kind::ALL.len())];
     let mut rig = Rig::new(&mut input);
-    let mut liar = Liar::new(rig.setup());
+    let mut liar = Liar::new(rig.setup(), kinds);
     while !input.is_empty() && !rig.stopped() {
         step(&mut rig, &mut liar, &mut input);
     }
@@ -43,7 +46,7 @@ fn run(bytes: &[u8]) -> u64 {
 
 fn step(rig: &mut Rig, liar: &mut Liar, input: &mut Input<'_>) {
     let op = input.byte();
-    let packet = match op % 16 {
+    let packets = match op % 16 {
         0 => {
             rig.sleep(u64::from(op >> 4) << 10);
             return rig.turn(liar);
@@ -62,16 +65,31 @@ fn step(rig: &mut Rig, liar: &mut Liar, input: &mut Input<'_>) {
             rig.feed(choice, liar);
             return rig.flood(choice, liar);
         }
-        5..=9 => liar.answer(input),
-        10 => liar.answer(input).map(|packet| liar.damage(packet, input)),
-        11..=13 => Some(liar.make(input)),
-        14 => {
-            let packet = liar.make(input);
-            Some(liar.damage(packet, input))
-        }
-        _ => Some(liar.raw(input)),
+        5..=10 => Vec::from_iter(liar.answer(input)),
+        11..=14 => liar.make(input),
+        _ => vec![liar.raw(input)],
     };
-    if let Some(packet) = packet {
+    for (index, packet) in packets.into_iter().enumerate() {
+        let is_damaged = index == 0 && matches!(op % 16, 10 | 14);
+        let packet = if is_damaged { liar.damage(packet, input) } else { packet };
         rig.hear(&packet, liar);
+    }
+}
+
+#[test]
+fn the_liar_makes_a_valid_packet_of_every_kind() {
+    let mut liar = Liar::new(Rig::new(&mut Input::new(&[])).setup(), &Kind::ALL);
+    let mut random = paxos_core::protocol::random::Random::new(1);
+    for (index, kind) in Kind::ALL.into_iter().enumerate() {
+        assert_eq!(kind as usize, index + 1, "stored scripts need new kinds to come last");
+        let mut packets = (0..200).flat_map(|_| {
+            let script: Vec<u8> =
+                [index as u8].into_iter().chain((0..99).map(|_| (random.draw() >> 8) as u8)).collect();
+            liar.make(&mut Input::new(&script))
+        });
+        assert!(
+            packets.any(|bytes| wire::Packet::parse(&bytes).is_ok_and(|made| made.kind == kind)),
+            "{kind:?}"
+        );
     }
 }

@@ -17,7 +17,7 @@ use paxos_core::timer_wheel::TimerWheel;
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use wire::{Ballot, Body, Layout, Packet, ProcessId, RangeRecord, Role};
+use wire::{Ballot, Body, Layout, Packet, ProcessId, RangeRecord, Reassembly, Role};
 
 /// Where the role lives, and where everybody else does.
 const HERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4000);
@@ -74,13 +74,14 @@ pub struct Rig {
     /// Some of what an acceptor said that it accepted.
     voted: Vec<(u64, Ballot)>,
     flood_left: usize,
+    reassembly: Reassembly,
     /// What never falls: a promise, or how far it is.
     promised: Ballot,
     progress: u64,
 }
 
 impl Rig {
-    /// The first byte: the role (2 bits), how many acceptors (2), which packet size (1), how it
+    /// One byte: the role (2 bits), how many acceptors (2), which packet size (1), how it
     /// prints or keeps (1).
     pub fn new(input: &mut Input<'_>) -> Rig {
         let choice = input.byte();
@@ -127,6 +128,7 @@ impl Rig {
             log: Vec::new(),
             voted: Vec::new(),
             flood_left: FLOOD_MAX,
+            reassembly: Reassembly::new(4),
             promised: Ballot::ZERO,
             progress: 0,
         };
@@ -232,8 +234,18 @@ impl Rig {
             return;
         }
         let Ok(packet) = Packet::parse(bytes) else { return };
-        if packet.sender != self.setup.me {
+        if packet.sender != self.setup.me && liar.knows(packet.kind) {
             liar.overhear(bytes, &packet);
+            // As in a node, the role gets only whole packets.
+            let whole = self.reassembly.complete(THERE, &packet);
+            let packet = match whole.as_deref().map(Packet::parse_opened) {
+                Some(Ok(whole)) => whole,
+                _ if packet.kind == wire::Kind::RepairFragment => {
+                    return self.actor.process().partial_repair();
+                }
+                _ if packet.kind.is_fragment() => return,
+                _ => packet,
+            };
             self.actor.process().packet(self.now, THERE, &packet, &mut self.out);
         }
     }

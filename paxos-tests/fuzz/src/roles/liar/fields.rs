@@ -104,8 +104,8 @@ impl Liar {
     pub(super) fn batch(&mut self, input: &mut Input<'_>) -> Vec<u8> {
         let mut bytes = Vec::new();
         let shape = input.byte();
-        if shape >> 4 == 0xc {
-            bytes.extend_from_slice(&self.control(input).to_batch());
+        if shape >> 4 == 0xc && self.knows(wire::Kind::Request) {
+            bytes.extend_from_slice(&self.control_batch(input));
         }
         for _ in 0..shape % 4 {
             let choice = usize::from(input.byte());
@@ -138,6 +138,7 @@ impl Liar {
     pub(super) fn piece(&self, input: &mut Input<'_>) -> Vec<u8> {
         let choice = input.byte();
         let length = match usize::from(choice) {
+            any if self.makes_long_pieces => 2900 - 6 * any,
             short @ ..0xf0 => short / 4 + 1,
             0xfd => 2900,
             long => long % 16 * 92 + 2,

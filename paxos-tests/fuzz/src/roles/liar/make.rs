@@ -1,29 +1,42 @@
 //! Packets of any kind, whatever was said before.
 
 use super::super::super::input::Input;
-use super::{IDS, INCARNATIONS, Liar};
+use super::{IDS, Liar};
 use wire::{
-    Ballot, CatchUp, Checkpoint, ExpiredLife, Fetch, FoundingMember, Heartbeat, Hello, Join, JoinAnswer,
-    Kind, Nack, NewLog, Phase1a, Phase2a, Probe, ProbeTarget, ProcessId, ProcessStatus, Purpose, Repair,
-    Report, Role, Tally, Watermark, Witness,
+    Ballot, CatchUp, Checkpoint, ExpiredLife, Fetch, FoundingMember, Heartbeat, Join, JoinAnswer, Kind, Nack,
+    NewLog, Phase1a, Phase2a, Probe, ProbeTarget, ProcessId, ProcessStatus, Purpose, Repair, Report, Role,
+    Tally, Watermark, Witness,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
 
+/// Stands for a configuration or a reason. Roles pass such texts on without reading them.
+const TEXT: &[u8] = b"acceptors 239.0.0.1 7000\n";
+
 impl Liar {
-    /// A packet of any kind, its fields chosen by the bytes.
-    pub fn make(&mut self, input: &mut Input<'_>) -> Vec<u8> {
-        let kind = input.one_of(&Kind::ALL);
+    /// A packet of any kind that the script knows, or several fragments. The bytes choose the fields.
+    pub fn make(&mut self, input: &mut Input<'_>) -> Vec<Vec<u8>> {
+        let kind = input.one_of(self.kinds);
+        self.makes_long_pieces = kind.is_fragment() && input.byte() & 3 != 0;
+        let whole = self.make_whole(kind, input);
+        self.makes_long_pieces = false;
+        if kind.is_fragment() { self.fragments(&whole, input) } else { vec![whole] }
+    }
+
+    /// The match has no wildcard, so that a new kind does not compile until the liar can make it.
+    fn make_whole(&mut self, kind: Kind, input: &mut Input<'_>) -> Vec<u8> {
         let senders: Vec<Role> = Role::ALL.into_iter().filter(|role| kind.sent_by(*role)).collect();
         let role = input.one_of(&senders);
         let sender = if role == Role::Acceptor { self.acceptor(input) } else { self.sender(role, input) };
-        let flags = if kind.flags() == 0 { 0 } else { input.byte() & kind.flags() };
+        let got_flags_later = matches!(kind, Kind::Phase1a | Kind::Phase2a | Kind::JoinAnswer);
+        let has_flags = kind.flags() != 0 && (!got_flags_later || self.knows(Kind::Phase2aFragment));
+        let flags = if has_flags { input.byte() & kind.flags() } else { 0 };
         match kind {
             Kind::Hello => {
-                let answered = input.one_of(&INCARNATIONS).into();
-                self.encode(sender, flags, &Hello { answered }, &[], input)
+                let body = self.hello(input);
+                self.encode(sender, flags, &body, &[], input)
             }
-            Kind::Submit => {
+            Kind::Submit | Kind::SubmitFragment => {
                 let number = self.instance(input);
                 self.submit(number, input)
             }
@@ -34,14 +47,14 @@ impl Liar {
             }
             Kind::Phase1a => {
                 let body = Phase1a { ballot: self.ballot(input).into(), from: self.instance(input).into() };
-                self.encode(sender, 0, &body, &[], input)
+                self.encode(sender, flags, &body, &[], input)
             }
             Kind::Phase1b => {
                 let asked = Phase1a { ballot: self.ballot(input).into(), from: self.instance(input).into() };
                 let how = input.byte();
                 self.promise(sender, &asked, how, input)
             }
-            Kind::Phase2a => {
+            Kind::Phase2a | Kind::Phase2aFragment => {
                 let ballot = self.ballot(input);
                 let sender = if input.byte() & 3 == 0 {
                     sender
@@ -50,7 +63,7 @@ impl Liar {
                 };
                 let body = Phase2a::new(self.instance(input), self.instance(input), ballot.round());
                 let batch = self.batch(input);
-                self.encode(sender, 0, &body, &[&batch], input)
+                self.encode(sender, flags, &body, &[&batch], input)
             }
             Kind::Phase2b => {
                 let ballot = self.ballot(input);
@@ -79,13 +92,12 @@ impl Liar {
                 self.encode(sender, 0, &body, &[ranges.as_bytes()], input)
             }
             Kind::Fetch => {
-                let mut to = self.setup.address;
-                to.set_port(4000 + u16::from(input.byte() % 64));
+                let to = self.address(input);
                 let body = Fetch::new(self.ballot(input), to);
                 let ranges = self.ranges(input);
                 self.encode(sender, 0, &body, &[ranges.as_bytes()], input)
             }
-            Kind::Repair => {
+            Kind::Repair | Kind::RepairFragment => {
                 let body =
                     Repair { instance: self.instance(input).into(), ballot: self.ballot(input).into() };
                 let batch = self.batch(input);
@@ -123,7 +135,7 @@ impl Liar {
                     complete_until: complete_until.into(),
                 };
                 let lives = self.lives(input);
-                self.encode(sender, 0, &body, &[lives.as_bytes()], input)
+                self.encode(sender, flags, &body, &[lives.as_bytes()], input)
             }
             Kind::Witness => {
                 let log = if input.byte() & 3 == 0 { 0 } else { self.log };
@@ -176,7 +188,7 @@ impl Liar {
             }
             Kind::Request => {
                 let body = wire::Request { applied_until: self.instance(input).into() };
-                let batch = self.control(input).to_batch();
+                let batch = self.control_batch(input);
                 self.encode(sender, 0, &body, &[&batch], input)
             }
             Kind::Retention => {
@@ -192,8 +204,80 @@ impl Liar {
                     wire::Pressure { wanted, required: required.min(wanted), is_full: input.byte() % 2 };
                 self.encode(sender, 0, &body, &[], input)
             }
-            // No role acts on the others.
-            _ => self.encode(sender, 0, &Tally::new_zeroed(), &[], input),
+            Kind::Tally => self.encode(sender, flags, &Tally::new_zeroed(), &[], input),
+            Kind::Roster => {
+                let body = wire::Roster { known: u32::from(input.byte()).into() };
+                let listeners = self.listeners(input);
+                self.encode(sender, flags, &body, &[listeners.as_bytes()], input)
+            }
+            Kind::Relay => {
+                let body = wire::Relay { arrangement: u32::from(input.byte()).into(), reserved: 0.into() };
+                let listeners = self.listeners(input);
+                self.encode(sender, flags, &body, &[listeners.as_bytes()], input)
+            }
+            Kind::Successor => {
+                let client = self.addressee(input);
+                let body = wire::Successor {
+                    client: client.id.into(),
+                    reserved: 0.into(),
+                    session: client.incarnation.into(),
+                    decided_until: self.instance(input).into(),
+                    former_values: self.instance(input).into(),
+                };
+                self.encode(sender, flags, &body, &[TEXT], input)
+            }
+            Kind::ClockReading => {
+                let [asked_ns, unix_ns] = [(); 2].map(|()| U64::new(self.instance(input)));
+                self.encode(sender, flags, &wire::ClockReading { asked_ns, unix_ns }, &[], input)
+            }
+            Kind::ReplicaReport => {
+                let body = self.replica_report(input);
+                self.encode(sender, flags, &body, &[TEXT], input)
+            }
+            Kind::ServiceReport => {
+                let mut body = wire::ServiceReport::from(self.replica_report(input));
+                (body.service, body.active) = (self.service(input), u32::from(input.byte()).into());
+                self.encode(sender, flags, &body, &[], input)
+            }
+            Kind::Invite => {
+                let body = wire::Invite { successor: u32::from(input.byte()).into() };
+                self.encode(sender, flags, &body, &[TEXT], input)
+            }
+            Kind::ReplicaHealth => {
+                let mut body = wire::ReplicaHealth::new_zeroed();
+                (body.age_ms, body.condition) = (u32::from(input.u16()).into(), input.byte() % 4);
+                self.encode(sender, flags, &body, &[TEXT], input)
+            }
+            Kind::KeyList => {
+                let sealing = wire::HeldKey { id: input.byte(), fingerprint: 7.into() };
+                self.encode(sender, flags, &wire::KeyList { sealing }, &[sealing.as_bytes()], input)
+            }
+            Kind::Members => {
+                let body = wire::Members {
+                    life: self.life(input).into(),
+                    holds_until: self.instance(input).into(),
+                    kept_from: self.instance(input).into(),
+                    declined: u32::from(input.byte() % 4).into(),
+                    culprit: input.one_of(&IDS).into(),
+                    cause: input.byte() % 16,
+                    reserved: 0,
+                };
+                let list = self.member_list(input).to_bytes().unwrap_or_default();
+                self.encode(sender, flags, &body, &[&list], input)
+            }
+            Kind::Settings => {
+                let body = wire::Settings { nonce: u32::from(input.byte()).into() };
+                let text = TEXT.repeat(usize::from(input.byte() % 48) + 1);
+                self.encode(sender, flags, &body, &[&text], input)
+            }
+            Kind::Admission => {
+                use wire::IdVerdict::{Full, Granted, Pending, Taken};
+                let (guest, verdict) =
+                    (self.addressee(input), input.one_of(&[Granted, Pending, Taken, Full]));
+                let mut body = wire::Admission::new(guest, verdict, self.address(input), input.u16());
+                body.terms = input.byte();
+                self.encode(sender, flags, &body, &[], input)
+            }
         }
     }
 }
