@@ -1,7 +1,7 @@
 //! Everything goes wrong at once.
 
 use crate::env;
-use paxos_sim::{Explorer, Scope, Story, SweepCoverage, Watch};
+use paxos_sim::{Explorer, Layout, Scope, Story, SweepCoverage, Watch};
 
 /// Lets the adversary act on this many clusters. `option` makes `paxos sim` draw the same ones.
 fn explore(seeds: u64, scope: Scope, option: &str) -> SweepCoverage {
@@ -50,6 +50,15 @@ fn a_service_keeps_its_state_through_its_life_cycle() {
 fn every_backup_restores_and_every_recovery_brings_the_service_back() {
     let coverage = explore(24, Scope { is_life_cycle: true, ..Scope::default() }, "--life-cycles");
     reaches(&coverage, &["restored", "restore killed", "recovered", "older snapshot loaded"]);
+}
+
+#[test]
+fn each_fault_meets_each_layout() {
+    crate::tune_heap(paxos_engine::heap::keep_freed_blocks);
+    for layout in Layout::all() {
+        let unreached = paxos_sim::unreached_faults(layout);
+        assert!(unreached.is_empty(), "these faults never meet {layout}: {unreached:?}");
+    }
 }
 
 #[test]

@@ -39,6 +39,8 @@ pub mod stream;
 pub mod trace;
 pub mod world;
 
+#[doc(hidden)]
+pub use adversary::unreached_faults;
 pub use chance::Chance;
 pub use coverage::SweepCoverage;
 pub use explorer::{Explorer, FAMILY};

@@ -19,6 +19,7 @@ mod members;
 mod openings;
 mod service;
 mod siege;
+mod single_fault;
 mod upgrade;
 
 use super::chance::Chance;
@@ -28,6 +29,7 @@ use super::world::World;
 use cluster::ClusterShape;
 use faults::{Area, EVERYDAY, KINDS, TAKEOVERS};
 pub(super) use faults::{FAULTS, is_possible};
+pub use single_fault::unreached_faults;
 use std::collections::VecDeque;
 use wire::Role;
 
