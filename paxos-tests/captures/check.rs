@@ -171,7 +171,7 @@ fn a_planted_bug_that_shows_on_the_wire_is_found_there() {
                 continue;
             }
         };
-        paxos_core::planted::plant(paxos::planted::Bug::named(name).expect("it is one of them"));
+        wire::planted::plant(wire::planted::Bug::named(name).expect("it is one of them"));
         let mut explorer = Explorer::new(paxos_sim::Scope {
             has_nodes: Some(false),
             has_replicas: Some(false),

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from patches import PatchSet, StaleError, variant
+from patches import PatchSet, StaleError, bug_number
 
 HERE = Path(__file__).resolve().parent
 SWITCH = "switch"
@@ -35,7 +35,8 @@ class PatchedCopy:
         env = os.environ | {"CARGO_TARGET_DIR": str(self.target), "RUSTC_WORKSPACE_WRAPPER": ""}
         env["RUSTFLAGS"] = env.get("RUSTFLAGS", "") + " --cfg planted --cap-lints allow"
         stdout = subprocess.PIPE if capture else None
-        return subprocess.run(["cargo", *words], cwd=self.source, env=env, stdout=stdout, check=False)
+        command = ["cargo", "--config", str(HERE / "profile.toml"), *words]
+        return subprocess.run(command, cwd=self.source, env=env, stdout=stdout, check=False)
 
     def compile(self, *words: str) -> None:
         """Repeats a cargo command until it succeeds, each time without the patches that broke it."""
@@ -73,8 +74,9 @@ class PatchedCopy:
         names = subprocess.check_output(listing, cwd=self.root, text=True).split("\0")
         files = {name: (self.root / name).read_bytes() for name in names if (self.root / name).is_file()}
         files |= {name: text.encode() for name, text in self.patches.apply().items()}
-        bugs = "".join(f'    {variant(name)} = "{name}",\n' for name in self.bugs)
-        files["src/core/planted.rs"] = (HERE / "switch.rs").read_bytes() + f"bugs! {{\n{bugs}}}\n".encode()
+        bugs = "".join(f'    ("{name}", {bug_number(name)}),\n' for name in self.bugs)
+        table = f"static BUGS: &[(&str, u32)] = &[\n{bugs}];\n"
+        files["wire/codec/planted.rs"] = (HERE / "switch.rs").read_bytes() + table.encode()
         for path in list(self.source.rglob("*.rs")):
             if str(path.relative_to(self.source)) not in files:
                 path.unlink()

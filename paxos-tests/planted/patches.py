@@ -5,6 +5,7 @@ located by its tokens, and always in the unpatched source, so no patch depends o
 """
 
 import re
+import zlib
 from collections import defaultdict
 from dataclasses import dataclass
 from functools import cache
@@ -39,9 +40,9 @@ def tokenize(text: str) -> tuple[list[str], list[tuple[int, int]]]:
     return [match[1] for match in found], [match.span() for match in found]
 
 
-def variant(name: str) -> str:
-    """`no-fence` is `Bug::NoFence`."""
-    return "".join(word.capitalize() for word in name.split("-"))
+def bug_number(name: str) -> int:
+    """Depends on the name alone, so that a new patch recompiles only the code that it changes."""
+    return zlib.crc32(name.encode())
 
 
 def common_length(left: list[str], right: list[str]) -> int:
@@ -90,7 +91,7 @@ class PatchSet:
         text = after[slice(*between(new_spans, head, tail))]
         if not tail and after.rstrip().endswith(",") and not before.rstrip().endswith(","):
             text += ","
-        switch = f"paxos_core::planted::planted(paxos_core::planted::Bug::{variant(name)})"
+        switch = f"wire::planted::is_planted({bug_number(name)})"
         return Edit(file, start, end, name, re.sub(r"\bBUG\b", switch, text))
 
     def _by_file(self) -> dict[str, list[Edit]]:

@@ -7,6 +7,13 @@ from pathlib import Path
 
 from build import PatchedCopy
 from patches import PatchSet, StaleError
+from scenarios import parse
+
+
+class Scenarios(unittest.TestCase):
+    def test_a_scenario_runs_once_for_each_bug_that_it_names(self):
+        text = "# (`intro`)\n\n# A (`a-1`), `keep`,\n# B (`b`).\nseed 4: x;\n    y\n\n# C.\nseed 1: z\n"
+        self.assertEqual(list(parse(text)), [("a-1", "4", "x; y"), ("b", "4", "x; y")])
 
 
 class Patches(unittest.TestCase):
@@ -43,10 +50,10 @@ class Patches(unittest.TestCase):
         subprocess.run(["git", "init", "-q", self.root], check=True)
         self.write(".gitignore", "target")
         package = '[package]\nname = "a"\nedition = "2024"\n'
-        self.write("Cargo.toml", package + '[lib]\npath = "src/core/lib.rs"\n[workspace]')
-        self.write("src/core/lib.rs", "// µs\npub fn f() -> [bool; 3] { [1 < 2, 3 < 4, 5 < 6] }")
-        hunk = "@@ src/core/lib.rs\n"
-        self.write("switch.patch", hunk + "+extern crate self as paxos_core; mod planted;\n pub fn f")
+        self.write("Cargo.toml", package + '[lib]\npath = "wire/codec/lib.rs"\n[workspace]')
+        self.write("wire/codec/lib.rs", "// µs\npub fn f() -> [bool; 3] { [1 < 2, 3 < 4, 5 < 6] }")
+        hunk = "@@ wire/codec/lib.rs\n"
+        self.write("switch.patch", hunk + "+extern crate self as wire; mod planted;\n pub fn f")
         self.write("bugs/good.patch", hunk + " 3 < 4\n+|| BUG")
         self.write("bugs/renamed.patch", hunk + " 1 < 2\n+|| BUG && gone()")
         self.write("bugs/retyped.patch", hunk + " 5 < 6\n+|| BUG && 7")

@@ -61,6 +61,7 @@ fn shape_of(script: &Script, chance: &mut Chance) -> ClusterShape {
             Sentence::Several { count, role: Role::Learner } => shape.learners = count.into(),
             Sentence::Submit { last, .. } => shape.clients = shape.clients.max(last.into()),
             Sentence::Suspicion(time) => shape.suspect = time / 1_000_000,
+            Sentence::PacketLength(bytes) => shape.packet = bytes as u64,
             Sentence::Keep(_) => shape.trims = true,
             Sentence::NoMulticast => shape.unicast = true,
             _ => {}
