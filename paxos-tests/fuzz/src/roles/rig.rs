@@ -78,6 +78,7 @@ pub struct Rig {
     /// What never falls: a promise, or how far it is.
     promised: Ballot,
     progress: u64,
+    log_id: u32,
 }
 
 impl Rig {
@@ -131,6 +132,7 @@ impl Rig {
             reassembly: Reassembly::new(4),
             promised: Ballot::ZERO,
             progress: 0,
+            log_id: 0,
         };
         rig.actor.process().receive_space(212_992, 0);
         rig.actor.process().start(0, &mut rig.out);
@@ -322,11 +324,20 @@ impl Rig {
                 assert!(client.progress().decided <= client.progress().offered);
                 client.decided_until()
             }
-            Actor::Proposer(proposer) => proposer.decided_until(),
+            Actor::Proposer(proposer) => {
+                // A proposer follows the acceptors into a new log, which begins at instance 0.
+                if core::mem::replace(&mut self.log_id, self.out.log_id()) != self.log_id {
+                    self.progress = 0;
+                }
+                proposer.decided_until()
+            }
             Actor::Learner(learner) => learner.delivered_until(),
             Actor::Acceptor(acceptor) => {
                 assert!(acceptor.promised() >= self.promised, "a promise fell");
-                self.promised = acceptor.promised();
+                // A blank acceptor has the lowest ballot of its epoch, which it has promised to nobody.
+                if acceptor.is_member() {
+                    self.promised = acceptor.promised();
+                }
                 0
             }
         };

@@ -176,8 +176,14 @@ impl AcceptorState {
         let helped = lives.clone();
         let standing =
             LogMembership { life, log: list.log, blind_until, founds: 0, helped, lives, members: Some(list) };
+        // A list may name other voters without a later epoch. Within one log a promise still never falls.
+        let keeps_promise = self.membership.bound_log().is_some() && self.promised() > Ballot::floor(epoch);
         self.membership = Membership { random, ..Membership::new(setup, &standing) };
-        self.begin_epoch(Ballot::floor(epoch));
+        if keeps_promise {
+            self.forget_votes(false);
+        } else {
+            self.begin_epoch(Ballot::floor(epoch));
+        }
         if is_named || set.is_none() {
             self.become_member(MembershipOrigin::Seated { epoch, votes: set.is_some() }, out)
         } else {
