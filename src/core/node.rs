@@ -36,7 +36,7 @@ use crate::protocol::proposer::Proposer;
 use crate::protocol::run::PacketRun;
 use crate::protocol::{Nanos, Outbox, Process};
 use crate::pure_std::io;
-use crate::timer_wheel::TimerWheel;
+use crate::timer_wheel::{TimerSet, TimerWheel};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -244,9 +244,9 @@ impl<M: Medium> Node<M> {
     /// [`Node::deadline`] tells if more are due.
     pub fn run(&mut self, now: Nanos, env: &mut impl Environment<M>) -> bool {
         for round in 0..ROUNDS {
-            let mut is_quiet = true;
+            let (expired, mut is_quiet) = (self.wheel.advance(now), true);
             for role in TURN_ORDER {
-                is_quiet &= !self.step(now, role, env);
+                is_quiet &= !(self.has_work(role, expired) && self.try_turn(now, role, env));
             }
             if is_quiet {
                 return round > 0;
@@ -259,9 +259,20 @@ impl<M: Medium> Node<M> {
     /// that prints lines or copies batches, because its next turn may overwrite them.
     #[inline]
     pub fn step(&mut self, now: Nanos, role: Role, env: &mut impl Environment<M>) -> bool {
-        let has_timer = self.wheel.advance(now) & timers_of(role) != 0;
-        let is_due = |slot: &mut Box<RoleSlot>| (slot.wants_turn || has_timer) && slot.can_take_turn();
-        let Some(mut slot) = self.slots[index(role)].take_if(is_due) else { return false };
+        let expired = self.wheel.advance(now);
+        self.has_work(role, expired) && self.try_turn(now, role, env)
+    }
+
+    #[inline]
+    fn has_work(&self, role: Role, expired: TimerSet) -> bool {
+        self.slot(role).is_some_and(|slot| slot.wants_turn || expired & timers_of(role) != 0)
+    }
+
+    #[inline(never)] // Most roles have no work, and should not pay for this function's large frame.
+    fn try_turn(&mut self, now: Nanos, role: Role, env: &mut impl Environment<M>) -> bool {
+        let Some(mut slot) = self.slots[index(role)].take_if(|slot| slot.can_take_turn()) else {
+            return false;
+        };
         self.turn(now, &mut slot, env);
         self.slots[index(role)] = Some(slot);
         true

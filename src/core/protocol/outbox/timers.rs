@@ -73,7 +73,6 @@ impl Outbox {
 }
 
 impl TimerRequests {
-    #[inline]
     fn drain_into(&mut self, wheel: &mut TimerWheel, first: usize) {
         for (timer, at) in &self.armed {
             wheel.arm(first + timer, *at);

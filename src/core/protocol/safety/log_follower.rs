@@ -89,10 +89,10 @@ impl LogFollower {
         has_delivered: bool,
         out: &mut Outbox,
     ) -> PacketAdmission {
-        if out.hear_members(packet) {
-            if let Some(list) = out.members() {
-                self.follow_members(list);
-            }
+        if out.hear_members(packet)
+            && let Some(list) = out.members()
+        {
+            self.follow_members(list);
         }
         let own = self.log_id;
         match self.judge(now, packet) {
