@@ -4,7 +4,6 @@
 
 mod check;
 mod cluster;
-mod contention;
 mod disk;
 mod faults;
 mod layout;

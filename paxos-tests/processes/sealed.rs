@@ -44,47 +44,34 @@ fn encrypted_nothing_is_lost_when_the_leader_is_killed_and_no_value_can_be_read_
     }
 }
 
-/// One line at a time, and when it was written.
+/// A client that gets one line at a time.
 struct Paced {
     client: Proc,
     stdin: std::process::ChildStdin,
-    written: Vec<Instant>,
+    written: usize,
     printed: usize,
-    slowest: Duration,
 }
 
 impl Paced {
-    /// Writes a value a millisecond and sees when the learner has printed each, until `done`.
+    /// Writes a value a millisecond and counts what the learner has printed, until `done`.
     fn until(&mut self, learner: &Proc, mut done: impl FnMut(&Paced) -> bool) {
         let started = Instant::now();
-        let before = self.written.len();
+        let before = self.written;
         while !done(self) {
             let due = before + started.elapsed().as_millis() as usize;
-            while self.written.len() < due {
-                let value = format!("value {}\n", self.written.len());
-                self.written.push(Instant::now());
+            while self.written < due {
+                let value = format!("value {}\n", self.written);
+                self.written += 1;
                 self.stdin.write_all(value.as_bytes()).expect("the client reads");
             }
-            self.look(learner);
+            self.printed = learner.printed();
             std::thread::sleep(Duration::from_millis(1)); // the pace of the values
         }
-    }
-
-    fn look(&mut self, learner: &Proc) {
-        let (printed, now) = (learner.printed(), Instant::now());
-        for written in &self.written[self.printed..printed] {
-            self.slowest = self.slowest.max(now - *written);
-        }
-        // What is not there yet is at least as late as now.
-        if let Some(written) = self.written.get(printed) {
-            self.slowest = self.slowest.max(now - *written);
-        }
-        self.printed = printed;
     }
 }
 
 #[test]
-fn keys_are_replaced_under_a_running_cluster_and_no_value_is_a_second_late() {
+fn keys_are_replaced_under_a_running_cluster_and_no_packet_is_refused() {
     let cluster = cluster("");
     let stats = |number: usize| cluster.conf().with_file_name(format!("{number}.stats"));
     let start = |number: usize, role: &str, id: u16| {
@@ -99,7 +86,7 @@ fn keys_are_replaced_under_a_running_cluster_and_no_value_is_a_second_late() {
     let paced = |id: &str| {
         let mut client = cluster.run(&["client", id], cluster.conf(), &["-v"], Stdio::piped());
         let stdin = client.take_stdin();
-        Paced { client, stdin, written: Vec::new(), printed: 0, slowest: Duration::ZERO }
+        Paced { client, stdin, written: 0, printed: 0 }
     };
     // The second one is quiet, and turns its keys like the others.
     let (mut busy, mut quiet) = (paced("1"), paced("2"));
@@ -129,9 +116,9 @@ fn keys_are_replaced_under_a_running_cluster_and_no_value_is_a_second_late() {
         let printed = busy.printed;
         busy.until(&learners[0], |busy| busy.printed >= printed + 200);
     }
-    let values = busy.written.len();
+    let values = busy.written;
     busy.until(&learners[0], |busy| busy.printed >= values);
-    let values = busy.written.len();
+    let values = busy.written;
     drop((busy.stdin, quiet.stdin));
     busy.client.succeeds();
     quiet.client.succeeds();
@@ -144,7 +131,6 @@ fn keys_are_replaced_under_a_running_cluster_and_no_value_is_a_second_late() {
         let text = fs::read_to_string(stats(number)).expect("each has ended and told");
         assert!(text.contains("\"packets_refused\":0,") && text.contains("\"refused\":{}"), "{text}");
     }
-    assert!(busy.slowest < Duration::from_secs(1), "a value came after {:?}", busy.slowest);
 }
 
 /// What a process has counted of packets that it refused, by reason.

@@ -11,6 +11,7 @@ mod clients;
 mod crowds;
 mod flow;
 mod health;
+mod lasting_faults;
 mod leaders;
 mod learners;
 mod levels;

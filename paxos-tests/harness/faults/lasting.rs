@@ -5,7 +5,6 @@
 use super::{Fault, Kind};
 use crate::check::progress::{self, Stream};
 use crate::cluster::{Cluster, Host};
-use crate::contention::Contention;
 use crate::options::Workload;
 use crate::process::{Process, TIMEOUT, command};
 use crate::sandbox::say;
@@ -23,7 +22,7 @@ pub fn run(cluster: &mut Cluster, kind: Kind) {
     let lines = if kind == Kind::SlowReader { 1_000_000 } else { 2000 };
     let burst = String::from_iter((1..=lines).map(|number| format!("{number}\n")));
     progress::await_steps(cluster, 5);
-    let before = submit(cluster, 3, burst.clone()).took;
+    let before = submit(cluster, 3, burst.clone());
 
     let mut from = Instant::now();
     cluster.hosts[struck].is_struck = true;
@@ -53,21 +52,9 @@ pub fn run(cluster: &mut Cluster, kind: Kind) {
     fs::write("result", format!("{:.1}", waited.as_secs_f64())).unwrap();
     say(&format!("the healthy processes waited up to {waited:.1?}"));
 
-    // A faulty proposer tries to lead again after growing pauses, and delays the burst that meets such a
-    // try. A cluster that has become slow delays every burst.
-    let (limit, mut after) = (5 * before + Duration::from_secs(1), submit(cluster, 3, burst.clone()));
-    for _ in 0..2 {
-        if after.exceeds(limit) && cluster.hosts[struck].roles.is("proposer") {
-            say(&format!("a burst took {:.1?}, so it is repeated", after.took));
-            after = submit(cluster, 3, burst.clone());
-        }
-    }
-    let report = format!(
-        "a burst took {before:.1?} before the fault, and {:.1?} with it, while threads waited {:.1?} for a processor",
-        after.took, after.contention
-    );
-    say(&report);
-    assert!(!after.exceeds(limit), "{report}");
+    // The burst must get through. How long it may take is judged in simulated time, in roles/lasting_faults.rs.
+    let after = submit(cluster, 3, burst);
+    say(&format!("a burst took {before:.1?} before the fault, and {after:.1?} with it"));
     // These faults are over at once, so the process must take part again.
     if matches!(kind, Kind::Clock | Kind::Address | Kind::Card) {
         require(depend_on(cluster, struck) < BOUND, "never back", "the process does not take part again");
@@ -92,40 +79,23 @@ fn healthy<'a>(cluster: &'a Cluster, role: &str) -> &'a Host {
     cluster.hosts.iter().rfind(|host| host.roles.is(role) && !host.is_struck).expect("only one is struck")
 }
 
-#[derive(Default)]
-struct Burst {
-    took: Duration,
-    /// How long the healthy processes and the harness waited for a processor. Zero if the burst never ended.
-    contention: Duration,
-}
-
-impl Burst {
-    /// Beside other tests a burst can take seconds without any fault, and that says nothing about the cluster.
-    fn exceeds(&self, limit: Duration) -> bool {
-        self.took > limit + self.contention
-    }
-}
-
-/// Measures how long one more client takes for this input, up to 20 s. A service takes no such lines.
-fn submit(cluster: &mut Cluster, id: u16, input: String) -> Burst {
+/// Measures how long one more client takes for this input. A service takes no such lines.
+fn submit(cluster: &mut Cluster, id: u16, input: String) -> Duration {
     if cluster.options.workload != Workload::Lines {
-        return Burst::default();
+        return Duration::ZERO;
     }
-    let mut contention = Contention::default();
-    contention.sample(std::process::id());
     let (begun, line) = (Instant::now(), format!("paxos client {id} paxos.conf"));
     let mut client =
         healthy(cluster, "client").namespace.within(|| Process::start("burst", &mut command(&line)));
     let mut stdin = client.child.stdin.take().expect("it is a pipe");
     std::thread::spawn(move || stdin.write_all(input.as_bytes()));
-    contention.include_start(client.child.id());
-    let has_ended = cluster.wait_up_to(Duration::from_secs(20), |cluster| {
-        let healthy = cluster.hosts.iter().filter(|host| !host.is_struck).flat_map(|host| &host.process);
-        healthy.chain([&client]).for_each(|process| contention.sample(process.child.id()));
-        contention.sample(std::process::id());
-        client.exit_status().is_some()
-    });
-    Burst { took: begun.elapsed(), contention: if has_ended { contention.total() } else { Duration::ZERO } }
+    require(
+        cluster.wait_up_to(TIMEOUT, |_| client.exit_status().is_some()),
+        "never",
+        "a burst is not decided",
+    );
+    client.succeeds();
+    begun.elapsed()
 }
 
 /// Returns the codes of the problems. It first lets the consequences of a leader's death pass.
