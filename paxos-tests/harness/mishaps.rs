@@ -33,6 +33,9 @@ pub struct Matrix {
     /// Also print the conditions, and a table of what `paxos status` finds
     #[arg(long)]
     markdown: bool,
+    /// Try each fault on only one role, and let the roles take turns
+    #[arg(long, conflicts_with = "fault")]
+    sample: bool,
     /// Run each cell this often, and print the median
     #[arg(long, default_value = "1", value_parser = clap::value_parser!(u8).range(1..100))]
     runs: u8,
@@ -53,13 +56,18 @@ pub struct Matrix {
 impl Matrix {
     pub fn run(&self) -> bool {
         let (mut cells, mut obstacles) = (Vec::new(), BTreeSet::new());
-        for kind in self.rows() {
+        for (number, kind) in self.rows().into_iter().enumerate() {
+            let mut row = Vec::new();
             for (column, _, target) in self.columns() {
                 match self.arguments(kind, target) {
-                    Ok(arguments) => cells.push((format!("{}-{column}", kind.name()), arguments)),
+                    Ok(arguments) => row.push((format!("{}-{column}", kind.name()), arguments)),
                     Err(obstacle) => drop(obstacles.insert(obstacle)),
                 }
             }
+            if self.sample && !row.is_empty() {
+                row = vec![row.swap_remove(number % row.len())];
+            }
+            cells.extend(row);
         }
         if cells.is_empty() {
             refuse(obstacles.first().expect("a cell has been left out"));

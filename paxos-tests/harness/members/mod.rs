@@ -33,6 +33,9 @@ pub struct Scenario {
     /// Kill the command, the newcomer or the leader during each change
     #[arg(long)]
     kills: bool,
+    /// Only grow to three nodes, and replace the first one
+    #[arg(long)]
+    short: bool,
     /// Begin with the release in OLD_PAXOS_BIN, and upgrade it under load
     #[arg(long)]
     upgrade: bool,
@@ -55,7 +58,7 @@ impl Scenario {
             network.namespaces[0].within(|| Operator::start(self, &network).run());
             return true;
         }
-        let flags = [(self.kills, " --kills"), (self.upgrade, " --upgrade")];
+        let flags = [(self.kills, " --kills"), (self.short, " --short"), (self.upgrade, " --upgrade")];
         let mut options: String = flags.iter().filter(|flag| flag.0).map(|flag| flag.1).collect();
         options.extend(self.pause.map(|limit| format!(" --pause {limit}")));
         let results = sandbox::prepare("results");
@@ -134,9 +137,32 @@ impl<'a> Operator<'a> {
             self.await_calls();
             self.repeat("paxos upgrade paxos.conf");
         }
-        for id in 2..=5 {
-            self.change(&format!("add paxos.conf {}", address(id.into(), false)), id, Some(id.into()));
-        }
+        let voters = if self.scenario.short { self.replace_founder() } else { self.exchange_hosts() };
+        wait_for("the exporter to show the final members", || {
+            let page = metrics()?;
+            let members = page.lines().filter(|line| line.starts_with("paxos_member{"));
+            let wanted = voters.map(|id| format!("paxos_member{{id=\"{id}\"}} 1"));
+            (members.eq(wanted) && page.contains("\npaxos_acceptors_voting 3\n")).then_some(())
+        });
+        let operations = self.load.check(&voters);
+        let longest = self.longest_pause.as_millis();
+        assert!(
+            self.scenario.pause.is_none_or(|limit| longest <= limit.into()),
+            "calls paused for {longest} ms"
+        );
+        say(&format!("{operations} operations are linearizable; the longest pause was {longest} ms"));
+    }
+
+    /// Grows to three nodes, and moves the first one to another host. Returns the final voters.
+    fn replace_founder(&mut self) -> [u16; 3] {
+        self.grow_to(3);
+        self.change(&format!("replace paxos.conf 1 {}", address(4, false)), 1, Some(4));
+        [1, 2, 3]
+    }
+
+    /// Grows to five nodes, shrinks to three, and replaces these. Returns the final voters.
+    fn exchange_hosts(&mut self) -> [u16; 3] {
+        self.grow_to(5);
         // The first node leads, and is the only one that the bystanders' file names.
         self.change("remove paxos.conf 1", 1, None);
         self.change("lead paxos.conf 4", 4, None);
@@ -144,19 +170,13 @@ impl<'a> Operator<'a> {
         for (id, host) in (3..=5).zip(6..) {
             self.change(&format!("replace paxos.conf {id} {}", address(host, false)), id, Some(host));
         }
-        wait_for("the exporter to show the final members", || {
-            let page = metrics()?;
-            let members = page.lines().filter(|line| line.starts_with("paxos_member{"));
-            let wanted = (3..=5).map(|id| format!("paxos_member{{id=\"{id}\"}} 1"));
-            (members.eq(wanted) && page.contains("\npaxos_acceptors_voting 3\n")).then_some(())
-        });
-        let operations = self.load.check(&[3, 4, 5]);
-        let longest = self.longest_pause.as_millis();
-        assert!(
-            self.scenario.pause.is_none_or(|limit| longest <= limit.into()),
-            "calls paused for {longest} ms"
-        );
-        say(&format!("{operations} operations are linearizable; the longest pause was {longest} ms"));
+        [3, 4, 5]
+    }
+
+    fn grow_to(&mut self, nodes: u16) {
+        for id in 2..=nodes {
+            self.change(&format!("add paxos.conf {}", address(id.into(), false)), id, Some(id.into()));
+        }
     }
 
     /// Runs `paxos member`, and starts the node with this id if it gets a new `host`.
