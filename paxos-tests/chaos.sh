@@ -3,9 +3,9 @@
 # harness/README.md describes the options, and the variables below that stand for some of them.
 # ci: plain 30 1
 # ci: plain 20 2 --disks none --unicast
-# long: plain 600
-# long: plain 300 5 --unicast --ipv6
-# long: plain 300 6 --disks none
+# long: plain 240x
+# long: plain 120x 5 --unicast --ipv6
+# long: plain 120x 6 --disks none
 disks=ext4
 if [[ ${DATA-} == 0 ]]; then disks=none; fi
 exec "$(dirname "$(readlink -f "$0")")/harness/run.sh" run --seconds "${1:-60}" --seed "${2:-$((EPOCHSECONDS % 1000000))}" \

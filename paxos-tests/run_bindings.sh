@@ -13,8 +13,7 @@ installed=$root/target/bindings
 export PYTHONPATH=$installed/python PKG_CONFIG_PATH=$installed/lib/pkgconfig
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where cargo has a network
     for tool in cargo pkg-config cc python3; do command -v $tool >/dev/null || skip "$tool is missing"; done
-    ls "$built"/{paxos,libpaxos_c.so,libpaxos_python.so,examples/{counter,api_0_4,typed},api,api_0_3} >/dev/null 2>&1 ||
-        (cd "$root" && cargo build --workspace --lib --bins --example counter --example api_0_4 --example typed)
+    need_programs "$built"/{paxos,libpaxos_c.so,libpaxos_python.so,examples/{counter,api_0_4,typed},api,api_0_3}
     rm -rf -- "$installed"
     BUILT=$built "$root/scripts/capi.sh" "$installed"
     BUILT=$built "$suite/python/assemble.sh" "$PYTHONPATH"

@@ -9,8 +9,8 @@ usage='run_check.sh DIR N, where DIR holds the role scripts and N, from 5000 and
 forge=${FORGE_BIN:-$suite/../target/debug/forge}
 command -v tcpdump >/dev/null || command -v tshark >/dev/null || skip "tcpdump and tshark are missing"
 command -v iptables >/dev/null || skip "iptables is missing"
-[[ -x $wire ]] || skip "$wire is missing; cargo build --release builds it"
-[[ -x $forge ]] || skip "$forge is missing; cargo build -p paxos-tests --bin forge builds it"
+need_programs "$forge"
+[[ -x $wire ]] || skip "$wire is missing; set WIRE_BIN"
 required=1 # the host's loopback carries what is no business of ours
 set_loss 10
 begin "$@"

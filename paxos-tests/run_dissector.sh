@@ -6,7 +6,8 @@ set -euo pipefail
 . "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_dissector.sh DIR N, where DIR holds the role scripts and N is the number of values per client'
 command -v tshark >/dev/null || skip "tshark is missing"
-[[ -x $wire ]] || skip "$wire is missing; cargo build --release builds it"
+need_programs
+[[ -x $wire ]] || skip "$wire is missing; set WIRE_BIN"
 required=1 # the host's loopback carries what is no business of ours
 begin "$@"
 need_loopback

@@ -10,7 +10,7 @@ set -euo pipefail
 usage='run_doctor.sh DIR, where DIR holds the role scripts'
 required=1
 begin "${1-}" 1
-[[ -x $paxos ]] || skip "$paxos is missing; cargo build --release builds it"
+need_programs
 command -v iptables >/dev/null || skip "iptables is missing"
 if ! mkdir -p /run/netns || ! mount -t tmpfs paxos-tests /run/netns; then skip "cannot mount over /run/netns"; fi
 

@@ -8,7 +8,8 @@ usage='run_flow.sh DIR N, where DIR holds the role scripts and N is the number o
 for needed in tcpdump python3 chromium; do
     command -v $needed >/dev/null || skip "$needed is missing"
 done
-[[ -x $wire ]] || skip "$wire is missing; cargo build --release builds it"
+need_programs
+[[ -x $wire ]] || skip "$wire is missing; set WIRE_BIN"
 required=1 # the host's loopback carries what is no business of ours
 begin "$@"
 need_loopback

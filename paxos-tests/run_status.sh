@@ -11,7 +11,7 @@ begin "$@"
 
 command -v iptables >/dev/null || skip "iptables is missing"
 command -v python3 >/dev/null || skip "python3 is missing"
-[[ -x $paxos ]] || skip "$paxos is missing; cargo build --release builds it"
+need_programs
 use_interface eth0
 printf '%s\n' 'status 250ms' 'heartbeat 250ms' 'suspect 750ms' >>"$CONF"
 for name in acceptor{1,2,3} proposer{1,2} learner{1,2} client{1,2} watcher; do node "$name"; done

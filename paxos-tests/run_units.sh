@@ -7,9 +7,8 @@ set -euo pipefail
 . "$(dirname "$(readlink -f "$0")")/lib/run.sh"
 usage='run_units.sh DIR N, where DIR holds the role scripts and N is the number of values'
 root=$(dirname "$suite")
-for program in "$paxos" "$wire"; do
-    [[ -x $program ]] || skip "$program is missing; cargo build --release builds it"
-done
+need_programs
+[[ -x $wire ]] || skip "$wire is missing; set WIRE_BIN"
 command -v systemd-analyze >/dev/null || skip "systemd-analyze is missing"
 required=1 # the configuration of the package names the usual groups
 begin "$@"

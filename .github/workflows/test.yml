@@ -25,6 +25,11 @@ jobs:
         with:
           fetch-depth: 0 # the tests of upgrades build earlier releases
           persist-credentials: false
+      - name: Use the version of Rust whose warnings are errors
+        run: |
+          version=$(sed -n 's/^lint-rust-version = "\(.*\)"/\1/p' Cargo.toml)
+          rustup toolchain install --profile minimal --component clippy,rustfmt "$version"
+          rustup override set "$version"
       - name: Run all tests, as root for namespaces and loop devices
         run: sudo env "PATH=$PATH" "CARGO_HOME=$HOME/.cargo" "RUSTUP_HOME=$HOME/.rustup" .ci/run
 

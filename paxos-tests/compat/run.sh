@@ -44,8 +44,8 @@ if [[ $1 == build ]]; then
     build_releases
     exit
 fi
-PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"
-export PAXOS_BIN PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1
+need_programs
+export PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1
 if [[ $1 == record ]]; then build_releases "${2:?usage: run.sh record VERSION}"; fi
 if [[ " $*" =~ \ long_(data|rolling) ]]; then build_releases "${ONLY_RELEASE-}"; fi
 

@@ -15,7 +15,8 @@ set -euo pipefail
 command -v valgrind >/dev/null || skip "valgrind is missing"
 mode=${1-} baseline=$suite/cost/counts.txt
 if [[ $mode == --check || $mode == --record ]]; then
-    : "${COUNTS_BIN:=$suite/../target/debug/counts}"
+    [[ ${COUNTS_BIN-} ]] || need_programs "${COUNTS_BIN:=$suite/../target/debug/counts}"
+    is_lint_rust rustc || skip "the recorded counts are those of Rust $lint_rust"
     [[ $mode == --record || -f $baseline ]] || die "$baseline is missing; write it with --record"
     set -- 1x64 256x64 256x1024
 elif [[ -z ${COUNTS_BIN-} ]]; then

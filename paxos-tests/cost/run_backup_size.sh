@@ -9,7 +9,7 @@ set -euo pipefail
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
 usage='run_backup_size.sh DIR MIB, where DIR holds the role scripts'
 ballast=${BALLAST_BIN:-$suite/../target/debug/ballast}
-[[ -x $ballast ]] || (cd "$suite/.." && cargo build --profile test -p paxos-tests --bin ballast)
+need_programs "$ballast"
 ballast=$(readlink -f "$ballast")
 export TIME_LIMIT=${TIME_LIMIT:-900}
 begin "$@"

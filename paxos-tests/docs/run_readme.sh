@@ -7,14 +7,10 @@ set -euo pipefail
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
 usage='run_readme.sh DIR, where DIR holds the role scripts'
 root=$(dirname "$suite")
-if [[ -z ${PAXOS_TESTS_OUTSIDE-} && ! -x $root/target/debug/examples/readme ]]; then
-    (cd "$root" && cargo build --profile test --example readme)
-fi
+need_programs "$root/target/debug/examples/readme"
 required=1 # the README's configuration names the usual ports
 begin "$@" 1000
 
-export PAXOS_BIN
-PAXOS_BIN=$(readlink -f "$paxos")
 cd "$RESULTS"
 ln -s "$root"/{scripts,paxos.conf,target} .
 # shellcheck disable=SC2016 # Markdown, not a command substitution

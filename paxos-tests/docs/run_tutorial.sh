@@ -10,9 +10,7 @@ here=$(dirname "$(readlink -f "$0")")
 usage='run_tutorial.sh DIR, where DIR holds the role scripts'
 root=$(dirname "$suite")
 built=${BUILT:-$root/target/debug}
-if [[ -z ${PAXOS_TESTS_OUTSIDE-} && ! (-x $built/examples/counter && -f $built/libpaxos_python.so) ]]; then
-    (cd "$root" && cargo build --workspace --lib --example counter)
-fi
+need_programs "$built"/{examples/counter,libpaxos_python.so}
 command -v curl >/dev/null || skip "curl is missing"
 required=1 # the tutorial uses the usual ports
 TIME_LIMIT=${TIME_LIMIT:-240}

@@ -9,6 +9,7 @@ here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$here/../lib/run.sh"
 (($#)) || die "usage: run.sh TEST..."
+[[ $1 == bench ]] || need_programs
 PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"
 export PAXOS_BIN GATEWAY_TOOLS=$suite/../target/gateway
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} && " $* " == *" long_limits"* ]]; then # where pip has a network

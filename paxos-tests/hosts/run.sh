@@ -6,13 +6,14 @@
 # PAXOS_BIN names the program. With OLD_PAXOS_BIN, the case `upgrade` starts from that release.
 # ci: plain draws 3
 # ci: plain cases neighbour spelling silent_resolver link_local
-# long: plain draws 100
+# long: plain draws 25x
 # long: plain cases
 # long: plain distance
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
-PAXOS_BIN=$(readlink -f "${PAXOS_BIN:-$here/../../target/release/paxos}")
-export PAXOS_BIN
+# shellcheck source-path=SCRIPTDIR source=../lib/build.sh
+. "$here/../lib/build.sh"
+need_programs
 private=(unshare --net --mount --pid --fork --kill-child --mount-proc)
 if ((EUID != 0)); then private+=(--map-root-user); fi
 if ! "${private[@]}" sh -c 'ip link add br0 type bridge && iptables -nL' >/dev/null 2>&1; then

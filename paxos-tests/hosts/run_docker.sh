@@ -3,7 +3,7 @@
 # More follow while a container is killed, a network is disconnected, the nodes restart and a fourth one joins. Then a backup
 # is restored. After each step the gateway must return every value once and in order.
 # BUILD_IMAGE and BASE_IMAGE name the bases; base_images.sh makes them otherwise. PROFILE=demo builds without optimization.
-# long: plain
+# long: building
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"

@@ -9,7 +9,7 @@ set -euo pipefail
 . "$suite/lib/examples.sh"
 usage='run_guide.sh DIR 1, where DIR holds the role scripts'
 command -v curl >/dev/null || skip "curl is missing"
-need_examples kv tasks
+need_programs "$examples"/{kv,tasks}
 begin "$@"
 cd "$RESULTS"
 export no_proxy='*'

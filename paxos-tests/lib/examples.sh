@@ -5,16 +5,6 @@
 examples=$(readlink -m "${EXAMPLES:-$suite/../target/debug/examples}")
 required=1
 
-# need_examples NAME...: builds those that are missing, unless the run has left the network already.
-need_examples() {
-    local name
-    for name; do
-        if [[ -z ${PAXOS_TESTS_OUTSIDE-} && ! -x $examples/$name ]]; then
-            (cd "$suite/.." && cargo build --profile test --example "$name")
-        fi
-    done
-}
-
 # start_group COMMAND...: in the background and in RESULTS, as a process group that ends with the script.
 start_group() {
     setsid -- env -C "$RESULTS" "$@" 8<&- &

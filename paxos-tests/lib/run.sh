@@ -11,7 +11,7 @@ me=${0##*/}
 arguments=("$@") # of the script
 suite=$(dirname "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")")
 SKIPPED=77 # exit status of a run that cannot be done here, as automake has it
-# The programs under test.
+# The programs that benchmarks measure. In a test, `need_programs` replaces them.
 # shellcheck disable=SC2034 # for those that source this
 paxos=${PAXOS_BIN:-$suite/../target/release/paxos} wire=${WIRE_BIN:-$suite/../target/release/wire}
 
@@ -26,6 +26,8 @@ deadline=0 poll=0.1 progress_at=0 grew_at=0 longest_silence=0
 
 # shellcheck source=paxos-tests/lib/net.sh
 . "$suite/lib/net.sh"
+# shellcheck source=paxos-tests/lib/build.sh
+. "$suite/lib/build.sh"
 
 # --- talk -----------------------------------------------------------------------------------------------------------
 
@@ -115,7 +117,7 @@ begin() {
     # Programs other than ours take just ID and CONF, need not end by themselves and may answer SIGTERM as they like.
     if [[ $(readlink -f "$scripts/client.sh") == "$(readlink -f "$suite/../scripts/client.sh")" ]]; then
         ours=1
-        "$suite/../scripts/start.sh" build # here, where cargo has a network
+        need_programs # here, where cargo has a network
     fi
     CONF=$(readlink -e -- "${CONF:-$suite/paxos.conf}") || die "there is no configuration '$CONF'"
     # shellcheck disable=SC2034 # for those that source this

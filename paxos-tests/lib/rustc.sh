@@ -3,10 +3,14 @@
 #
 # `cargo clippy` and `cargo doc` would go through all dependencies again, so this runs both tools within the build. It also
 # leaves most tests unoptimized: they take longer to optimize than to run. A cargo profile cannot say that for single targets.
+# With any other compiler than the one that Cargo.toml names for lints, neither tool runs and no warning is an error.
 set -euo pipefail
 [[ ${CARGO_CRATE_NAME-} ]] || exec "$@" # cargo only asks about the compiler
+# shellcheck source-path=SCRIPTDIR source=build.sh
+. "$(dirname "$0")/build.sh"
 
 if [[ " $* " == *" --crate-type lib "* ]]; then
+    is_lint_rust "$1" || exec "$@"
     # Clippy sees a library together with its unit tests.
     "$@" -D warnings &
     options=()
@@ -24,8 +28,9 @@ if [[ " $* " == *" --crate-type lib "* ]]; then
 fi
 
 case $CARGO_CRATE_NAME in
-counts | model | speed) ;; # one computes for a long time, the others measure
+counts | model) ;; # one counts instructions, the other computes for a long time
 *) set -- "$@" -C opt-level=0 ;;
 esac
+is_lint_rust "$1" || exec "$@"
 if clippy-driver --version >/dev/null 2>&1; then set -- clippy-driver "$@"; fi
 exec "$@" -D warnings

@@ -7,9 +7,7 @@ set -euo pipefail
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
 usage='run_counter.sh DIR N, where DIR holds the role scripts and N is the number to count to'
 counter=$suite/../target/debug/examples/counter
-if [[ -z ${PAXOS_TESTS_OUTSIDE-} && ! -x $counter ]]; then
-    (cd "$suite/.." && cargo build --profile test --example counter)
-fi
+need_programs "$counter"
 required=1
 begin "$@"
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # run.sh [WAY...]: installs the last commit in each way, outside the checkout, and uses the result. The builds are unoptimized,
 # and share target/packages. Ways: wheel, pip_git, cargo_install, cargo_dependencies, crates.
-# long: plain
+# long: building
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh

@@ -4,7 +4,7 @@
 #   --tune   builds without link-time optimization, so that a change to the library takes seconds
 #   --default-profile  builds ours with Cargo's default release profile, and the peers as usual
 #   --check  lints the benchmark, and runs each part for a moment
-# long: plain --check
+# long: building --check
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
@@ -28,7 +28,7 @@ esac
 # The script starts again inside the new network, where cargo cannot fetch anything.
 if [[ -z ${CALLS_ARE_BUILT-} ]]; then
     package=(--manifest-path "$crate/Cargo.toml" --target-dir "$crate/target" --locked)
-    if [[ $is_check ]]; then
+    if [[ $is_check ]] && is_lint_rust rustc; then
         (cd "$crate" && cargo fmt --check)
         cargo clippy "${package[@]}" --workspace -- -D warnings
     fi

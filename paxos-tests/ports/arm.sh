@@ -2,7 +2,7 @@
 # arm.sh DIR N: an aarch64 node under qemu-user orders N values with two x86-64 nodes, in a cluster with a key.
 # Then every node restarts on the other architecture, and must still have its journal.
 # It needs the Debian packages qemu-user, gcc-aarch64-linux-gnu and libc6-dev-arm64-cross. ARM_BIN names a build to use.
-# long: scenario 1000
+# long: building scripts 1000
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # macos.sh: `cargo check` for Apple silicon, with the programs, both bindings and the engine's tests. Nothing runs.
 # Zig compiles the C parts of the dependencies, because it has the headers of macOS.
-# long: behind
+# long: building
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"

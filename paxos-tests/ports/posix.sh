@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # posix.sh [N]: the POSIX version of the system layer, which macOS uses, under the tests of order, loss, failover and power cuts.
 # Each client submits N values, by default 2,000. The build goes into target/posix.
-# long: plain
+# long: building
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"

@@ -2,7 +2,7 @@
 # run.sh [PYTEST ARGUMENT...]: tests the Python package, and compares its stubs with the extension module. It installs the tools
 # into target/python. --sequences N sets the length of the stateful test, and PYTHON names another interpreter.
 # ci: plain
-# long: plain -k test_sequences --sequences 5000
+# long: plain -k test_sequences --sequences 1000x
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
@@ -13,6 +13,7 @@ tools=$root/target/python/$("$python" -c 'import platform; print(platform.python
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
     "$tools/bin/pip" --version &>/dev/null || "$python" -m venv --clear "$tools" || skip "$python has no venv"
     "$tools/bin/pip" install --quiet --no-compile --disable-pip-version-check 'pytest>=8,<10' 'hypothesis>=6,<7' 'mypy>=1.19,<3'
+    need_programs
     "$here/assemble.sh" "$("$tools/bin/python" -c 'import sysconfig; print(sysconfig.get_path("platlib"))')"
 fi
 required=1 enter_private_net

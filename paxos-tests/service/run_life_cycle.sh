@@ -3,9 +3,9 @@
 # ci: scenario 2 8
 # ci: scenario 1 7 nodes
 # ci: scenario 1 0 nodes --procedures
-# long: scenario 100 0 nodes --procedures
-# long: scenario 100 0
-# long: scenario 100 100
-# long: scenario 60 200 nodes
-# long: scenario 60 260 mixed
+# long: scenario 12x 0 nodes --procedures
+# long: scenario 12x 0
+# long: scenario 12x 2000
+# long: scenario 8x 4000 nodes
+# long: scenario 8x 5000 mixed
 exec "$(dirname "$(readlink -f "$0")")/../harness/run.sh" life-cycles ${JOBS:+--jobs "$JOBS"} "${@:2}"

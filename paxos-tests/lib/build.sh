@@ -1,0 +1,28 @@
+# shellcheck shell=bash
+# The build that all tests share. Sourced, never run. It has debug assertions, and goes into target/debug.
+
+workspace=$(readlink -f "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..")
+test_build=("CARGO_TARGET_DIR=$workspace/target" CARGO_INCREMENTAL=0 CFLAGS=-O0 CARGO_PROFILE_DEV_DEBUG=0
+    CARGO_PROFILE_DEV_CODEGEN_UNITS=1 "RUSTC_WORKSPACE_WRAPPER=$workspace/paxos-tests/lib/rustc.sh")
+# With the examples, Cargo chooses the same features as for the tests, so no crate is compiled twice.
+build_programs=(cargo build --workspace --profile test --keep-going --lib --bins --examples)
+lint_rust=$(sed -n 's/^lint-rust-version = "\(.*\)"$/\1/p' "$workspace/Cargo.toml")
+
+# is_lint_rust RUSTC: whether this is the compiler whose warnings fail the tests. Other versions have other lints.
+is_lint_rust() {
+    [[ $("$1" --version) == "rustc $lint_rust "* ]]
+}
+
+# need_programs [FILE...]: builds the current source, and makes its programs the ones under test. If PAXOS_BIN names a
+# program already, it builds only when a FILE is missing. Call it while the script still has a network.
+# shellcheck disable=SC2120 # most scripts need no other file
+need_programs() {
+    local file is_built=${PAXOS_BIN-}
+    for file; do [[ -e $file ]] || is_built=''; done
+    [[ $is_built ]] || env -C "$workspace" "${test_build[@]}" "${build_programs[@]}" </dev/null >&2 || exit 2
+    PAXOS_BIN=$(readlink -m -- "${PAXOS_BIN:-$workspace/target/debug/paxos}")
+    WIRE_BIN=$(readlink -m -- "${WIRE_BIN:-${PAXOS_BIN%/*}/wire}")
+    export PAXOS_BIN WIRE_BIN
+    # shellcheck disable=SC2034 # for those that source this
+    paxos=$PAXOS_BIN wire=$WIRE_BIN
+}
