@@ -11,6 +11,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 from flow_page import Browser
@@ -32,6 +33,11 @@ def until(what, condition, seconds=LONG):
         assert time.monotonic() < deadline, f"this did not happen: {what}"
         time.sleep(0.05)
     return result
+
+
+def example(page, language):
+    """The first block of code in this language that a page of the manual shows."""
+    return (ROOT / "docs" / page).read_text().split(f"```{language}\n")[1].split("```")[0]
 
 
 class Response:
@@ -102,6 +108,27 @@ class Cluster:
         self.spawn(id, PAXOS, "gateway", "paxos.conf", "--http", f"{host}:{self.port(id)}", *options)
         return self.port(id)
 
+    def nginx(self, address, ports):
+        """Runs the configuration of the manual, with these gateways."""
+        text = example("operate/gateways.md", "nginx").replace("listen 80;", f"listen {address};")
+        for number, port in enumerate(ports, 1):
+            text = text.replace(f"db{number}:7080", f"127.0.0.1:{port}")
+        for name in "client_body", "proxy", "fastcgi", "uwsgi", "scgi":
+            text += f"{name}_temp_path .;"
+        head = "daemon off; master_process off; pid nginx.pid; events {}"
+        (self.path / "nginx.conf").write_text(f"{head} http {{ access_log off; {text} }}")
+        self.spawn("nginx", "nginx", "-p", ".", "-c", "nginx.conf", "-e", "stderr")
+
+    @contextmanager
+    def paused(self, name):
+        process = self.processes[name]
+        process.send_signal(signal.SIGSTOP)
+        os.waitpid(process.pid, os.WUNTRACED)  # Its threads do not stop at once.
+        try:
+            yield
+        finally:
+            process.send_signal(signal.SIGCONT)
+
     def kill(self, name, how=signal.SIGKILL):
         process = self.processes.pop(name)
         process.send_signal(how)
@@ -116,6 +143,9 @@ class Cluster:
     def order(self):
         """What `paxos learner` prints."""
         return self.run("learner", "900", "paxos.conf", "--format", "json", "--until-now").stdout
+
+    def values(self):
+        return [json.loads(line).get("value") for line in self.order().split(b"\n")[:-1]]
 
     def leader(self):
         def ask():

@@ -45,17 +45,6 @@ open("python.count", "w").write(str(producer.sequence))
 """
 
 
-def nginx_conf(cluster):
-    """The configuration that the manual shows, with this cluster's addresses."""
-    page = (ROOT / "docs/program/gateway.md").read_text()
-    text = page.split("```nginx\n")[1].split("```")[0].replace("listen 80;", f"listen {PROXY}:8080;")
-    for id in cluster.ids:
-        text = text.replace(f"db{id}:7080", f"127.0.0.1:{cluster.port(id)}")
-    folders = "".join(f"{name}_temp_path .;" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
-    head = "daemon off; master_process off; pid nginx.pid; events {}"
-    return f"{head} http {{ access_log off; {folders} {text} }}"
-
-
 @unittest.skipUnless(
     all(map(shutil.which, ["nginx", "node", "chromium"])), "nginx, node or chromium is missing"
 )
@@ -86,8 +75,7 @@ class Clients(unittest.TestCase):
         cluster = Cluster(3, options=["--allow-host", PROXY])
         self.addCleanup(cluster.close)
         outside = self.behind_nat(cluster)
-        (cluster.path / "nginx.conf").write_text(nginx_conf(cluster))
-        cluster.spawn("nginx", "nginx", "-p", ".", "-c", "nginx.conf", "-e", "stderr")
+        cluster.nginx(f"{PROXY}:8080", map(cluster.port, cluster.ids))
         browser = cluster.browser(PROXY, outside)
         self.addCleanup(browser.end)
         browser.attach()
@@ -115,7 +103,7 @@ class Clients(unittest.TestCase):
         cluster.run("member", "add", "paxos.conf", f"127.0.0.1:{cluster.first + 6}")
         cluster.spawn(4, PAXOS, "node", "4", "--join", f"127.0.0.1:{cluster.first}", "--key", "paxos.key")
         cluster.run("ready", "4", "paxos.conf", "--wait", "50s")
-        cluster.run("member", "remove", "paxos.conf", "1")  # nginx prefers its gateway.
+        cluster.run("member", "remove", "paxos.conf", "1")
         time.sleep(2)
         (cluster.path / "stop").touch()
 

@@ -10,9 +10,10 @@ import subprocess
 import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import LONG, PAXOS, Cluster, is_ready, request, until
+from cluster import LONG, PAXOS, Cluster, is_ready, remote, request, until
 
 MANY = {"Content-Type": "application/x-ndjson"}
 MIB = 1 << 20
@@ -114,6 +115,23 @@ class Limits(unittest.TestCase):
         self.assertEqual([value["position"] for value in read], positions[1:])
         self.assertEqual(len(request(fresh, "/v1/values?from=oldest&limit=1").lines()), 1)
 
+    def test_a_retry_is_compared_with_the_log_and_refused_once_that_is_trimmed(self):
+        def retry(value):
+            return request(self.port, "/v1/values?producer=7&sequence=0", value)
+
+        first = retry(b"first").json()
+        self.cluster.run("client", "8", "paxos.conf", input=b"\n" * 200_000)  # more than the gateway holds
+        request(self.port, "/v1/values", b"last")
+        self.cluster.kill(2)
+        self.cluster.gateway(2)
+        until("the gateway is ready", lambda: is_ready(self.port))
+        (oldest,) = request(self.port, "/v1/values?last=100000&limit=1").lines()
+        self.assertEqual(oldest["sequence"], 100_001)
+        self.assertEqual(retry(b"first").json(), {**first, "duplicates": 1})
+        self.assertEqual(retry(b"other").refusal(), (409, "sequence-taken"))
+        self.post(200)
+        self.assertEqual(retry(b"other").refusal(), (409, "unverifiable"))
+
     def test_a_trimmed_start_is_gone_also_if_the_acceptor_says_so_late(self):
         self.post(200)
         self.cluster.kill(1, signal.SIGTERM)
@@ -123,3 +141,19 @@ class Limits(unittest.TestCase):
         acceptor.send_signal(signal.SIGSTOP)
         threading.Timer(0.3, acceptor.send_signal, [signal.SIGCONT]).start()
         self.assertEqual(request(self.port, "/v1/values?from=start").refusal(), (410, "trimmed"))
+
+
+class Crowd(unittest.TestCase):
+    def test_more_producers_than_clients_take_turns_in_bounded_memory(self):
+        cluster = Cluster(1)  # It trims nothing here, so a late retry can be verified.
+        self.addCleanup(cluster.close)
+        gateway = remote.Remote(f"http://127.0.0.1:{cluster.gateway(2)}", timeout=2 * LONG)
+
+        def work(id):
+            return [*gateway.producer(id).submit("v" * 400_000), gateway.submit(bytes(400_000))]
+
+        with ThreadPoolExecutor(100) as pool:
+            self.assertEqual(len(set(sum(pool.map(work, range(100)), []))), 200)
+        peak = memory(cluster.processes[2], "VmHWM")
+        print(f"the gateway took {peak >> 20} MiB")
+        self.assertLess(peak, 256 * MIB)

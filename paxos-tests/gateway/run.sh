@@ -3,7 +3,7 @@
 # test_requests.Producers. PAXOS_BIN names the program. The page's screenshots go to RESULTS, if that is set.
 # `run.sh bench` compares single posts with the puts of etcd, on the disk of TMPDIR. It needs wrk and etcd.
 # ci: plain test_requests test_page
-# long: plain long_clients long_limits
+# long: plain long_clients long_deploy long_limits
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
@@ -12,9 +12,9 @@ here=$(dirname "$(readlink -f "$0")")
 [[ $1 == bench ]] || need_programs
 PAXOS_BIN=$(readlink -e -- "$paxos") || die "$paxos is missing"
 export PAXOS_BIN GATEWAY_TOOLS=$suite/../target/gateway
-if [[ -z ${PAXOS_TESTS_OUTSIDE-} && " $* " == *" long_limits"* ]]; then # where pip has a network
+if [[ -z ${PAXOS_TESTS_OUTSIDE-} && " $* " == *" long_"* ]]; then # where pip has a network
     "$GATEWAY_TOOLS/bin/pip" --version &>/dev/null || python3 -m venv --clear "$GATEWAY_TOOLS"
-    "$GATEWAY_TOOLS/bin/pip" install --quiet --disable-pip-version-check 'schemathesis>=4,<5'
+    "$GATEWAY_TOOLS/bin/pip" install --quiet --disable-pip-version-check 'schemathesis>=4,<5' 'gunicorn>=23'
 fi
 required=1 enter_private_net
 # Syncs would be most of the time on a disk.

@@ -1,11 +1,14 @@
 """What each request does, and what the gateway refuses."""
 
+import http.client
 import json
 import signal
 import socket
 import ssl
 import subprocess
 import unittest
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from itertools import islice
 
 from cluster import LONG, Cluster, is_ready, remote, request, until
@@ -20,7 +23,7 @@ def setUpModule():
     unittest.addModuleCleanup(cluster.close)
     near = cluster.port(1)
     request(near, "/v1/values", b"before the second gateway")
-    far = cluster.gateway(2)
+    far = cluster.gateway(2, "--allow-origin", "https://App.example:443/", host="localhost")
     until("the second gateway is ready", lambda: is_ready(far))
 
 
@@ -28,11 +31,26 @@ def lines(*values):
     return "\n".join(json.dumps({"value": value}) for value in values).encode()
 
 
+def ticket(port):
+    return "/v1/values?ticket=" + request(port, "/v1/tickets", b"").json()["ticket"]
+
+
+def client(*ports, **options):
+    return remote.Remote([f"http://127.0.0.1:{port}" for port in ports], timeout=LONG, **options)
+
+
+def send(port, path, body=None, headers=()):
+    """Returns the connection, without waiting for the response."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=LONG)
+    connection.request("GET" if body is None else "POST", path, body, dict(headers))
+    return closing(connection)
+
+
 class Values(unittest.TestCase):
     def test_any_bytes_come_back_as_the_learner_prints_them(self):
         values = [b"", b"two\nlines\r\n", bytes(range(256)), "\u2028é".encode(), b"\0" * (1 << 20)]
         positions = [request(near, "/v1/values", value).json()["positions"][0] for value in values]
-        order = cluster.order()
+        order = cluster.order().replace("\u2028".encode(), b"\\u2028")
         count = order.count(b"\n")
         for port in near, far:
             self.assertEqual(request(port, f"/v1/values?limit={count}").body, order)
@@ -53,6 +71,24 @@ class Values(unittest.TestCase):
         newest = request(near, "/v1/values?last=2&limit=2").lines()
         self.assertEqual([one["position"] for one in newest], [second, third])
 
+    def test_a_reader_of_new_values_can_resume_before_its_first_one(self):
+        client(near, tickets=False).submit("earlier")
+        opened = request(near, "/v1/values?last=0&limit=0", headers=EVENTS)
+        after = opened.headers["Paxos-After"]
+        self.assertEqual(opened.body.decode(), f"retry: 500\nid: {after}\n\n")
+        self.assertEqual(list(client(far).values(after, until_now=True)), [])
+        client(near).submit("meanwhile")
+        resumed = request(far, "/v1/values?last=0&until=now&_=1", headers={"Last-Event-ID": after})
+        self.assertEqual([one["value"] for one in resumed.lines()], ["meanwhile"])
+
+    def test_a_failed_request_is_counted_and_logged_without_its_token(self):
+        before = request(far, "/v1/gateway").json()["requests_refused_total"]
+        request(far, "/v1/nothing?access_token=secret")
+        self.assertEqual(request(far, "/v1/gateway").json()["requests_refused_total"], before + 1)
+        log = cluster.path / "2.log"
+        until("it is logged", lambda: '"GET /v1/nothing" from 127.0.0.1' in log.read_text())
+        self.assertNotIn("secret", log.read_text())
+
     def test_wrong_requests_get_problems(self):
         for path, body, headers, expected in [
             ("/v1/values?after=17", None, {}, (400, "malformed")),
@@ -60,6 +96,11 @@ class Values(unittest.TestCase):
             ("/v1/values?after=1.1.1", None, {}, (410, "other-order")),
             ("/v1/values?producer=1", b"x", {}, (400, "malformed")),
             ("/v1/values", b"x", {"Idempotency-Key": "1"}, (400, "malformed")),
+            ("/v1/values?ticket=c000-3ff-0-00000000", b"x", {}, (400, "malformed")),
+            ("/v1/producers/65535", b"", {}, (400, "malformed")),
+            ("/v1/values", b"x", {"Content-Encoding": "gzip"}, (415, "unsupported-encoding")),
+            ("/v1/values", bytes(12 << 20), {}, (413, "too-large")),
+            ("/v1/values", b"text", {"Content-Type": "application/NDJSON; v=1"}, (400, "malformed")),
             ("/v1/values", b"text", MANY, (400, "malformed")),
             ("/v1/values", b"", {"Content-Length": str(2 << 20)}, (413, "too-large")),
             ("/v1/values", b"x", {"Origin": "http://elsewhere.example"}, (403, "forbidden")),
@@ -101,8 +142,97 @@ class Producers(unittest.TestCase):
         order = map(json.loads, cluster.order().split(b"\n")[:-1])
         self.assertEqual([one["value"] for one in order if one["client"] == 70], ["p0", "p1", "p2"])
 
+    def test_no_bad_argument_blocks_a_producer(self):
+        producer = client(near).producer(71)
+        self.assertRaises(TypeError, producer.submit, 5)
+        self.assertRaises(UnicodeError, producer.submit, "\ud800")
+        self.assertRaises(remote.Refused, producer.submit, *[bytes(1 << 20)] * 3)
+        first, _ = producer.submit("short", "x" * (1 << 20))
+        self.assertEqual(
+            [one.bytes for one in client(near).values(first, until_now=True)], [b"x" * (1 << 20)]
+        )
+
+
+class Tickets(unittest.TestCase):
+    def test_equal_values_are_told_from_retries_at_any_gateway(self):
+        paths = map(ticket, [near, near])
+        for path, first in [(path, request(near, path, b"equal").json()) for path in paths]:
+            self.assertEqual(first["duplicates"], 0)
+            for port in near, far:
+                self.assertEqual(request(port, path, b"equal").json(), {**first, "duplicates": 1})
+            self.assertEqual(request(far, path, b"other").refusal(), (409, "ticket-reused"))
+        with ThreadPoolExecutor(4) as pool:
+            self.assertEqual(len(set(pool.map(client(near).submit, ["equal"] * 20))), 20)
+        self.assertEqual(cluster.values().count("equal"), 22)
+
+    def test_a_ticket_that_was_called_expired_never_takes_effect(self):
+        path = ticket(far)
+        with cluster.paused(2):
+            delayed = send(far, path, b"late")
+            self.assertEqual(request(near, path, b"late").refusal(), (410, "ticket-expired"))
+        with delayed as first_try:
+            self.assertEqual(first_try.getresponse().status, 410)
+        self.assertNotIn("late", cluster.values())
+        # The id passes to somebody who submits the same bytes under the same sequence number.
+        name = path.split("=")[1]
+        client(near).producer(int(name.split("-")[0], 16), None).submit("late")
+        self.assertEqual(request(near, path, b"late").refusal(), (410, "ticket-expired"))
+        client(near).submit("late", ticket=name)
+        self.assertEqual(cluster.values().count("late"), 2)
+
+
+class LifeCycle(unittest.TestCase):
+    def test_a_new_gateway_answers_as_an_old_one_does(self):
+        positions = client(near).producer(72).submit("old 0", "old 1")
+        port = cluster.gateway(4)
+        self.addCleanup(cluster.kill, 4)
+        with self.assertRaises(remote.Refused) as raised:
+            client(port).producer(72).submit("new")
+        self.assertEqual((raised.exception.code, raised.exception.problem["expected"]), ("sequence-taken", 2))
+        self.assertEqual(client(port).producer(72, 1).submit("old 1"), positions[1:])
+        positions += client(port).producer(72, None).submit("old 0")
+        newest = request(port, "/v1/values?last=3&until=now").lines()
+        self.assertEqual([one["position"] for one in newest], positions)
+
+    def test_a_gateway_without_a_cluster_sends_its_clients_away_and_recovers(self):
+        with send(far, "/v1/values?last=0", headers=EVENTS) as reader:
+            stream = reader.getresponse()
+            with cluster.paused(1):
+                self.assertIn(b"event: problem", stream.read())
+                self.assertEqual(request(far, "/v1/values", b"cut off").refusal(), (503, "unavailable"))
+                for headers, status in (EVENTS, 200), ({**EVENTS, "Prefer": "handling=strict"}, 503):
+                    self.assertEqual(request(far, "/v1/values", headers=headers).status, status)
+        until("both are ready", lambda: is_ready(far) and is_ready(near))
+        self.assertNotIn("cut off", cluster.values())
+
+    def test_a_node_decides_the_posts_in_flight_before_it_ends(self):
+        head = {"Content-Length": "4", "Expect": "100-continue"}
+        with (
+            send(near, "/v1/values", b"", head) as post,
+            send(near, "/v1/values?last=0", None, EVENTS) as get,
+        ):
+            self.assertIn(b"100 Continue", post.sock.recv(100))
+            stream = get.getresponse()
+            cluster.processes[1].terminate()
+            self.assertIn(b"shutting down", stream.read())
+            post.send(b"last")
+            self.assertEqual(post.getresponse().status, 200)
+        self.assertEqual(cluster.processes[1].wait(LONG), 0)
+        cluster.start(1)
+        until("both are ready", lambda: is_ready(near) and is_ready(far))
+
 
 class Guards(unittest.TestCase):
+    def test_only_the_pages_of_an_allowed_origin_may_use_the_gateway(self):
+        for origin, statuses in ("https://app.example", [204, 200]), ("http://app.example", [405, 403]):
+            headers = {"Origin": origin, "Sec-Fetch-Site": "cross-site"}
+            answers = [request(far, "/v1/values", b"", headers, method) for method in ("OPTIONS", "POST")]
+            self.assertEqual([answer.status for answer in answers], statuses)
+            for answer in answers:
+                self.assertEqual(answer.headers["Access-Control-Allow-Origin"] == origin, answer.status < 400)
+        for origin in "*", "app.example", "https://app.example/page":
+            cluster.run("gateway", "paxos.conf", "--allow-origin", origin, status=78)
+
     def test_another_address_demands_tokens_and_can_have_tls(self):
         refused = cluster.run("gateway", "paxos.conf", "--http", "0.0.0.0:0", status=78)
         self.assertIn(b"name a file of tokens", refused.stderr)
@@ -135,6 +265,12 @@ class Guards(unittest.TestCase):
         with self.assertRaises(remote.Refused):
             for value in values:
                 self.assertNotEqual(value.bytes, b"later")
+        subprocess.run(make.split(), cwd=cluster.path, check=True, capture_output=True)
+        cluster.processes[3].send_signal(signal.SIGHUP)
+        renewed = (cluster.path / "tls.pem").read_text()
+        until("it is renewed", lambda: ssl.get_server_certificate(("127.0.0.1", port)) == renewed)
+        self.assertRaises(ssl.SSLCertVerificationError, status, newer)
+        remote.Remote([f"https://127.0.0.1:{port}", *cluster.urls()], tls=tls).submit("at the second one")
         self.assertEqual(cluster.kill(3, signal.SIGTERM), 0)
 
     def test_a_taken_port_is_told_with_the_remedy(self):

@@ -14,6 +14,8 @@ def test_clients_and_learners_without_numbers_take_free_ids(config):
         for client in (first, second):
             client.wait(client.submit(b"value"), LONG)
         assert first.id != second.id
+        with pytest.raises(paxos.WrongConfiguration, match="give this client a number"):
+            first.resume_after(LONG)
         assert [learner.receive(LONG).client for _ in range(2)] == [first.id, second.id]
 
 

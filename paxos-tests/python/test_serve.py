@@ -2,7 +2,10 @@
 
 import http.server
 import json
+import signal
+import socket
 import threading
+from pathlib import Path
 
 import paxos
 import pytest
@@ -50,6 +53,33 @@ def test_a_state_machine_takes_bytes_and_only_loopback_is_open(node):
     for address, advice in [("0.0.0.0:0", "tokens"), ("7080", "not an address")]:
         with pytest.raises(paxos.WrongConfiguration, match=advice):
             paxos.serve(replica, address)
+
+
+def test_sighup_reloads_a_served_replica_and_sigterm_drains_it(program):
+    old, new = "o" * 16, "n" * 16
+    Path("tokens").write_text(f"write {old}")
+    process = program("""
+        replica = paxos.Node(conf, 1, "node").replica(Counter())
+        replica.wait_ready(LONG)
+        server = paxos.serve(replica, "127.0.0.1:0", tokens="tokens", allow_origins="*")
+        reload, close = server.reload, server.close
+        server.reload, server.close = lambda: (reload(), print()), lambda: (print(), close())
+        print(server.url.split(":")[2])
+        replica.wait_failure()
+    """)
+    port = int(process.stdout.readline())
+    Path("tokens").write_text(f"write {new}")
+    process.send_signal(signal.SIGHUP)
+    process.stdout.readline()
+    with socket.create_connection(("127.0.0.1", port), LONG) as post:
+        head = f"Authorization: Bearer {new}\r\nContent-Length: 1\r\nExpect: 100-continue"
+        post.sendall(f"POST /v1/commands HTTP/1.1\r\n{head}\r\n\r\n".encode())
+        assert b"100 Continue" in post.recv(1000)
+        process.terminate()
+        process.stdout.readline()
+        post.sendall(b"x")
+        assert b"200 OK" in post.recv(1000)
+    assert process.wait(LONG) == -signal.SIGTERM
 
 
 def test_a_refused_retry_leaves_the_first_try_in_doubt():

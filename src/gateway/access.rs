@@ -4,6 +4,7 @@
 //! requests there, directly or through a name that it rebinds. The first shows in `Origin` or
 //! `Sec-Fetch-Site`, and the second in `Host`.
 
+use crate::cors::OriginPermit;
 use crate::{Problem, StartError};
 use axum::extract::{Query, Request, State};
 use axum::http::uri::Authority;
@@ -113,7 +114,9 @@ fn admit_local(request: &Request, hosts: &[String], holds_data: bool) -> Result<
             let host = authority.host();
             host.eq_ignore_ascii_case("localhost")
                 || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
-                || hosts.iter().any(|allowed| allowed.eq_ignore_ascii_case(host))
+                || hosts.iter().any(|allowed| {
+                    [host, authority.as_str()].iter().any(|name| allowed.eq_ignore_ascii_case(name))
+                })
         })
     };
     let host = text(headers, "host");
@@ -128,8 +131,8 @@ fn admit_local(request: &Request, hosts: &[String], holds_data: bool) -> Result<
         (None, Some(origin)) => origin.split_once("://").map(|(_, authority)| authority) != host,
         (None, None) => false,
     };
-    if is_foreign && holds_data {
-        return Err(forbidden("the gateway refuses cross-site requests from browsers".into()));
+    if is_foreign && holds_data && request.extensions().get::<OriginPermit>().is_none() {
+        return Err(forbidden("the gateway refuses cross-site requests from browsers; name the page's origin with --allow-origin".into()));
     }
     Ok(())
 }
@@ -138,8 +141,9 @@ fn admit_local(request: &Request, hosts: &[String], holds_data: bool) -> Result<
 fn offered_token(request: &Request) -> Option<String> {
     if let Some((scheme, token)) =
         text(request.headers(), header::AUTHORIZATION.as_str()).and_then(|all| all.split_once(' '))
+        && scheme.eq_ignore_ascii_case("bearer")
     {
-        return scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().into());
+        return Some(token.trim().into());
     }
     let query =
         Query::<TokenQuery>::try_from_uri(request.uri()).ok().filter(|_| request.method() == Method::GET);
@@ -204,9 +208,9 @@ mod tests {
 
     #[test]
     fn loopback_refuses_foreign_hosts_and_other_sites() {
-        let access = Access::Local { hosts: vec!["db.example".into()] };
+        let access = Access::Local { hosts: vec!["db.example".into(), "app.example:8000".into()] };
         let status = |headers: &[(&str, &str)]| status(&access, "POST /", headers, Some(Right::Write));
-        for host in ["localhost:7080", "127.0.0.1", "[::1]:80", "DB.example:443"] {
+        for host in ["localhost:7080", "127.0.0.1", "[::1]:80", "DB.example:443", "app.example:8000"] {
             assert_eq!(status(&[("host", host)]), 200, "{host}");
             assert_eq!(status(&[("host", host), ("origin", &format!("http://{host}"))]), 200, "{host}");
         }
@@ -234,6 +238,8 @@ mod tests {
         assert_eq!([with("", Right::Read), with(&READ[1..], Right::Read)], [401, 401]);
         assert_eq!(status(&access, &format!("GET /?access_token={READ}"), &[], Some(Right::Read)), 200);
         assert_eq!(status(&access, &format!("POST /?access_token={WRITE}"), &[], Some(Right::Write)), 401);
+        let of_proxy = [("authorization", "Basic YTpi")];
+        assert_eq!(status(&access, &format!("GET /?access_token={READ}"), &of_proxy, Some(Right::Read)), 200);
         assert_eq!(status(&access, "GET /", &[], None), 200);
     }
 

@@ -1,9 +1,9 @@
 //! Reads the bodies of requests within a budget of time and memory.
 
-use crate::Problem;
 use crate::limits::{BODIES, BUFFER, TIMEOUT};
+use crate::{Problem, header_items};
 use axum::body::{Body, HttpBody};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use futures_util::StreamExt;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -59,12 +59,39 @@ impl BodyBudget {
             return Ok(());
         }
         let wanted = length.next_power_of_two().min(limit);
-        if let Some(more @ 1..) = wanted.checked_sub(held.max(BUFFER)) {
-            let permit = Arc::clone(&self.0).try_acquire_many_owned(more as u32);
+        self.charge(body, wanted.saturating_sub(held.max(BUFFER)))?;
+        body.bytes.reserve_exact(wanted - body.bytes.len());
+        Ok(())
+    }
+
+    /// Counts further bytes against the budget, for as long as this body lives.
+    pub fn charge(&self, body: &mut ReceivedBody, bytes: usize) -> Result<(), Problem> {
+        if bytes > 0 {
+            let permit = Arc::clone(&self.0).try_acquire_many_owned(bytes as u32);
             body.permits
                 .push(permit.map_err(|_| Problem::overloaded("too many large requests are in progress"))?);
         }
-        body.bytes.reserve_exact(wanted - body.bytes.len());
         Ok(())
+    }
+}
+
+impl AsRef<[u8]> for ReceivedBody {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// The gateway decodes nothing, and would store a compressed body as it came.
+pub fn refuse_encodings(headers: &HeaderMap) -> Result<(), Problem> {
+    let mut codings =
+        header_items(headers, "content-encoding").chain(header_items(headers, "transfer-encoding"));
+    // Some clients name their charset here, which changes no byte.
+    match codings.find(|coding| !["", "identity", "chunked", "utf-8", "utf8"].contains(&coding.as_str())) {
+        Some(coding) => Err(Problem::new(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            "unsupported-encoding",
+            format!("the gateway cannot decode {coding:?}; send the body uncompressed"),
+        )),
+        None => Ok(()),
     }
 }

@@ -1,42 +1,61 @@
 //! The gateway's own learner. It fills the recent values, and tells each submitter its positions.
 
-use crate::limits::TIMEOUT;
-use crate::recent::{Event, Origin, RecentValues};
-use crate::{Problem, lock};
+use crate::event::{Decision, Event, Origin};
+use crate::life_cycle::{Component, LifeCycle, ServingPhase};
+use crate::limits::{FAILOVER, HISTORY_LEARNERS, JOINS, PROBE_PERIOD, START, TIMEOUT};
+use crate::recent::RecentValues;
+use crate::{Problem, backfill, lock};
 use paxos_broadcast::{Config, Error, Learner, LearnerOptions, Position};
-use std::collections::HashMap;
-use std::sync::Mutex;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
-use tokio::sync::{mpsc, watch};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::time::timeout;
 
 /// How often a waiting learner checks whether to stop.
 pub const TICK: Duration = Duration::from_millis(100);
 /// Values that are published together at most.
 const GROUP: usize = 256;
 
-/// The origin of a submitted value, where it was decided, and the digest of what stands there.
-pub type Decision = (Origin, Position, u64);
-
 pub struct Feed {
-    /// That of the cluster in which the order goes on now.
+    /// That of the cluster in which the order goes on now, with its present members.
     config: Mutex<Config>,
+    pub life: LifeCycle,
     pub recent: Mutex<RecentValues>,
+    /// Changes with `recent`.
+    pub changes: watch::Sender<()>,
     /// The submitted values that the learner has not delivered yet.
-    pub awaited: Mutex<HashMap<Origin, mpsc::UnboundedSender<Decision>>>,
-    /// Changes with `recent`. It holds whether the learner follows the order.
-    pub is_live: watch::Sender<bool>,
+    pub awaited: Mutex<BTreeMap<Origin, mpsc::UnboundedSender<Decision>>>,
+    /// Each request has at most one question here.
+    questions: Mutex<Vec<(u16, oneshot::Sender<ClientRecord>)>>,
+    /// One permit for each further learner that requests may open.
+    pub learners: Arc<Semaphore>,
+    /// One permit for each client that may be joining the cluster.
+    pub joins: Semaphore,
     pub must_stop: AtomicBool,
     pub must_reload: AtomicBool,
 }
 
+/// What the log says about a client id, up to the newest of the recent values.
+pub struct ClientRecord {
+    pub latest_session: u64,
+    pub values: u64,
+}
+
 impl Feed {
-    pub fn new(config: Config) -> Feed {
+    pub fn new(config: Config, life: LifeCycle) -> Feed {
+        life.set(Component::Learner, ServingPhase::Starting);
         Feed {
             config: Mutex::new(config),
+            life,
             recent: Mutex::default(),
+            changes: watch::Sender::new(()),
             awaited: Mutex::default(),
-            is_live: watch::Sender::new(false),
+            questions: Mutex::default(),
+            learners: Arc::new(Semaphore::new(HISTORY_LEARNERS)),
+            joins: Semaphore::new(JOINS),
             must_stop: AtomicBool::new(false),
             must_reload: AtomicBool::new(false),
         }
@@ -46,53 +65,91 @@ impl Feed {
         lock(&self.config).clone()
     }
 
-    /// Waits until the learner follows the order. Values that are submitted later reach it.
-    pub async fn wait_until_live(&self) -> Result<(), Problem> {
-        let mut changes = self.is_live.subscribe();
-        let is_live = tokio::time::timeout(TIMEOUT, changes.wait_for(|is_live| *is_live)).await.is_ok();
-        if is_live { Ok(()) } else { Err(Error::TimedOut.into()) }
+    /// The answer comes with the next values, or after a [`TICK`].
+    pub async fn ask_about(&self, client: u16) -> Result<ClientRecord, Problem> {
+        let (asker, answer) = oneshot::channel();
+        lock(&self.questions).push((client, asker));
+        Ok(answer.await.map_err(|_| Error::TimedOut)?)
+    }
+
+    /// Returns whether the recent values have met a condition in time.
+    pub async fn wait_for(&self, most: Duration, condition: impl Fn(&RecentValues) -> bool) -> bool {
+        timeout(most, self.changes.subscribe().wait_for(|()| condition(&lock(&self.recent)))).await.is_ok()
+    }
+
+    pub async fn reserve_learner(&self) -> Result<OwnedSemaphorePermit, Problem> {
+        let permit = timeout(TIMEOUT, Arc::clone(&self.learners).acquire_owned()).await;
+        permit
+            .ok()
+            .and_then(Result::ok)
+            .ok_or_else(|| Problem::overloaded("too many requests read the log at once"))
     }
 
     /// Follows the order until the gateway stops. A learner that ends, as after a restore, is replaced.
     pub fn run(&self) {
-        let mut reported = None;
+        let (mut reported, mut started) = (None, Instant::now());
         while !self.must_stop.load(Ordering::Relaxed) {
-            let Err(error) = self.follow() else { return };
-            self.restart(None);
+            let outcome = Learner::find_end(&self.config(), 10 * TICK).and_then(|end| {
+                let learner = open_learner(&self.config(), Some(end))?;
+                self.serve(learner, end).inspect_err(|_| started = Instant::now())
+            });
+            let Err(error) = outcome else { return };
+            if started.elapsed() > START {
+                self.life.set(Component::Learner, ServingPhase::CutOff);
+            }
             if error != Error::TimedOut {
                 if reported.as_ref() != Some(&error) {
                     log::warn!(target: "paxos", "the gateway is restarting its learner: {error}");
                 }
                 reported = Some(error);
-                std::thread::sleep(TICK);
+                thread::sleep(TICK);
             }
         }
     }
 
-    fn follow(&self) -> Result<(), Error> {
-        let end = Learner::find_end(&self.config(), 10 * TICK)?;
-        let mut learner = open_learner(&self.config(), Some(end))?;
-        let mut log_id = end.log_id;
+    /// Follows the order from `end` on, while another thread fetches the values before it.
+    fn serve(&self, learner: Learner, end: Position) -> Result<(), Error> {
         self.restart(Some(end));
+        thread::scope(|scope| {
+            let thread = thread::Builder::new().name("paxos backfill".into());
+            let outcome = match thread.spawn_scoped(scope, || backfill::run(self, end)) {
+                Ok(_) => self.follow(learner, end.log_id),
+                Err(error) => Err(Error::Ended(format!("cannot start a thread: {error}"))),
+            };
+            self.life.set(Component::Learner, ServingPhase::Starting);
+            self.restart(None);
+            outcome
+        })
+    }
+
+    fn follow(&self, mut learner: Learner, mut log_id: u32) -> Result<(), Error> {
+        self.life.set(Component::Learner, ServingPhase::Ready);
         let mut events = Vec::with_capacity(GROUP);
+        // The silence is counted in probes, so that a pause of this process does not add to it.
+        let (mut probed, mut silence) = (Instant::now(), Duration::ZERO);
         while !self.must_stop.load(Ordering::Relaxed) {
             if self.must_reload.swap(false, Ordering::Relaxed)
                 && let Err(error) = learner.reload_keys()
             {
                 log::warn!(target: "paxos", "the gateway keeps using the previous keys: {error}");
             }
-            while events.len() < GROUP {
-                match learner.receive(if events.is_empty() { TICK } else { Duration::ZERO }) {
-                    Ok(value) => events.push(Event::of(&value)),
-                    Err(error) if events.is_empty() && error != Error::TimedOut => return Err(error),
-                    Err(_) => break,
-                }
+            receive_group(&mut learner, &mut events)?;
+            let mut has_moved = false;
+            if let Some(last) = events.last().map(|last| last.decision.position.log_id) {
+                (silence, has_moved, log_id) = (Duration::ZERO, last != log_id, last);
             }
-            if events.last().is_none_or(|last| std::mem::replace(&mut log_id, last.position.log_id) != log_id)
-            {
-                *lock(&self.config) = learner.config();
+            if has_moved || probed.elapsed() >= PROBE_PERIOD {
+                silence = if learner.probe_leader() { Duration::ZERO } else { silence + PROBE_PERIOD };
+                let config = learner.config();
+                let is_cut_off = silence >= config.conf().suspect + FAILOVER;
+                (*lock(&self.config), probed) = (config, Instant::now());
+                self.life.set(
+                    Component::Learner,
+                    if is_cut_off { ServingPhase::CutOff } else { ServingPhase::Ready },
+                );
             }
             self.publish(&mut events);
+            self.answer(&mut learner);
         }
         Ok(())
     }
@@ -103,20 +160,31 @@ impl Feed {
         }
         let (mut recent, mut awaited) = (lock(&self.recent), lock(&self.awaited));
         for event in events.drain(..) {
-            if let Some(submitter) = awaited.remove(&event.origin) {
-                let _ = submitter.send((event.origin, event.position, event.digest)); // it may be gone
+            if let Some(submitter) = awaited.remove(&event.decision.origin) {
+                let _ = submitter.send(event.decision); // it may be gone
             }
             recent.push(event);
         }
         drop((recent, awaited));
-        self.is_live.send_replace(true);
+        self.changes.send_replace(());
+    }
+
+    fn answer(&self, learner: &mut Learner) {
+        if learner.has_values() {
+            return; // The answers would count values that are not published yet.
+        }
+        for (client, asker) in lock(&self.questions).drain(..) {
+            if let Some((latest_session, values)) = learner.client_progress(client) {
+                let _ = asker.send(ClientRecord { latest_session, values }); // it may be gone
+            }
+        }
     }
 
     /// The new learner may skip values, so their submitters learn that the outcome is unknown.
     fn restart(&self, begin: Option<Position>) {
         lock(&self.recent).restart(begin);
         lock(&self.awaited).clear();
-        self.is_live.send_replace(begin.is_some());
+        self.changes.send_replace(());
     }
 }
 
@@ -124,4 +192,15 @@ impl Feed {
 pub fn open_learner(config: &Config, from: Option<Position>) -> Result<Learner, Error> {
     let options = LearnerOptions::new().passive(true);
     Learner::open_with(config, from.map_or(options.oldest(), |from| options.from(from)))
+}
+
+fn receive_group(learner: &mut Learner, events: &mut Vec<Event>) -> Result<(), Error> {
+    while events.is_empty() || events.len() < GROUP && learner.has_values() {
+        match learner.receive(TICK) {
+            Ok(value) => events.push(Event::of(&value)),
+            Err(Error::TimedOut) => break,
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }

@@ -1,59 +1,42 @@
 //! `GET /v1/values`: follows the order as server-sent events or JSON lines.
 
 use crate::access::ReadPermit;
+use crate::event::Format;
 use crate::feed::Feed;
+use crate::follow_request::{FollowRequest, ReaderStart, bookmark, is_strict, negotiate_format};
 use crate::history::{self, Piece, broken_value};
-use crate::limits::{HISTORY_LEARNERS, KEEP_ALIVE, TIMEOUT};
-use crate::recent::{Cursor, Format, Place};
+use crate::limits::{KEEP_ALIVE, TIMEOUT};
+use crate::recent::{Cursor, Place};
+use crate::search::find_end;
 use crate::server::{ReaderFlag, connections_max};
-use crate::{Problem, lock, query};
+use crate::{Problem, lock};
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::State;
-use axum::http::{HeaderMap, Uri, header};
+use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use paxos_broadcast::Position;
-use serde::Deserialize;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout_at};
 
 /// Tells `EventSource` to reconnect after half a second.
-const RETRY: &str = "retry: 500\n\n";
+const RETRY: &str = "retry: 500\n";
 
 pub struct Readers {
     feed: Arc<Feed>,
     places: Arc<Semaphore>,
     most: usize,
-    learners: Arc<Semaphore>,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct FollowQuery {
-    after: Option<String>,
-    from: Option<Start>,
-    last: Option<u32>,
-    limit: Option<u64>,
-    /// The guard reads it.
-    #[serde(rename = "access_token")]
-    _token: Option<String>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Start {
-    Start,
-    Oldest,
 }
 
 struct Reader {
     readers: Arc<Readers>,
+    start: Option<Position>,
     cursor: Cursor,
     /// A learner has confirmed that the cursor lies in this order.
     is_confirmed: bool,
-    changes: watch::Receiver<bool>,
+    changes: watch::Receiver<()>,
     history: Option<mpsc::Receiver<Piece>>,
     flag: ReaderFlag,
     _place: OwnedSemaphorePermit,
@@ -62,16 +45,7 @@ struct Reader {
 impl Readers {
     pub fn new(feed: Arc<Feed>) -> Readers {
         let most = connections_max() / 4 * 3;
-        Readers {
-            feed,
-            places: Arc::new(Semaphore::new(most)),
-            most,
-            learners: Arc::new(Semaphore::new(HISTORY_LEARNERS)),
-        }
-    }
-
-    pub fn is_live(&self) -> bool {
-        *self.feed.is_live.borrow()
+        Readers { feed, places: Arc::new(Semaphore::new(most)), most }
     }
 
     pub fn count(&self) -> usize {
@@ -86,24 +60,30 @@ pub async fn follow(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
-    let (format, content_type) = match accept.is_some_and(|accept| accept.contains("text/event-stream")) {
-        true => (Format::Events, "text/event-stream"),
-        false => (Format::Lines, "application/x-ndjson"),
+    let format = negotiate_format(&headers);
+    let content_type = match format {
+        Format::Events => "text/event-stream; charset=utf-8",
+        Format::Lines => "application/x-ndjson",
     };
     // The last one keeps nginx from collecting the values.
     let head = [("content-type", content_type), ("cache-control", "no-store"), ("x-accel-buffering", "no")];
-    let (reader, first) = match Reader::open(readers, flag, format, &uri, &headers).await {
-        // `EventSource` gives up for good after any other status.
-        Err(problem) if format == Format::Events && problem.is_transient() => {
-            return Ok((head, RETRY.to_owned() + &problem_event(&problem)).into_response());
-        }
-        opened => opened?,
-    };
+    let (request, life) = (FollowRequest::parse(&uri, &headers)?, readers.feed.life.clone());
+    let (reader, first) =
+        match life.while_serving(Box::pin(Reader::open(readers, flag, format, request))).await {
+            // `EventSource` gives up for good after any other status.
+            Err(problem) if format == Format::Events && problem.is_transient() && !is_strict(&headers) => {
+                let text = format!("{RETRY}\n{}", problem_event(&problem));
+                return Ok((head, Extension(problem), text).into_response());
+            }
+            opened => opened?,
+        };
+    let after = reader.start.and_then(bookmark).map(|after| [("paxos-after", after)]);
     let rest = stream::unfold(Some((reader, permit)), |open| async move {
-        let (mut reader, permit) = open.filter(|(reader, _)| reader.cursor.left > 0)?;
+        let (mut reader, permit) = open.filter(|(reader, _)| !reader.cursor.is_done())?;
+        let life = reader.readers.feed.life.clone();
         let is_between_values = reader.cursor.is_between_values();
-        Some(match reader.next_chunk().await.and_then(|chunk| permit.check().map(|()| chunk)) {
+        let chunk = life.while_serving(reader.next_chunk()).await;
+        Some(match chunk.and_then(|chunk| permit.check().map(|()| chunk)) {
             Ok(chunk) => (Ok(chunk), Some((reader, permit))),
             Err(problem) if reader.cursor.format == Format::Events && is_between_values => {
                 (Ok(problem_event(&problem).into_bytes()), None)
@@ -112,15 +92,40 @@ pub async fn follow(
             Err(problem) => (Err(problem), None),
         })
     });
-    Ok((head, Body::from_stream(stream::iter([Ok(first)]).chain(rest))).into_response())
+    Ok((head, after, Body::from_stream(stream::iter([Ok(first)]).chain(rest))).into_response())
 }
 
 fn problem_event(problem: &Problem) -> String {
     format!("event: problem\ndata: {}\n\n", problem.to_json())
 }
 
-fn position(text: &str) -> Result<Position, Problem> {
-    text.parse().map_err(|error| Problem::malformed(format!("{text:?} is not a position: {error}")))
+/// Turns the start and the end of a request into positions.
+async fn locate(feed: &Arc<Feed>, request: &FollowRequest, format: Format) -> Result<Cursor, Problem> {
+    let until = if request.ends_at_present { Some(find_end(feed).await?) } else { None };
+    let from = match request.start {
+        ReaderStart::At(position) => Some(position),
+        ReaderStart::Oldest => None,
+        ReaderStart::Last(count) => {
+            let end = Cursor::new(until, 0, format);
+            if !feed
+                .wait_for(TIMEOUT, |recent| recent.has_last(count) && recent.find(&end) != Place::Ahead)
+                .await
+            {
+                return Err(Problem::unavailable("the gateway is still fetching the newest values"));
+            }
+            let recent = lock(&feed.recent);
+            let from = recent.before_last(count).ok_or(paxos_broadcast::Error::TimedOut)?;
+            let mut cursor = Cursor::new(Some(from), request.limit, format);
+            // Further values may have come since the end was found, and they count among the last ones.
+            cursor.until = until.and(recent.before_last(0));
+            return Ok(cursor);
+        }
+    };
+    let mut cursor = Cursor::new(from, request.limit, format);
+    cursor.until = until;
+    // The readers that return after a restart would use up the learners, although their values are coming.
+    feed.wait_for(TIMEOUT / 2, |recent| !recent.is_filling || recent.find(&cursor) != Place::Elsewhere).await;
+    Ok(cursor)
 }
 
 impl Reader {
@@ -129,37 +134,32 @@ impl Reader {
         readers: Arc<Readers>,
         flag: ReaderFlag,
         format: Format,
-        uri: &Uri,
-        headers: &HeaderMap,
+        request: FollowRequest,
     ) -> Result<(Reader, Vec<u8>), Problem> {
-        let FollowQuery { after, from, last, limit, .. } = query(uri)?;
-        if [after.is_some(), from.is_some(), last.is_some()].into_iter().filter(|is_given| *is_given).count()
-            > 1
-        {
-            return Err(Problem::malformed("give only one of `after`, `from` and `last`"));
-        }
-        let resumed = headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()));
-        let after = after.as_deref().map(position).transpose()?;
-        let after = resumed.as_deref().filter(|id| !id.is_empty()).map(position).transpose()?.or(after);
         let Ok(place) = Arc::clone(&readers.places).try_acquire_owned() else {
             return Err(Problem::overloaded(format!("this gateway serves {} readers already", readers.most)));
         };
         let feed = &readers.feed;
-        feed.wait_until_live().await?;
-        let from = match (after, from, last) {
-            (Some(after), ..) => Some(after.next()),
-            (_, Some(Start::Oldest), _) => None,
-            (.., Some(last)) => {
-                Some(lock(&feed.recent).before_last(last as usize).ok_or(paxos_broadcast::Error::TimedOut)?)
-            }
-            _ => Some(Position::START),
-        };
-        let cursor = Cursor::new(from, limit.unwrap_or(u64::MAX), format);
-        let changes = feed.is_live.subscribe();
+        feed.life.admit().await?;
+        let cursor = locate(feed, &request, format).await?;
+        let (start, changes) = (cursor.from, feed.changes.subscribe());
         flag.set(true);
-        let mut reader =
-            Reader { readers, cursor, is_confirmed: false, changes, history: None, flag, _place: place };
-        let mut first = if format == Format::Events { RETRY.into() } else { Vec::new() };
+        let mut reader = Reader {
+            readers,
+            start,
+            cursor,
+            is_confirmed: false,
+            changes,
+            history: None,
+            flag,
+            _place: place,
+        };
+        let mut first = match (format, request.start, start.and_then(bookmark)) {
+            (Format::Lines, ..) => Vec::new(),
+            // Without an id, a reconnect before the first value would count from the end again.
+            (_, ReaderStart::Last(_), Some(id)) => format!("{RETRY}id: {id}\n\n").into(),
+            _ => format!("{RETRY}\n").into(),
+        };
         let deadline = Instant::now() + TIMEOUT / 4;
         while reader.cursor.left > 0 && !reader.is_confirmed {
             first.extend(reader.step().await?);
@@ -180,7 +180,7 @@ impl Reader {
         loop {
             let had_history = self.history.is_some();
             let chunk = self.step().await?;
-            if !chunk.is_empty() {
+            if !chunk.is_empty() || self.cursor.is_done() {
                 return Ok(chunk);
             }
             let is_idle = !had_history && self.history.is_none();
@@ -199,7 +199,7 @@ impl Reader {
             self.changes.mark_unchanged();
             let feed = &self.readers.feed;
             {
-                let recent = lock(&feed.recent);
+                let mut recent = lock(&feed.recent);
                 match recent.find(&self.cursor) {
                     Place::At(number) => {
                         self.is_confirmed = true;
@@ -209,8 +209,8 @@ impl Reader {
                     Place::Elsewhere => {}
                 }
             }
-            feed.wait_until_live().await?;
-            self.history = Some(history::start(feed, &self.readers.learners, self.cursor).await?);
+            feed.life.admit().await?;
+            self.history = Some(history::start(feed, self.cursor).await?);
         }
         let Some(piece) = self.history.as_mut().expect("it was just started").recv().await else {
             self.history = None;

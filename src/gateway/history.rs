@@ -1,8 +1,9 @@
 //! Serves a reader whose next value is older than the recent ones, with a learner from a bounded pool.
 
+use crate::event::Event;
 use crate::feed::{Feed, TICK, open_learner};
 use crate::limits::{HISTORY_TURN, TIMEOUT};
-use crate::recent::{Cursor, Event, Place};
+use crate::recent::{Cursor, Place};
 use crate::{Problem, lock};
 use axum::http::StatusCode;
 use paxos_broadcast::{Error, FailureKind, Learner, Position};
@@ -10,26 +11,19 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 
 /// The next chunk of a response, and the reader's place after it. An empty chunk confirms the place.
 pub type Piece = Result<(Vec<u8>, Cursor), Problem>;
 
 /// Starts a learner as soon as the pool has one. The channel closes when the reader can continue with the
 /// recent values, when it stalls, and when its turn is over. It then starts again from its place.
-pub async fn start(
-    feed: &Arc<Feed>,
-    pool: &Arc<Semaphore>,
-    cursor: Cursor,
-) -> Result<mpsc::Receiver<Piece>, Problem> {
-    let Ok(Ok(permit)) = tokio::time::timeout(TIMEOUT, Arc::clone(pool).acquire_owned()).await else {
-        return Err(Problem::overloaded("too many readers ask for older values at once"));
-    };
+pub async fn start(feed: &Arc<Feed>, cursor: Cursor) -> Result<mpsc::Receiver<Piece>, Problem> {
+    let permit = feed.reserve_learner().await?;
     let (sender, pieces) = mpsc::channel(1);
     let mut turn = HistoryTurn { feed: Arc::clone(feed), sender, cursor, chunk: Vec::new() };
-    let pool = Arc::clone(pool);
     tokio::task::spawn_blocking(move || {
-        if let Err(problem) = turn.run(&pool) {
+        if let Err(problem) = turn.run() {
             turn.send(Err(problem));
         }
         drop(permit);
@@ -45,18 +39,18 @@ struct HistoryTurn {
 }
 
 impl HistoryTurn {
-    fn run(&mut self, pool: &Semaphore) -> Result<(), Problem> {
+    fn run(&mut self) -> Result<(), Problem> {
         let mut learner = open_learner(&self.feed.config(), self.cursor.from)?;
         if self.cursor.from == Some(Position::START) {
             learner.demand_whole_order();
         }
         let (begun, mut progressed) = (Instant::now(), None);
-        while self.cursor.left > 0 {
+        while !self.cursor.is_done() {
             let timeout = if self.chunk.is_empty() { TICK / 5 } else { Duration::ZERO };
             let mut has_sent = false;
             match learner.receive(timeout).map(|value| Event::of(&value)) {
-                Ok(event) => {
-                    while !self.cursor.take(&event, &mut self.chunk).ok_or_else(broken_value)? {
+                Ok(mut event) => {
+                    while !self.cursor.take(&mut event, &mut self.chunk).ok_or_else(broken_value)? {
                         if !self.flush() {
                             return Ok(());
                         }
@@ -90,7 +84,7 @@ impl HistoryTurn {
             } else if !self.chunk.is_empty() {
                 continue;
             }
-            let must_yield = begun.elapsed() > HISTORY_TURN && pool.available_permits() == 0;
+            let must_yield = begun.elapsed() > HISTORY_TURN && self.feed.learners.available_permits() == 0;
             if progressed.is_some()
                 && (must_yield || lock(&self.feed.recent).find(&self.cursor) != Place::Elsewhere)
                 || self.sender.is_closed()

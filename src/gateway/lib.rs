@@ -1,6 +1,6 @@
 //! HTTP for a cluster: submit values, follow the order, and call a replicated service.
 //!
-//! The gateway uses only the public library, runs on threads of its own, and stores nothing. So any
+//! The gateway is built on the library, runs on threads of its own, and stores nothing. So any
 //! number of them can serve one cluster, and a client may switch between them at any time.
 //! `docs/program/gateway.md` describes the requests.
 //!
@@ -10,43 +10,60 @@
 //! # impl paxos::StateMachine for Store { fn apply(&mut self, _: &paxos::Value<'_>, _: &mut Vec<u8>) {} }
 //! let node = paxos::Node::open(&paxos::Config::single_node(), 1, "data-1")?;
 //! let server = gateway::Calls::bytes(node.replica(Store)?).serve("127.0.0.1:7080".parse()?)?;
-//! server.wait();
+//! server.run()?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 #![warn(missing_docs)]
 
 mod access;
+mod backfill;
+mod batch;
 mod body;
+mod call_gate;
 mod calls;
+mod cors;
+mod event;
+mod failures;
 mod feed;
 mod follow;
+mod follow_request;
 mod history;
+mod life_cycle;
 mod limits;
 mod problem;
+mod producers;
 mod recent;
 mod reports;
 mod routes;
+mod search;
 mod server;
 mod session;
 mod submit;
+mod tickets;
+mod tls;
 
 pub use calls::Calls;
 pub use problem::Problem;
 pub use reports::{Report, ReportRequests};
 
 use access::Access;
-use axum::Router;
+use axum::body::Body;
 use axum::extract::Query;
-use axum::http::{Uri, header};
+use axum::http::{HeaderMap, Uri, header};
 use axum::response::{IntoResponse, Response};
 use body::BodyBudget;
 use calls::Service;
+use cors::AllowedOrigins;
 use feed::Feed;
 use follow::Readers;
+use life_cycle::{Component, LifeCycle, ServingPhase};
 use paxos_broadcast::{Config, StateMachine};
 use reports::Reporter;
 use routes::Parts;
 use serde::de::DeserializeOwned;
+use server::Endpoint;
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
@@ -54,8 +71,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::{fmt, io};
 use submit::Submitters;
+use tls::TlsIdentity;
 use tokio::runtime::{self, Handle};
-use tokio::sync::oneshot;
 
 /// What a server offers, and to whom.
 #[derive(Default)]
@@ -67,6 +84,7 @@ pub struct Gateway {
     tokens: Option<PathBuf>,
     tls: Option<(PathBuf, PathBuf)>,
     hosts: Vec<String>,
+    origins: Vec<String>,
 }
 
 /// Why a gateway cannot start. The sentence names the remedy.
@@ -81,15 +99,17 @@ pub enum StartError {
     System(String),
 }
 
-/// A gateway that runs. Dropping it closes all connections, and waits for its threads.
+/// A gateway that runs. Dropping it refuses new requests, ends the readers' streams, and waits until the
+/// requests in flight are answered.
 pub struct Server {
     address: SocketAddr,
-    is_encrypted: bool,
+    tls: Option<Arc<TlsIdentity>>,
     runtime: Handle,
     access: Option<Arc<Access>>,
     order: Option<(Arc<Feed>, Arc<Submitters>)>,
-    stop: Option<oneshot::Sender<()>>,
-    threads: Vec<JoinHandle<()>>,
+    life: LifeCycle,
+    http_thread: Option<JoinHandle<()>>,
+    feed_thread: Option<JoinHandle<()>>,
 }
 
 impl Gateway {
@@ -133,11 +153,18 @@ impl Gateway {
         self
     }
 
+    /// Lets the pages of this origin, such as `https://app.example`, use the gateway. `*` needs tokens.
+    pub fn allow_origin(mut self, origin: impl Into<String>) -> Gateway {
+        self.origins.push(origin.into());
+        self
+    }
+
     /// Begins to serve.
     ///
     /// # Errors
     /// When the address is not one of loopback and there are no tokens, a file is wrong, or the system refuses.
     pub fn start(self, address: SocketAddr) -> Result<Server, StartError> {
+        let origins = AllowedOrigins::new(&self.origins, self.tokens.is_some())?;
         let access = Arc::new(match self.tokens {
             Some(file) => Access::with_tokens(file)?,
             None if address.ip().is_loopback() => Access::Local { hosts: self.hosts },
@@ -147,21 +174,31 @@ impl Gateway {
                 )));
             }
         });
-        let (feed, bodies) = (self.config.map(|config| Arc::new(Feed::new(config))), BodyBudget::default());
+        let tls = self
+            .tls
+            .map(|(certificates, key)| TlsIdentity::open(certificates, key))
+            .transpose()?
+            .map(Arc::new);
+        let (life, bodies, failures) = (LifeCycle::default(), BodyBudget::default(), Arc::default());
+        let feed = self.config.map(|config| Arc::new(Feed::new(config, life.clone())));
         let submitters = feed.clone().map(|feed| Arc::new(Submitters::new(feed, bodies.clone())));
         let readers = feed.clone().map(|feed| Arc::new(Readers::new(feed)));
-        let parts = Parts {
+        let parts = Arc::new(Parts {
             order: submitters.clone().zip(readers),
             service: self.service,
             reporter: self.reporter,
             bodies,
-        };
-        let mut server = Server::start(address, self.tls, routes::all(parts, &access))?;
+            life: life.clone(),
+            failures: Arc::clone(&failures),
+        });
+        let routes = routes::all(Arc::clone(&parts), &access, origins);
+        let mut server = Server::start(address, Endpoint { routes, tls, life, failures })?;
+        server.runtime.spawn(call_gate::watch_replica(parts));
         server.access = Some(access);
         server.order = feed.zip(submitters);
         if let Some((feed, submitters)) = server.order.clone() {
             server.runtime.spawn(submitters.release_idle());
-            server.threads.push(spawn("paxos feed", move || feed.run())?);
+            server.feed_thread = Some(spawn("paxos feed", move || feed.run())?);
         }
         Ok(server)
     }
@@ -172,19 +209,14 @@ impl Gateway {
     /// When the system refuses.
     pub fn start_exporter(address: SocketAddr) -> Result<(Server, ReportRequests), StartError> {
         let (reporter, requests) = reports::channel().map_err(refused)?;
-        Ok((Server::start(address, None, routes::of_exporter(reporter))?, requests))
+        let (routes, (tls, life, failures)) = (routes::of_exporter(reporter), Default::default());
+        Ok((Server::start(address, Endpoint { routes, tls, life, failures })?, requests))
     }
 }
 
 impl Server {
-    fn start(
-        address: SocketAddr,
-        tls: Option<(PathBuf, PathBuf)>,
-        routes: Router,
-    ) -> Result<Server, StartError> {
-        let tls = tls.map(|(certificates, key)| server::load_tls(&certificates, &key)).transpose()?;
-        let is_encrypted = tls.is_some();
-        let (stop, stopped) = oneshot::channel();
+    fn start(address: SocketAddr, endpoint: Endpoint) -> Result<Server, StartError> {
+        let (tls, life) = (endpoint.tls.clone(), endpoint.life.clone());
         let (report, started) = std::sync::mpsc::channel();
         // The caller may be within another runtime, where this one could be neither run nor dropped.
         let thread = spawn("paxos http", move || {
@@ -193,25 +225,27 @@ impl Server {
                 Err(error) => return drop(report.send(Err(refused(error)))),
             };
             runtime.block_on(async {
-                let listen = || {
-                    let listener = server::bind(address)?;
-                    let address = listener.local_addr().map_err(refused)?;
-                    tokio::spawn(server::accept(listener, tls, routes));
-                    Ok((address, Handle::current()))
-                };
-                let _ = report.send(listen());
-                let _ = stopped.await;
+                match server::bind(address)
+                    .and_then(|listener| Ok((listener.local_addr().map_err(refused)?, listener)))
+                {
+                    Ok((address, listener)) => {
+                        let _ = report.send(Ok((address, Handle::current())));
+                        Arc::new(endpoint).run(listener).await;
+                    }
+                    Err(error) => drop(report.send(Err(error))),
+                }
             });
         })?;
         let (address, runtime) = started.recv().expect("the thread reports how it has started")?;
         Ok(Server {
             address,
-            is_encrypted,
+            tls,
             runtime,
             access: None,
             order: None,
-            stop: Some(stop),
-            threads: vec![thread],
+            life,
+            http_thread: Some(thread),
+            feed_thread: None,
         })
     }
 
@@ -222,22 +256,38 @@ impl Server {
 
     /// Such as `http://127.0.0.1:7080`.
     pub fn url(&self) -> String {
-        format!("{}://{}", if self.is_encrypted { "https" } else { "http" }, self.address)
+        format!("{}://{}", if self.tls.is_some() { "https" } else { "http" }, self.address)
     }
 
-    /// Reads the tokens and the cluster's key file again.
+    /// Reads the tokens, the certificate and the cluster's key file again.
     ///
     /// # Errors
-    /// When the file of tokens is wrong. The former tokens stay in use.
+    /// When the tokens or the certificate are wrong. The former ones stay in use, and the rest is reloaded.
     pub fn reload(&self) -> Result<(), StartError> {
         if let Some((feed, submitters)) = &self.order {
             feed.must_reload.store(true, Ordering::Relaxed);
             self.runtime.spawn(Arc::clone(submitters).reload_keys());
         }
-        self.access.as_ref().map_or(Ok(()), |access| access.reload())
+        let tokens = self.access.as_ref().map_or(Ok(()), |access| access.reload());
+        tokens.and(self.tls.as_ref().map_or(Ok(()), |tls| tls.reload()))
     }
 
-    /// Serves until the process ends.
+    /// Serves until SIGTERM or SIGINT, and returns once the requests in flight are answered. SIGHUP
+    /// [reloads](Server::reload). None of the three ends the process afterwards, so call this last in `main`.
+    ///
+    /// # Errors
+    /// When the system refuses to catch the signals.
+    pub fn run(self) -> Result<(), StartError> {
+        let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM]).map_err(refused)?;
+        for _ in signals.forever().take_while(|signal| *signal == SIGHUP) {
+            if let Err(error) = self.reload() {
+                log::warn!(target: "paxos", "{error}; the gateway keeps using what it had read before");
+            }
+        }
+        Ok(())
+    }
+
+    /// Serves until the process ends, and leaves its signals alone.
     pub fn wait(self) -> ! {
         loop {
             thread::park();
@@ -247,11 +297,11 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
+        // The posts in flight need the feed. A panic of either thread was reported when it happened.
+        self.life.set(Component::Listener, ServingPhase::Draining);
+        let _ = self.http_thread.take().map(JoinHandle::join);
         self.order.iter().for_each(|(feed, _)| feed.must_stop.store(true, Ordering::Relaxed));
-        self.stop = None;
-        for thread in self.threads.drain(..) {
-            let _ = thread.join(); // a panic was reported when it happened
-        }
+        let _ = self.feed_thread.take().map(JoinHandle::join);
     }
 }
 
@@ -284,6 +334,12 @@ fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, Problem> {
     Query::try_from_uri(uri).map(|query| query.0).map_err(|error| Problem::malformed(error.body_text()))
 }
 
-fn json(text: String) -> Response {
-    ([(header::CONTENT_TYPE, "application/json")], text).into_response()
+/// The items of a header that is a list, in lower case.
+fn header_items(headers: &HeaderMap, name: &'static str) -> impl Iterator<Item = String> {
+    let items = headers.get_all(name).iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b','));
+    items.map(|item| String::from_utf8_lossy(item.trim_ascii()).to_ascii_lowercase())
+}
+
+fn json(text: impl Into<Body>) -> Response {
+    ([(header::CONTENT_TYPE, "application/json")], text.into()).into_response()
 }

@@ -1,4 +1,14 @@
-//! Every bound of the gateway. `docs/program/gateway.md` states them for users.
+//! Every bound of the gateway. `docs/reference/http.md` states them for users.
+//!
+//! If all of them are reached at once, they add up to 512 MiB at the default MTU:
+//!
+//! | part | MiB |
+//! |---|--:|
+//! | 4,096 connections, each with a [`BUFFER`] for its head, its body and its response | 192 |
+//! | [`BODIES`] | 64 |
+//! | [`RECENT`] | 32 |
+//! | 112 clients for producers, tickets and fences, of under 1 MiB each, and the shared one | 104 |
+//! | 10 learners: the feed, the backfill and [`HISTORY_LEARNERS`] | 120 |
 
 use std::time::Duration;
 
@@ -22,6 +32,8 @@ pub const VALUE: usize = 1 << 20;
 pub const BODY: usize = 4 << 20;
 /// Values in one request.
 pub const BATCH: usize = 10_000;
+/// Bytes that a value of a batch takes beside its own, from its bookkeeping to its place in the answer.
+pub const VALUE_OVERHEAD: usize = 256;
 /// Bytes of all bodies together. The first [`BUFFER`] bytes of each are free, so that large uploads
 /// never keep small ones out: at most 64 MiB + 4,096 × 16 KiB = 128 MiB.
 pub const BODIES: usize = 64 << 20;
@@ -35,7 +47,38 @@ pub const HISTORY_LEARNERS: usize = 8;
 /// A reader gives its learner back after this long, or as soon as it stalls for a tenth of it.
 pub const HISTORY_TURN: Duration = Duration::from_secs(3);
 
-/// Producers that are open at once. Each is a client with a thread.
+/// How long a starting gateway tries to fill its recent values.
+pub const BACKFILL: Duration = Duration::from_secs(30);
+
+/// How long requests wait for a gateway that has not found the cluster yet.
+pub const START: Duration = Duration::from_secs(5);
+/// How often the gateway checks that it has a leader.
+pub const PROBE_PERIOD: Duration = Duration::from_millis(500);
+/// The time for an election. A gateway that has no leader this long after `suspect` is cut off.
+pub const FAILOVER: Duration = Duration::from_secs(2);
+/// A draining gateway keeps idle connections for this long, because a request may be in flight to it.
+pub const DRAIN_GRACE: Duration = Duration::from_millis(250);
+/// Bytes of a refused body that are discarded at most, so that its sender gets to read the refusal.
+pub const DISCARD: usize = 64 << 20;
+/// Failed requests that are logged in a second.
+pub const LOG_LINES: u32 = 10;
+
+/// Tickets that are issued and not answered yet. Each has a client with a thread.
+pub const TICKETS: usize = 32;
+/// How long a ticket waits for its post.
+pub const TICKET_LIFETIME: Duration = Duration::from_secs(2);
+/// How long an idle client waits for the next ticket.
+pub const TICKET_CLIENT_LINGER: Duration = Duration::from_secs(60);
+/// Clients that end the sessions of other gateways' tickets.
+pub const FENCES: usize = 16;
+/// Clients that join the cluster at once. Each repeats its greetings until the leader answers, so a crowd
+/// of them on a busy host would starve each other.
+pub const JOINS: usize = 4;
+/// A client that takes longer probably waits for the holder of its id, and lets the next one begin.
+pub const JOIN_TURN: Duration = Duration::from_millis(250);
+/// How long a request waits for a free client. An unused ticket frees one sooner.
+pub const CLIENT_WAIT: Duration = Duration::from_secs(3);
+/// Producers that have a client with a thread. Further ones take turns with them.
 pub const PRODUCERS: usize = 64;
 /// An idle producer's id is released after this long, so that another gateway can take it.
 pub const PRODUCER_LINGER: Duration = Duration::from_millis(250);

@@ -1,5 +1,6 @@
 //! Errors as RFC 9457 problems. The status code tells whether a retry is safe.
 
+use crate::event::Origin;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use paxos_broadcast::{CallError, Error};
@@ -10,8 +11,8 @@ use std::fmt::Display;
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{detail}")]
 pub struct Problem {
-    status: StatusCode,
-    code: &'static str,
+    pub(crate) status: StatusCode,
+    pub(crate) code: &'static str,
     detail: String,
     /// The sequence number that a producer must send next.
     expected: Option<u64>,
@@ -63,7 +64,25 @@ impl Problem {
     pub(crate) fn gap(expected: u64) -> Problem {
         let detail =
             format!("the producer's next sequence number is {expected}; send the earlier values first");
-        Problem { expected: Some(expected), ..Problem::new(StatusCode::CONFLICT, "sequence-gap", detail) }
+        Problem::new(StatusCode::CONFLICT, "sequence-gap", detail).expecting(expected)
+    }
+
+    pub(crate) fn sequence_taken((id, sequence): Origin) -> Problem {
+        let detail = format!(
+            "producer {id} has another value with the sequence number {sequence}; give each producer its own id, \
+             and after a restart get its next number from `POST /v1/producers/{id}` (in Python: sequence=None)"
+        );
+        Problem::new(StatusCode::CONFLICT, "sequence-taken", detail)
+    }
+
+    pub(crate) fn unverifiable() -> Problem {
+        let detail = "this sequence number or ticket was used so long ago that the gateway cannot compare the values; \
+                      a new value needs the `expected` number or a new ticket";
+        Problem::new(StatusCode::CONFLICT, "unverifiable", detail)
+    }
+
+    pub(crate) fn expecting(self, sequence: u64) -> Problem {
+        Problem { expected: Some(sequence), ..self }
     }
 
     /// Whether the same request may succeed soon.
@@ -120,6 +139,7 @@ impl IntoResponse for Problem {
         if self.status == StatusCode::UNAUTHORIZED {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
+        response.extensions_mut().insert(self); // for the log of failures
         response
     }
 }

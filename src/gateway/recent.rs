@@ -1,29 +1,13 @@
 //! The newest values, which all live readers share, and a reader's place in the order.
 
+use crate::event::{Decision, Event, Format};
 use crate::limits::{CHUNK, RECENT};
-use paxos_broadcast::{Position, Value};
+use paxos_broadcast::Position;
 use std::collections::VecDeque;
-use std::io::Write;
-use twox_hash::XxHash3_64;
+use std::ops::Range;
 
-/// How a response lists values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
-    Events,
-    Lines,
-}
-
-/// A value as a server-sent event. Its data is the JSON line.
-pub struct Event {
-    pub position: Position,
-    pub origin: Origin,
-    pub digest: u64,
-    text: Box<[u8]>,
-    line_start: usize,
-}
-
-/// A client's id, and the value's sequence number among that client's values.
-pub type Origin = (u16, u64);
+/// A restart skips this many numbers. That voids those that readers hold, and leaves room for older values.
+const GAP: u64 = RECENT as u64;
 
 /// What a reader gets next.
 #[derive(Clone, Copy, Debug)]
@@ -32,6 +16,8 @@ pub struct Cursor {
     pub from: Option<Position>,
     /// How many more values it wants.
     pub left: u64,
+    /// It wants no value from this position on.
+    pub until: Option<Position>,
     pub format: Format,
     /// The value that it has received in part, and how many bytes of its text.
     partial: Option<(Position, usize)>,
@@ -59,43 +45,21 @@ pub struct RecentValues {
     /// Every value from this position on is here. `None` while no learner follows the order.
     begin: Option<Position>,
     bytes: usize,
-}
-
-impl Event {
-    pub fn of(value: &Value<'_>) -> Event {
-        let mut text = Vec::with_capacity(value.bytes.len() + 192);
-        write!(text, "id: {}\ndata: ", value.position).expect("a vector takes everything");
-        let line_start = text.len();
-        value.write_json(&mut text);
-        text.push(b'\n');
-        let origin = (value.client, value.sequence);
-        Event { position: value.position, origin, digest: digest(value.bytes), text: text.into(), line_start }
-    }
-
-    fn size(&self) -> usize {
-        size_of::<Event>() + self.text.len()
-    }
-}
-
-/// Tells whether a retried value is the one that was decided.
-pub fn digest(value: &[u8]) -> u64 {
-    XxHash3_64::oneshot(value)
+    /// Older values are still being fetched.
+    pub is_filling: bool,
 }
 
 impl Cursor {
     pub fn new(from: Option<Position>, left: u64, format: Format) -> Cursor {
-        Cursor { from, left, format, partial: None, number: None }
+        Cursor { from, left, until: None, format, partial: None, number: None }
     }
 
     /// Appends as much of the next value as the chunk holds, and returns whether that was all of it.
     /// `None`: the reader has a part of another value, so its response cannot continue.
-    pub fn take(&mut self, event: &Event, chunk: &mut Vec<u8>) -> Option<bool> {
-        let text = match self.format {
-            Format::Events => &event.text[..],
-            Format::Lines => &event.text[event.line_start..event.text.len() - 1],
-        };
-        let (position, sent) = self.partial.unwrap_or((event.position, 0));
-        let rest = text.get(sent..).filter(|_| position == event.position)?;
+    pub fn take(&mut self, event: &mut Event, chunk: &mut Vec<u8>) -> Option<bool> {
+        let (next, text) = (event.decision.position, event.text(self.format));
+        let (position, sent) = self.partial.unwrap_or((next, 0));
+        let rest = text.get(sent..).filter(|_| position == next)?;
         let length = rest.len().min(CHUNK - chunk.len());
         chunk.extend_from_slice(&rest[..length]);
         let is_whole = length == rest.len();
@@ -104,6 +68,14 @@ impl Cursor {
         self.left -= u64::from(is_whole);
         self.number = None;
         Some(is_whole)
+    }
+
+    pub fn is_done(&self) -> bool {
+        let has_arrived = |until: Position| {
+            until == Position::START
+                || self.from.is_some_and(|from| from.log_id == until.log_id && from >= until)
+        };
+        self.left == 0 || self.is_between_values() && self.until.is_some_and(has_arrived)
     }
 
     /// Whether the response is between two values.
@@ -115,19 +87,37 @@ impl Cursor {
 impl RecentValues {
     /// Forgets everything. A new learner continues at `begin`, if there is one.
     pub fn restart(&mut self, begin: Option<Position>) {
-        // The gap voids the numbers that readers hold.
-        *self = RecentValues { first: self.next_number() + 1, begin, ..RecentValues::default() };
+        let (first, is_filling) = (self.next_number() + GAP, begin.is_some());
+        *self = RecentValues { first, begin, is_filling, ..RecentValues::default() };
     }
 
     pub fn push(&mut self, event: Event) {
-        self.bytes += event.size();
+        self.bytes += event.size;
         self.events.push_back(event);
-        while self.bytes > RECENT
-            && let Some(oldest) = self.events.pop_front()
-        {
-            self.bytes -= oldest.size();
-            (self.first, self.begin) = (self.first + 1, Some(oldest.position.next()));
+        self.evict();
+    }
+
+    /// Adds all values of an older stretch of the order, if that still adjoins those that are here.
+    pub fn prepend(&mut self, stretch: Range<Position>, events: VecDeque<Event>) {
+        if self.begin != Some(stretch.end) {
+            return;
         }
+        (self.first, self.begin) = (self.first - events.len() as u64, Some(stretch.start));
+        for event in events.into_iter().rev() {
+            self.bytes += event.size;
+            self.events.push_front(event);
+        }
+        self.evict();
+    }
+
+    /// The bytes that are free for older values, if the values here begin at this position.
+    pub fn room_before(&self, position: Position) -> Option<usize> {
+        (self.begin == Some(position)).then(|| RECENT - self.bytes)
+    }
+
+    /// Whether the newest `count` values are here, or as many of them as will be.
+    pub fn has_last(&self, count: usize) -> bool {
+        !self.is_filling || self.events.len() >= count
     }
 
     /// The position from which the newest `count` values follow, or as many of them as are here.
@@ -136,9 +126,15 @@ impl RecentValues {
     }
 
     /// The values that these sequence numbers of a client have, as far as they are here.
-    pub fn of_client(&self, client: u16, from: u64) -> impl Iterator<Item = &Event> {
-        let newest_first = self.events.iter().rev().filter(move |event| event.origin.0 == client);
-        newest_first.take_while(move |event| event.origin.1 >= from)
+    pub fn decisions_of(&self, client: u16, sequences: &Range<u64>) -> Vec<Decision> {
+        let newest_first = self.events.iter().rev().map(|event| event.decision);
+        let mut found: Vec<_> = newest_first
+            .filter(|decision| decision.origin.0 == client && decision.origin.1 < sequences.end)
+            .take((sequences.end - sequences.start) as usize)
+            .take_while(|decision| decision.origin.1 >= sequences.start)
+            .collect();
+        found.reverse();
+        found
     }
 
     pub fn find(&self, cursor: &Cursor) -> Place {
@@ -151,15 +147,15 @@ impl RecentValues {
         }
         if from.log_id != end.log_id {
             // A migration has left values of the former log here, and only an exact match counts among them.
-            let last = self.events.iter().position(|event| event.position.next() == from);
+            let last = self.events.iter().position(|event| event.decision.position.next() == from);
             return last.map_or(Place::Elsewhere, |last| Place::At(self.first + last as u64 + 1));
         }
         if from > end {
             return Place::Ahead;
         }
-        let index = self
-            .events
-            .partition_point(|event| event.position.log_id != from.log_id || event.position < from);
+        let index = self.events.partition_point(|event| {
+            event.decision.position.log_id != from.log_id || event.decision.position < from
+        });
         match self.before(index) {
             Some(before) if before.log_id == from.log_id && before <= from => {
                 Place::At(self.first + index as u64)
@@ -169,10 +165,10 @@ impl RecentValues {
     }
 
     /// Takes the next chunk of a reader that is [at](Place::At) this number. `None` as in [`Cursor::take`].
-    pub fn read(&self, mut number: u64, cursor: &mut Cursor) -> Option<Vec<u8>> {
+    pub fn read(&mut self, mut number: u64, cursor: &mut Cursor) -> Option<Vec<u8>> {
         let mut chunk = Vec::new();
-        while cursor.left > 0
-            && let Some(event) = self.events.get((number - self.first) as usize)
+        while !cursor.is_done()
+            && let Some(event) = self.events.get_mut((number - self.first) as usize)
             && cursor.take(event, &mut chunk)?
         {
             number += 1;
@@ -181,8 +177,17 @@ impl RecentValues {
         Some(chunk)
     }
 
+    fn evict(&mut self) {
+        while self.bytes > RECENT
+            && let Some(oldest) = self.events.pop_front()
+        {
+            self.bytes -= oldest.size;
+            (self.first, self.begin) = (self.first + 1, Some(oldest.decision.position.next()));
+        }
+    }
+
     fn before(&self, index: usize) -> Option<Position> {
-        index.checked_sub(1).map_or(self.begin, |last| Some(self.events[last].position.next()))
+        index.checked_sub(1).map_or(self.begin, |last| Some(self.events[last].decision.position.next()))
     }
 
     fn next_number(&self) -> u64 {
@@ -193,6 +198,7 @@ impl RecentValues {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use paxos_broadcast::Value;
 
     fn at(log_id: u32, instance: u64) -> Position {
         Position { log_id, instance, index: 0 }
@@ -225,24 +231,44 @@ mod tests {
         let places = [9, 10, 11, 12, 13, 15].map(|instance| find(&recent, at(7, instance)));
         assert_eq!(
             places,
-            [Place::Elsewhere, Place::At(1), Place::At(1), Place::At(1), Place::At(2), Place::Ahead]
+            [
+                Place::Elsewhere,
+                Place::At(GAP),
+                Place::At(GAP),
+                Place::At(GAP),
+                Place::At(GAP + 1),
+                Place::Ahead
+            ]
         );
-        assert_eq!(find(&recent, at(7, 14).next()), Place::At(3));
+        assert_eq!(find(&recent, at(7, 14).next()), Place::At(GAP + 2));
         assert_eq!([find(&recent, Position::START), find(&recent, at(8, 12))], [Place::Elsewhere; 2]);
-        assert_eq!(find(&holding(Position::START, &[at(7, 1)], 1), Position::START), Place::At(1));
+        assert_eq!(find(&holding(Position::START, &[at(7, 1)], 1), Position::START), Place::At(GAP));
+    }
+
+    #[test]
+    fn older_values_are_added_only_where_they_leave_no_gap() {
+        let mut recent = holding(at(7, 10), &[at(7, 12)], 1);
+        recent.prepend(at(7, 2)..at(7, 9), [event(at(7, 4), 1)].into());
+        assert_eq!(find(&recent, at(7, 4)), Place::Elsewhere);
+        recent.prepend(at(7, 2)..at(7, 10), [event(at(7, 4), 1), event(at(7, 9), 1)].into());
+        let places = [1, 4, 9, 12].map(|instance| find(&recent, at(7, instance)));
+        assert_eq!(places, [Place::Elsewhere, Place::At(GAP - 2), Place::At(GAP - 1), Place::At(GAP)]);
     }
 
     #[test]
     fn positions_of_two_logs_are_never_compared() {
         let recent = holding(at(9, 10), &[at(9, 12), at(3, 4), at(3, 6)], 1);
-        assert_eq!([find(&recent, at(9, 12).next()), find(&recent, at(3, 5))], [Place::At(2), Place::At(3)]);
+        assert_eq!(
+            [find(&recent, at(9, 12).next()), find(&recent, at(3, 5))],
+            [Place::At(GAP + 1), Place::At(GAP + 2)]
+        );
         assert_eq!([find(&recent, at(9, 11)), find(&recent, at(3, 2))], [Place::Elsewhere; 2]);
     }
 
     #[test]
     fn long_values_come_in_chunks_that_add_up_to_their_lines() {
         let positions = [at(7, 1), at(7, 2), at(7, 3)];
-        let recent = holding(Position::START, &positions, 3 * CHUNK);
+        let mut recent = holding(Position::START, &positions, 3 * CHUNK);
         let (mut cursor, mut text) = (Cursor::new(Some(Position::START), 2, Format::Lines), Vec::new());
         while let (1.., Place::At(number)) = (cursor.left, recent.find(&cursor)) {
             let chunk = recent.read(number, &mut cursor).unwrap();
@@ -265,8 +291,8 @@ mod tests {
     fn a_reader_loses_its_place_when_its_values_are_dropped_or_the_learner_restarts() {
         let mut recent = holding(Position::START, &[at(7, 1)], 1);
         let mut cursor = Cursor::new(Some(Position::START), u64::MAX, Format::Events);
-        recent.read(1, &mut cursor).unwrap();
-        assert_eq!(recent.find(&cursor), Place::At(2));
+        recent.read(GAP, &mut cursor).unwrap();
+        assert_eq!(recent.find(&cursor), Place::At(GAP + 1));
         let mut other = holding(Position::START, &[at(7, 1)], 1);
         other.restart(Some(at(7, 5)));
         assert_eq!(other.find(&cursor), Place::Elsewhere);

@@ -2,10 +2,14 @@
 
 use crate::access::{Access, Right, guard};
 use crate::body::BodyBudget;
+use crate::call_gate::admit_call;
 use crate::calls::{self, Service};
+use crate::cors::{self, AllowedOrigins};
+use crate::failures::FailureLog;
 use crate::follow::{Readers, follow};
+use crate::life_cycle::LifeCycle;
 use crate::reports::{Report, Reporter};
-use crate::submit::{Submitters, submit};
+use crate::submit::{Submitters, issue_ticket, resume_producer, submit};
 use crate::{Problem, json};
 use axum::Router;
 use axum::extract::State;
@@ -29,31 +33,39 @@ const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 const POLICY: &str =
     "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
+#[derive(Default)]
 pub struct Parts {
     pub order: Option<(Arc<Submitters>, Arc<Readers>)>,
     pub service: Option<Service>,
     pub reporter: Option<Reporter>,
     pub bodies: BodyBudget,
+    pub life: LifeCycle,
+    pub failures: Arc<FailureLog>,
 }
 
-pub fn all(parts: Parts, access: &Arc<Access>) -> Router {
-    let parts = Arc::new(parts);
+pub fn all(parts: Arc<Parts>, access: &Arc<Access>, origins: AllowedOrigins) -> Router {
     let needs = |right: Option<Right>, route: MethodRouter<Arc<Parts>>| {
         route.route_layer(from_fn_with_state((Arc::clone(access), right), guard))
     };
     let (read, write) = (Some(Right::Read), Some(Right::Write));
     let mut routes = Router::new()
         .route("/v1/ready", needs(None, get(ready)))
-        .route("/v1/openapi.json", needs(None, get(async || json(OPENAPI.into()))));
+        .route("/v1/openapi.json", needs(None, get(async || json(OPENAPI))))
+        .route("/v1/gateway", needs(read, get(statistics)))
+        .route("/metrics", needs(read, get(metrics)));
     if let Some((submitters, readers)) = parts.order.clone() {
-        let values = needs(write, post(submit).with_state(submitters))
+        let values = needs(write, post(submit).with_state(Arc::clone(&submitters)))
             .merge(needs(read, get(follow).with_state(readers)));
-        routes = routes.route("/v1/values", values).route("/v1/gateway", needs(read, get(statistics)));
+        routes = routes
+            .route("/v1/values", values)
+            .route("/v1/tickets", needs(write, post(issue_ticket).with_state(Arc::clone(&submitters))))
+            .route("/v1/producers/{id}", needs(write, post(resume_producer).with_state(submitters)));
     }
     if parts.service.is_some() {
+        let gate = from_fn_with_state(parts.life.clone(), admit_call);
         routes = routes
-            .route("/v1/commands", needs(write, post(calls::command)))
-            .route("/v1/queries", needs(read, post(calls::query)));
+            .route("/v1/commands", needs(write, post(calls::command).route_layer(gate.clone())))
+            .route("/v1/queries", needs(read, post(calls::query).route_layer(gate)));
     }
     if parts.reporter.is_some() {
         for (path, report) in [("/v1/status", Report::Status), ("/v1/members", Report::Members)] {
@@ -61,17 +73,17 @@ pub fn all(parts: Parts, access: &Arc<Access>) -> Router {
                 move |State(parts): State<Arc<Parts>>| async move { parts.ask(report).await.map(json) };
             routes = routes.route(path, needs(read, get(answer)));
         }
-        routes = routes.route("/metrics", needs(read, get(metrics)));
         for (path, content_type, text) in PAGE {
             routes = routes
                 .route(path, needs(None, get(async move || ([(header::CONTENT_TYPE, content_type)], text))));
         }
     }
-    finish(routes.with_state(parts))
+    let routes = finish(routes.with_state(parts));
+    if origins.is_empty() { routes } else { routes.layer(from_fn_with_state(origins, cors::share)) }
 }
 
 pub fn of_exporter(reporter: Reporter) -> Router {
-    let parts = Parts { order: None, service: None, reporter: Some(reporter), bodies: BodyBudget::default() };
+    let parts = Parts { reporter: Some(reporter), ..Parts::default() };
     let routes = Router::new().route("/", get(Html(EXPORTER_PAGE))).route("/metrics", get(metrics));
     finish(routes.with_state(Arc::new(parts)))
 }
@@ -107,10 +119,18 @@ impl Parts {
 
     /// Each has a name, a type, an explanation and a value.
     fn statistics(&self) -> Vec<(&'static str, &'static str, &'static str, f64)> {
-        let Some((submitters, readers)) = &self.order else { return Vec::new() };
+        let [refused, failed] =
+            [&self.failures.refused, &self.failures.failed].map(|sum| sum.load(Ordering::Relaxed) as f64);
+        let failures = [
+            ("requests_refused_total", "counter", "Requests that got a status of 4xx.", refused),
+            ("requests_failed_total", "counter", "Requests that got a status of 5xx.", failed),
+        ];
+        let Some((submitters, readers)) = &self.order else {
+            return if self.service.is_some() { failures.into() } else { Vec::new() };
+        };
         let [posts, waited_us] =
             [&submitters.answered, &submitters.waited_us].map(|sum| sum.load(Ordering::Relaxed) as f64);
-        vec![
+        let traffic = [
             ("readers", "gauge", "Readers that follow the order at this gateway.", readers.count() as f64),
             (
                 "posts_total",
@@ -124,7 +144,8 @@ impl Parts {
                 "The time that those posts have waited for the cluster.",
                 waited_us / 1e6,
             ),
-        ]
+        ];
+        [&traffic[..], &failures].concat()
     }
 }
 
@@ -132,11 +153,9 @@ async fn ready(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
     if parts.reporter.is_some() {
         parts.ask(Report::Readiness).await?;
     }
-    if parts.order.as_ref().is_some_and(|(_, readers)| !readers.is_live()) {
-        return Err(Problem::unavailable("the gateway does not follow the order yet"));
-    }
     parts.service.as_ref().map_or(Ok(()), Service::readiness)?;
-    Ok(json("{\"ready\":true}\n".into()))
+    parts.life.check()?;
+    Ok(json("{\"ready\":true}\n"))
 }
 
 async fn statistics(State(parts): State<Arc<Parts>>) -> Response {
@@ -145,7 +164,7 @@ async fn statistics(State(parts): State<Arc<Parts>>) -> Response {
 }
 
 async fn metrics(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
-    let mut text = parts.ask(Report::Metrics).await?;
+    let mut text = if parts.reporter.is_some() { parts.ask(Report::Metrics).await? } else { String::new() };
     for (name, kind, help, value) in parts.statistics() {
         let name = format!("paxos_gateway_{name}");
         writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}")

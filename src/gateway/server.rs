@@ -1,28 +1,32 @@
-//! Accepts connections, and bounds their number, memory and idle time.
+//! Accepts connections, bounds their number, memory and idle time, and drains them at the end.
 
-use crate::StartError;
-use crate::limits::{BUFFER, CONNECTIONS, IDLE, SOCKET_BUFFER, TIMEOUT};
+use crate::failures::FailureLog;
+use crate::life_cycle::{LifeCycle, ServingPhase, race};
+use crate::limits::{BUFFER, CONNECTIONS, DISCARD, DRAIN_GRACE, IDLE, SOCKET_BUFFER, TIMEOUT};
+use crate::tls::TlsIdentity;
+use crate::{Problem, StartError};
 use axum::Router;
+use axum::http::{HeaderValue, header};
+use futures_util::TryFutureExt;
 use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use rustix::process::{Resource, getrlimit};
 use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::io::{self, ErrorKind};
+use std::iter;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::task::AbortHandle;
+use tokio::task::JoinHandle;
+use tokio::time::{sleep, timeout};
 use tokio_io_timeout::TimeoutStream;
-use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio_rustls::rustls::{ServerConfig, crypto};
 
 /// Every request has this extension. A connection that sets it is never replaced by a newer one.
 #[derive(Clone, Default)]
@@ -62,74 +66,132 @@ pub fn bind(address: SocketAddr) -> Result<TcpListener, StartError> {
     })
 }
 
-/// Reads a chain of certificates and its private key from PEM files.
-#[allow(deprecated)] // ring lacks post-quantum key exchange, but aws-lc would add minutes to every first build.
-pub fn load_tls(certificates: &Path, key: &Path) -> Result<TlsAcceptor, StartError> {
-    let refuse = |path: &Path, what: &str, error: &dyn std::error::Error| {
-        StartError::Configuration(format!(
-            "{}: cannot use this as {what} in PEM format: {error}",
-            path.display()
-        ))
-    };
-    let chain = CertificateDer::pem_file_iter(certificates)
-        .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-        .map_err(|error| refuse(certificates, "certificates", &error))?;
-    let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| refuse(key, "a private key", &error))?;
-    let config = ServerConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, secret))
-        .map_err(|error| refuse(certificates, &format!("the certificates for {}", key.display()), &error))?;
-    Ok(TlsAcceptor::from(Arc::new(config)))
+/// What all connections share.
+pub struct Endpoint {
+    pub routes: Router,
+    pub tls: Option<Arc<TlsIdentity>>,
+    pub life: LifeCycle,
+    pub failures: Arc<FailureLog>,
 }
 
-/// Serves until the runtime ends.
-pub async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, routes: Router) {
-    let most = connections_max();
-    let mut open: VecDeque<(AbortHandle, ReaderFlag)> = VecDeque::new();
-    loop {
-        let stream = match listener.accept().await {
-            Ok((stream, _)) => stream,
-            Err(error) => {
-                // The program around the gateway may have used up the descriptors.
-                log::debug!(target: "paxos", "the gateway cannot accept a connection: {error}");
-                tokio::time::sleep(Duration::from_millis(20)).await;
-                continue;
+/// The task of each connection, the oldest first.
+type Connections = VecDeque<(JoinHandle<()>, ReaderFlag)>;
+
+impl Endpoint {
+    /// Serves until the gateway has drained.
+    pub async fn run(self: Arc<Self>, listener: TcpListener) {
+        let (most, mut open) = (connections_max(), Connections::new());
+        while let Ok(accepted) = race(self.life.wait_for_drain(), listener.accept()).await {
+            match accepted {
+                Ok((stream, peer)) => {
+                    make_room(&mut open, most).await;
+                    open.push_back(self.spawn(stream, peer));
+                }
+                Err(error) => {
+                    // The program around the gateway may have used up the descriptors.
+                    log::debug!(target: "paxos", "the gateway cannot accept a connection: {error}");
+                    sleep(Duration::from_millis(20)).await;
+                }
             }
-        };
-        if open.len() >= most {
-            open.retain(|(task, _)| !task.is_finished());
         }
-        if open.len() >= most {
-            let oldest = open.iter().position(|(_, flag)| !flag.0.load(Ordering::Relaxed));
-            open.remove(oldest.unwrap_or(0)).into_iter().for_each(|(task, _)| task.abort());
-            tokio::task::yield_now().await; // so that its descriptor is closed before the next one opens
+        // Closing the listener resets the connections in its queue, whose clients could not know the outcome.
+        if let Ok(listener) = listener.into_std() {
+            for (stream, peer) in iter::from_fn(|| listener.accept().ok()).take(most) {
+                let stream = stream.set_nonblocking(true).and_then(|()| TcpStream::from_std(stream));
+                open.extend(stream.map(|stream| self.spawn(stream, peer)));
+            }
         }
+        for (task, _) in open {
+            let _ = task.await; // a panic was reported when it happened
+        }
+    }
+
+    fn spawn(self: &Arc<Self>, stream: TcpStream, peer: SocketAddr) -> (JoinHandle<()>, ReaderFlag) {
         let flag = ReaderFlag::default();
-        let task = tokio::spawn(connect(stream, tls.clone(), routes.clone(), flag.clone()));
-        open.push_back((task.abort_handle(), flag));
+        (tokio::spawn(Arc::clone(self).connect(stream, peer, flag.clone())), flag)
+    }
+
+    async fn connect(self: Arc<Self>, stream: TcpStream, peer: SocketAddr, flag: ReaderFlag) {
+        let _ = stream.set_nodelay(true); // without it only the latency suffers
+        let mut stream = TimeoutStream::new(stream);
+        stream.set_write_timeout(Some(IDLE));
+        let stream = Box::pin(stream);
+        let Some(tls) = &self.tls else { return Box::pin(self.serve(stream, peer, flag)).await };
+        let handshake = tls.acceptor().accept_with(stream, |session| session.set_buffer_limit(Some(BUFFER)));
+        if let Ok(Ok(Ok(stream))) = race(self.wait_for_close(), Box::pin(timeout(TIMEOUT, handshake))).await {
+            Box::pin(self.serve(stream, peer, flag)).await;
+        }
+    }
+
+    async fn serve(
+        &self,
+        mut stream: impl AsyncRead + AsyncWrite + Unpin,
+        peer: SocketAddr,
+        flag: ReaderFlag,
+    ) {
+        let routes = TowerToHyperService::new(self.routes.clone());
+        let [is_busy, has_refused] = &[false; 2].map(AtomicBool::new);
+        let service = service_fn(move |mut request| {
+            request.extensions_mut().insert(flag.clone());
+            is_busy.store(true, Ordering::Relaxed);
+            let (method, uri) = (request.method().clone(), request.uri().clone());
+            routes.call(request).map_ok(move |mut response| {
+                let problem = response.extensions().get::<Problem>();
+                problem.inspect(|problem| self.failures.record(peer, &method, &uri, problem));
+                is_busy.store(false, Ordering::Relaxed);
+                has_refused.store(problem.is_some(), Ordering::Relaxed);
+                if self.life.phase() == ServingPhase::Draining {
+                    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+                }
+                response
+            })
+        });
+        let mut http = http1::Builder::new();
+        http.timer(TokioTimer::new()).header_read_timeout(IDLE).max_buf_size(BUFFER);
+        {
+            // An error here is the peer's, and only ends its own connection.
+            let mut connection = pin!(http.serve_connection(TokioIo::new(&mut stream), service));
+            if race(self.wait_for_close(), connection.as_mut()).await.is_err() {
+                connection.as_mut().graceful_shutdown();
+                // A request has the time for its body and for the cluster. A peer that stalls has little.
+                let _ = timeout(
+                    if is_busy.load(Ordering::Relaxed) { 2 * TIMEOUT } else { TIMEOUT / 10 },
+                    connection,
+                )
+                .await;
+            }
+        }
+        if has_refused.load(Ordering::Relaxed) {
+            let _ = timeout(TIMEOUT, discard_input(stream)).await;
+        }
+    }
+
+    async fn wait_for_close(&self) {
+        self.life.wait_for_drain().await;
+        sleep(DRAIN_GRACE).await;
     }
 }
 
-async fn connect(stream: TcpStream, tls: Option<TlsAcceptor>, routes: Router, flag: ReaderFlag) {
-    let _ = stream.set_nodelay(true); // without it only the latency suffers
-    let mut stream = TimeoutStream::new(stream);
-    stream.set_write_timeout(Some(IDLE));
-    let stream = Box::pin(stream);
-    let Some(tls) = tls else { return Box::pin(serve(stream, routes, flag)).await };
-    let handshake = tls.accept_with(stream, |session| session.set_buffer_limit(Some(BUFFER)));
-    if let Ok(Ok(stream)) = Box::pin(tokio::time::timeout(TIMEOUT, handshake)).await {
-        Box::pin(serve(stream, routes, flag)).await;
+async fn make_room(open: &mut Connections, most: usize) {
+    if open.len() >= most {
+        open.retain(|(task, _)| !task.is_finished());
+    }
+    if open.len() >= most {
+        let oldest = open.iter().position(|(_, flag)| !flag.0.load(Ordering::Relaxed));
+        open.remove(oldest.unwrap_or(0)).into_iter().for_each(|(task, _)| task.abort());
+        tokio::task::yield_now().await; // so that its descriptor is closed before the next one opens
     }
 }
 
-async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, routes: Router, flag: ReaderFlag) {
-    let routes = TowerToHyperService::new(routes);
-    let service = service_fn(move |mut request| {
-        request.extensions_mut().insert(flag.clone());
-        routes.call(request)
-    });
-    let mut http = http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(IDLE).max_buf_size(BUFFER);
-    // An error here is the peer's, and only ends its own connection.
-    let _ = http.serve_connection(TokioIo::new(stream), service).await;
+/// Closing a socket with unread input resets it, and the client would lose the response (RFC 9112 §9.6).
+async fn discard_input(mut stream: impl AsyncRead + Unpin) {
+    let (mut bytes, mut discarded) = (vec![0; BUFFER], 0);
+    while discarded < DISCARD {
+        let mut buffer = ReadBuf::new(&mut bytes);
+        let read = poll_fn(|context| Pin::new(&mut stream).poll_read(context, &mut buffer));
+        match (timeout(TIMEOUT / 10, read).await, buffer.filled().len()) {
+            (Ok(Ok(())), count @ 1..) => discarded += count,
+            _ => return,
+        }
+    }
 }

@@ -1,73 +1,94 @@
 //! A client of the cluster whose values the gateway's learner recognizes by their sequence numbers.
 
+use crate::event::{Decision, Origin};
 use crate::feed::{Feed, TICK};
-use crate::recent::{Origin, digest};
+use crate::limits::JOIN_TURN;
 use crate::{Problem, lock};
-use axum::http::StatusCode;
-use paxos_broadcast::{Client, Error, Failure, FailureKind, Position};
-use std::borrow::Cow;
-use std::sync::atomic::Ordering;
+use paxos_broadcast::{Client, Error, FailureKind, Position};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 
 /// How long a request waits for room in the client's window before it counts as overload.
 const ROOM_WAIT: Duration = Duration::from_secs(1);
+/// How often a request checks a client that it waits for.
+const POLL: Duration = Duration::from_millis(1);
+
+/// All but the shared session serve one request at a time, and are dropped if that request fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum SessionPurpose {
+    /// For all posts that have neither a ticket nor a producer.
+    Shared,
+    Tickets,
+    Producer(u16),
+    /// It submits nothing, and only ends the earlier session with this id.
+    Fence(u16),
+}
 
 pub struct Session {
     feed: Arc<Feed>,
     client: Client,
-    id: u16,
-    is_producer: bool,
+    purpose: SessionPurpose,
+    pub id: u16,
+    pub number: u64,
     /// The sequence number of the next value.
     next: Mutex<u64>,
 }
 
 /// The values for which a request waits. The learner forgets them when the request ends.
-struct AwaitedValues<'a>(&'a Feed, Vec<Origin>);
+struct AwaitedValues<'a> {
+    feed: &'a Feed,
+    origins: Vec<Origin>,
+}
 
 impl Session {
-    /// Opens the client of a producer, or one with a free id.
+    /// Tries until the deadline, because another gateway releases an id once its producer is idle there.
     pub async fn open(
         feed: &Arc<Feed>,
-        producer: Option<u16>,
+        purpose: SessionPurpose,
         deadline: Instant,
     ) -> Result<Session, Problem> {
-        let feed = Arc::clone(feed);
-        let open = tokio::task::spawn_blocking(move || Session::open_blocking(feed, producer, deadline));
-        open.await.map_err(Problem::unavailable)?
+        loop {
+            match Session::try_open(feed, purpose, deadline).await {
+                Err(_) if Instant::now() + 2 * TICK < deadline => sleep(TICK / 2).await,
+                opened => return opened,
+            }
+        }
     }
 
-    fn open_blocking(feed: Arc<Feed>, producer: Option<u16>, deadline: Instant) -> Result<Session, Problem> {
-        let has_time = || Instant::now() < deadline && !feed.must_stop.load(Ordering::Relaxed);
+    pub async fn try_open(
+        feed: &Arc<Feed>,
+        purpose: SessionPurpose,
+        deadline: Instant,
+    ) -> Result<Session, Problem> {
+        let turn = timeout_at(deadline, feed.joins.acquire()).await;
+        let mut turn = turn.map_err(|_| Problem::overloaded("too many producers are starting at once"))?.ok();
+        let (config, begun) = (feed.config(), Instant::now());
+        // Opening may look up names.
+        let open = tokio::task::spawn_blocking(move || match purpose {
+            SessionPurpose::Shared => Client::open_auto(&config),
+            SessionPurpose::Tickets => Client::open_lean(&config, None),
+            SessionPurpose::Producer(id) => Client::open_lean(&config, Some(id)),
+            SessionPurpose::Fence(id) => Client::open_fence(&config, id),
+        });
+        let client = open.await.map_err(Problem::unavailable)??;
         loop {
-            let config = feed.config();
-            let client =
-                producer.map_or_else(|| Client::open_auto(&config), |id| Client::open(&config, id))?;
-            let mut former = client.resume_after(TICK);
-            while former == Err(Error::TimedOut) && has_time() {
-                former = client.resume_after(TICK);
-            }
-            match (former, client.id(), client.failure()) {
-                (Ok(former), Some(id), None) => {
-                    return Ok(Session {
-                        feed,
-                        client,
-                        id,
-                        is_producer: producer.is_some(),
-                        next: Mutex::new(former),
-                    });
+            turn.take_if(|_| begun.elapsed() > JOIN_TURN);
+            match client.begin_session(Duration::ZERO) {
+                Ok((number, former)) => {
+                    let (feed, id) = (Arc::clone(feed), client.id().ok_or(Error::TimedOut)?);
+                    return Ok(Session { feed, client, purpose, id, number, next: Mutex::new(former) });
                 }
-                (Err(error), _, None) => return Err(error.into()),
-                // Another gateway releases the id once the producer is idle there.
-                _ if has_time() => std::thread::sleep(TICK / 2),
-                (.., Some(failure)) if failure.kind() == FailureKind::DuplicateId => {
+                Err(Error::TimedOut) if Instant::now() < deadline => sleep(2 * POLL).await,
+                Err(_)
+                    if client.failure().is_some_and(|failure| failure.kind() == FailureKind::DuplicateId) =>
+                {
                     return Err(Problem::unavailable(
                         "another process submits with this id; give each producer its own",
                     ));
                 }
-                (.., failure) => return Err(failure.map_or(Error::TimedOut, Failure::into_error).into()),
+                Err(error) => return Err(error.into()),
             }
         }
     }
@@ -84,108 +105,92 @@ impl Session {
         let _ = self.client.reload_keys();
     }
 
-    /// The positions of retried values, as far as they are among the recent ones.
-    pub fn find_decided(
-        &self,
-        first: u64,
-        values: &[Cow<'_, [u8]>],
-    ) -> Result<Vec<Option<Position>>, Problem> {
-        let mut positions = vec![None; values.len()];
-        if values.is_empty() {
-            return Ok(positions);
-        }
-        for event in lock(&self.feed.recent).of_client(self.id, first) {
-            let index = usize::try_from(event.origin.1 - first).unwrap_or(usize::MAX);
-            match values.get(index) {
-                Some(value) if digest(value) != event.digest => return Err(self.taken(event.origin.1)),
-                Some(_) => positions[index] = Some(event.position),
-                None => {}
-            }
-        }
-        Ok(positions)
-    }
-
     /// Submits values in their order, and waits for their positions.
-    pub async fn submit(
-        &self,
-        values: &[Cow<'_, [u8]>],
-        deadline: Instant,
-    ) -> Result<Vec<Position>, Problem> {
-        let unknown = || {
-            let remedy = match self.is_producer {
-                true => "repeat the request with the same sequence number, at any gateway",
-                false => "a retry may submit them twice, unless they have `producer` and `sequence`",
-            };
-            Problem::outcome_unknown(format!("the values may or may not be decided; {remedy}"))
-        };
+    pub async fn submit(&self, values: &[Vec<u8>], deadline: Instant) -> Result<Vec<Position>, Problem> {
         let (sender, mut decisions) = mpsc::unbounded_channel();
-        let mut awaited = AwaitedValues(&self.feed, Vec::with_capacity(values.len()));
-        let refused_at = deadline.min(Instant::now() + ROOM_WAIT);
+        let mut awaited = AwaitedValues { feed: &self.feed, origins: Vec::with_capacity(values.len()) };
+        let is_shared = self.purpose == SessionPurpose::Shared;
+        let refused_at = if is_shared { deadline.min(Instant::now() + ROOM_WAIT) } else { deadline };
         for value in values {
-            loop {
-                let outcome = {
-                    let mut next = lock(&self.next);
-                    let origin = (self.id, *next);
-                    // The learner may deliver the value before `try_submit` returns.
-                    lock(&self.feed.awaited).insert(origin, sender.clone());
-                    let outcome = self.client.try_submit(value);
-                    if outcome.is_ok() {
-                        *next += 1;
-                        awaited.1.push(origin);
-                    } else {
-                        lock(&self.feed.awaited).remove(&origin);
-                    }
-                    outcome
-                };
-                match (outcome, awaited.1.is_empty()) {
-                    (Ok(_), _) => break,
+            let mut unsent = Some(&value[..]);
+            while let Some(part) = unsent {
+                match (self.offer(part, &sender, &mut awaited), awaited.origins.is_empty()) {
+                    (Ok(rest), _) => unsent = rest,
                     (Err(Error::TimedOut), true) if Instant::now() >= refused_at => {
                         return Err(Problem::overloaded("too many values wait for the cluster"));
                     }
-                    (Err(Error::TimedOut), _) if Instant::now() < deadline => {
-                        tokio::time::sleep(Duration::from_millis(1)).await;
-                    }
+                    (Err(Error::TimedOut), _) if Instant::now() < deadline => sleep(POLL).await,
                     (Err(error), true) => return Err(error.into()),
-                    (Err(_), false) => return Err(unknown()),
+                    (Err(_), false) => return Err(self.unknown()),
                 }
             }
         }
         drop(sender);
         let mut positions = Vec::with_capacity(values.len());
-        for (value, (_, sequence)) in values.iter().zip(&awaited.1) {
-            let (position, decided) = loop {
+        for (value, origin) in values.iter().zip(&awaited.origins) {
+            let decision = loop {
                 match timeout_at(deadline.min(Instant::now() + TICK), decisions.recv()).await {
                     // A learner that has started again may have skipped this value, and tell of a later one.
-                    Ok(Some(((_, told), position, decided))) if told == *sequence => {
-                        break (position, decided);
-                    }
+                    Ok(Some(decision)) if decision.origin == *origin => break decision,
                     Err(_) if Instant::now() < deadline && self.is_open() => {}
-                    _ => return Err(unknown()),
+                    _ => return Err(self.unknown()),
                 }
             };
-            if decided != digest(value) {
-                return Err(if self.is_producer { self.taken(*sequence) } else { unknown() });
-            }
-            positions.push(position);
+            positions.push(self.verify(&decision, value)?);
         }
-        awaited.1.clear(); // the learner has removed them
+        awaited.origins.clear(); // the learner has removed them
         Ok(positions)
     }
 
-    fn taken(&self, sequence: u64) -> Problem {
-        let detail = format!(
-            "producer {} has another value with the sequence number {sequence}; give each producer an id of its own",
-            self.id
-        );
-        Problem::new(StatusCode::CONFLICT, "sequence-taken", detail)
+    /// Returns the position of a value, if this decision under its sequence number is about it.
+    pub fn verify(&self, decision: &Decision, value: &[u8]) -> Result<Position, Problem> {
+        match (self.purpose, decision.has_bytes(value)) {
+            (SessionPurpose::Producer(_), true) => Ok(decision.position),
+            (SessionPurpose::Producer(_), false) => Err(Problem::sequence_taken(decision.origin)),
+            // A drawn id may have passed to a stranger who submits the same bytes.
+            (_, true) if decision.session == self.number => Ok(decision.position),
+            _ => Err(self.unknown()),
+        }
+    }
+
+    /// Hands a value, or what is left of it, to the client. Returns the part that did not fit.
+    fn offer<'a>(
+        &self,
+        part: &'a [u8],
+        sender: &mpsc::UnboundedSender<Decision>,
+        awaited: &mut AwaitedValues<'_>,
+    ) -> Result<Option<&'a [u8]>, Error> {
+        let mut next = lock(&self.next);
+        let origin = (self.id, *next);
+        // The learner may deliver the value before the client returns.
+        lock(&self.feed.awaited).insert(origin, sender.clone());
+        let outcome = match self.purpose {
+            SessionPurpose::Shared => self.client.try_submit(part).map(|_| None),
+            _ => self.client.try_submit_part(part),
+        };
+        if outcome == Ok(None) {
+            *next += 1;
+            awaited.origins.push(origin);
+        } else {
+            lock(&self.feed.awaited).remove(&origin);
+        }
+        outcome
+    }
+
+    fn unknown(&self) -> Problem {
+        let remedy = match self.purpose {
+            SessionPurpose::Shared => "without `ticket` or `producer`, a retry may submit them twice",
+            _ => "repeat the same request, at any gateway",
+        };
+        Problem::outcome_unknown(format!("the values may or may not be decided; {remedy}"))
     }
 }
 
 impl Drop for AwaitedValues<'_> {
     fn drop(&mut self) {
-        if !self.1.is_empty() {
-            let mut awaited = lock(&self.0.awaited);
-            self.1.iter().for_each(|origin| _ = awaited.remove(origin));
+        if !self.origins.is_empty() {
+            let mut awaited = lock(&self.feed.awaited);
+            self.origins.iter().for_each(|origin| _ = awaited.remove(origin));
         }
     }
 }

@@ -73,7 +73,7 @@ fn run_node(id: &str, more: &[String]) -> Result<(), Box<dyn Error>> {
     }
     let server = gateway.start(address.parse()?)?;
     println!("node {id} listens at {}", server.url());
-    server.wait()
+    Ok(server.run()?)
 }
 
 fn answer(store: &Typed<Store>, query: Query) -> Result<Answer, Problem> {

@@ -1,5 +1,7 @@
 //! The client inside a program.
 
+mod lean;
+
 use super::fork::ProcessBound;
 use super::hub::{ClientEnd, ClientSlot, Hub, HubGuard, HubOwner, HubState, TurnHook};
 use super::{Config, Error, Failure, FailureKind};
@@ -22,6 +24,8 @@ use wire::{MIGRATION, Role};
 /// may or may not be. [`Client::finish`] waits for them.
 pub struct Client {
     session: ProcessBound<ClientSession>,
+    /// Its id is drawn, so the earlier values with that id are those of strangers.
+    is_auto: bool,
 }
 
 /// Tells one submitted value from others.
@@ -58,8 +62,8 @@ impl Client {
         Client::start(config, id)
     }
 
-    /// Starts a client with a free id. Each run is a new client, so [`Client::resume_after`] says
-    /// nothing about earlier runs.
+    /// Starts a client with a free id. Each run is a new client, so it cannot use
+    /// [`Client::resume_after`].
     ///
     /// # Errors
     /// As [`Client::open`].
@@ -67,6 +71,7 @@ impl Client {
         let reactor = Reactor::open(auto_id(), ReactorOwner::Embedder).map_err(Failure::of_start);
         let hub = reactor.and_then(|reactor| HubOwner::start("client auto", reactor));
         hub.and_then(|hub| Client::join_as(&hub, config, protocol::client::Client::auto))
+            .map(|client| Client { is_auto: true, ..client })
             .map_err(Failure::into_error)
     }
 
@@ -119,7 +124,7 @@ impl Client {
             .map_err(Failure::of_start)?;
         let end = Arc::clone(&state.client.insert(ClientSlot::default()).end);
         hub.turn(state);
-        Ok(Client { session: ProcessBound::new(ClientSession { hub: Arc::clone(hub), end }) })
+        Ok(Client { session: ProcessBound::new(ClientSession { hub: Arc::clone(hub), end }), is_auto: false })
     }
 
     /// Submits a value, which may have any bytes. Waits while too many are on the way.
@@ -185,9 +190,20 @@ impl Client {
     /// that many of them, and each gets into the order once.
     ///
     /// # Errors
-    /// [`Error::TimedOut`] when the cluster does not answer within `patience`. Otherwise the client has
-    /// ended.
+    /// [`Error::TimedOut`] when the cluster does not answer within `patience`, and
+    /// [`Error::Configuration`] after [`Client::open_auto`]. Otherwise the client has ended.
     pub fn resume_after(&self, patience: Duration) -> Result<u64, Error> {
+        if self.is_auto {
+            return Err(Error::Configuration(
+                "`resume_after` finds the earlier runs by their id, so it cannot use `auto`; give this client a number"
+                    .into(),
+            ));
+        }
+        self.count_former(patience)
+    }
+
+    /// Begins the session in the log, and counts the values of all earlier sessions with this id.
+    fn count_former(&self, patience: Duration) -> Result<u64, Error> {
         self.enter(0, patience, |role| role.begin_session())?;
         let ClientSession { hub, end } = self.session()?;
         let is_unknown = |state: &HubState| role(state, end).is_ok_and(|role| role.former().is_none());

@@ -1,5 +1,6 @@
 //! The learner inside a program.
 
+mod inspection;
 mod options;
 mod readiness;
 mod subscription;
@@ -171,9 +172,12 @@ impl Learner {
             .for_each(|subscription| subscription.role().demand_whole_order());
     }
 
-    /// The configuration of the cluster that it reads now. A migration changes it.
+    /// The configuration of the cluster that it reads now. A migration changes it, and so does a change
+    /// of members.
     pub fn config(&self) -> Config {
-        self.subscription.peek().config()
+        self.subscription
+            .get()
+            .map_or_else(|_| self.subscription.peek().config(), Subscription::current_config)
     }
 
     /// Why the learner has ended, if it has.

@@ -2,12 +2,12 @@
 
 use super::acceptor::{load_for_acceptor, option_directory, warn_of_shortages};
 use super::error::CommandError;
-use super::gateway::GuardArgs;
+use super::gateway::{GuardArgs, parse_address};
 use super::roles::{self, RecordArgs};
 use clap::Args;
 use paxos_engine::conf::{Conf, data_directory};
 use paxos_engine::members::{JoinRequest, join};
-use paxos_engine::reactor::{NextTurn, Reactor, ReactorOwner};
+use paxos_engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -45,7 +45,7 @@ pub struct NodeArgs {
     #[arg(long, value_name = "DIR")]
     data: Option<PathBuf>,
     /// Also run a gateway on this address and port, as in `127.0.0.1:7080`
-    #[arg(long, value_name = "ADDR")]
+    #[arg(long, value_name = "ADDR", value_parser = parse_address)]
     http: Option<SocketAddr>,
     #[command(flatten)]
     guards: GuardArgs,
@@ -83,7 +83,10 @@ pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
     let gateway = args.guards.start_beside(id, &start.conf, args.http)?;
     node.start_members(start)?;
     args.records.start_trace(&mut node)?;
-    let end = node.run(|_, _| NextTurn::Whenever);
+    let end = match (node.run(|_, _| NextTurn::Whenever), &gateway) {
+        (Ok(End::Signal), Some(gateway)) => gateway.drain(&mut node),
+        (end, _) => end,
+    };
     let [acceptor, proposer] = [Role::Acceptor, Role::Proposer].map(|role| node.stats(role));
     node.finish();
     drop(gateway);

@@ -6,6 +6,7 @@ use crate::poller::Events;
 use crate::stdio::stdout::{self, Stdout, Written};
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::{Nanos, To};
+use std::io::{self, Read};
 use std::mem;
 use std::time::Duration;
 use wire::{FixedBody, Role};
@@ -53,6 +54,11 @@ impl Reactor {
         self.wake = if let NextTurn::Until(until) = next { Some(until) } else { None };
         let is_done = next == NextTurn::End && !self.has_learner_stopped();
         Ok(end.or(self.take_outcome().transpose()?).or(is_done.then_some(End::Command)))
+    }
+
+    /// Lets the roles take further turns after [`End::Signal`]. A second signal still ends the process at once.
+    pub fn defer_signal(&mut self) -> io::Result<()> {
+        self.event_loop.signals.as_mut().map_or(Ok(()), |signals| signals.read_exact(&mut [0]))
     }
 
     /// The command's client or learner, whether it runs or has ended.

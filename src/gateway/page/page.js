@@ -121,7 +121,7 @@ function followValues() {
   source = new EventSource(`v1/values?${query}`);
   let fresh = [];
   source.onmessage = (event) => {
-    const { position, client, value, bytes } = JSON.parse(event.data);
+    const { position, client, command, value = command, bytes } = JSON.parse(event.data);
     const text = value === undefined ? `0x${bytes.slice(0, 200)}` : JSON.stringify(value.slice(0, 200)).slice(1, -1);
     values = fresh = [...fresh, { position, client, text: text.replaceAll('\\"', '"') }].slice(-ROWS);
     if (++received > FLOOD) source.close();

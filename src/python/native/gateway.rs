@@ -25,6 +25,7 @@ pub struct Server {
 #[pymethods]
 impl Server {
     /// `typed`: the name of a typed service, and the function that answers its queries.
+    /// `allowed`: the hosts, and the origins.
     #[new]
     fn new(
         py: Python<'_>,
@@ -33,8 +34,9 @@ impl Server {
         address: &str,
         tokens: Option<PathBuf>,
         tls: Option<(PathBuf, PathBuf)>,
-        hosts: Vec<String>,
+        allowed: (Vec<String>, Vec<String>),
     ) -> Result<Server, Fault> {
+        let (hosts, origins) = allowed;
         let calls = match typed {
             Some((name, answer)) => {
                 let answer = Held::new(answer);
@@ -46,6 +48,7 @@ impl Server {
         };
         let mut gateway =
             hosts.into_iter().fold(Gateway::new().calls(calls), |gateway, host| gateway.allow_host(host));
+        gateway = origins.into_iter().fold(gateway, Gateway::allow_origin);
         if let Some(file) = tokens {
             gateway = gateway.tokens(file);
         }

@@ -70,7 +70,10 @@ class Client(_lifetime.Handle):
         pending.result()
 
     def resume_after(self, timeout: float | None = None) -> int:
-        """Returns how many values of earlier clients with this id are in the order, for ever."""
+        """Returns how many values of earlier clients with this id are in the order, for ever.
+
+        With the id "auto" it raises WrongConfiguration, because each run draws another id.
+        """
         pause = pauses(deadline_after(timeout))
         while (values := self._inner.try_resume_after()) is None:
             time.sleep(next(pause))

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import atexit
 import math
 import os
+import signal
+import threading
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from . import _native
+from ._errors import Error
 from ._logging import logger
 from ._machine import Adapter
 from ._replica import Replica
@@ -29,11 +33,15 @@ def serve(
     tokens: Path | None = None,
     tls: tuple[Path, Path] | None = None,
     allow_hosts: Iterable[str] = (),
+    allow_origins: Iterable[str] = (),
 ) -> Server:
     """Answers HTTP requests in another thread, until close() or the end of the program.
 
     A Service gets its commands and queries as JSON, and any other state machine its commands as bytes. An
     address beyond loopback needs a file of `tokens`. `tls` names the files of the certificates and the key.
+
+    SIGTERM first closes the server, and with `tokens` or `tls` SIGHUP reloads it. That needs a call from the
+    main thread. A program that has its own handlers keeps them, and calls close() and reload() itself.
     """
     replica = service.replica if isinstance(service, Service) else service
     if not isinstance(replica, Replica):
@@ -42,7 +50,12 @@ def serve(
     files = None if tls is None else (os.fsdecode(tls[0]), os.fsdecode(tls[1]))
     token_file = None if tokens is None else os.fsdecode(tokens)
     hosts = [allow_hosts] if isinstance(allow_hosts, str) else list(allow_hosts)
-    return Server(_native.Server(replica._inner, typed, address, token_file, files, hosts), replica)
+    origins = [allow_origins] if isinstance(allow_origins, str) else list(allow_origins)
+    inner = _native.Server(replica._inner, typed, address, token_file, files, (hosts, origins))
+    _catch(signal.SIGTERM)
+    if token_file or files:
+        _catch(signal.SIGHUP)
+    return Server(inner, replica)
 
 
 class Server:
@@ -55,14 +68,16 @@ class Server:
         _running.add(self)
 
     def reload(self) -> None:
-        """Reads the tokens again. After WrongConfiguration the former ones stay in use."""
+        """Reads the tokens and the certificate again. After WrongConfiguration the former ones stay."""
         self._inner.reload()
 
     def close(self) -> None:
-        """Closes all connections. The replica goes on."""
+        """Refuses new requests, and waits until those in flight are answered. The replica goes on."""
         if (pending := self._inner.close()) is not None:
             wait(pending, math.inf)
         _running.discard(self)
+        if not _running:
+            _release_signals()
 
     def __enter__(self) -> Self:
         return self
@@ -79,3 +94,38 @@ def _answer(adapter: Adapter, query: bytes) -> bytes:
         except Exception:
             logger.exception("a query from the gateway raised an exception")
             raise
+
+
+def _catch(number: int) -> None:
+    if threading.current_thread() is threading.main_thread() and signal.getsignal(number) == signal.SIG_DFL:
+        signal.signal(number, _handle_signal)
+
+
+def _release_signals() -> None:
+    if threading.current_thread() is threading.main_thread():
+        for number in signal.SIGTERM, signal.SIGHUP:
+            if signal.getsignal(number) is _handle_signal:
+                signal.signal(number, signal.SIG_DFL)
+
+
+def _handle_signal(number: int, _: object) -> None:
+    if number == signal.SIGHUP and _running:
+        for server in list(_running):
+            try:
+                server.reload()
+            except Error as error:
+                logger.warning("%s; the gateway keeps using what it had read before", error)
+        return
+    signal.signal(number, signal.SIG_DFL)  # A second signal ends the process at once.
+    _close_all()
+    signal.raise_signal(number)
+    os._exit(128 + number)  # The first process of a container ignores a signal that has no handler.
+
+
+def _close_all() -> None:
+    for server in list(_running):
+        server.close()
+
+
+atexit.register(_close_all)  # Replicas close only after all exit handlers.
+os.register_at_fork(after_in_child=_release_signals)

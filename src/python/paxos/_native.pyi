@@ -149,7 +149,7 @@ class Server:
         address: str,
         tokens: str | None,
         tls: tuple[str, str] | None,
-        hosts: list[str],
+        allowed: tuple[list[str], list[str]],
     ) -> Self: ...
     @property
     def url(self) -> str: ...

@@ -11,27 +11,38 @@ from __future__ import annotations
 
 import http.client
 import json
+import logging
 import os
 import random
+import socket
 import ssl
 import threading
 import time
 import uuid
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import closing
+from collections.abc import Iterable, Iterator
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import SplitResult, urlencode, urlsplit
+from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
 __all__ = ["OutcomeUnknown", "Producer", "Refused", "Remote", "RemoteError", "RemoteValue", "Unavailable"]
 
+_logger = logging.getLogger("paxos")
 _ATTEMPT = 12.0  # A gateway answers within 10 s.
 _CONNECT = 2.0
 _SILENCE = 35.0  # A gateway sends a quiet reader an empty line every 15 s.
 _REUSE = 4.0  # Gateways and proxies close idle connections, and a request on such a one has no clear outcome.
 _BROKEN = (OSError, http.client.HTTPException)
 # The codes of problems that hold for every try of a request.
-_VERDICTS = ("malformed", "rejected", "service-failed", "key-reused", "sequence-gap", "sequence-taken")
+_VERDICTS = (
+    *("malformed", "too-large", "rejected", "service-failed", "key-reused"),
+    *("sequence-gap", "sequence-taken", "ticket-expired", "ticket-reused"),
+)
+_LINES = {"Content-Type": "application/x-ndjson"}
+_VALUE_MAX, _BODY_MAX, _BATCH_MAX = 1 << 20, 4 << 20, 10_000
+_TICKET_ATTEMPT = 4.0  # A gateway waits 3 s for a free ticket.
+_EXPIRIES_MAX = 3  # So many tickets do not expire in a row by chance.
+_TICKETLESS = 60.0  # How long a gateway is not asked again after its tickets have proved unusable.
 
 
 class RemoteError(Exception):
@@ -54,25 +65,50 @@ class Unavailable(RemoteError):
 
 
 class OutcomeUnknown(RemoteError):
-    """The request may still take effect. Repeat a command with `key`, and a producer's values as they are."""
+    """The request may still take effect.
+
+    Repeat a command with `key`, a value with `ticket` if there is one, and a producer's values as they are.
+    """
 
     key: str | None = None
+    ticket: str | None = None
 
 
 @dataclass(frozen=True)
 class RemoteValue:
-    """A decided value. Store its `position` to resume after it."""
+    """A decided value. Store its `position` to resume after it.
+
+    If `bytes` is a replica's envelope around a command that is text, `command` has that text.
+    """
 
     position: str
     client: int
     sequence: int
     bytes: bytes
+    command: str | None = None
+
+
+@dataclass
+class _Request:
+    """A request, and what has become of its tries so far. Without a body it is a GET."""
+
+    path: str
+    body: bytes | None
+    headers: dict[str, str]
+    deadline: float
+    gateway: int
+    attempt_timeout: float = _ATTEMPT
+    has_effect: bool = True
+    is_repeatable: bool = True
+    is_in_doubt: bool = False
+    tries: int = 0
 
 
 class Remote:
     """Sends requests to one of several gateways, until `timeout` seconds have passed.
 
     Threads and forked processes can share it. `tls` replaces the system's trusted certificates.
+    `tickets=False` saves `submit` a round trip, but it can then no longer retry an unknown outcome.
     """
 
     def __init__(
@@ -83,16 +119,20 @@ class Remote:
         write_token: str | None = None,
         timeout: float = 30.0,
         tls: ssl.SSLContext | None = None,
+        tickets: bool = True,
     ) -> None:
         self._gateways = [urlsplit(url) for url in ([gateways] if isinstance(gateways, str) else gateways)]
         if not self._gateways or any(
-            url.scheme not in ("http", "https") or not url.hostname for url in self._gateways
+            url.scheme not in ("http", "https") or not url.hostname or url.port == 0 for url in self._gateways
         ):
             raise ValueError("name each gateway with a URL such as http://db1:7080")
+        if not all(token.isascii() and token.isprintable() for token in (read_token, write_token) if token):
+            raise ValueError("a token has only printable ASCII characters, and no line break at its end")
         self._read, self._write = (
             {"Authorization": f"Bearer {token}"} if token else {} for token in (read_token, write_token)
         )
-        self._timeout, self._tls = timeout, tls
+        self._timeout, self._tls, self._uses_tickets = timeout, tls, tickets
+        self._ticketless_until: dict[int, float] = {}
         self._current = 0
         self._idle = threading.local()
 
@@ -112,88 +152,158 @@ class Remote:
         except OutcomeUnknown as error:
             raise Unavailable(*error.args) from None
 
-    def submit(self, value: bytes | str) -> str:
-        """Submits a value, and returns its position. Only a `producer` can retry an unknown outcome."""
-        return str(self._post([value], {})["positions"][0])
+    def submit(self, value: bytes | str, *, ticket: str | None = None) -> str:
+        """Submits a value once, and returns its position. `ticket` continues after OutcomeUnknown.
 
-    def producer(self, id: int, sequence: int = 0) -> Producer:
-        """Submits each value once. Nobody else may use the id. `sequence` counts its earlier values."""
+        Gateways of release 0.4 have no tickets, so there an unknown outcome is raised without a retry.
+        """
+        body, deadline, expiries = _to_bytes(value), time.monotonic() + self._timeout, 0
+        while True:
+            post = _Request("/v1/values", body, self._write, deadline, self._current)
+            post.is_in_doubt = ticket is not None
+            ticket = ticket or self._fetch_ticket(post)
+            post.path += f"?{urlencode({'ticket': ticket})}" if ticket else ""
+            post.is_repeatable = ticket is not None
+            try:
+                return str(json.loads(self._post(post))["positions"][0])
+            except OutcomeUnknown as error:
+                error.ticket = ticket
+                raise
+            except Refused as refusal:
+                if not ticket or refusal.code not in ("ticket-expired", "malformed"):
+                    raise
+                if refusal.code == "malformed" and post.is_in_doubt:
+                    raise
+            ticket, expiries = None, expiries + (post.tries == 1)
+            if time.monotonic() >= deadline:
+                raise Unavailable("the tickets have expired before the value reached their gateway")
+            if expiries >= _EXPIRIES_MAX:
+                self._ticketless_until[post.gateway] = time.monotonic() + _TICKETLESS
+                _logger.warning(
+                    "tickets expire unused at %s, so values are posted without retries for a minute; "
+                    "let the load balancer keep each client at one gateway, or pass tickets=False",
+                    self._gateways[post.gateway].netloc,
+                )
+
+    def producer(self, id: int, sequence: int | None = 0) -> Producer:
+        """Submits each value once, also in batches. Nobody else may use the id.
+
+        `sequence` is the number of the first value. A number that is used already takes only the same bytes
+        again, as a retry. With None the producer continues after the earlier values of this id.
+        """
         return Producer(self, id, sequence)
 
-    def values(self, after: str | None = None, *, oldest: bool = False) -> Iterator[RemoteValue]:
-        """Follows the order after a position, from its start, or from the `oldest` value that is kept."""
+    def values(
+        self, after: str | None = None, *, oldest: bool = False, until_now: bool = False
+    ) -> Iterator[RemoteValue]:
+        """Follows the order after a position, from its start, or from the `oldest` value that is kept.
+
+        With `until_now` it ends at the present, which needs gateways of release 0.5.
+        """
         while True:
             query = urlencode({"after": after} if after else {"from": "oldest" if oldest else "start"})
-            connection, response, _ = self._send("GET", f"/v1/values?{query}", None, self._read, repeats=True)
-            with closing(connection), closing(response):
-                for line in _whole_lines(response):
-                    fields = json.loads(line)
-                    value = fields["value"].encode() if "value" in fields else bytes.fromhex(fields["bytes"])
-                    after = fields["position"]
-                    yield RemoteValue(fields["position"], fields["client"], fields["sequence"], value)
-            self._current += 1
+            request = self._request(f"/v1/values?{query}{'&until=now' * until_now}", None, self._read)
+            request.has_effect = False
+            connection, response, _ = self._send(request)
+            with closing(connection), closing(response), suppress(*_BROKEN):
+                for value in map(_parse_value, _whole_lines(response)):
+                    after = value.position
+                    yield value
+                if until_now:
+                    return
+            self._leave_gateway(request)
             time.sleep(0.05)
 
     def _call(self, path: str, argument: Any, headers: dict[str, str]) -> Any:
         is_bytes = isinstance(argument, (bytes, bytearray, memoryview))
-        body = bytes(argument) if is_bytes else json.dumps(argument, allow_nan=False).encode()
+        body = _to_bytes(argument if is_bytes else json.dumps(argument, allow_nan=False))
         content_type = "application/octet-stream" if is_bytes else "application/json"
-        reply = self._send("POST", path, body, {**headers, "Content-Type": content_type}, repeats=True)[2]
+        reply = self._post(self._request(path, body, {**headers, "Content-Type": content_type}))
         return reply if is_bytes else json.loads(reply)
 
-    def _post(self, values: Sequence[bytes | str], query: dict[str, int]) -> Any:
-        lines = ({"value": value} if isinstance(value, str) else {"bytes": value.hex()} for value in values)
-        body = "\n".join(json.dumps(line, ensure_ascii=False) for line in lines).encode()
-        headers = {**self._write, "Content-Type": "application/x-ndjson"}
-        return json.loads(
-            self._send("POST", f"/v1/values?{urlencode(query)}", body, headers, repeats=bool(query))[2]
-        )
+    def _fetch_ticket(self, post: _Request) -> str | None:
+        """Also directs the post to the gateway that has issued the ticket."""
+        if not self._uses_tickets or time.monotonic() < self._ticketless_until.get(post.gateway, 0):
+            return None
+        request = _Request("/v1/tickets", b"", self._write, post.deadline, post.gateway, _TICKET_ATTEMPT)
+        request.has_effect = False
+        try:
+            return str(json.loads(self._post(request))["ticket"])
+        except Refused as refusal:
+            if refusal.code not in ("not-found", None):  # A proxy may pass only the paths of release 0.4.
+                raise
+            self._ticketless_until[request.gateway] = time.monotonic() + _TICKETLESS
+            return None
+        finally:
+            post.gateway = request.gateway
 
-    def _send(
-        self, method: str, path: str, body: bytes | None, headers: dict[str, str], *, repeats: bool
-    ) -> tuple[http.client.HTTPConnection, http.client.HTTPResponse, bytes]:
+    def _fetch_sequence(self, id: int) -> int:
+        def ask(path: str) -> Any:
+            request = self._request(path, b"", {**self._write, **_LINES})
+            request.has_effect = False
+            return json.loads(self._post(request))
+
+        try:
+            return int(ask(f"/v1/producers/{quote(str(id))}")["sequence"])
+        except Refused as refusal:
+            if refusal.status != 404:
+                raise
+        # Release 0.4 tells the number only when it refuses a gap.
+        beyond = (1 << 64) - 1
+        try:
+            ask(f"/v1/values?producer={id}&sequence={beyond}")
+        except Refused as refusal:
+            if refusal.code != "sequence-gap":
+                raise
+            return int(refusal.problem["expected"])
+        return beyond
+
+    def _request(self, path: str, body: bytes | None, headers: dict[str, str]) -> _Request:
+        return _Request(path, body, headers, time.monotonic() + self._timeout, self._current)
+
+    def _post(self, request: _Request) -> bytes:
+        return self._send(request)[2]
+
+    def _send(self, request: _Request) -> tuple[http.client.HTTPConnection, http.client.HTTPResponse, bytes]:
         """Tries the gateways in turn. The body of the response to a GET is left unread."""
-        deadline, pause, may_have_effect = time.monotonic() + self._timeout, 0.02, False
+        pause, is_get, untrusted = 0.02, request.body is None, set()
         while True:
-            current, connection = self._current, None
-            gateway = self._gateways[current % len(self._gateways)]
-            left = max(deadline - time.monotonic(), 0.01)
+            gateway, connection = self._gateways[request.gateway], None
+            left = max(request.deadline - time.monotonic(), 0.01)
+            request.tries += 1
             try:
                 connection = self._connect(gateway, min(left, _CONNECT))
-                connection.sock.settimeout(_SILENCE if method == "GET" else min(left, _ATTEMPT))
-                connection.request(method, gateway.path.rstrip("/") + path, body, headers)
+                connection.sock.settimeout(_SILENCE if is_get else min(left, request.attempt_timeout))
+                path = gateway.path.rstrip("/") + request.path
+                connection.request("GET" if is_get else "POST", path, request.body, request.headers)
                 response = connection.getresponse()
-                if response.status == 200 and method == "GET":
+                if response.status == 200 and is_get:
                     return connection, response, b""
                 reply = response.read()
                 if response.status == 200:
                     self._idle.kept = _IdleConnection(connection, gateway)
                     return connection, response, reply
-                problem = _problem(response, reply)
-                is_passing = response.status in (408, 429, 502, 503, 504)
-                if not is_passing:
-                    connection.close()
-                    # A wrong token or an old key says nothing about an earlier try, nor does a proxy's error.
-                    may_have_effect |= response.status >= 500 and "code" not in problem and method != "GET"
-                    if may_have_effect and problem.get("code") not in _VERDICTS:
-                        raise OutcomeUnknown(f"{gateway.netloc}: {Refused(response.status, problem)}")
-                    raise Refused(response.status, problem)
-                # Only a gateway's own answer proves that nothing was submitted. A proxy's does not.
-                may_have_effect |= response.status == 504 or "code" not in problem
-                reason = str(problem.get("detail"))
-            except ssl.SSLCertVerificationError:
-                raise
-            except _BROKEN as error:
-                may_have_effect |= connection is not None
-                reason = str(error) or type(error).__name__
-            if connection is not None:
                 connection.close()
-            self._current = current + 1
-            may_have_effect &= method != "GET"
-            if time.monotonic() + pause >= deadline or (may_have_effect and not repeats):
-                raise (OutcomeUnknown if may_have_effect else Unavailable)(f"{gateway.netloc}: {reason}")
+                reason = _judge(request, Refused(response.status, _problem(response, reply)), gateway)
+            except ssl.SSLCertVerificationError as error:
+                untrusted.add(request.gateway)
+                if len(untrusted) == len(self._gateways) and not request.is_in_doubt:
+                    raise
+                reason = str(error)
+            except _BROKEN as error:
+                if connection is not None:
+                    request.is_in_doubt |= request.has_effect
+                    connection.close()
+                reason = str(error) or type(error).__name__
+            self._leave_gateway(request)
+            is_late = time.monotonic() + pause >= request.deadline
+            if is_late or (request.is_in_doubt and not request.is_repeatable):
+                raise (OutcomeUnknown if request.is_in_doubt else Unavailable)(f"{gateway.netloc}: {reason}")
             time.sleep(random.uniform(pause / 2, pause))
             pause = min(2 * pause, 1.0)
+
+    def _leave_gateway(self, request: _Request) -> None:
+        self._current = request.gateway = (request.gateway + 1) % len(self._gateways)
 
     def _connect(self, gateway: SplitResult, timeout: float) -> http.client.HTTPConnection:
         connection: http.client.HTTPConnection
@@ -209,30 +319,70 @@ class Remote:
 
 
 class Producer:
-    """Numbers its values, so that each takes effect once. `sequence` is the number of the next one."""
+    """Numbers its values, so that each takes effect once. Threads can share it, but processes cannot."""
 
-    def __init__(self, remote: Remote, id: int, sequence: int) -> None:
-        self._remote, self.id, self.sequence = remote, id, sequence
-        self._lock = threading.Lock()
-        self._in_doubt: list[bytes | str] = []
+    def __init__(self, remote: Remote, id: int, sequence: int | None) -> None:
+        self._remote, self.id, self._sequence = remote, id, sequence
+        self._may_repeat = sequence is not None
+        self._lock = threading.RLock()
+        self._in_doubt: list[bytes] = []
+
+    @property
+    def sequence(self) -> int:
+        """The number of the next value. Unless it was given, the first use asks a gateway."""
+        if (known := self._sequence) is not None:
+            return known
+        with self._lock:
+            if self._sequence is None:
+                self._sequence = self._remote._fetch_sequence(self.id)
+            return self._sequence
+
+    @sequence.setter
+    def sequence(self, number: int) -> None:
+        self._sequence, self._may_repeat = number, True
 
     def submit(self, *values: bytes | str) -> list[str | None]:
-        """Returns the positions of the values. That of a value which was decided long before is None.
+        """Returns the positions of the values. A gateway of release 0.4 may give None for a retried one.
 
-        After `OutcomeUnknown`, submit the same values again. Others would be taken for their duplicates.
+        After `OutcomeUnknown`, submit the same values again before any others. If the cluster has trimmed
+        them by then, a new producer with `sequence=None` tells how many were decided.
         """
+        batch = [_to_bytes(value) for value in values]
+        body = b"\n".join(map(_to_line, values))
+        if len(batch) > _BATCH_MAX or len(body) > _BODY_MAX:
+            raise _too_large("a batch has at most 10,000 values and 4 MiB, in which bytes count twice")
         with self._lock:
-            if list(values[: len(self._in_doubt)]) != self._in_doubt:
+            if batch[: len(self._in_doubt)] != self._in_doubt:
                 raise ValueError("the outcome of the last values is unknown; submit those again first")
-            was_in_doubt, self._in_doubt = self._in_doubt, list(values)
+            path = f"/v1/values?{urlencode({'producer': self.id, 'sequence': self.sequence})}"
+            request = self._remote._request(path, body, {**self._remote._write, **_LINES})
+            was_in_doubt, self._in_doubt = self._in_doubt, batch
             try:
-                answer = self._remote._post(values, {"producer": self.id, "sequence": self.sequence})
-            except (Refused, Unavailable):
+                answer = json.loads(self._remote._post(request))
+            except (Refused, Unavailable, ssl.SSLCertVerificationError):
                 self._in_doubt = was_in_doubt
                 raise
             self._in_doubt = []
-            self.sequence += len(values)
+            if not request.is_in_doubt:
+                self._check_first_try(answer, len(was_in_doubt))
+            self._sequence = self.sequence + len(batch)
             return list(answer["positions"])
+
+    def _check_first_try(self, answer: dict[str, Any], retried: int) -> None:
+        """A first try can be a duplicate only by intent, and only if the gateway has compared its bytes."""
+        duplicates = answer["positions"][retried : answer["duplicates"]]
+        if duplicates and (None in duplicates or not self._may_repeat):
+            detail = (
+                f"the numbers of the first {answer['duplicates']} values were used before, so only the rest "
+                f"was submitted; use the id {self.id} in one process only, with sequence=None"
+            )
+            raise Refused(409, {"code": "sequence-taken", "detail": detail})
+        if duplicates and self.sequence == 0:
+            _logger.warning(
+                "producer %s repeats the values of an earlier run, which are not submitted again; "
+                "pass sequence=None if they are new",
+                self.id,
+            )
 
 
 class _IdleConnection:
@@ -243,12 +393,48 @@ class _IdleConnection:
         self._owner, self._since = (os.getpid(), gateway), time.monotonic()
 
     def take(self, gateway: SplitResult) -> http.client.HTTPConnection | None:
-        is_fresh = self._connections[0].sock and time.monotonic() - self._since < _REUSE
-        return self._connections.pop() if is_fresh and self._owner == (os.getpid(), gateway) else None
+        is_usable = self._owner == (os.getpid(), gateway) and time.monotonic() - self._since < _REUSE
+        return self._connections.pop() if is_usable and _is_open(self._connections[0].sock) else None
 
     def __del__(self) -> None:
         for connection in self._connections:
             connection.close()
+
+
+def _is_open(idle: socket.socket | None) -> bool:
+    """An idle connection has nothing to read, unless its peer has closed it."""
+    if idle is not None:
+        try:
+            idle.setblocking(False)
+            idle.recv(1)
+        except OSError as error:
+            return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+    return False
+
+
+def _to_bytes(value: bytes | str) -> bytes:
+    try:
+        data = value.encode() if isinstance(value, str) else memoryview(value).tobytes()
+    except TypeError:
+        raise TypeError(f"a value is bytes or str, not {type(value).__name__}") from None
+    if len(data) > _VALUE_MAX:
+        raise _too_large("a value or a command has at most 1 MiB")
+    return data
+
+
+def _to_line(value: bytes | str) -> bytes:
+    fields = {"value": value} if isinstance(value, str) else {"bytes": memoryview(value).hex()}
+    return json.dumps(fields, ensure_ascii=False).encode()
+
+
+def _too_large(detail: str) -> Refused:
+    return Refused(413, {"code": "too-large", "detail": detail})
+
+
+def _parse_value(line: bytes) -> RemoteValue:
+    fields = json.loads(line)
+    value = fields["value"].encode() if "value" in fields else bytes.fromhex(fields["bytes"])
+    return RemoteValue(fields["position"], fields["client"], fields["sequence"], value, fields.get("command"))
 
 
 def _problem(response: http.client.HTTPResponse, body: bytes) -> dict[str, Any]:
@@ -257,11 +443,29 @@ def _problem(response: http.client.HTTPResponse, body: bytes) -> dict[str, Any]:
     return {"detail": response.reason}
 
 
+def _judge(request: _Request, refusal: Refused, gateway: SplitResult) -> str:
+    """Returns the reason for a failure after which another try may succeed. Raises any other."""
+    status, detail = refusal.status, str(refusal.problem.get("detail"))
+    is_passing = status in (408, 429, 502, 503, 504)
+    # Only a gateway's own answer proves that nothing was submitted. A proxy's does not.
+    if status == 504 or (refusal.code is None and (is_passing or status >= 500)):
+        request.is_in_doubt |= request.has_effect
+    # A gateway of release 0.4 cannot tell what has become of a ticket.
+    if is_passing or (request.is_in_doubt and "?ticket=" in request.path and "unknown field" in detail):
+        return detail
+    # A wrong token or an old key says nothing about an earlier try.
+    if request.is_in_doubt and refusal.code not in _VERDICTS:
+        raise OutcomeUnknown(f"{gateway.netloc}: {refusal}")
+    raise refusal
+
+
 def _whole_lines(response: http.client.HTTPResponse) -> Iterator[bytes]:
-    """Ends when the connection does. A line that it has cut is left out."""
-    try:
-        while (line := response.readline()).endswith(b"\n"):
-            if line.strip():
-                yield line
-    except _BROKEN:
-        return
+    """Raises if the response breaks off, which `readline` would take for its end."""
+    rest = bytearray()
+    while piece := response.read1(1 << 16):
+        rest += piece
+        if b"\n" in piece:
+            *lines, rest = rest.split(b"\n")
+            yield from (bytes(line) for line in lines if line.strip())
+    if rest:
+        raise http.client.IncompleteRead(bytes(rest))

@@ -183,6 +183,21 @@ impl Subscription {
         self.config.clone()
     }
 
+    /// The same with the newest members that the learner has heard of.
+    pub fn current_config(&self) -> Config {
+        let update = |role: &Learner| role.members().map(|list| Config(self.config.0.with_members(list)));
+        let updated = match &self.role {
+            Some(role) => update(role),
+            None if self.hub.refuse_reentry().is_err() => None,
+            None => self.hub.lock().reactor.as_ref().ok().and_then(|reactor| {
+                // The node may have moved the learner to another cluster since it last lent it.
+                reactor.learner_identity().filter(|identity| identity.incarnation == self.incarnation)?;
+                update(reactor.learner()?)
+            }),
+        };
+        updated.unwrap_or_else(|| self.config())
+    }
+
     /// It has another one in each cluster.
     pub fn incarnation(&self) -> u64 {
         self.incarnation
@@ -196,6 +211,14 @@ impl Subscription {
     /// What it knows of the log. Ask only before the first turn, or after one.
     pub fn role(&mut self) -> &mut Learner {
         self.role.as_deref_mut().expect("a turn ends with the learner here")
+    }
+
+    /// Like [`Subscription::role`], at any time. The learner then rests until the next turn.
+    pub fn fetch_role(&mut self) -> Option<&mut Learner> {
+        if self.role.is_none() {
+            self.borrow();
+        }
+        self.role.as_deref_mut()
     }
 
     /// With this another thread ends a wait.

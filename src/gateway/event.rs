@@ -1,0 +1,146 @@
+//! A decided value, and its text for readers.
+
+use paxos_broadcast::{Position, Value};
+use std::io::Write;
+use twox_hash::XxHash3_64;
+
+/// Bytes of an event's text around its value, with numbers of a usual length.
+const FRAME: usize = 176;
+/// JSON allows these characters in a string, but Python's `splitlines` ends a line at them.
+const LINE_BREAKS: [(&str, &str); 3] =
+    [("\u{85}", "\\u0085"), ("\u{2028}", "\\u2028"), ("\u{2029}", "\\u2029")];
+
+/// How a response lists values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    Events,
+    Lines,
+}
+
+/// A client's id, and the value's sequence number among that client's values.
+pub type Origin = (u16, u64);
+
+/// Whose value was decided where.
+#[derive(Clone, Copy, Debug)]
+pub struct Decision {
+    pub position: Position,
+    pub origin: Origin,
+    pub session: u64,
+    pub digest: u64,
+}
+
+/// The first reader formats a value. Formatting all of them would be slower than the cluster decides them.
+pub struct Event {
+    pub decision: Decision,
+    /// The memory that it takes once it is formatted, so that readers never push values out of the cache.
+    pub size: usize,
+    /// The value's bytes, and later a server-sent event whose data is the JSON line.
+    content: Box<[u8]>,
+    /// Where the JSON line begins. It is 0 until the value is formatted.
+    line_start: usize,
+}
+
+impl Decision {
+    pub fn of(value: &Value<'_>) -> Decision {
+        let &Value { position, client, session, sequence, bytes } = value;
+        Decision { position, origin: (client, sequence), session, digest: XxHash3_64::oneshot(bytes) }
+    }
+
+    pub fn has_bytes(&self, bytes: &[u8]) -> bool {
+        self.digest == XxHash3_64::oneshot(bytes)
+    }
+}
+
+impl Event {
+    pub fn of(value: &Value<'_>) -> Event {
+        let command = unwrap_command(value).map_or(0, |command| json_length(command.as_bytes()));
+        let size = size_of::<Event>() + FRAME + json_length(value.bytes) + command;
+        Event { decision: Decision::of(value), size, content: value.bytes.into(), line_start: 0 }
+    }
+
+    pub fn text(&mut self, format: Format) -> &[u8] {
+        if self.line_start == 0 {
+            self.format();
+        }
+        match format {
+            Format::Events => &self.content,
+            Format::Lines => &self.content[self.line_start..self.content.len() - 1],
+        }
+    }
+
+    fn format(&mut self) {
+        let Decision { position, origin: (client, sequence), session, .. } = self.decision;
+        let value = Value { position, client, session, sequence, bytes: &self.content };
+        let mut text = Vec::with_capacity(self.size);
+        write!(text, "id: {position}\ndata: ").expect("a vector takes everything");
+        self.line_start = text.len();
+        value.write_json(&mut text);
+        if let Some(command) = unwrap_command(&value) {
+            text.truncate(text.len() - "}\n".len());
+            writeln!(text, ",\"command\":{}}}", serde_json::Value::from(command))
+                .expect("a vector takes everything");
+        }
+        text.push(b'\n');
+        if !text.is_ascii() {
+            let line = String::from_utf8(text).expect("JSON is UTF-8");
+            text =
+                LINE_BREAKS.iter().fold(line, |line, (plain, escaped)| line.replace(plain, escaped)).into();
+        }
+        self.content = text.into();
+    }
+}
+
+/// The command in a replica's envelope, if it is text.
+fn unwrap_command<'a>(value: &Value<'a>) -> Option<&'a str> {
+    str::from_utf8(value.command().filter(|command| command.len() < value.bytes.len())?).ok()
+}
+
+/// An upper bound for the length of these bytes in a JSON line.
+fn json_length(bytes: &[u8]) -> usize {
+    let length = |byte: &u8| match byte {
+        b'"' | b'\\' => 2,
+        ..b' ' | 0x7f | 0xc2 | 0xe2 => 6, // The last two begin the line breaks.
+        _ => 1,
+    };
+    if str::from_utf8(bytes).is_ok() { bytes.iter().map(length).sum() } else { 2 * bytes.len() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_in_an_envelope_is_shown_beside_its_bytes() {
+        let bytes = [&b"\xffpaxos\n"[..], &[0; 17], br#"{"buy":1}"#].concat();
+        // A copy under another sequence number is no envelope.
+        for (sequence, command) in [(0, Some(r#"{"buy":1}"#)), (1, None)] {
+            let mut event = Event::of(&Value {
+                position: Position::START,
+                client: 1,
+                session: 0,
+                sequence,
+                bytes: &bytes,
+            });
+            let line: serde_json::Value = serde_json::from_slice(event.text(Format::Lines)).unwrap();
+            assert_eq!((line["command"].as_str(), &line["bytes"]), (command, &hex::encode(&bytes).into()));
+        }
+    }
+
+    #[test]
+    fn a_line_has_one_line_break_and_fits_the_size_that_was_reserved() {
+        for piece in ["a", "\"", "\0", "Å", "\u{85}", "\u{2028}", "\\\u{2029}"] {
+            let text = piece.repeat(1000);
+            let mut event = Event::of(&Value {
+                position: Position::START,
+                client: 1,
+                session: 1,
+                sequence: 0,
+                bytes: text.as_bytes(),
+            });
+            let line = String::from_utf8(event.text(Format::Lines).into()).unwrap();
+            assert_eq!(line.matches(['\n', '\u{85}', '\u{2028}', '\u{2029}']).count(), 1);
+            assert_eq!(serde_json::from_str::<serde_json::Value>(&line).unwrap()["value"], text);
+            assert!(event.text(Format::Events).len() < event.size, "{piece:?}");
+        }
+    }
+}

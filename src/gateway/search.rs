@@ -1,0 +1,98 @@
+//! Asks the log what the recent values cannot tell.
+
+use crate::event::Decision;
+use crate::feed::{Feed, TICK, open_learner};
+use crate::limits::TIMEOUT;
+use crate::{Problem, lock};
+use paxos_broadcast::{Error, Learner, Position, Value};
+use std::ops::{ControlFlow, Range};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use tokio::time::{Instant, timeout_at};
+
+/// Finds the decided values of a client that have these sequence numbers. `None`: the acceptors have
+/// trimmed some of them, or the log is too long to read in time.
+pub async fn find_decisions(
+    feed: &Arc<Feed>,
+    client: u16,
+    sequences: Range<u64>,
+    deadline: Instant,
+) -> Result<Option<Vec<Decision>>, Problem> {
+    let count = (sequences.end - sequences.start) as usize;
+    let look = || {
+        let recent = lock(&feed.recent);
+        (recent.decisions_of(client, &sequences), recent.before_last(usize::MAX))
+    };
+    let (mut newer, mut begin) = look();
+    if newer.len() < count {
+        let ask = || timeout_at(deadline, feed.ask_about(client));
+        while ask().await.map_err(|_| Error::TimedOut)??.values < sequences.end {}
+        (newer, begin) = look();
+    }
+    if newer.len() == count {
+        return Ok(Some(newer));
+    }
+    let until = begin.ok_or(Error::TimedOut)?;
+    with_learner(feed, move |feed| {
+        let mut found = Vec::new();
+        let visit = |value: &Value<'_>| {
+            if value.client == client && sequences.contains(&value.sequence) {
+                found.push(Decision::of(value));
+            }
+            let is_last = value.client == client && value.sequence + 1 >= sequences.end;
+            if is_last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        };
+        match scan(feed, None, until, || Instant::now() < deadline, visit) {
+            Ok(()) | Err(Error::TimedOut | Error::Trimmed { .. }) => found.extend(newer),
+            Err(error) => return Err(error),
+        }
+        Ok(found.iter().map(|decision| decision.origin.1).eq(sequences).then_some(found))
+    })
+    .await
+}
+
+/// The position after every value that any gateway has acknowledged so far.
+pub async fn find_end(feed: &Arc<Feed>) -> Result<Position, Problem> {
+    with_learner(feed, |feed| Learner::find_end(&feed.config(), TIMEOUT / 4)).await
+}
+
+/// Visits the values before `until`, from a position or from the oldest one that is kept. It ends with
+/// [`Error::TimedOut`] once the result is no longer wanted.
+pub fn scan(
+    feed: &Feed,
+    from: Option<Position>,
+    until: Position,
+    is_wanted: impl Fn() -> bool,
+    mut visit: impl FnMut(&Value<'_>) -> ControlFlow<()>,
+) -> Result<(), Error> {
+    let mut learner = open_learner(&feed.config(), from)?;
+    learner.demand_whole_order();
+    while learner.has_values() || is_wanted() && !feed.must_stop.load(Ordering::Relaxed) {
+        let is_done = match learner.receive(TICK) {
+            // The stretch lies in a log that this cluster does not have.
+            Ok(value) if value.position.log_id != until.log_id => {
+                return Err(Error::Trimmed { kept_from: 0 });
+            }
+            Ok(value) => {
+                value.position >= until || visit(&value).is_break() || value.position.next() == until
+            }
+            Err(Error::TimedOut) => {
+                learner.position().is_some_and(|at| at.log_id == until.log_id && at >= until)
+            }
+            Err(error) => return Err(error),
+        };
+        if is_done {
+            return Ok(());
+        }
+    }
+    Err(Error::TimedOut)
+}
+
+async fn with_learner<T: Send + 'static>(
+    feed: &Arc<Feed>,
+    work: impl FnOnce(&Feed) -> Result<T, Error> + Send + 'static,
+) -> Result<T, Problem> {
+    let (permit, feed) = (feed.reserve_learner().await?, Arc::clone(feed));
+    let task = tokio::task::spawn_blocking(move || (work(&feed), permit));
+    Ok(task.await.map_err(Problem::unavailable)?.0?)
+}
