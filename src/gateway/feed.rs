@@ -9,8 +9,8 @@ use paxos_broadcast::{Config, Error, Learner, LearnerOptions, Position};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{mem, thread};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
@@ -126,7 +126,7 @@ impl Feed {
         self.life.set(Component::Learner, ServingPhase::Ready);
         let mut events = Vec::with_capacity(GROUP);
         // The silence is counted in probes, so that a pause of this process does not add to it.
-        let (mut probed, mut silence) = (Instant::now(), Duration::ZERO);
+        let (mut probed, mut silence, mut reached) = (Instant::now(), Duration::ZERO, None);
         while !self.must_stop.load(Ordering::Relaxed) {
             if self.must_reload.swap(false, Ordering::Relaxed)
                 && let Err(error) = learner.reload_keys()
@@ -134,12 +134,16 @@ impl Feed {
                 log::warn!(target: "paxos", "the gateway keeps using the previous keys: {error}");
             }
             receive_group(&mut learner, &mut events)?;
-            let mut has_moved = false;
-            if let Some(last) = events.last().map(|last| last.decision.position.log_id) {
-                (silence, has_moved, log_id) = (Duration::ZERO, last != log_id, last);
-            }
+            let last_log = events.last().map_or(log_id, |last| last.decision.position.log_id);
+            let has_moved = mem::replace(&mut log_id, last_log) != last_log;
             if has_moved || probed.elapsed() >= PROBE_PERIOD {
-                silence = if learner.probe_leader() { Duration::ZERO } else { silence + PROBE_PERIOD };
+                // Under load the leader's answer waits behind the proposals, which prove as much.
+                let has_advanced = mem::replace(&mut reached, learner.next_instance()) != reached;
+                silence = if learner.probe_leader() || has_advanced {
+                    Duration::ZERO
+                } else {
+                    silence + PROBE_PERIOD
+                };
                 let config = learner.config();
                 let is_cut_off = silence >= config.conf().suspect + FAILOVER;
                 (*lock(&self.config), probed) = (config, Instant::now());

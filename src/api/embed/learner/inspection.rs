@@ -18,6 +18,11 @@ impl Learner {
         true
     }
 
+    /// The next instance that it will deliver. It also advances while no value ends.
+    pub fn next_instance(&mut self) -> Option<u64> {
+        Some(self.subscription.get_mut().ok()?.fetch_role()?.delivered_until())
+    }
+
     /// The latest session of a client, and the number of its values in all sessions. Both include what
     /// [`Learner::has_values`] announces.
     pub fn client_progress(&mut self, client: u16) -> Option<(u64, u64)> {
