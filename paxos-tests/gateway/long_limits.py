@@ -157,3 +157,14 @@ class Crowd(unittest.TestCase):
         peak = memory(cluster.processes[2], "VmHWM")
         print(f"the gateway took {peak >> 20} MiB")
         self.assertLess(peak, 256 * MIB)
+
+    def test_a_bulk_import_fails_no_post_and_leaves_no_gap_for_a_reader(self):
+        cluster = Cluster(1)
+        self.addCleanup(cluster.close)
+        gateway = remote.Remote(f"http://127.0.0.1:{cluster.gateway(2)}", timeout=LONG, tickets=False)
+        gateway.submit("before")
+        with contextlib.closing(gateway.values()) as reader:
+            next(reader)
+            cluster.run("client", "8", "paxos.conf", input=b"\n" * 20_000_000)
+            gateway.submit("after")
+            self.assertEqual([next(reader).sequence for _ in range(100_000)], list(range(100_000)))

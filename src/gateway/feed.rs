@@ -1,5 +1,6 @@
 //! The gateway's own learner. It fills the recent values, and tells each submitter its positions.
 
+use crate::backlog::BacklogGauge;
 use crate::event::{Decision, Event, Origin};
 use crate::life_cycle::{Component, LifeCycle, ServingPhase};
 use crate::limits::{FAILOVER, HISTORY_LEARNERS, JOINS, PROBE_PERIOD, START, TIMEOUT};
@@ -42,6 +43,15 @@ pub struct Feed {
 pub struct ClientRecord {
     pub latest_session: u64,
     pub values: u64,
+}
+
+/// Notices when the learner no longer hears a working cluster.
+#[derive(Default)]
+struct ContactWatch {
+    /// Counted in probes, so that a pause of this process does not add to it.
+    silence: Duration,
+    reached: u64,
+    is_lost: bool,
 }
 
 impl Feed {
@@ -91,9 +101,11 @@ impl Feed {
         while !self.must_stop.load(Ordering::Relaxed) {
             let outcome = Learner::find_end(&self.config(), 10 * TICK).and_then(|end| {
                 let learner = open_learner(&self.config(), Some(end))?;
-                self.serve(learner, end).inspect_err(|_| started = Instant::now())
+                let served = self.serve(learner, end);
+                started = Instant::now();
+                served
             });
-            let Err(error) = outcome else { return };
+            let Err(error) = outcome else { continue };
             if started.elapsed() > START {
                 self.life.set(Component::Learner, ServingPhase::CutOff);
             }
@@ -122,11 +134,12 @@ impl Feed {
         })
     }
 
+    /// Also ends when the learner is so far behind that a new one should skip to the end of the log.
     fn follow(&self, mut learner: Learner, mut log_id: u32) -> Result<(), Error> {
         self.life.set(Component::Learner, ServingPhase::Ready);
         let mut events = Vec::with_capacity(GROUP);
-        // The silence is counted in probes, so that a pause of this process does not add to it.
-        let (mut probed, mut silence, mut reached) = (Instant::now(), Duration::ZERO, None);
+        let (mut contact, mut backlog) = (ContactWatch::default(), BacklogGauge::default());
+        let (mut probed, mut measured) = (Instant::now(), Instant::now());
         while !self.must_stop.load(Ordering::Relaxed) {
             if self.must_reload.swap(false, Ordering::Relaxed)
                 && let Err(error) = learner.reload_keys()
@@ -134,26 +147,25 @@ impl Feed {
                 log::warn!(target: "paxos", "the gateway keeps using the previous keys: {error}");
             }
             receive_group(&mut learner, &mut events)?;
-            let last_log = events.last().map_or(log_id, |last| last.decision.position.log_id);
-            let has_moved = mem::replace(&mut log_id, last_log) != last_log;
-            if has_moved || probed.elapsed() >= PROBE_PERIOD {
-                // Under load the leader's answer waits behind the proposals, which prove as much.
-                let has_advanced = mem::replace(&mut reached, learner.next_instance()) != reached;
-                silence = if learner.probe_leader() || has_advanced {
-                    Duration::ZERO
-                } else {
-                    silence + PROBE_PERIOD
-                };
+            let (now, last_log) =
+                (Instant::now(), events.last().map_or(log_id, |last| last.decision.position.log_id));
+            if mem::replace(&mut log_id, last_log) != last_log || now >= probed + PROBE_PERIOD {
                 let config = learner.config();
-                let is_cut_off = silence >= config.conf().suspect + FAILOVER;
-                (*lock(&self.config), probed) = (config, Instant::now());
-                self.life.set(
-                    Component::Learner,
-                    if is_cut_off { ServingPhase::CutOff } else { ServingPhase::Ready },
-                );
+                contact.probe(&mut learner, &config);
+                (*lock(&self.config), probed) = (config, now);
             }
+            backlog.values += events.len() as u64;
             self.publish(&mut events);
             self.answer(&mut learner);
+            if now >= measured + TICK {
+                backlog.measure(learner.undelivered(), now - mem::replace(&mut measured, now));
+                // A skip would lose the positions of the posts in flight, so new ones wait until none is left.
+                if backlog.stays_behind() && lock(&self.awaited).is_empty() {
+                    break;
+                }
+                let phase = if backlog.is_behind() { ServingPhase::Starting } else { ServingPhase::Ready };
+                self.life.set(Component::Learner, if contact.is_lost { ServingPhase::CutOff } else { phase });
+            }
         }
         Ok(())
     }
@@ -189,6 +201,16 @@ impl Feed {
         lock(&self.recent).restart(begin);
         lock(&self.awaited).clear();
         self.changes.send_replace(());
+    }
+}
+
+impl ContactWatch {
+    fn probe(&mut self, learner: &mut Learner, config: &Config) {
+        // Under load the leader's answer waits behind the proposals, which prove as much.
+        let has_advanced = mem::replace(&mut self.reached, learner.undelivered().start) != self.reached;
+        self.silence =
+            if learner.probe_leader() || has_advanced { Duration::ZERO } else { self.silence + PROBE_PERIOD };
+        self.is_lost = self.silence >= config.conf().suspect + FAILOVER;
     }
 }
 

@@ -17,6 +17,7 @@
 
 mod access;
 mod backfill;
+mod backlog;
 mod batch;
 mod body;
 mod call_gate;

@@ -9,7 +9,8 @@ use tokio::sync::watch;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ServingPhase {
     Ready,
-    /// Requests wait, because a program may send its first one right after the start.
+    /// The learner looks for the end of the log. Requests wait, because a program may send its first one
+    /// right after the start.
     Starting,
     CutOff,
     /// Requests in flight get their answers.
@@ -67,6 +68,11 @@ impl LifeCycle {
         self.check()
     }
 
+    /// A learner that is starting would miss a value that is submitted now.
+    pub async fn wait_for_learner(&self) {
+        self.wait_for(|phases| phases[Component::Learner as usize] != ServingPhase::Starting).await;
+    }
+
     pub async fn wait_for_drain(&self) {
         self.wait_for(|phases| overall(phases) == ServingPhase::Draining).await;
     }
@@ -115,6 +121,6 @@ fn refusal(phase: ServingPhase) -> Problem {
         ServingPhase::CutOff => {
             "the gateway reaches no working cluster; try another one, and see `paxos status`"
         }
-        _ => "the gateway is still starting",
+        _ => "the gateway is starting, or catching up with the order",
     })
 }

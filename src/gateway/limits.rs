@@ -47,6 +47,9 @@ pub const HISTORY_LEARNERS: usize = 8;
 /// A reader gives its learner back after this long, or as soon as it stalls for a tenth of it.
 pub const HISTORY_TURN: Duration = Duration::from_secs(3);
 
+/// The gateway's learner skips to the end of the log if it is behind by more than both of these.
+pub const BACKLOG_VALUES: u64 = 1 << 20;
+pub const BACKLOG_TIME: Duration = Duration::from_secs(2);
 /// How long a starting gateway tries to fill its recent values.
 pub const BACKFILL: Duration = Duration::from_secs(30);
 

@@ -107,6 +107,7 @@ impl Session {
 
     /// Submits values in their order, and waits for their positions.
     pub async fn submit(&self, values: &[Vec<u8>], deadline: Instant) -> Result<Vec<Position>, Problem> {
+        timeout_at(deadline, self.feed.life.wait_for_learner()).await.map_err(|_| Error::TimedOut)?;
         let (sender, mut decisions) = mpsc::unbounded_channel();
         let mut awaited = AwaitedValues { feed: &self.feed, origins: Vec::with_capacity(values.len()) };
         let is_shared = self.purpose == SessionPurpose::Shared;

@@ -1,6 +1,7 @@
 //! What the gateway asks its learner between two calls of `receive`.
 
 use super::Learner;
+use std::ops::Range;
 
 #[doc(hidden)] // For the gateway.
 impl Learner {
@@ -18,9 +19,10 @@ impl Learner {
         true
     }
 
-    /// The next instance that it will deliver. It also advances while no value ends.
-    pub fn next_instance(&mut self) -> Option<u64> {
-        Some(self.subscription.get_mut().ok()?.fetch_role()?.delivered_until())
+    /// The instances that it knows to be decided, from the next one that it will deliver.
+    pub fn undelivered(&mut self) -> Range<u64> {
+        let role = self.subscription.get_mut().ok().and_then(|subscription| subscription.fetch_role());
+        role.map_or(0..0, |role| role.delivered_until()..role.delivered_until() + role.lag())
     }
 
     /// The latest session of a client, and the number of its values in all sessions. Both include what
