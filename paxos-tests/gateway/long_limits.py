@@ -150,7 +150,7 @@ class Crowd(unittest.TestCase):
         gateway = remote.Remote(f"http://127.0.0.1:{cluster.gateway(2)}", timeout=2 * LONG)
 
         def work(id):
-            return [*gateway.producer(id).submit("v" * 400_000), gateway.submit(bytes(400_000))]
+            return [*gateway.producer(id).submit("v" * 400_000), gateway.submit("w" * 400_000)]
 
         with ThreadPoolExecutor(100) as pool:
             self.assertEqual(len(set(sum(pool.map(work, range(100)), []))), 200)

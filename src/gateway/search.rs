@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering;
 use tokio::time::{Instant, timeout_at};
 
 /// Finds the decided values of a client that have these sequence numbers. `None`: the acceptors have
-/// trimmed some of them, or the log is too long to read in time.
+/// trimmed some of them.
 pub async fn find_decisions(
     feed: &Arc<Feed>,
     client: u16,
@@ -43,8 +43,12 @@ pub async fn find_decisions(
             if is_last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
         match scan(feed, None, until, || Instant::now() < deadline, visit) {
-            Ok(()) | Err(Error::TimedOut | Error::Trimmed { .. }) => found.extend(newer),
-            Err(error) => return Err(error),
+            Ok(()) | Err(Error::Trimmed { .. }) => found.extend(newer),
+            Err(Error::TimedOut) => return Err(Problem::unavailable(
+                "this sequence number is used, and the gateway has not found its value in time; retry, or get the \
+                 next number from `POST /v1/producers/ID` for a new value",
+            )),
+            Err(error) => return Err(error.into()),
         }
         Ok(found.iter().map(|decision| decision.origin.1).eq(sequences).then_some(found))
     })
@@ -53,7 +57,7 @@ pub async fn find_decisions(
 
 /// The position after every value that any gateway has acknowledged so far.
 pub async fn find_end(feed: &Arc<Feed>) -> Result<Position, Problem> {
-    with_learner(feed, |feed| Learner::find_end(&feed.config(), TIMEOUT / 4)).await
+    with_learner(feed, |feed| Ok(Learner::find_end(&feed.config(), TIMEOUT / 4)?)).await
 }
 
 /// Visits the values before `until`, from a position or from the oldest one that is kept. It ends with
@@ -90,9 +94,9 @@ pub fn scan(
 
 async fn with_learner<T: Send + 'static>(
     feed: &Arc<Feed>,
-    work: impl FnOnce(&Feed) -> Result<T, Error> + Send + 'static,
+    work: impl FnOnce(&Feed) -> Result<T, Problem> + Send + 'static,
 ) -> Result<T, Problem> {
     let (permit, feed) = (feed.reserve_learner().await?, Arc::clone(feed));
     let task = tokio::task::spawn_blocking(move || (work(&feed), permit));
-    Ok(task.await.map_err(Problem::unavailable)?.0?)
+    task.await.map_err(Problem::unavailable)?.0
 }
