@@ -78,7 +78,7 @@ fn request_keys(count: u64) -> bool {
     let mut call = |key: u64, at: u64| {
         let id = Some(RequestId::from_key(&scramble(key).to_be_bytes()));
         let (time, context) = (Some(SECOND + at * SECOND / KEYS_PER_SECOND), Some(Context::default()));
-        let value = Envelope { time, id, tick: None, context, command: &COMMAND }.seal(1, 0);
+        let value = Envelope { time, id, tick: None, context, note: None, command: &COMMAND }.seal(1, 0);
         let before = service.machine.count;
         (service.apply(&origin(0), &value, &mut Vec::new()).unwrap(), service.machine.count > before)
     };

@@ -27,7 +27,7 @@ fn clients_wait_for_a_stopped_service_until_it_is_released() {
     let config = Config::load(cluster.conf()).unwrap();
     let replica = Replica::open(&config, 7, cluster.conf().with_file_name("replica"), Stateless).unwrap();
     replica.call(b"first", PATIENCE).unwrap();
-    assert!(tool("upgrade", &[]).succeeds().stderr.contains("level 3 already"));
+    assert!(tool("upgrade", &[]).succeeds().stderr.contains("level 4 already"));
     assert!(tool("release", &["--yes"]).fails().stderr.contains("replica 7 still runs"));
     drop(replica);
 

@@ -15,7 +15,7 @@ pub mod group;
 pub mod pending;
 
 pub fn start(hub: &Hub) -> PendingCall<(), Vec<u8>> {
-    match hub.callers.start(Some(Command { id: None, bytes: b"x" }), None) {
+    match hub.callers.start(Some(Command::from(&b"x"[..])), None) {
         Ok(admitted) => {
             admitted.submission.perform(hub);
             PendingCall::new(admitted.group, admitted.first)
@@ -25,7 +25,7 @@ pub fn start(hub: &Hub) -> PendingCall<(), Vec<u8>> {
 }
 
 pub fn start_many(hub: &Hub) -> PendingCalls {
-    match hub.callers.start_many(&[b"a", b"b", b"c"]) {
+    match hub.callers.start_many(&[b"a", b"b", b"c"].map(|bytes| bytes[..].into())) {
         Ok(admitted) => {
             admitted.submission.perform(hub);
             PendingCalls::new(admitted.group, 3)

@@ -48,6 +48,8 @@ pub use learner::{Learner, LearnerOptions, Value};
 pub use members::{Member, MemberList, Members};
 pub use node::Node;
 pub use paxos_core::protocol::safety::value_list::{NoPosition, Position};
+#[doc(hidden)]
+pub use replica::DigestJob;
 #[cfg(feature = "testing")]
 pub(crate) use replica::Hosted;
 pub use replica::{
@@ -55,6 +57,8 @@ pub use replica::{
     Snapshot, StateMachine, Timers, request_id,
 };
 pub use typed::{Context, PendingReply, Rejection, Service, Typed};
+#[doc(hidden)]
+pub use typed::{Recorded, Shape};
 
 use rustix::process::{Resource, getrlimit};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -21,4 +21,4 @@ pub use embed::{
 
 // For the Python binding.
 #[doc(hidden)]
-pub use embed::Origin;
+pub use embed::{DigestJob, Origin, Recorded, Shape};

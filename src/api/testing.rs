@@ -31,6 +31,7 @@
 //! ```
 
 mod audit;
+mod deploy;
 
 use crate::embed::{CallError, Hosted, Service, StateMachine, Typed, typed};
 use audit::Audit;
@@ -141,8 +142,8 @@ impl Simulation {
     }
 
     /// Checks a rolling deploy from this state machine, and a rollback to it. Until the service is upgraded,
-    /// both must give the same replies and digests, and load each other's snapshots. Wrap a typed service
-    /// in [`Typed::new`].
+    /// both must give the same replies and digests, and load each other's snapshots. After the upgrade, all
+    /// replicas must agree, whichever release has run on them. Wrap a typed service in [`Typed::new`].
     pub fn previous_version<M: StateMachine>(mut self, machine: impl Fn() -> M + 'static) -> Simulation {
         self.audit.previous = Some(audit::factory(machine));
         self
@@ -276,6 +277,6 @@ impl<M: StateMachine> Subject for Hosted<M> {
     }
 
     fn digest(&self) -> Option<u64> {
-        self.0.digest()
+        self.0.digest_job().map_or_else(|| self.0.digest(), |job| job().ok())
     }
 }

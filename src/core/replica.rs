@@ -14,8 +14,10 @@ mod admission;
 mod applied_ids;
 pub mod calls;
 mod clock;
+mod comparison;
 mod digests;
 pub mod envelope;
+mod naming;
 mod newcomer;
 mod replies;
 mod rollout;
@@ -45,14 +47,17 @@ use crate::protocol::safety::value_list::{HEAD, Position};
 use crate::protocol::{Nanos, Stop};
 use alloc::string::String;
 use clock::ClusterClock;
+use comparison::Comparison;
 use core::net::SocketAddr;
 use digests::Digests;
+use naming::Naming;
 use newcomer::Newcomer;
 use rollout::Rollout;
 use saving::{Persistence, SaveSchedule};
 use search::PeerSearch;
 use service::{Needs, Unsupported};
 use store::{Displaced, StoredState};
+use wire::ServiceName;
 
 /// How long a closing replica waits for the log to record its last save. The earlier record is safe, too.
 const LINGER: Nanos = 200 * MS;
@@ -66,7 +71,7 @@ pub enum Action {
     Turn,
     /// Ask the state machine for its position, and perhaps a snapshot. Tell [`Replica::captured`] at once.
     Capture { with_snapshot: bool },
-    /// Ask the state machine for its digest. Tell [`Replica::digested`] at once.
+    /// Call [`Replica::begin_digest`] at once.
     Digest,
     /// A majority has another state. Fail all callers, and set the state aside, which ends with the
     /// command `last`. The replica goes on reporting until it is closed.
@@ -78,6 +83,8 @@ pub enum Action {
     LoadOlder,
     /// The replica cannot continue, because its learner stopped and no peer helped. It closes next.
     Fail(Stop),
+    /// The replica closes next, because of [`Unsupported::Renamed`].
+    RefuseName { former: ServiceName, own: ServiceName },
     /// The replica has closed.
     Exit,
 }
@@ -131,6 +138,8 @@ pub struct Replica {
     needs: Needs,
     clock: ClusterClock,
     digests: Digests,
+    comparison: Comparison,
+    naming: Naming,
     rollout: Rollout,
     newcomer: Newcomer,
     /// Since when `level` is known.
@@ -157,9 +166,15 @@ impl Replica {
             awaits_save: false,
             reopen: None,
             stop: None,
+            naming: match needs.contract {
+                Some(_) => Naming::Unconfirmed,
+                None if needs.has_taken_name => Naming::Taken,
+                None => Naming::Settled,
+            },
             needs,
             clock: ClusterClock::default(),
             digests: Digests::default(),
+            comparison: Comparison::default(),
             rollout: Rollout::default(),
             newcomer: if stored.last.is_none() && knows_its_peers {
                 Newcomer::Undecided
@@ -195,7 +210,7 @@ impl Replica {
     /// The position under which a peer may get a snapshot that is taken now. The copy of a disputed state
     /// would vote for it, and could outvote the correct one.
     pub fn offer(&self) -> Option<Position> {
-        self.settled().filter(|_| self.digests.agreement != wire::Agreement::Disputed)
+        self.settled().filter(|_| self.agreement() != wire::Agreement::Disputed)
     }
 
     /// The protocol level of the log, or 0 until it is known.
@@ -205,13 +220,17 @@ impl Replica {
 
     /// The last command of a state that may be looked at.
     fn settled(&self) -> Option<Position> {
-        self.prefix.last.filter(|_| self.is_following() && self.prefix.until.is_some())
+        let is_confirmed = self.prefix.until.is_some() && self.naming != Naming::Unconfirmed;
+        self.prefix.last.filter(|_| self.is_following() && is_confirmed)
     }
 
     /// The service has applied a value of this length. Ask [`Replica::wants_digest`] next.
     #[inline]
     pub fn applied(&mut self, position: Position, length: usize) {
         self.digests.applied(self.prefix.last, position);
+        if self.needs.contract.is_some() {
+            self.comparison.outcomes.applied(self.prefix.last, position);
+        }
         // No file holds the empty state, so a replica that is ahead of a recovery could not go back to it.
         if self.prefix.last.replace(position).is_none() && self.saves.persistence != Persistence::Database {
             self.saves.request();
@@ -219,18 +238,12 @@ impl Replica {
         self.saves.applied(length as u64);
     }
 
-    /// Whether the host should perform [`Action::Digest`] before it applies more.
-    #[inline]
-    pub fn wants_digest(&self) -> bool {
-        self.digests.is_due
-    }
-
-    pub fn digested(&mut self, digest: Option<u64>) {
-        self.digests.taken(self.prefix.last.expect("the empty state needs no digest"), digest);
-    }
-
     /// What the service needs since its last value, or since it was restored.
     pub fn set_needs(&mut self, needs: Needs) {
+        let scheme = |needs: &Needs| needs.active_shape().map(|active| active.rules.digest_scheme());
+        if scheme(&needs) != scheme(&self.needs) && self.agreement() != wire::Agreement::Diverged {
+            self.forget_digests();
+        }
         self.needs = needs;
     }
 
@@ -249,6 +262,9 @@ impl Replica {
             (self.stop, self.reported) = (None, None);
             return Some(Action::Reopen(from));
         }
+        if let Some(action) = self.settle_name(now, learner) {
+            return Some(action);
+        }
         let is_recorded = self.reported.is_some() && learner.is_save_recorded();
         self.is_registered |= is_recorded && learner.position().is_some();
         // A paused learner still makes the acceptors keep what follows the peer's state.
@@ -260,7 +276,10 @@ impl Replica {
             return Some(action);
         }
         let is_wanted = self.is_following() && learner.is_save_wanted();
-        if self.saves.is_due(now, self.prefix, is_wanted) {
+        // A digest has a copy of the state already, and memory must suffice for only one.
+        let waits =
+            self.comparison.is_running() || self.naming == Naming::Unconfirmed && self.prefix.until.is_some();
+        if !waits && self.saves.is_due(now, self.prefix, is_wanted) {
             return Some(Action::Capture { with_snapshot: self.saves.wants_snapshot(self.prefix) });
         }
         self.awaits_save &= self.prefix.until.is_none() || self.is_saving();
@@ -343,7 +362,9 @@ impl Replica {
         (self.phase, self.reopen) = (Phase::Restoring(position), Some(position.next()));
         // Half a state, or one that the log refuses, must never replace the snapshot.
         (self.prefix.until, self.has_fetched, self.awaits_save) = (None, true, true);
-        (self.saves.saved, self.digests) = (None, Digests::default());
+        self.saves.saved = None;
+        self.forget_digests();
+        self.comparison.outcomes.forget();
     }
 
     pub fn restored(&mut self) {
@@ -376,6 +397,7 @@ impl Replica {
     pub fn close(&mut self) {
         if !matches!(self.phase, Phase::Closing { .. }) {
             (self.phase, self.reopen) = (Phase::Closing { linger_until: None }, None);
+            self.prefix.until.take_if(|_| self.naming == Naming::Unconfirmed);
             self.saves.request_last();
         }
     }
@@ -455,7 +477,7 @@ impl Replica {
         let can_save = matches!(self.saves.persistence, Persistence::Snapshots | Persistence::Database);
         let saved = self.saves.saved.unwrap_or(Position::START);
         let is_news = match self.reported {
-            None => can_save && self.is_current(learner),
+            None => can_save && self.is_current(learner) && self.naming != Naming::Unconfirmed,
             // A replica that keeps changing its first report might never see it recorded.
             Some(reported) => reported != saved && (self.is_registered || learner.is_save_wanted()),
         };

@@ -33,6 +33,15 @@ pub fn keep_freed_blocks() {
     }
 }
 
+/// Returns free pages to the system. The allocator would keep them for the thread that has allocated them.
+pub fn release_free_pages() {
+    // SAFETY: this touches only memory that is free, under the allocator's locks.
+    #[cfg(target_env = "gnu")]
+    unsafe {
+        libc::malloc_trim(0);
+    }
+}
+
 /// The most memory that this process can ever have, in bytes: that of the host, or the lowest limit
 /// of its control groups.
 pub fn most() -> usize {

@@ -66,6 +66,7 @@
 //! a backup begins               the backup is killed         the next backup meets a stuck replica
 //! back up the disk of acceptor 2                             (stops that acceptor)
 //! there are two services        clocks may step              (before the replicas; the even ones are the second service)
+//! services are typed                                         (before the replicas; they record shapes, and releases add commands)
 //! clocks are 60s fast           clocks are 3s slow           clocks are right         (all of them, from now on)
 //! state machines have version 2   (and all below, from their next start on)           replica 1 upgrades
 //! expect replicas answer within 9s                           expect replicas rest within 9s
@@ -213,6 +214,7 @@ pub enum ServiceKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Evolve {
     TwoServices,
+    TypedServices,
     ClocksMayStep,
     /// All wall clocks are ahead by so many nanoseconds.
     ClocksStep(i64),

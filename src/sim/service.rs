@@ -10,6 +10,7 @@ pub(crate) mod probe;
 mod replay;
 pub(crate) mod storage;
 pub(crate) mod subject;
+pub(crate) mod typed;
 
 pub use model::DIFFERENCE;
 pub use replay::Transcript;

@@ -13,6 +13,8 @@ use zerocopy::IntoBytes;
 pub const CONTROL: u16 = 0xff00;
 /// Marks a piece of a checkpoint of level 3.
 const PIECE_OF_LEVEL_3: u16 = CONTROL | 5;
+/// The same at level 4. A program of level 3 knows no type from this one on.
+const PIECE_OF_LEVEL_4: u16 = CONTROL | 0x40;
 
 /// The [`EntryHeader::ends`] of a piece of a checkpoint. Only programs of the log's level can parse it.
 /// Otherwise an older one could begin at a checkpoint, and skip the entry that raised the level.
@@ -20,13 +22,14 @@ pub fn piece_marker(level: u8) -> u16 {
     match level {
         ..=level::BASE => 0,
         level::CONTROLS => CONTROL,
-        _ => PIECE_OF_LEVEL_3,
+        level::MEMBERS => PIECE_OF_LEVEL_3,
+        _ => PIECE_OF_LEVEL_4,
     }
 }
 
 /// Whether an entry with this [`EntryHeader::ends`] is a [`Control`], and no piece of a checkpoint.
 pub fn is_control(ends: u16) -> bool {
-    ends > CONTROL && ends != PIECE_OF_LEVEL_3
+    ends > CONTROL && !matches!(ends, PIECE_OF_LEVEL_3 | PIECE_OF_LEVEL_4)
 }
 
 /// The level that a program needs to parse an entry whose `ends` is at least [`CONTROL`].
@@ -34,7 +37,8 @@ pub(crate) fn level_of(ends: u16, fields: &[u8]) -> u8 {
     match (ends - CONTROL, fields) {
         (1, [level, ..]) => level::CONTROLS.max(*level),
         _ if ends < PIECE_OF_LEVEL_3 => level::CONTROLS,
-        _ => level::MEMBERS,
+        _ if ends < PIECE_OF_LEVEL_4 => level::MEMBERS,
+        _ => level::SHAPES,
     }
 }
 
@@ -169,7 +173,8 @@ impl Control {
 /// Whether an entry is a well-formed control entry, or a piece of a checkpoint above level 1.
 pub(crate) fn is_well_formed(entry: &Entry<'_>) -> bool {
     (entry.client, entry.incarnation) == (0, CHECKPOINT)
-        && (matches!(entry.ends, CONTROL | PIECE_OF_LEVEL_3) || Control::of(entry).is_some())
+        && (matches!(entry.ends, CONTROL | PIECE_OF_LEVEL_3 | PIECE_OF_LEVEL_4)
+            || Control::of(entry).is_some())
 }
 
 fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {

@@ -288,6 +288,7 @@ impl Judge {
             Body::Roster(..) | Body::Relay(..) | Body::Successor(..) | Body::Invite(..) => {}
             Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => {}
             Body::ClockReading(_) | Body::ReplicaReport(..) | Body::ServiceReport(_) => {}
+            Body::ComparisonReport(_) => {}
             Body::ReplicaHealth(..) | Body::KeyList(..) => {}
         }
     }

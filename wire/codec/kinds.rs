@@ -5,6 +5,7 @@ mod ack;
 mod admission;
 mod catch_up;
 mod checkpoint;
+mod comparison;
 mod fragment;
 mod health;
 mod heartbeat;
@@ -33,6 +34,7 @@ pub use ack::{Ack, AckRecord, BEYOND_BITS, SessionStatus};
 pub use admission::{Admission, IdVerdict};
 pub use catch_up::{CatchUp, Fetch};
 pub use checkpoint::Checkpoint;
+pub use comparison::{ComparisonReport, RecentDigests};
 pub use fragment::{
     FRAGMENTS_MAX, Fragment, Phase2aFragment, Piece, RepairFragment, SPAN_MAX, Spanning, SubmitFragment,
     TailName,
@@ -246,6 +248,8 @@ kinds! {
     RepairFragment = 40 (bytes: &'a [u8]),
     /// A piece of a submit that spans several packets.
     SubmitFragment = 41 (bytes: &'a [u8]),
+    /// A replica of a typed service tells its shape and its hashes.
+    ComparisonReport = 42,
 }
 
 /// What a kind's declaration says beside its fields.

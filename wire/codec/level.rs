@@ -12,22 +12,25 @@ pub const BASE: u8 = 1;
 pub const CONTROLS: u8 = 2;
 /// The level of release 0.4. It adds changes of members, named services with versions, and fragments.
 pub const MEMBERS: u8 = 3;
+/// The level of release 0.5. It adds the recorded shapes of typed services.
+pub const SHAPES: u8 = 4;
 /// The highest level that this program supports.
-pub const HIGHEST: u8 = MEMBERS;
+pub const HIGHEST: u8 = SHAPES;
 
 /// The highest level that this program shares with the release `major.minor`.
 pub fn of_release(major: u16, minor: u16) -> u8 {
     match (major, minor) {
         (0, ..=2) => BASE,
         (0, 3) => CONTROLS,
-        _ => MEMBERS,
+        (0, 4) => MEMBERS,
+        _ => SHAPES,
     }
 }
 
 /// The level that a program needs to parse this packet.
 pub fn of_packet(packet: &Packet<'_>) -> u8 {
     match packet.body {
-        Body::Phase2a(..) if packet.has(crate::flags::ASK) => MEMBERS,
+        Body::Phase2a(_, batch) if packet.has(crate::flags::ASK) => batch.level().max(MEMBERS),
         Body::Phase2a(_, batch) | Body::Repair(_, batch) => batch.level(),
         Body::Request(_, batch) => batch.level().max(CONTROLS),
         Body::Retention(_) | Body::Pressure(_) => CONTROLS,
@@ -36,6 +39,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::Members(..) | Body::Settings(..) => MEMBERS,
         Body::ServiceReport(_) => MEMBERS,
         Body::Admission(_) => MEMBERS,
+        Body::ComparisonReport(_) => SHAPES,
         _ if packet.kind.is_fragment() => MEMBERS,
         _ => BASE,
     }

@@ -22,7 +22,7 @@ mod worker;
 pub use group::Replies;
 #[cfg(feature = "testing")]
 pub(crate) use machine::Hosted;
-pub use machine::{Snapshot, StateMachine};
+pub use machine::{DigestJob, Snapshot, StateMachine};
 pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};
 pub(super) use pending::sleep;
 pub use pending::{PendingCall, PendingCalls};
@@ -143,7 +143,7 @@ impl<M: StateMachine> Replica<M> {
     ) -> PendingCalls {
         let commands: Vec<_> = commands.into_iter().collect();
         match handle {
-            Ok(handle) => handle.call_many(&commands.iter().map(AsRef::as_ref).collect::<Vec<_>>()),
+            Ok(handle) => handle.call_many(&commands),
             Err(error) => PendingCalls::refused(error, commands.len()),
         }
     }

@@ -1,16 +1,22 @@
-//! Services whose commands, replies and state are serde types. This layer adds no protocol.
+//! Services whose commands, replies and state are serde types.
 //!
-//! All three travel as JSON, so Python, a shell or an HTTP server can use the same service.
+//! Commands and replies travel as JSON, so Python, a shell or an HTTP server can use the same service.
 //! `docs/program/embedding.md` describes the format.
 
 mod calls;
+mod digest;
 mod json;
+mod losses;
 mod machine;
+mod shape;
+mod snapshot;
 
 pub use calls::PendingReply;
 #[cfg(feature = "testing")]
 pub(crate) use calls::{decode, decode_command, encode, is_refusal};
 pub use machine::Typed;
+pub(crate) use shape::adopt;
+pub use shape::{Recorded, Shape};
 
 use super::{Position, Timers};
 use serde::Serialize;
@@ -24,9 +30,39 @@ use std::time::Duration;
 /// [`Node::service`](crate::Node::service) runs one. All replicas apply the same commands in the same
 /// order, so `apply` must not depend on the host's clock, on random numbers, or on the order of a hash map.
 ///
-/// A replica clones the state for a snapshot, and encodes the clone in another thread. A save fails with
-/// the name of the field if JSON would lose something: a float that is not finite, `Some(None)`, or a map
-/// key that is a tuple or a struct.
+/// Calls wait while a replica clones the state for a snapshot or a digest. Another thread does the rest,
+/// and reads each snapshot back before it counts.
+///
+/// ```
+/// # use paxos_broadcast as paxos;
+/// use paxos::{Config, Context, Node, Rejection, Service};
+/// use serde::{Deserialize, Serialize};
+/// use std::time::Duration;
+///
+/// #[derive(Clone, Serialize, Deserialize)]
+/// struct Stock {
+///     left: u32,
+/// }
+///
+/// impl Service for Stock {
+///     type Command = u32;
+///     type Reply = u32;
+///
+///     fn apply(&mut self, wanted: u32, _: &mut Context<Self>) -> Result<u32, Rejection> {
+///         self.left = self.left.checked_sub(wanted).ok_or("too few are left")?;
+///         Ok(self.left)
+///     }
+/// }
+///
+/// # let directory = tempfile::tempdir()?;
+/// let node = Node::open(&Config::single_node(), 1, &directory)?;
+/// let stock = node.service(Stock { left: 10 })?;
+/// let timeout = Duration::from_secs(60);
+/// assert_eq!(stock.execute(&7, timeout)?, 3);
+/// assert!(stock.execute(&7, timeout).is_err());
+/// assert_eq!(stock.read(timeout, |stock| stock.left)?, 3);
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     /// What callers ask for, usually an enum. A value that is no command only fails its caller.
     type Command: Serialize + DeserializeOwned;
@@ -36,14 +72,18 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     /// Lets several services share one order. Commands are addressed to this name, so no other typed
     /// service applies them. See [`StateMachine::service_name`](crate::StateMachine::service_name).
     const NAME: Option<&'static str> = None;
-    /// The versions that this code can apply. Behave as before, and reject new commands, until
-    /// [`Context::version`] says otherwise. [`Replica::upgrade`](crate::Replica::upgrade) switches.
+    /// The versions that this code can apply. Behave as before until [`Context::version`] says
+    /// otherwise. [`Replica::upgrade`](crate::Replica::upgrade) switches.
     const VERSIONS: RangeInclusive<u32> = 1..=1;
+    /// Fields, arguments and commands that the highest version no longer has, such as `"Bank.accounts"` or
+    /// `"Command.Close"`, with the names that serde uses. After the upgrade to that version, a release may
+    /// delete them, and with them their data.
+    const RETIRED: &'static [&'static str] = &[];
     /// Turns on the cluster time and the timers of [`Context`].
     const HAS_TIMERS: bool = false;
     /// See [`StateMachine::is_nonblocking`](crate::StateMachine::is_nonblocking).
     const IS_NONBLOCKING: bool = false;
-    /// Whether replicas compare digests of the state. A large state is compared less often.
+    /// Whether replicas compare digests of the state. Each digest needs a clone of it.
     const HAS_DIGEST: bool = true;
 
     /// Applies the next command. A panic ends every replica.
@@ -62,6 +102,10 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
 
     /// The service switches to this version, and may convert its state. [`Context::version`] is the former one.
     fn on_upgrade(&mut self, _version: u32, _context: &mut Context<'_, Self>) {}
+
+    /// This state was loaded from a snapshot, and replaces `previous`. Rebuild the fields with `#[serde(skip)]`
+    /// here, or take them from `previous`. Change nothing else, because only this replica runs the method.
+    fn on_restore(&mut self, _previous: Self) {}
 }
 
 /// Why a service refuses a command. Make one from a string: `Err("the seat is taken".into())`.

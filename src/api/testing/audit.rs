@@ -1,16 +1,18 @@
 //! Applies the order of a finished run again, and judges what replicas cannot tell by comparing each other.
 
+use super::deploy;
 use crate::embed::{Hosted, StateMachine, Typed, typed};
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::Service;
 use paxos_core::replica::envelope::{Change, Context, Envelope};
-use paxos_sim::service::DIFFERENCE;
+use paxos_core::replica::service::Contract;
+use paxos_sim::service::{DIFFERENCE, Subject};
 use std::any::Any;
 use std::rc::Rc;
 use wire::ServiceName;
 
 /// A snapshot is restored after every so many values.
-const STRIDE: usize = 31;
+pub const STRIDE: usize = 31;
 /// How many commands an order without time has, and from how many places in the run one begins.
 const TIMELESS: usize = 16;
 
@@ -33,6 +35,9 @@ pub trait Specimen {
     fn image(&mut self) -> Image;
     fn restore(&mut self, image: &Image) -> std::io::Result<()>;
     fn digest(&self) -> Option<u64>;
+    fn contract(&self) -> Option<&Contract>;
+    /// The active version.
+    fn version(&self) -> u32;
     fn machine(&self) -> &dyn Any;
     /// Its name, and the highest version that it can apply.
     fn identity(&self) -> (ServiceName, u32);
@@ -70,9 +75,7 @@ impl Audit {
             );
         }
         if let Some(previous) = &self.previous {
-            let order = &without_upgrades(order, previous().identity().1);
-            compare(order, ("the previous version", previous), ("the new version", &self.current));
-            compare(order, ("the new version", &self.current), ("the previous version", previous));
+            deploy::rehearse(&without_upgrades(order, previous().identity().1), previous, &self.current);
         }
     }
 
@@ -126,25 +129,6 @@ impl Image {
     }
 }
 
-/// In a rolling deploy and in a rollback, either version replays the other's order and loads its state.
-fn compare(order: &Order, (giver, first): (&str, &Factory), (taker, second): (&str, &Factory)) {
-    let (mut original, mut replayed, mut restored) = (first(), second(), None::<Box<dyn Specimen>>);
-    let heir = format!("{taker}, with a snapshot of {giver},");
-    for (at, (origin, value)) in order.iter().enumerate() {
-        let reply = original.apply(origin, value);
-        for (who, other) in [(taker, Some(&mut replayed)), (heir.as_str(), restored.as_mut())] {
-            let Some(other) = other else { continue };
-            compare_replies(order, at, who, &other.apply(origin, value), &reply);
-            if original.digest().zip(other.digest()).is_some_and(|(ours, theirs)| ours != theirs) {
-                report(order, at, &format!(" {who} has another digest than {giver}"));
-            }
-        }
-        if at % STRIDE == 0 {
-            restored = Some(restore(order, at, (taker, second), &original.image()));
-        }
-    }
-}
-
 fn images(order: &Order, replica: &mut dyn Specimen) -> Vec<(usize, Image)> {
     let step = |(at, (origin, value)): (usize, &(ValueOrigin, Vec<u8>))| {
         replica.apply(origin, value);
@@ -153,7 +137,12 @@ fn images(order: &Order, replica: &mut dyn Specimen) -> Vec<(usize, Image)> {
     order.iter().enumerate().filter_map(step).collect()
 }
 
-fn restore(order: &Order, at: usize, (who, factory): (&str, &Factory), image: &Image) -> Box<dyn Specimen> {
+pub fn restore(
+    order: &Order,
+    at: usize,
+    (who, factory): (&str, &Factory),
+    image: &Image,
+) -> Box<dyn Specimen> {
     let mut replica = factory();
     if let Err(error) = replica.restore(image) {
         report(order, at, &format!(" {who} refuses the snapshot: {error}"));
@@ -169,7 +158,12 @@ fn timeless(order: &Order, service: ServiceName, version: u32) -> Vec<(ValueOrig
 }
 
 /// Switches the service to this version before the value at this index.
-fn with_upgrade(order: &Order, at: usize, service: ServiceName, version: u32) -> Vec<(ValueOrigin, Vec<u8>)> {
+pub fn with_upgrade(
+    order: &Order,
+    at: usize,
+    service: ServiceName,
+    version: u32,
+) -> Vec<(ValueOrigin, Vec<u8>)> {
     let mut order = order.to_vec();
     if let Some(&(origin, _)) = order.get(at) {
         let context =
@@ -196,14 +190,14 @@ fn without_upgrades(order: &Order, highest: u32) -> Vec<(ValueOrigin, Vec<u8>)> 
     order
 }
 
-fn command<'a>(origin: &ValueOrigin, value: &'a [u8]) -> Option<&'a [u8]> {
+pub fn command<'a>(origin: &ValueOrigin, value: &'a [u8]) -> Option<&'a [u8]> {
     match Envelope::open(origin.session, origin.sequence, value) {
         Some(envelope) => envelope.tick.is_none().then_some(envelope.command),
         None => Some(value),
     }
 }
 
-fn compare_replies(order: &Order, at: usize, who: &str, reply: &[u8], expected: &[u8]) {
+pub fn compare_replies(order: &Order, at: usize, who: &str, reply: &[u8], expected: &[u8]) {
     // A typed service may change its reasons, and rejects a command that its predecessor cannot decode.
     if reply != expected && ![reply, expected].into_iter().all(typed::is_refusal) {
         let (reply, expected) = (String::from_utf8_lossy(reply), String::from_utf8_lossy(expected));
@@ -211,7 +205,7 @@ fn compare_replies(order: &Order, at: usize, who: &str, reply: &[u8], expected: 
     }
 }
 
-fn report(order: &Order, at: usize, finding: &str) -> ! {
+pub fn report(order: &Order, at: usize, finding: &str) -> ! {
     let (origin, value) = &order[at];
     let what = command(origin, value)
         .map_or("a tick for its timers".into(), |command| format!("`{}`", String::from_utf8_lossy(command)));
@@ -240,7 +234,15 @@ impl<M: StateMachine> Specimen for Service<Hosted<M>> {
     }
 
     fn digest(&self) -> Option<u64> {
-        self.machine.0.digest()
+        self.machine.digest()
+    }
+
+    fn contract(&self) -> Option<&Contract> {
+        Service::contract(self)
+    }
+
+    fn version(&self) -> u32 {
+        Service::version(self)
     }
 
     fn machine(&self) -> &dyn Any {

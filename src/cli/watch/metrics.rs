@@ -82,7 +82,7 @@ const METRICS: &[Metric] = metrics! {
 /// A gauge of a replica: its name, its help and its value.
 type ReplicaGauge = (&'static str, &'static str, fn(&ObservedReplica) -> f64);
 
-const REPLICA_GAUGES: [ReplicaGauge; 6] = [
+const REPLICA_GAUGES: [ReplicaGauge; 7] = [
     ("paxos_replica_service_version", "Version of the service that it applies.", |r| {
         r.service_facts().1.into()
     }),
@@ -97,6 +97,9 @@ const REPLICA_GAUGES: [ReplicaGauge; 6] = [
     }),
     ("paxos_replica_snapshot_failing", "Whether the last save failed.", |r| flag(r.snapshot_error.is_some())),
     ("paxos_replica_differs", "Whether the replica is disputed or has diverged.", |r| flag(r.differs())),
+    ("paxos_replica_uncompared", "Whether the state was not compared for over a minute.", |r| {
+        flag(r.is_uncompared)
+    }),
 ];
 
 /// The same for what is known of a replica's thread.

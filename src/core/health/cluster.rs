@@ -166,7 +166,9 @@ impl ClusterView {
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
         {
             let service = process.replica.as_ref().and_then(|replica| replica.service);
-            process.replica = Some(ObservedReplica { service, ..ObservedReplica::new(*report, problem) });
+            let is_uncompared = process.replica.as_ref().is_some_and(|replica| replica.is_uncompared);
+            process.replica =
+                Some(ObservedReplica { service, is_uncompared, ..ObservedReplica::new(*report, problem) });
             process.unready_reports =
                 if report.is_ready == 1 { 0 } else { process.unready_reports.saturating_add(1) };
         }
@@ -175,6 +177,12 @@ impl ClusterView {
             && let Some(replica) = &mut process.replica
         {
             replica.service = Some(*report);
+        }
+        if let Body::ComparisonReport(report) = packet.body
+            && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
+            && let Some(replica) = &mut process.replica
+        {
+            replica.is_uncompared = report.is_uncompared == 1;
         }
         if let Body::KeyList(list, accepted) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))

@@ -79,12 +79,19 @@ pub struct ObservedReplica {
     pub snapshot_error: Option<String>,
     /// `None` below protocol level 3.
     pub service: Option<ServiceReport>,
+    /// See [`wire::ComparisonReport`].
+    pub is_uncompared: bool,
 }
 
 impl ObservedReplica {
     pub fn new(report: ReplicaReport, problem: &[u8]) -> ObservedReplica {
         let text = printable(problem);
-        ObservedReplica { report, service: None, snapshot_error: Some(text).filter(|text| !text.is_empty()) }
+        ObservedReplica {
+            report,
+            service: None,
+            is_uncompared: false,
+            snapshot_error: Some(text).filter(|text| !text.is_empty()),
+        }
     }
 
     /// The name of its service, the active version, and the offset of cluster time in seconds.

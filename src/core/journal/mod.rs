@@ -77,7 +77,9 @@ pub use reading::OldBatches;
 pub use record::{LogCheckpoint, LogMembership, LogRecord};
 pub use report::{Damage, LogFault, LogPosition, Loss, OpenError, ScanReport};
 pub use scan::{LogEnd, scan};
-pub use segment::{FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, format_marker, format_of, is_readable, owner_of};
+pub use segment::{
+    FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, format_marker, format_of, is_readable, owner_of,
+};
 
 use core::fmt;
 

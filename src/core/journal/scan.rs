@@ -244,6 +244,7 @@ impl<S: SegmentSource> Scan<'_, S> {
         self.report.level_2 |= segment.header.is_some_and(|header| header.flags.get() & LEVEL_2 != 0);
         self.report.format = segment.header.map_or(self.report.format, |header| header.version.get());
         self.report.level_3 |= self.report.format >= super::FORMAT_LEVEL_3;
+        self.report.level_4 |= self.report.format >= super::FORMAT_LEVEL_4;
         if let Some(header) = &segment.header
             && header.length.get() > segment.bytes.len() as u64
         {
@@ -277,6 +278,7 @@ impl<S: SegmentSource> Scan<'_, S> {
                 let features = Features::of(batch);
                 self.report.level_2 |= features.level_2;
                 self.report.level_3 |= features.level_3;
+                self.report.level_4 |= features.level_4;
             }
             contents.note(&record);
             taken = (self.each)(place, record);

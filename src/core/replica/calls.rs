@@ -16,8 +16,9 @@ mod reply_batch;
 pub use reply_batch::{ReplyBatch, ReplySlice};
 
 use super::admission::Admission;
-use super::envelope::{self, Context, Envelope};
+use super::envelope::{self, Context, Envelope, ShapeNote};
 use super::replies::RequestId;
+use super::rollout::ShapeNeed;
 use super::status::{Briefing, Gate, Status};
 use crate::limits::{CALL_QUEUE, MS, VALUE_MAX};
 use crate::protocol::Nanos;
@@ -42,6 +43,14 @@ const KEPT_BYTES: usize = 1 << 20;
 pub struct Command<'a> {
     pub id: Option<RequestId>,
     pub bytes: &'a [u8],
+    /// The typed state machine of this replica can decode it.
+    pub is_validated: bool,
+}
+
+impl<'a> From<&'a [u8]> for Command<'a> {
+    fn from(bytes: &'a [u8]) -> Command<'a> {
+        Command { id: None, bytes, is_validated: false }
+    }
 }
 
 /// Identifies a call or a read. Each gets the number after that of the one before.
@@ -160,7 +169,10 @@ impl Calls {
     /// when the host should come back for a tick.
     pub fn brief(&mut self, now: Nanos, briefing: Briefing, latest: &Session) -> Option<Nanos> {
         let (number, submitted) = self.last_tick;
-        let tick = briefing.tick.filter(|_| number <= latest.values - latest.former);
+        // A service that nobody has used leaves the order empty.
+        let is_unused = briefing.status.applied.is_none() && self.queued.is_empty();
+        let tick = briefing.tick.filter(|_| briefing.shape_need == ShapeNeed::Settled || !is_unused);
+        let tick = tick.filter(|_| number <= latest.values - latest.former);
         let tick = tick.map(|(due, seen)| (due.max(submitted + TICK_PAUSE), seen));
         (self.briefing, self.due_tick) =
             (briefing, tick.filter(|(due, _)| now >= *due).map(|(_, seen)| seen));
@@ -192,13 +204,10 @@ impl Calls {
             if self.has_queued() {
                 self.submit_commands(&session, client, now);
             }
-            if let Some(seen) = self.due_tick.take_if(|_| client.has_room_for(envelope::OVERHEAD_MAX)) {
-                let tick = Envelope {
-                    time: self.briefing.time(now),
-                    tick: Some(seen),
-                    context: self.briefing.context,
-                    ..Envelope::default()
-                };
+            if let Some(tick) = self.due_tick.map(|seen| self.briefing.tick(seen, now))
+                && client.has_room_for(envelope::OVERHEAD_MAX + tick.command.len())
+            {
+                self.due_tick = None;
                 let value = tick.seal(session.incarnation, session.former + client.progress().offered);
                 self.last_tick = (offer(client, &value), now());
             }
@@ -327,9 +336,33 @@ impl Calls {
     }
 
     fn submit_commands(&mut self, session: &Session, client: &mut Client, now: &dyn Fn() -> Nanos) {
-        self.queued.take_while(|call, Command { id, bytes }| {
+        if self.briefing.shape_need != ShapeNeed::Settled {
+            self.is_gated = true;
+            return;
+        }
+        let active = self.briefing.contract.as_ref().and_then(|contract| contract.active.as_ref());
+        self.queued.take_while(|call, Command { id, bytes, is_validated }| {
+            let admitted = active.map(|active| active.rules.admit(bytes));
+            let bytes = match &admitted {
+                None => bytes,
+                Some(Ok(translated)) => translated,
+                Some(Err(reply)) => {
+                    if self.answers.is_empty() {
+                        self.replies.clear();
+                    }
+                    self.answers
+                        .push_back(HeldAnswer { calls: call..call + 1, first: Ok(self.replies.len()) });
+                    self.replies.push(reply);
+                    return true;
+                }
+            };
+            let has_room = bytes.len() + envelope::OVERHEAD_MAX <= VALUE_MAX;
+            let note =
+                self.briefing.validation.filter(|_| is_validated && has_room).map(ShapeNote::Validated);
             let sequence = session.former + client.progress().offered;
-            let must_wrap = id.is_some() || Envelope::open(session.incarnation, sequence, bytes).is_some();
+            let must_wrap = id.is_some()
+                || note.is_some()
+                || Envelope::open(session.incarnation, sequence, bytes).is_some();
             let fits = bytes.len() + envelope::OVERHEAD <= VALUE_MAX;
             let gate = match self.briefing.gate {
                 _ if must_wrap && !fits => Gate::Refuse(Refusal::TooLong),
@@ -354,10 +387,9 @@ impl Calls {
             {
                 None if !must_wrap => offer(client, bytes),
                 time => {
-                    let context =
-                        self.briefing.context.filter(|_| bytes.len() + envelope::OVERHEAD_MAX <= VALUE_MAX);
+                    let context = self.briefing.context.filter(|_| has_room);
                     let context = context.map(|context| Context { change: None, ..context });
-                    let envelope = Envelope { time, id, tick: None, context, command: bytes };
+                    let envelope = Envelope { time, id, tick: None, context, note, command: bytes };
                     offer(client, &envelope.seal(session.incarnation, sequence))
                 }
             };
@@ -415,6 +447,18 @@ impl Span {
 }
 
 impl Briefing {
+    /// The tick of a replica that has seen this many timers.
+    fn tick(&self, seen: u64, now: &dyn Fn() -> Nanos) -> Envelope<'_> {
+        let tick = Envelope { tick: Some(seen), ..Envelope::default() };
+        match (self.shape_need, &self.contract) {
+            (ShapeNeed::Due { declaration, is_own }, Some(contract)) => {
+                let command = if is_own { &contract.own[..] } else { &[] };
+                Envelope { note: Some(ShapeNote::Declares(declaration)), command, ..tick }
+            }
+            _ => Envelope { time: self.time(now), context: self.context, ..tick },
+        }
+    }
+
     /// The cluster time, if the replica needs it and knows it.
     fn time(&self, now: &dyn Fn() -> Nanos) -> Option<Nanos> {
         self.offset.map(|offset| offset.saturating_add(now()))

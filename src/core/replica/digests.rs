@@ -10,7 +10,8 @@ use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::Position;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use wire::{Agreement, ReplicaReport};
+use wire::{Agreement, ReplicaReport, StateDigest};
+use zerocopy::FromZeros;
 
 const PERIOD: Nanos = 1000 * MS;
 /// A replica that was silent for this long no longer counts towards a majority.
@@ -26,7 +27,10 @@ pub(super) struct Digests {
     /// The state machine should be asked now.
     pub is_due: bool,
     /// The newest first.
-    pub own: VecDeque<(Position, u64)>,
+    own: VecDeque<(Position, u64)>,
+    /// The stride halves at most once in this time, so that slow digests are rare.
+    pub interval: Nanos,
+    halves_at: Nanos,
     /// The stride as a power of two.
     shift: u32,
     /// The last command at the last request for a digest, and at the start of this period.
@@ -43,13 +47,21 @@ pub(super) struct Digests {
 impl Digests {
     #[inline]
     pub fn applied(&mut self, before: Option<Position>, position: Position) {
-        self.is_due = (before.map_or(0, |before| before.instance) ^ position.instance) >> self.shift != 0;
+        self.is_due = self.is_due_between(before, position.instance);
+    }
+
+    #[inline]
+    pub fn is_due_between(&self, before: Option<Position>, instance: u64) -> bool {
+        (before.map_or(0, |before| before.instance) ^ instance) >> self.shift != 0
     }
 
     /// `last`: the last command of the state, if that may be looked at.
     pub fn turn(&mut self, now: Nanos, last: Option<Position>) {
         if now >= self.period_ends {
-            (self.period_ends, self.shift) = (now + PERIOD, self.shift.saturating_sub(1));
+            self.period_ends = now + PERIOD;
+            if now >= self.halves_at {
+                (self.halves_at, self.shift) = (now + self.interval, self.shift.saturating_sub(1));
+            }
             self.is_due = core::mem::replace(&mut self.resting, last) == last && last != self.asked;
             self.is_news = !self.own.is_empty();
             self.peers.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
@@ -67,7 +79,7 @@ impl Digests {
     /// An agreement says nothing about later commands, so it expires unless a new comparison follows.
     fn age_agreement(&mut self) {
         self.unchecked_periods += 1;
-        if self.unchecked_periods > PEER_LIFE / PERIOD {
+        if self.unchecked_periods > (PEER_LIFE + 4 * self.interval) / PERIOD {
             self.agreement = Agreement::Unchecked;
             // Otherwise the next report of a peer would renew it.
             self.own.truncate(self.own.iter().take_while(|(after, _)| *after != self.compared).count());
@@ -76,13 +88,36 @@ impl Digests {
 
     /// The state machine's answer for the state after `last`.
     pub fn taken(&mut self, last: Position, digest: Option<u64>) {
-        (self.is_due, self.asked, self.shift) = (false, Some(last), (self.shift + 1).min(u64::BITS - 1));
+        self.skip();
+        self.asked = Some(last);
         if let Some(digest) = digest {
-            self.own.truncate(KEPT - 1);
-            self.own.push_front((last, digest));
-            self.is_news = true;
-            self.compare();
+            self.add(last, digest);
         }
+    }
+
+    /// Passes over a digest that is due. The stride grows all the same, as it does at the peers.
+    pub fn skip(&mut self) {
+        (self.is_due, self.shift) = (false, (self.shift + 1).min(u64::BITS - 1));
+    }
+
+    pub fn add(&mut self, last: Position, digest: u64) {
+        self.own.truncate(KEPT - 1);
+        self.own.push_front((last, digest));
+        self.is_news = true;
+        self.compare();
+    }
+
+    /// Drops all digests, because later ones cannot be compared with them.
+    pub fn forget(&mut self) {
+        *self = Digests { interval: self.interval, ..Digests::default() };
+    }
+
+    /// The newest digests for a report, or zeros.
+    pub fn recent(&self, is_wanted: bool) -> [StateDigest; 3] {
+        [0, 1, 2].map(|at| match self.own.get(at).filter(|_| is_wanted) {
+            Some(&(after, digest)) => StateDigest { after: field(after), digest: digest.into() },
+            None => StateDigest::new_zeroed(),
+        })
     }
 
     /// Whether the peers should get a report now.
@@ -91,10 +126,15 @@ impl Digests {
     }
 
     pub fn hears(&mut self, now: Nanos, peer: u16, report: &ReplicaReport) {
+        self.hears_digests(now, peer, report.digests().filter(|_| report.agreement() != Agreement::Diverged));
+    }
+
+    /// A peer without digests does not count towards a majority.
+    pub fn hears_digests(&mut self, now: Nanos, peer: u16, digests: impl Iterator<Item = StateDigest>) {
         self.peers.remove(&peer);
-        if report.agreement() != Agreement::Diverged && self.peers.len() < REPLICAS {
-            let digests = report.digests().map(|digest| (position(digest.after), digest.digest.get()));
-            self.peers.insert(peer, (now, digests.collect()));
+        let digests: Vec<_> = digests.map(|digest| (position(digest.after), digest.digest.get())).collect();
+        if !digests.is_empty() && self.peers.len() < REPLICAS {
+            self.peers.insert(peer, (now, digests));
         }
         self.compare();
     }
@@ -144,8 +184,6 @@ pub(super) fn field(position: Position) -> wire::PositionField {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::StateDigest;
-    use zerocopy::FromZeros;
 
     fn at(instance: u64) -> Position {
         Position { log_id: 7, instance, index: 0 }

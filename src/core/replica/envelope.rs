@@ -1,18 +1,19 @@
 //! How a replica puts a time stamp and a request id around a command.
 //!
 //! ```text
-//! MAGIC  session  sequence  flags  [time]  [client  sequence]  [timers seen]  [context]  command
+//! MAGIC  session  sequence  flags  [time]  [client  sequence]  [timers seen]  [context]  [note]  command
 //! ```
 //!
 //! A value is an envelope only if it names its own session and its own sequence number. So a copy of
 //! an envelope is a plain command, wherever it is submitted. A replica also wraps any command that would
 //! pass for an envelope in its place.
 //!
-//! Only a log of protocol level 3 has envelopes with a [`Context`].
+//! Only a log of protocol level 3 has envelopes with a [`Context`], and only one of level 4 has a [`ShapeNote`].
 
 use super::replies::RequestId;
 use crate::protocol::Nanos;
 use alloc::vec::Vec;
+use twox_hash::XxHash3_64;
 use wire::ServiceName;
 
 /// No text begins like this, and no line of `paxos client` contains it.
@@ -23,6 +24,8 @@ const IS_TICK: u8 = 4;
 const HAS_CONTEXT: u8 = 8;
 const REBASES: u8 = 16;
 const UPGRADES: u8 = 32;
+const DECLARES: u8 = 64;
+const IS_VALIDATED: u8 = 128;
 
 /// The most bytes that an envelope without a context adds to a command.
 pub const OVERHEAD: usize = MAGIC.len() + 16 + 1 + 8 + 16;
@@ -37,7 +40,45 @@ pub struct Envelope<'a> {
     /// `Some`: there is no command, only the time. Its sender had seen this many timers set.
     pub tick: Option<u64>,
     pub context: Option<Context>,
+    pub note: Option<ShapeNote>,
     pub command: &'a [u8],
+}
+
+/// What the replica of a typed service says about its value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ShapeNote {
+    /// A tick has a shape in place of the command.
+    Declares(Declaration),
+    /// The sender has decoded the command.
+    Validated(Validation),
+}
+
+/// Which service and version a shape describes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Declaration {
+    pub service: ServiceName,
+    pub version: u32,
+    /// The hash of the recorded shape that the sender has seen, or 0.
+    pub replaces: u64,
+}
+
+/// Which release has decoded a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Validation {
+    /// A hash of the service's name, which is four times as long.
+    service: u64,
+    /// The highest version of the release.
+    pub highest: u32,
+}
+
+impl Validation {
+    pub fn new(service: ServiceName, highest: u32) -> Validation {
+        Validation { service: XxHash3_64::oneshot(&service.to_be_bytes()), highest }
+    }
+
+    pub fn is_for(self, service: ServiceName) -> bool {
+        self == Validation::new(service, self.highest)
+    }
 }
 
 /// What the sender had applied when it read its clock. See [`super::timeline`].
@@ -72,7 +113,7 @@ impl<'a> Envelope<'a> {
     fn parse(session: u64, sequence: u64, mut rest: &'a [u8]) -> Option<Envelope<'a>> {
         let rest = &mut rest;
         let (place, flags) = ((take_number(rest)?, take_number(rest)?), *rest.split_off_first()?);
-        if place != (session, sequence) || flags >= REBASES | UPGRADES {
+        if place != (session, sequence) || flags & (REBASES | UPGRADES) == REBASES | UPGRADES {
             return None;
         }
         let mut field = |flag: u8| if flags & flag == 0 { Some(None) } else { take_number(rest).map(Some) };
@@ -83,14 +124,31 @@ impl<'a> Envelope<'a> {
             (field(HAS_CONTEXT)?, field(HAS_CONTEXT)?, field(REBASES)?, field(UPGRADES)?);
         let change = match version {
             Some(version) => {
-                let service =
-                    ServiceName::from_be_bytes(rest.split_off(..ServiceName::LENGTH)?.try_into().ok()?);
-                Some(Change::Upgrade { service, version: version.try_into().ok()? })
+                Some(Change::Upgrade { service: take_name(rest)?, version: version.try_into().ok()? })
             }
             None => skew.map(|skew| Change::Rebase { skew }),
         };
         let context = seen.zip(base).map(|(seen, base)| Context { seen, base, change });
-        (change.is_none() || context.is_some()).then_some(Envelope { time, id, tick, context, command: rest })
+        let note = match flags & (DECLARES | IS_VALIDATED) {
+            0 => None,
+            DECLARES if tick.is_some() => {
+                let (version, replaces) = (take_number(rest)?.try_into().ok()?, take_number(rest)?);
+                Some(ShapeNote::Declares(Declaration { service: take_name(rest)?, version, replaces }))
+            }
+            IS_VALIDATED => {
+                let (service, highest) = (take_number(rest)?, take_number(rest)?.try_into().ok()?);
+                Some(ShapeNote::Validated(Validation { service, highest }))
+            }
+            _ => return None,
+        };
+        (change.is_none() || context.is_some()).then_some(Envelope {
+            time,
+            id,
+            tick,
+            context,
+            note,
+            command: rest,
+        })
     }
 
     /// The value to submit with this session and sequence number.
@@ -106,7 +164,9 @@ impl<'a> Envelope<'a> {
                 | flag(self.tick.is_some(), IS_TICK)
                 | flag(self.context.is_some(), HAS_CONTEXT)
                 | flag(matches!(change, Some(Change::Rebase { .. })), REBASES)
-                | flag(matches!(change, Some(Change::Upgrade { .. })), UPGRADES),
+                | flag(matches!(change, Some(Change::Upgrade { .. })), UPGRADES)
+                | flag(matches!(self.note, Some(ShapeNote::Declares(_))), DECLARES)
+                | flag(matches!(self.note, Some(ShapeNote::Validated(_))), IS_VALIDATED),
         );
         let id = self.id.into_iter().flat_map(|id| [id.client, id.sequence]);
         put_numbers(&mut value, self.time.into_iter().chain(id).chain(self.tick));
@@ -119,9 +179,23 @@ impl<'a> Envelope<'a> {
             }
             None => {}
         }
+        match self.note {
+            Some(ShapeNote::Declares(Declaration { service, version, replaces })) => {
+                put_numbers(&mut value, [version.into(), replaces]);
+                value.extend_from_slice(&service.to_be_bytes());
+            }
+            Some(ShapeNote::Validated(Validation { service, highest })) => {
+                put_numbers(&mut value, [service, highest.into()])
+            }
+            None => {}
+        }
         value.extend_from_slice(self.command);
         value
     }
+}
+
+fn take_name(from: &mut &[u8]) -> Option<ServiceName> {
+    from.split_off(..ServiceName::LENGTH)?.try_into().ok().map(ServiceName::from_be_bytes)
 }
 
 pub(super) fn put_numbers(to: &mut Vec<u8>, numbers: impl IntoIterator<Item = u64>) {
@@ -152,6 +226,7 @@ mod tests {
         id: Some(RequestId { client: 4, sequence: 5 }),
         tick: None,
         context: None,
+        note: None,
         command: b"incr",
     };
 
@@ -162,8 +237,18 @@ mod tests {
         let in_context = [(FULL, None), (tick, Some(Change::Rebase { skew: 8 })), (tick, Some(upgrade))].map(
             |(envelope, change)| Envelope { context: Some(Context { seen: 6, base: 7, change }), ..envelope },
         );
-        for envelope in
-            [FULL, tick, Envelope { time: None, ..FULL }, Envelope::default()].into_iter().chain(in_context)
+        let declaration = Declaration { service: "orders".parse().unwrap(), version: 2, replaces: 3 };
+        let with_notes = [
+            Envelope { note: Some(ShapeNote::Declares(declaration)), command: b"shape", ..tick },
+            Envelope {
+                note: Some(ShapeNote::Validated(Validation::new(declaration.service, 2))),
+                ..in_context[0]
+            },
+        ];
+        for envelope in [FULL, tick, Envelope { time: None, ..FULL }, Envelope::default()]
+            .into_iter()
+            .chain(in_context)
+            .chain(with_notes)
         {
             let value = envelope.seal(1, 2);
             assert!(value.len() <= envelope.command.len() + OVERHEAD_MAX);

@@ -2,11 +2,14 @@
 //!
 //! Replicas tell each other once a second which versions they can apply. A switch waits until all that run
 //! have the new one. That is a courtesy: a replica that was not heard stops at the switch, and never diverges.
+//! A typed service changes its recorded shape within a version by the same rule.
 
 use super::Replica;
-use super::service::Identity;
+use super::envelope::Declaration;
+use super::service::{Identity, Needs};
 use crate::limits::{MS, REPLICAS};
 use crate::protocol::Nanos;
+use crate::protocol::learner::Learner;
 use alloc::collections::BTreeMap;
 use core::fmt;
 use core::ops::RangeInclusive;
@@ -23,10 +26,23 @@ const REQUEST_LIFE: Nanos = 500 * MS;
 pub(super) struct Rollout {
     /// The other replicas of the service: when each was heard, and its versions.
     peers: BTreeMap<u16, (Nanos, RangeInclusive<u32>)>,
+    /// The same with a hash of each one's shape.
+    shapes: BTreeMap<u16, (Nanos, u64)>,
     listens_since: Option<Nanos>,
     report_at: Nanos,
     /// The version to switch to, and until when.
     request: Option<(u32, Nanos)>,
+}
+
+/// What the log lacks of a typed service's shape. Calls wait unless it is settled.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum ShapeNeed {
+    #[default]
+    Settled,
+    /// The replica does not know enough of the log or its peers yet.
+    Undecided,
+    /// A tick should declare the replica's own shape, or else that the shape is unknown.
+    Due { declaration: Declaration, is_own: bool },
 }
 
 /// Why a service does not switch to a version.
@@ -53,8 +69,20 @@ impl Rollout {
         if is_due {
             self.report_at = now + REPORT_INTERVAL;
             self.peers.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
+            self.shapes.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
         }
         is_due
+    }
+
+    pub fn has_peers(&self) -> bool {
+        !self.peers.is_empty()
+    }
+
+    pub fn hears_shape(&mut self, now: Nanos, peer: u16, shape: u64) {
+        self.shapes.remove(&peer);
+        if self.shapes.len() < REPLICAS {
+            self.shapes.insert(peer, (now, shape));
+        }
     }
 
     pub fn hears(&mut self, now: Nanos, peer: u16, versions: RangeInclusive<u32>) {
@@ -89,6 +117,33 @@ impl Replica {
             *request = Some((version, now + REQUEST_LIFE));
         }
         Ok(false)
+    }
+
+    pub(super) fn shape_need(&self, now: Nanos, learner: &Learner) -> ShapeNeed {
+        let Needs { identity, version, contract: Some(ref contract), .. } = self.needs else {
+            return ShapeNeed::Settled;
+        };
+        // The types of a release describe its highest version.
+        let is_own = version == identity.highest;
+        let Rollout { shapes, listens_since, .. } = &self.rollout;
+        let is_certain = match &contract.active {
+            _ if self.level < level::SHAPES || version < identity.lowest => return ShapeNeed::Settled,
+            None => true,
+            Some(active) if !is_own || active.hash == contract.own_hash => return ShapeNeed::Settled,
+            Some(active) if active.shape.is_empty() => true,
+            Some(_) if shapes.values().any(|(_, shape)| *shape != contract.own_hash) => {
+                return ShapeNeed::Settled;
+            }
+            Some(_) => {
+                learner.is_only_replica() && learner.peers().is_empty()
+                    || listens_since.is_some_and(|since| now - since >= LISTENING_TIME)
+            }
+        };
+        if !is_certain || !learner.has_read_to_end() {
+            return ShapeNeed::Undecided;
+        }
+        let declaration = Declaration { service: identity.name, version, replaces: contract.recorded_hash() };
+        ShapeNeed::Due { declaration, is_own }
     }
 
     /// The version to which a tick should switch the service now.

@@ -4,12 +4,14 @@
 //! each value through [`Service::apply`].
 
 mod bookkeeping;
+mod contract;
 mod identity;
 
+pub use contract::{ActiveShape, CommandOutcome, CommandRules, Contract, Translation};
 pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of};
 
 use super::calls::Refusal;
-use super::envelope::{Change, Context, Envelope};
+use super::envelope::{Change, Context, Envelope, ShapeNote, Validation};
 use super::replies::{Lookup, Replies};
 use super::timeline::{TimeBase, Timeline};
 use super::timers::Timers;
@@ -17,6 +19,8 @@ use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::{Position, ValueOrigin};
 use crate::pure_std::io::{self, Read};
 use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use bookkeeping::Changes;
 use core::ops::RangeInclusive;
@@ -47,6 +51,15 @@ pub trait Machine {
     }
     fn set_service_version(&mut self, _version: u32) {}
     fn on_upgrade(&mut self, _version: u32) {}
+
+    /// `Some`: the state machine is typed. See [`Contract`].
+    fn shape(&self) -> Option<Arc<[u8]>> {
+        None
+    }
+    /// Tells a typed state machine the recorded shape. It returns rules if there is one, or else refuses it.
+    fn adopt_shape(&mut self, _recorded: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+        Ok(None)
+    }
 }
 
 pub struct Service<M> {
@@ -66,6 +79,11 @@ pub struct Service<M> {
     /// The replica that sent the last tick or stamp. Only a hint, which snapshots omit.
     ticker: Option<u16>,
     callback: Callback,
+    contract: Option<Arc<Contract>>,
+    /// A running hash of which commands took effect since the first shape was recorded.
+    outcomes: u64,
+    /// It has a name, and has restored a state without one.
+    has_taken_name: bool,
 }
 
 /// A method of the state machine that [`Service::apply`] calls.
@@ -80,7 +98,7 @@ pub enum Callback {
 }
 
 /// What a [`Service`] needs of its replica.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Default)]
 pub struct Needs {
     pub(super) identity: Identity,
     pub(super) version: u32,
@@ -96,6 +114,15 @@ pub struct Needs {
     /// See [`Timeline`].
     pub(super) values: u64,
     pub(super) base: TimeBase,
+    pub(super) contract: Option<Arc<Contract>>,
+    pub(super) outcomes: u64,
+    pub(super) has_taken_name: bool,
+}
+
+impl Needs {
+    pub(super) fn active_shape(&self) -> Option<&ActiveShape> {
+        self.contract.as_ref()?.active.as_ref()
+    }
 }
 
 /// Whether the caller gets the reply.
@@ -118,8 +145,14 @@ impl<M: Machine> Service<M> {
             record_room: None,
             ticker: None,
             callback: Callback::Apply,
+            contract: None,
+            outcomes: 0,
+            has_taken_name: false,
         };
         service.load_records()?;
+        // The records of a database have no place for the hash of outcomes.
+        let shape = service.machine.shape().filter(|_| service.record_room.is_none());
+        service.contract = shape.map(|shape| Arc::new(Contract::new(shape)));
         service.ask_position()?;
         service.lacks_records.take_if(|lacks| !*lacks);
         Ok(service)
@@ -141,7 +174,7 @@ impl<M: Machine> Service<M> {
             self.apply_envelope(origin, envelope, reply, &mut changes)?
         } else {
             self.show_time(false);
-            self.run(origin, value, reply)?;
+            self.run(origin, (value, None), reply)?;
             if self.lacks_records.is_none() {
                 self.ask_position()?;
             }
@@ -161,6 +194,11 @@ impl<M: Machine> Service<M> {
         &self.callback
     }
 
+    /// The active version.
+    pub fn version(&self) -> u32 {
+        self.version
+    }
+
     pub fn needs(&mut self) -> Needs {
         let (timers, timeline) = (self.machine.timers(), self.timeline);
         let due = |timers: &Timers| timeline.map_or(timers.next_tick(), |line| line.next_tick(timers));
@@ -176,6 +214,9 @@ impl<M: Machine> Service<M> {
             now: self.now,
             values: timeline.unwrap_or_default().values,
             base: timeline.unwrap_or_default().base,
+            contract: self.contract.clone().filter(|_| self.lacks_records != Some(true)),
+            outcomes: self.outcomes,
+            has_taken_name: self.has_taken_name,
         }
     }
 
@@ -194,7 +235,9 @@ impl<M: Machine> Service<M> {
         reply: &mut Vec<u8>,
         changes: &mut Changes,
     ) -> Result<Verdict, Unsupported> {
-        let Envelope { id, tick, context, command, .. } = envelope;
+        let Envelope { id, tick, context, note, command, .. } = envelope;
+        let validation =
+            if let Some(ShapeNote::Validated(validation)) = note { Some(validation) } else { None };
         if !self.has_bookkeeping() {
             self.ask_position()?; // a database may have committed since its first command
         }
@@ -208,7 +251,7 @@ impl<M: Machine> Service<M> {
         if self.lacks_records == Some(true) {
             // Its sender did not know yet. To end here would end every replica at every restart.
             if tick.is_none() {
-                self.run(origin, command, reply)?;
+                self.run(origin, (command, validation), reply)?;
             }
             return Ok(Ok(()));
         }
@@ -225,15 +268,26 @@ impl<M: Machine> Service<M> {
             (self.version, self.callback, changes.needs_whole) = (upgrade, Callback::Upgrade, true);
             self.machine.on_upgrade(upgrade);
             self.machine.set_service_version(upgrade);
+            self.forget_shape()?;
+        }
+        if let Some(ShapeNote::Declares(declaration)) = note {
+            self.declare(origin.position, declaration, command)?;
         }
         if tick.is_some() {
             return Ok(Ok(()));
         }
-        match id.map_or(Lookup::New, |id| self.replies.look_up(id, command, self.now)) {
+        let hash = id.and(self.active_shape()).map(|active| active.rules.identify(command).to_be_bytes());
+        let essence = hash.as_ref().map_or(command, |hash| hash);
+        let look_up = |id| match self.replies.look_up(id, essence, self.now) {
+            // The first try may have come before the first shape.
+            Lookup::Reused => self.replies.look_up(id, command, self.now),
+            found => found,
+        };
+        match id.map_or(Lookup::New, look_up) {
             Lookup::New => {
-                self.run(origin, command, reply)?;
+                self.run(origin, (command, validation), reply)?;
                 if let Some(id) = id {
-                    self.replies.insert(id, command, reply);
+                    self.replies.insert(id, essence, reply);
                     changes.has_reply = true;
                 }
                 self.ask_position()?; // each time, because a database may commit late
@@ -247,9 +301,17 @@ impl<M: Machine> Service<M> {
     }
 
     #[inline]
-    fn run(&mut self, origin: &ValueOrigin, command: &[u8], reply: &mut Vec<u8>) -> Result<(), Unsupported> {
+    fn run(
+        &mut self,
+        origin: &ValueOrigin,
+        (command, validation): (&[u8], Option<Validation>),
+        reply: &mut Vec<u8>,
+    ) -> Result<(), Unsupported> {
         self.identity.check_version(self.version)?;
         self.callback = Callback::Apply;
+        if self.active_shape().is_some() {
+            return self.run_typed(origin, (command, validation), reply);
+        }
         self.machine.apply(origin, command, reply);
         Ok(())
     }

@@ -2,15 +2,17 @@
 
 use super::calls::Refusal;
 use super::digests::field;
-use super::envelope::{Change, Context};
-use super::service::{FIRST_VERSION, Needs};
-use super::{Action, Persistence, Phase, Replica};
+use super::envelope::{Change, Context, Validation};
+use super::naming::Naming;
+use super::rollout::ShapeNeed;
+use super::service::{Contract, FIRST_VERSION, Needs};
+use super::{Action, Persistence, Replica};
 use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
 use crate::protocol::safety::value_list::Position;
-use wire::{Agreement, ReplicaReport, ServiceReport, StateDigest, level};
-use zerocopy::FromZeros;
+use alloc::sync::Arc;
+use wire::{Agreement, ReplicaReport, ServiceReport, level};
 
 /// How long calls wait at level 1 before they are refused. A new log raises its level by itself.
 const RAISE_WAIT: Nanos = 1000 * MS;
@@ -32,7 +34,7 @@ pub struct Status {
 }
 
 /// What [`super::calls::Calls`] needs to know of the replica.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Briefing {
     pub status: Status,
     pub(super) gate: Gate,
@@ -46,6 +48,10 @@ pub struct Briefing {
     pub(super) offset: Option<Nanos>,
     /// When a tick is due by the replica's clock, and how many timers it has seen.
     pub(super) tick: Option<(Nanos, u64)>,
+    pub(super) contract: Option<Arc<Contract>>,
+    pub(super) shape_need: ShapeNeed,
+    /// The mark for validated commands, if they need one.
+    pub(super) validation: Option<Validation>,
 }
 
 /// What becomes of a command that needs an envelope.
@@ -78,7 +84,13 @@ impl Replica {
             self.due_upgrade(now).map(|version| Change::Upgrade { service: needs.identity.name, version });
         let change = self.clock.rebase.map(|skew| Change::Rebase { skew }).or(upgrade);
         let context = Context { seen: needs.values, base: self.clock.base.number, change };
+        let shape_need = match self.naming {
+            Naming::Unconfirmed => ShapeNeed::Undecided,
+            _ => self.shape_need(now, learner),
+        };
         let tick = match change {
+            _ if shape_need == ShapeNeed::Undecided => None,
+            _ if shape_need != ShapeNeed::Settled => Some((0, 0)),
             Some(_) => Some((0, 0)),
             None => self.timer_tick(learner.id()).filter(|_| gate == Gate::Open),
         };
@@ -90,6 +102,12 @@ impl Replica {
             context: (self.level >= level::MEMBERS).then_some(context),
             offset,
             tick: tick.filter(|_| has_level && self.is_current(learner)),
+            contract: needs.contract.clone(),
+            shape_need,
+            validation: needs
+                .active_shape()
+                .filter(|active| self.level >= level::SHAPES && active.rules.needs_validation())
+                .map(|_| Validation::new(needs.identity.name, needs.identity.highest)),
         }
     }
 
@@ -123,28 +141,30 @@ impl Replica {
         while let Some((index, reading)) = link.readings.pop() {
             self.clock.hears(now, index, link.acceptors(), reading);
         }
+        link.reports.iter().for_each(|(_, news)| self.naming.hears(now, news.service));
         for (peer, news) in
             link.reports.drain(..).filter(|(_, news)| news.service == self.needs.identity.name)
         {
             self.rollout.hears(now, peer, news.versions());
-            if news.replica.digests().next().is_some() {
+            if news.replica.digests().next().is_some() && self.needs.active_shape().is_none() {
                 self.digests.hears(now, peer, &news.replica);
             }
         }
-        if self.digests.agreement == Agreement::Diverged && self.is_following() {
-            (self.phase, self.prefix.until) = (Phase::Diverged, None);
-            let last = self.prefix.last.expect("it has a digest");
-            return Some(Action::Quarantine { last, differs_after: self.digests.compared });
+        let name = self.needs.identity.name;
+        for (peer, report) in link.comparisons.drain(..).filter(|(_, report)| report.service == name) {
+            self.hears_comparison(now, peer, &report);
         }
-        self.digests.turn(now, self.settled());
-        if self.digests.is_due {
-            return Some(Action::Digest);
+        if let Some(action) = self.compare(now) {
+            return Some(action);
         }
         if self.needs.wants_time && self.level >= level::CONTROLS && self.clock.asks(now, log_id) {
             link.asks_clocks = Some(now);
             return Some(Action::Turn);
         }
-        if self.digests.take_news() | (has_level_3 && self.rollout.is_report_due(now)) {
+        if self.digests.take_news()
+            | self.comparison.outcomes.take_news()
+            | (has_level_3 && self.rollout.is_report_due(now))
+        {
             link.tells_peers = true;
             self.update_report(now, learner);
             return Some(Action::Turn);
@@ -162,15 +182,12 @@ impl Replica {
             saved: self.saves.durable,
             lag,
             leader: link.leader,
-            agreement: self.digests.agreement,
+            agreement: self.agreement(),
             lacks_time: self.needs.has_timers && self.clock.has_given_up(now),
             version: self.needs.version.max(self.needs.identity.lowest),
             clock_offset: self.needs.base.skew,
         };
-        let digest = |at: usize| match self.digests.own.get(at) {
-            Some(&(after, digest)) => StateDigest { after: field(after), digest: digest.into() },
-            None => StateDigest::new_zeroed(),
-        };
+        let [newest, second, third] = self.digests.recent(self.needs.active_shape().is_none());
         let replica = ReplicaReport {
             applied: field(status.applied.unwrap_or_default()),
             saved: field(status.saved.unwrap_or_default()),
@@ -178,10 +195,11 @@ impl Replica {
             is_ready: status.is_ready.into(),
             lacks_time: status.lacks_time.into(),
             agreement: status.agreement as u8,
-            newest: digest(0),
-            second: digest(1),
-            third: digest(2),
+            newest,
+            second,
+            third,
         };
+        link.comparison = self.comparison_report(now);
         link.names_service = self.level >= level::MEMBERS;
         link.report = ServiceReport {
             replica,

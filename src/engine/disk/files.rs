@@ -579,7 +579,7 @@ mod tests {
         assert_eq!(Segments::of(directory.path()).segments().unwrap()[0], 3);
         assert_eq!(marker(), Some(9));
         for level_3 in [true, false] {
-            markers::require(directory.path(), Features { level_2: true, level_3, converted: false })
+            markers::require(directory.path(), Features { level_2: true, level_3, ..Features::default() })
                 .unwrap();
             assert_eq!(marker(), Some(10), "the format never falls");
         }

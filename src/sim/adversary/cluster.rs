@@ -209,7 +209,7 @@ impl Adversary {
             self.say(format!("packets of {packet} bytes"));
         }
         if self.cluster.is_mixed {
-            let level = self.chance.pick(&[level::BASE, level::CONTROLS]);
+            let level = self.chance.pick(&[level::BASE, level::CONTROLS, level::MEMBERS]);
             self.say(format!("programs have level {level}"));
         }
         if self.cluster.learners_save {

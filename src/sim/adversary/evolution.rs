@@ -15,6 +15,9 @@ impl Adversary {
         if self.cluster.learners > 1 && self.chance.percent(45) {
             self.say("there are two services");
         }
+        if self.chance.percent(40) {
+            self.say("services are typed");
+        }
         if !self.cluster.service.is_empty() && self.chance.percent(50) {
             self.say("clocks may step");
         }

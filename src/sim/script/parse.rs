@@ -122,6 +122,7 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
             Sentence::WrongClock(id(acceptor)?, duration(time)? as i64 * if *way == "fast" { 1 } else { -1 })
         }
         ["there", "are", "two", "services"] => Sentence::Evolve(Evolve::TwoServices),
+        ["services", "are", "typed"] => Sentence::Evolve(Evolve::TypedServices),
         ["clocks", "may", "step"] => Sentence::Evolve(Evolve::ClocksMayStep),
         ["clocks", "are", "right"] => Sentence::Evolve(Evolve::ClocksStep(0)),
         ["clocks", "are", time, "fast"] => Sentence::Evolve(Evolve::ClocksStep(duration(time)? as i64)),

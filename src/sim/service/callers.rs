@@ -19,7 +19,7 @@ pub enum Ask {
 
 pub struct Caller {
     ask: Ask,
-    id: u64,
+    pub id: u64,
     pub began: Nanos,
     /// [`Model::visible`] at that time; 0 for a retry, whose command may be older.
     visible: usize,

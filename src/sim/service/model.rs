@@ -1,12 +1,13 @@
 //! The plain model: one list of values, of which every state is a prefix.
 
 use super::subject::{Effect, Image, Live, Release, Workload, hash};
+use super::typed::Decoders;
 use crate::chance::{Chance, mix};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_core::replica::envelope::Envelope;
 use paxos_core::replica::service::Unsupported;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 /// How the panic begins that reports different effects of one command.
@@ -19,6 +20,8 @@ pub struct Model {
     order: Vec<Ordered>,
     /// By the id of a call: its length in the log, and what the state machine gets for it.
     commands: Vec<(usize, Rc<[u8]>)>,
+    /// The calls that not every typed release can decode.
+    pub novelties: BTreeMap<u64, Decoders>,
     /// Commands that may still enter the order.
     pending: BTreeSet<u64>,
     /// Sessions of plain clients, and how many of their values were acknowledged.
@@ -36,6 +39,7 @@ struct Ordered {
     id: Option<u64>,
     /// What the state machine gets. `None`: a tick.
     input: Option<Rc<[u8]>>,
+    decoders: Decoders,
     /// The cluster and the instance.
     place: (u32, u64),
     after: State,
@@ -86,6 +90,7 @@ impl Model {
             replicas,
             order: Vec::new(),
             commands: Vec::new(),
+            novelties: BTreeMap::new(),
             pending: BTreeSet::new(),
             promised: Vec::new(),
             requests: Vec::new(),
@@ -144,9 +149,14 @@ impl Model {
                 None => self.workload.command(chance, time).into(),
             });
             let (place, value) = ((cluster, position.instance), value.into());
+            let decoders = match id {
+                None if origin.sequence % 8 == 7 => Decoders::None,
+                _ => id.and_then(|id| self.novelties.get(&id).copied()).unwrap_or_default(),
+            };
             self.order.push(Ordered {
                 id,
                 input,
+                decoders,
                 place,
                 after,
                 origin: *origin,
@@ -168,8 +178,8 @@ impl Model {
         origin: &ValueOrigin,
         who: &str,
     ) -> Result<Effect, Unsupported> {
-        let Ordered { value, input, effects, .. } = &mut self.order[state.count - 1];
-        let effect = live.apply(origin, value, input.clone())?;
+        let Ordered { value, input, decoders, effects, .. } = &mut self.order[state.count - 1];
+        let effect = live.apply(origin, value, (input.clone(), *decoders))?;
         effects[live.0.machine.service].get_or_insert_with(|| effect.clone());
         self.compare(state.count - 1, live, &effect, who);
         Ok(effect)
@@ -177,8 +187,9 @@ impl Model {
 
     /// Applies the value at this index of the order once more.
     pub fn reapply(&self, live: &mut Live, at: usize, who: &str) {
-        let Ordered { origin, value, input, .. } = &self.order[at];
-        let effect = live.apply(origin, value, input.clone()).unwrap_or_else(|error| panic!("{error}"));
+        let Ordered { origin, value, input, decoders, .. } = &self.order[at];
+        let effect =
+            live.apply(origin, value, (input.clone(), *decoders)).unwrap_or_else(|error| panic!("{error}"));
         self.compare(at, live, &effect, who);
     }
 

@@ -4,16 +4,18 @@
 //! the values of plain clients. In place of each, the state machine gets a command of its [`Workload`].
 
 use super::model::{Model, State};
+use super::typed::{Decoders, OpaqueRules, UNDECODABLE};
 use crate::Chance;
 use crate::chance::mix;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
-use paxos_core::replica::service::{Machine, Unsupported, Verdict};
+use paxos_core::replica::service::{CommandRules, Machine, Unsupported, Verdict};
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
 use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
 use std::rc::Rc;
+use std::sync::Arc;
 
 /// Writes the state as it was when this was made.
 pub type Snapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()>>;
@@ -45,11 +47,12 @@ pub struct Release {
     pub service: usize,
     pub name: wire::ServiceName,
     pub highest: u32,
+    pub is_typed: bool,
 }
 
 impl Default for Release {
     fn default() -> Release {
-        Release { service: 0, name: wire::ServiceName::NONE, highest: 1 }
+        Release { service: 0, name: wire::ServiceName::NONE, highest: 1, is_typed: false }
     }
 }
 
@@ -60,6 +63,8 @@ pub struct Translator {
     pub subject: Box<dyn Subject>,
     /// The command that stands for the value which is being applied.
     input: Option<Rc<[u8]>>,
+    decoders: Decoders,
+    release: Release,
     /// The index of its service.
     pub service: usize,
     /// The active version.
@@ -110,7 +115,15 @@ impl Live {
             subject.restore(&mut &image.machine[..]).map_err(|error| error.to_string())?;
         }
         let records = has_records.then(|| (image.records.clone(), image.state.last.filter(|_| is_committed)));
-        let translator = Translator { subject, input: None, service: release.service, version: 0, records };
+        let translator = Translator {
+            subject,
+            input: None,
+            decoders: Decoders::All,
+            release,
+            service: release.service,
+            version: 0,
+            records,
+        };
         let mut live = Live(Service::new(translator).map_err(|error| error.to_string())?);
         if image.state.count > 0 && !is_committed {
             live.try_restore(image).map_err(|error| error.to_string())?;
@@ -127,16 +140,22 @@ impl Live {
     }
 
     /// # Errors
-    /// When the value switches to a version that this release lacks.
+    /// When the value switches to a version that this release lacks, or is a command of such a version.
     pub fn apply(
         &mut self,
         origin: &ValueOrigin,
         value: &[u8],
-        input: Option<Rc<[u8]>>,
+        (input, decoders): (Option<Rc<[u8]>>, Decoders),
     ) -> Result<Effect, Unsupported> {
-        self.0.machine.input = input;
+        (self.0.machine.input, self.0.machine.decoders) = (input, decoders);
         let mut reply = Vec::new();
         let verdict = self.0.apply(origin, value, &mut reply)?;
+        let is_own = matches!(decoders, Decoders::Since { service, .. } if service == self.0.machine.service);
+        assert!(
+            !is_own || reply != UNDECODABLE,
+            "a release skips the command at {}, which another one applies",
+            origin.position
+        );
         Ok(Effect { verdict, reply, fingerprint: self.fingerprint() })
     }
 
@@ -202,6 +221,9 @@ impl Image {
 
 impl Machine for Translator {
     fn apply(&mut self, origin: &ValueOrigin, _: &[u8], reply: &mut Vec<u8>) {
+        if self.release.is_typed && !self.decoders.include(self.release) {
+            return reply.extend_from_slice(UNDECODABLE);
+        }
         self.subject.apply(origin, self.input.as_ref().expect("a tick is no command"), reply);
     }
 
@@ -251,6 +273,14 @@ impl Machine for Translator {
 
     fn on_upgrade(&mut self, version: u32) {
         self.subject.on_upgrade(version);
+    }
+
+    fn shape(&self) -> Option<Arc<[u8]>> {
+        self.release.is_typed.then(|| self.release.highest.to_be_bytes().into())
+    }
+
+    fn adopt_shape(&mut self, _: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+        Ok(Some(Box::new(OpaqueRules)))
     }
 }
 

@@ -11,7 +11,7 @@ use crate::script::Evolve;
 use crate::service::subject::{Image, Live, Release};
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
-use paxos_core::replica::envelope::{Change, Envelope};
+use paxos_core::replica::envelope::{Change, Envelope, ShapeNote};
 use wire::ServiceName;
 
 /// How much a rebase may add to cluster time, because readings take time.
@@ -23,6 +23,8 @@ pub(crate) struct Evolution {
     /// The highest version of the state machines that start now, and of all that ever started.
     pub deployed: u32,
     pub newest: u32,
+    /// See [`crate::service::typed`].
+    pub is_typed: bool,
     pub may_step: bool,
     /// How far all wall clocks are ahead.
     pub clock_error: i64,
@@ -36,6 +38,7 @@ impl Default for Evolution {
             names: vec![ServiceName::NONE],
             deployed: 1,
             newest: 1,
+            is_typed: false,
             may_step: false,
             clock_error: 0,
             lead: 0,
@@ -47,13 +50,14 @@ impl World {
     pub(crate) fn evolve(&mut self, sentence: Evolve) -> Checked {
         let (evolution, has_begun) = (&mut self.service.evolution, self.service.replicas > 0);
         match sentence {
-            Evolve::TwoServices | Evolve::ClocksMayStep if has_begun => {
+            Evolve::TwoServices | Evolve::TypedServices | Evolve::ClocksMayStep if has_begun => {
                 return Err(Failure::Script("that comes before the replicas".into()));
             }
             Evolve::TwoServices => {
                 evolution.names =
                     [self.chance.pick(&["", "a"]), "b"].map(|name| name.parse().unwrap_or_default()).into();
             }
+            Evolve::TypedServices => evolution.is_typed = true,
             Evolve::ClocksMayStep => evolution.may_step = true,
             Evolve::ClocksStep(_) if !evolution.may_step => {
                 return Err(Failure::Script("`clocks may step` must come first".into()));
@@ -91,7 +95,12 @@ impl World {
     /// The code of a replica with this highest version.
     pub(super) fn release_of(&self, id: u16, highest: u32) -> Release {
         let service = self.service_of(id);
-        Release { service, name: self.service.evolution.names[service], highest }
+        Release {
+            service,
+            name: self.service.evolution.names[service],
+            highest,
+            is_typed: self.service.evolution.is_typed,
+        }
     }
 
     /// Starts a replica's state machine with what is on its disk. If the deployed code refuses that, the
@@ -130,6 +139,7 @@ impl World {
         self.count(match envelope.context.and_then(|context| context.change) {
             Some(Change::Rebase { .. }) => "rebase",
             Some(Change::Upgrade { .. }) => "version switched",
+            None if matches!(envelope.note, Some(ShapeNote::Declares(_))) => "shape declared",
             None if envelope.tick.is_some() => "tick",
             None => "envelope",
         });

@@ -10,6 +10,7 @@ use crate::service::callers::{Answer, Ask, Caller};
 use crate::service::directory::SimulatedDirectory;
 use crate::service::model::State;
 use crate::service::subject::{Image, Live};
+use crate::service::typed::Decoders;
 use crate::stream::Shape;
 use core::net::SocketAddr;
 use paxos_core::limits::{MS, US};
@@ -63,6 +64,7 @@ enum Job {
     Write(Position, Displaced, Image),
     Fetch(Option<(Position, Image)>),
     Restore(Image),
+    Digest(Option<u64>),
     TimeOut(CallId),
 }
 
@@ -220,7 +222,20 @@ impl World {
                 model.visible = model.visible.max(world.checker.lines() as usize);
             }
             let (caller, command) = Caller::new(ask, (now, time), &mut world.chance, model);
-            let id = replica.calls.push(command.as_ref().map(|(id, bytes)| Command { id: *id, bytes }));
+            let has_shape = replica.live.0.contract().is_some_and(|contract| contract.active.is_some());
+            if has_shape
+                && replica.core.level() >= level::SHAPES
+                && ask == Ask::Call
+                && world.chance.once_in(8)
+            {
+                let (service, version) = (replica.live.0.machine.service, replica.live.highest_version());
+                model.novelties.insert(caller.id, Decoders::Since { service, version });
+            }
+            let id = replica.calls.push(command.as_ref().map(|(id, bytes)| Command {
+                id: *id,
+                bytes,
+                is_validated: true,
+            }));
             replica.callers.insert(id, caller);
             if world.chance.once_in(8) {
                 world.schedule(&mut replica, Job::TimeOut(id));
@@ -245,6 +260,7 @@ impl World {
     }
 
     fn apply(&mut self, process: &mut Process, replica: &mut ReplicaHost) -> Checked {
+        let local = process.clock.local(self.now);
         let (cluster, learner) = (cluster_of(process), learner_of(&mut process.node));
         let (is_following, before) = (replica.core.takes_values(learner), replica.state.count);
         let mut replies = ReplyBatch::default();
@@ -279,7 +295,7 @@ impl World {
                 }
             }
             if replica.core.wants_digest() {
-                replica.core.digested(replica.live.0.machine.subject.digest());
+                self.take_digest(replica, local);
             }
         }
         replica.calls.applied(&mut replies);
@@ -293,13 +309,32 @@ impl World {
         Ok(())
     }
 
-    /// The service has a version that this replica lacks. Its operator starts it with the newest release.
+    /// A typed service computes its digests in another thread.
+    fn take_digest(&mut self, replica: &mut ReplicaHost, local: Nanos) {
+        if !replica.core.begin_digest(local, replica.live.0.needs()) {
+            return;
+        }
+        let digest = replica.live.0.machine.subject.digest();
+        if self.service.evolution.is_typed {
+            replica.core.digest_deferred(local);
+            self.schedule(replica, Job::Digest(digest));
+        } else {
+            replica.core.digested(digest);
+        }
+    }
+
+    /// The service has a version or a command that this replica lacks. Its operator starts it with the newest release.
     fn stop_outdated(&mut self, replica: &mut ReplicaHost, reason: Unsupported) {
+        let lacks_command = matches!(reason, Unsupported::Release(_));
         assert!(
-            reason.is_outdated() && replica.live.highest_version() < self.service.evolution.newest,
+            (reason.is_outdated() || lacks_command)
+                && replica.live.highest_version() < self.service.evolution.newest,
             "{reason}"
         );
-        self.note("outdated replica stopped", replica.id);
+        self.note(
+            if lacks_command { "stopped at a new command" } else { "outdated replica stopped" },
+            replica.id,
+        );
         self.service.evolution.deployed = self.service.evolution.newest;
         (replica.closes_with, replica.restarts) = (Some(0), true);
         replica.core.abandon();
@@ -382,7 +417,8 @@ impl World {
         match action {
             Action::Turn | Action::Reopen(_) => {}
             Action::LoadOlder => self.load_older(replica),
-            Action::Digest => replica.core.digested(replica.live.0.machine.subject.digest()),
+            Action::Digest => self.take_digest(replica, local),
+            Action::RefuseName { .. } => panic!("replica {} is said to have another name", replica.id),
             Action::Quarantine { .. } => panic!("replica {} is said to have diverged", replica.id),
             Action::Capture { with_snapshot } => {
                 self.service.model.check(&replica.state);
@@ -447,6 +483,22 @@ impl World {
 
     fn finish(&mut self, replica: &mut ReplicaHost, job: Job, local: Nanos) {
         match job {
+            // Invariant 23: a typed service may find only after writing a snapshot that it cannot read it.
+            Job::Write(position, displaced, image)
+                if self.service.evolution.is_typed && self.chance.once_in(16) =>
+            {
+                let write = |to: &mut dyn std::io::Write| {
+                    Image { state: State::GARBAGE, ..Image::default() }.write(to)?;
+                    Err(std::io::ErrorKind::InvalidData.into())
+                };
+                let before = self.service.disk(replica.id).state();
+                replica
+                    .core
+                    .snapshot_written(local, replica.store.save(image.head(position), displaced, write).ok());
+                replica.has_failed_to_save = true;
+                assert_eq!(self.service.disk(replica.id).state(), before, "an unreadable snapshot counts");
+                self.note("unreadable snapshot", replica.id);
+            }
             Job::Write(position, displaced, image) => {
                 let bytes = replica.store.save(image.head(position), displaced, |to| image.write(to)).ok();
                 replica.core.snapshot_written(local, bytes);
@@ -481,6 +533,7 @@ impl World {
                 replica.core.restored();
                 self.note("fetched", (replica.id, replica.state));
             }
+            Job::Digest(digest) => replica.core.digest_finished(local, digest),
             Job::TimeOut(id) => self.time_out(replica, id),
         }
     }

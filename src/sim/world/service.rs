@@ -90,6 +90,7 @@ impl World {
     pub(super) fn replace_replica_disk(&mut self, id: u16) {
         let needs_records = self.service.kind != ServiceKind::Plain;
         let may_be_database = self.service.workload.is_none()
+            && !self.service.evolution.is_typed
             && (!needs_records || self.conditions.oldest_level >= level::MEMBERS);
         self.service
             .disks

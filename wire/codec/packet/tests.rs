@@ -200,6 +200,17 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             &[&tail[10..20]],
         ),
         encoded(client, 0, &Submit::new(9, 12).fragment(Piece::cut(tail, 10, 2, 0xE1E2).0), &[&tail[20..]]),
+        encoded(
+            learner,
+            0,
+            &ComparisonReport {
+                service: "orders".parse().unwrap(),
+                shape: 0x5A.into(),
+                is_uncompared: 1,
+                ..ComparisonReport::new_zeroed()
+            },
+            &[],
+        ),
     ]
 }
 

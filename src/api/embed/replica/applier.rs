@@ -7,6 +7,7 @@
 use super::callers::CallerState;
 use super::machine::MachineState;
 use super::shared::Shared;
+use super::worker::Event;
 use super::{StateMachine, advice, callback};
 use crate::embed::Failure;
 use paxos_core::protocol::Nanos;
@@ -72,6 +73,9 @@ impl Applier {
         let (Some(learner), Some(mut state)) = (reactor.learner_mut(), shared.machine.try_lock()) else {
             return false;
         };
+        if self.core.expects_slow_digest(learner) {
+            return false;
+        }
         if self.core.takes_values(learner) {
             self.apply(shared, learner, &mut state, wakers);
         }
@@ -81,14 +85,14 @@ impl Applier {
             return false;
         }
         self.core.observe(learner);
-        let (now, briefing) = self.brief(shared, learner);
+        let (now, briefing @ Briefing { status, .. }) = self.brief(shared, learner);
         let has_chore =
             learner.is_save_wanted() && !self.core.is_saving() || !learner.link().readings.is_empty();
         let (session, mut callers) = (*learner.session(self.id), shared.callers.lock());
         self.report(&mut callers.calls);
         let is_tick_sooner =
             callers.calls.brief(now, briefing, &session).is_some_and(|due| due < self.wakes_at);
-        shared.signals.published(&briefing.status, wakers);
+        shared.signals.published(&status, wakers);
         if let Some(client) = reactor.client() {
             callers.calls.advance(&session, client);
         }
@@ -110,10 +114,10 @@ impl Applier {
 
     /// Publishes the status, and what callers need to submit. Returns when a timer needs a tick.
     pub fn publish<M>(&mut self, shared: &Shared<M>, learner: &mut Learner) -> Option<Nanos> {
-        let (now, briefing) = self.brief(shared, learner);
+        let (now, briefing @ Briefing { status, .. }) = self.brief(shared, learner);
         let due = shared.callers.lock().calls.brief(now, briefing, learner.session(self.id));
         let mut wakers = Vec::new();
-        shared.signals.published(&briefing.status, &mut wakers);
+        shared.signals.published(&status, &mut wakers);
         wakers.into_iter().for_each(Waker::wake);
         due
     }
@@ -205,7 +209,7 @@ impl Applier {
             }
         }
         if self.core.wants_digest() {
-            self.core.digested(callback::run("digest", || state.machine().digest())?);
+            take_digest(&mut self.core, shared, state)?;
         }
         Ok(())
     }
@@ -231,4 +235,24 @@ impl Applier {
         }
         calls.applied(&mut self.replies);
     }
+}
+
+/// Performs [`paxos_core::replica::Action::Digest`].
+#[cold]
+pub fn take_digest<M: StateMachine>(
+    core: &mut Replica,
+    shared: &Shared<M>,
+    state: &mut MachineState<M>,
+) -> Result<(), Failure> {
+    let now = shared.clock.now();
+    if !core.begin_digest(now, state.service.needs()) {
+        return Ok(());
+    }
+    callback::run("digest", || match state.machine().digest_job() {
+        Some(job) => {
+            core.digest_deferred(now);
+            shared.mailbox.send(Event::Copied(job));
+        }
+        None => core.digested(state.machine().digest()),
+    })
 }

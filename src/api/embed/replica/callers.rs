@@ -120,14 +120,14 @@ impl Callers {
     }
 
     /// Queues all of these commands or none, in a group of their own. There must be at least one.
-    pub fn start_many(self: &Arc<Self>, commands: &[&[u8]]) -> Result<Admitted, Error> {
+    pub fn start_many(self: &Arc<Self>, commands: &[Command<'_>]) -> Result<Admitted, Error> {
         let mut state = self.lock();
-        state.check_room(commands.len(), commands.iter().map(|bytes| bytes.len()).sum())?;
+        state.check_room(commands.len(), commands.iter().map(|command| command.bytes.len()).sum())?;
         let first = state.calls.next_id();
         let group = state.groups.open(self, first..first + commands.len() as CallId);
         let admitted = state.admit(group);
-        for bytes in commands {
-            state.calls.push(Some(Command { id: None, bytes }));
+        for command in commands {
+            state.calls.push(Some(*command));
         }
         Ok(admitted)
     }

@@ -6,7 +6,7 @@ use super::pending::{PendingCall, PendingCalls};
 use super::shared::Shared;
 use super::worker::Worker;
 use crate::embed::hub::HubOwner;
-use crate::embed::{Client, Config, Error, Failure, lock, spawn};
+use crate::embed::{Client, Config, Error, Failure, Shape, lock, spawn};
 use paxos_core::limits::VALUE_MAX;
 use paxos_core::replica::RequestId;
 use paxos_core::replica::calls::Command;
@@ -19,6 +19,8 @@ pub struct Handle<M> {
     pub client: Arc<Client>,
     thread: Mutex<Option<JoinHandle<()>>>,
     thread_id: ThreadId,
+    /// The shape of a typed state machine whose commands may need a mark.
+    validator: Option<Arc<Shape>>,
 }
 
 impl<M: StateMachine> Handle<M> {
@@ -30,11 +32,14 @@ impl<M: StateMachine> Handle<M> {
         directory: &Path,
         machine: M,
     ) -> Result<Handle<M>, Failure> {
+        // A release with several versions may run one whose shape is unknown.
+        let (lowest, highest) = machine.service_versions().into_inner();
+        let validator = machine.command_shape().filter(|shape| !shape.is_exact() || lowest < highest);
         let (worker, learner) = Worker::open(node, config, id, directory, machine)?;
         let (shared, client) = (Arc::clone(&worker.shared), Arc::clone(&worker.client));
         let thread = spawn(&format!("replica {id}"), move || M::run_thread(|| worker.run(learner)))?;
         let thread_id = thread.thread().id();
-        Ok(Handle { shared, client, thread: Mutex::new(Some(thread)), thread_id })
+        Ok(Handle { shared, client, thread: Mutex::new(Some(thread)), thread_id, validator })
     }
 }
 
@@ -44,14 +49,22 @@ impl<M> Handle<M> {
         if bytes.len() > VALUE_MAX {
             return PendingCall::refused(Error::TooLong);
         }
-        self.start(Some(Command { id, bytes }), None)
+        self.start(Some(self.command(id, bytes)), None)
     }
 
-    pub fn call_many(&self, commands: &[&[u8]]) -> PendingCalls {
-        if commands.is_empty() || commands.iter().any(|bytes| bytes.len() > VALUE_MAX) {
+    /// This runs the program's decoder, so no lock may be held.
+    #[inline]
+    fn command<'a>(&self, id: Option<RequestId>, bytes: &'a [u8]) -> Command<'a> {
+        let is_validated = self.validator.as_ref().is_some_and(|shape| shape.validate(bytes).is_ok());
+        Command { id, bytes, is_validated }
+    }
+
+    pub fn call_many(&self, commands: &[impl AsRef<[u8]>]) -> PendingCalls {
+        let commands: Vec<_> = commands.iter().map(|bytes| self.command(None, bytes.as_ref())).collect();
+        if commands.is_empty() || commands.iter().any(|command| command.bytes.len() > VALUE_MAX) {
             return PendingCalls::refused(Error::TooLong, commands.len());
         }
-        match self.shared.callers.start_many(commands) {
+        match self.shared.callers.start_many(&commands) {
             Ok(admitted) => {
                 self.submit(&admitted);
                 PendingCalls::new(admitted.group, commands.len())

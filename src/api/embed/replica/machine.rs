@@ -1,16 +1,16 @@
 //! The program's state machine, and the lock around it.
 
-use crate::embed::{Position, Value, lock};
+use crate::embed::{Position, Recorded, Shape, Value, lock, typed};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::envelope::Envelope;
-use paxos_core::replica::service::{FIRST_VERSION, Machine};
+use paxos_core::replica::service::{CommandRules, FIRST_VERSION, Machine};
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
 use std::io::{self, Read, Write};
 use std::ops::{Deref, DerefMut, RangeInclusive};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, TryLockError};
+use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 
 /// What a service does with the values of the cluster.
 ///
@@ -100,6 +100,31 @@ pub trait StateMachine: Send + 'static {
         None
     }
 
+    /// Copies the state, so that another thread computes the digest. `None`: ask [`StateMachine::digest`].
+    #[doc(hidden)]
+    fn digest_job(&self) -> Option<DigestJob> {
+        None
+    }
+
+    /// Once a shape is recorded, only digests of the same scheme are compared. The scheme may change only in
+    /// [`StateMachine::set_recorded_shape`].
+    #[doc(hidden)]
+    fn digest_scheme(&self) -> u64 {
+        0
+    }
+
+    /// `Some`: this is a typed service, whose commands and replies have the common JSON format.
+    #[doc(hidden)]
+    fn command_shape(&self) -> Option<Arc<Shape>> {
+        None
+    }
+
+    /// Tells a typed service the active version's shape, before each `restore` and whenever it changes.
+    #[doc(hidden)]
+    fn set_recorded_shape(&mut self, _recorded: Recorded<'_>) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Surrounds each run of commands, so that a binding takes its interpreter's lock only once.
     #[doc(hidden)]
     fn run_batch(batch: &mut dyn FnMut())
@@ -129,9 +154,13 @@ pub trait StateMachine: Send + 'static {
 /// Writes a state to a snapshot.
 pub type Snapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
 
+/// Computes the digest of a copy of a state. It fails if the state cannot be encoded.
+pub type DigestJob = Box<dyn FnOnce() -> io::Result<u64> + Send>;
+
 impl<'a> Value<'a> {
     /// What a state machine would get of this value. A replica wraps a command that has a request id or
-    /// a time stamp, and [`Value::bytes`] of a plain learner shows that. `None`: it only tells the time.
+    /// a time stamp, and [`Value::bytes`] of a plain learner shows that. `None`: it only tells the time,
+    /// or the shape of a typed service.
     ///
     /// A learner sees every try of a command with a request id, also those that replicas skip.
     pub fn command(&self) -> Option<&'a [u8]> {
@@ -194,6 +223,14 @@ impl<M: StateMachine> Machine for Hosted<M> {
 
     fn on_upgrade(&mut self, version: u32) {
         self.0.on_upgrade(version);
+    }
+
+    fn shape(&self) -> Option<Arc<[u8]>> {
+        self.0.command_shape().map(|shape| shape.text().as_bytes().into())
+    }
+
+    fn adopt_shape(&mut self, recorded: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+        typed::adopt(&mut self.0, recorded)
     }
 }
 

@@ -1,8 +1,8 @@
-//! Loads a replica's snapshot, and writes new ones in a thread of their own.
+//! Loads a replica's snapshot, and writes new ones in a thread that also computes digests.
 
 use super::machine::{Hosted, MachineState};
 use super::worker::{Event, Mailbox};
-use super::{Snapshot, StateMachine, callback};
+use super::{DigestJob, Snapshot, StateMachine, callback};
 use crate::embed::directory::SnapshotDirectory;
 use crate::embed::{Failure, FailureKind, Position, lock, spawn};
 use paxos_core::replica::Service;
@@ -28,6 +28,7 @@ pub struct Saver {
 enum Job {
     Save(SnapshotHead, Displaced, Snapshot),
     SetAside(SnapshotHead, Snapshot),
+    Digest(DigestJob),
 }
 
 impl Saver {
@@ -57,6 +58,10 @@ impl Saver {
                     Job::Save(head, displaced, state) => {
                         let written = lock(&writer).save(head, displaced, |to| write(state, to));
                         mailbox.send(Event::Written(written))
+                    }
+                    Job::Digest(job) => {
+                        let digest = panic::catch_unwind(AssertUnwindSafe(job));
+                        mailbox.send(Event::Digested(digest.ok().and_then(Result::ok)));
                     }
                     Job::SetAside(head, state) => {
                         if let Err(error) = lock(&writer).set_aside(head, |to| write(state, to)) {
@@ -91,6 +96,11 @@ impl Saver {
         self.jobs
             .send(Some(Job::Save(head, displaced, state)))
             .expect("the thread runs until this is dropped");
+    }
+
+    /// [`Event::Digested`] follows.
+    pub fn digest(&self, job: DigestJob) {
+        self.jobs.send(Some(Job::Digest(job))).expect("the thread runs until this is dropped");
     }
 
     /// Keeps a diverged state. Without one the file only marks the directory.

@@ -1,18 +1,19 @@
 //! The replica's thread. It runs the learner, applies commands, and performs the core's actions.
 
-use super::applier::Applier;
+use super::applier::{Applier, take_digest};
 use super::callers::Callers;
 use super::machine::{Hosted, MachineLock, MachineState};
 use super::peers::Peers;
 use super::saver::Saver;
 use super::shared::{Shared, end_pulse};
 use super::waits::ReplicaSignals;
-use super::{Snapshot, StateMachine, advice, callback};
+use super::{DigestJob, Snapshot, StateMachine, advice, callback};
 use crate::embed::hub::{Hub, HubOwner};
 use crate::embed::learner::Subscription;
 use crate::embed::transfer::Download;
 use crate::embed::{Client, Config, Error, Failure, FailureKind, Position, lock};
 use paxos_core::protocol::safety::sessions::Session;
+use paxos_core::replica::service::Unsupported;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Action, Capture, NoSave, Replica, Service, UpgradeRefusal};
 use paxos_engine::clock::{self, Clock};
@@ -46,6 +47,9 @@ pub enum Event {
     Upgrade(u32, Sender<Result<bool, UpgradeRefusal>>),
     ReloadKeys(Sender<Result<(), Error>>),
     Written(io::Result<u64>),
+    /// The state was copied for a digest, which the saver should compute.
+    Copied(DigestJob),
+    Digested(Option<u64>),
     /// A peer wants the state.
     Asked(Sender<(SnapshotHead, Snapshot)>),
     Connected(TcpStream),
@@ -205,8 +209,11 @@ impl<M: StateMachine> Worker<M> {
                     Action::Capture { with_snapshot } => self.capture(core, with_snapshot),
                     Action::LoadOlder => self.load_older(core),
                     Action::Digest => {
-                        let digest = self.inspect(core, "digest", |state| state.machine().digest());
-                        core.digested(digest.flatten());
+                        let taken = take_digest(core, &shared, &mut shared.machine.lock());
+                        taken.unwrap_or_else(|failure| self.abandon(core, failure));
+                    }
+                    Action::RefuseName { former, own } => {
+                        self.fail(core, Failure::unsupported(Unsupported::Renamed { former, own }))
                     }
                     Action::Quarantine { last, differs_after } => self.quarantine(core, last, differs_after),
                     Action::Fetch { peer, timeout } => {
@@ -321,6 +328,8 @@ impl<M: StateMachine> Worker<M> {
                 core.snapshot_written(self.shared.clock.now(), result.as_ref().ok().copied());
                 self.note_save(core, result.err().map(|error| error.to_string()));
             }
+            Event::Copied(job) => self.saver.digest(job),
+            Event::Digested(digest) => core.digest_finished(self.shared.clock.now(), digest),
             Event::Asked(peer) => {
                 if let Some(position) = core.offer()
                     && let Some(Some(snapshot)) =
@@ -350,7 +359,13 @@ impl<M: StateMachine> Worker<M> {
                         core.set_needs(self.shared.machine.lock().service.needs());
                     }
                     Err(error) if error.kind() == ErrorKind::ResourceBusy => core.peer_is_busy(),
-                    Err(error) => core.transfer_failed(error.kind() == ErrorKind::TimedOut),
+                    Err(error) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+                        // Every peer has the same recorded shape.
+                        Some(reason @ Unsupported::Release(_)) => {
+                            self.fail(core, Failure::unsupported(reason.clone()))
+                        }
+                        _ => core.transfer_failed(error.kind() == ErrorKind::TimedOut),
+                    },
                 }
             }
             Event::RestorePanicked => {
@@ -413,12 +428,14 @@ impl<M: StateMachine> Worker<M> {
         look: impl FnOnce(&mut MachineState<M>) -> T,
     ) -> Option<T> {
         let result = callback::run(name, || look(&mut self.shared.machine.lock()));
-        let end = |failure: Failure| {
-            self.note_save(core, Some(failure.to_string()));
-            core.abandon();
-            self.fail(core, failure);
-        };
-        result.map_err(end).ok()
+        result.map_err(|failure| self.abandon(core, failure)).ok()
+    }
+
+    /// Ends the replica without a save, because the state may be wrong.
+    fn abandon(&self, core: &mut Replica, failure: Failure) {
+        self.note_save(core, Some(failure.to_string()));
+        core.abandon();
+        self.fail(core, failure);
     }
 
     /// Logs each new reason why saves fail, and their recovery.

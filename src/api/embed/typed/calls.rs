@@ -1,7 +1,10 @@
 //! Calls with typed commands and replies.
 
 use super::json::{self, Form};
+use super::losses::LossFinder;
 use super::machine::{MALFORMED, OK, REJECTED, UNENCODABLE};
+use super::shape::Type;
+use super::shape::trace::shape_of;
 use super::{Service, Typed};
 use crate::embed::{CallError, Error, Node, PendingCall, Replica, RequestId};
 use serde::de::DeserializeOwned;
@@ -28,8 +31,8 @@ impl<S: Service> Replica<Typed<S>> {
     ///
     /// # Errors
     /// [`CallError::Refused`] with [`Error::Rejected`] when the service rejects the command.
-    /// [`Error::Malformed`] when JSON cannot hold the command or its reply. Otherwise as
-    /// [`Replica::try_call`].
+    /// [`Error::Malformed`] when JSON cannot hold the command or its reply, or the command uses something
+    /// that the active version lacks. Otherwise as [`Replica::try_call`].
     pub fn execute(&self, command: &S::Command, timeout: Duration) -> Result<S::Reply, CallError> {
         decode(&self.try_call(&encode::<S>(command)?, timeout)?)
     }
@@ -111,6 +114,19 @@ pub fn decode_command<S: Service>(bytes: &[u8]) -> serde_json::Result<S::Command
         (name, command) if name == own => Ok(command),
         _ => Err(serde::de::Error::custom("it is addressed to another service")),
     }
+}
+
+/// Fails unless this release decodes all the data of a command.
+pub fn validate<S: Service>(bytes: &[u8]) -> Result<(), String> {
+    let command = decode_command::<S>(bytes).map_err(|error| error.to_string())?;
+    // What JSON cannot hold again was not dropped.
+    let Some(again) = encode::<S>(&command).ok().filter(|again| again != bytes) else { return Ok(()) };
+    let schema = &shape_of::<S>().schema;
+    let addressed = Type::Tuple(vec![Type::Any, schema.commands.clone()]);
+    let root = if S::NAME.is_some() { &addressed } else { &schema.commands };
+    let finder = LossFinder { schema, retired: S::RETIRED, fits_recorded_shape: false };
+    let lost = finder.find(root, bytes, || Ok(again)).map_err(|error| error.to_string())?;
+    lost.map_or(Ok(()), |name| Err(format!("no field takes `{name}`")))
 }
 
 #[inline]

@@ -2,7 +2,14 @@
 //!
 //! `serde_json` writes a hash map in the order of its process's seed, and silently turns NaN and
 //! `Some(None)` into `null`. Either would set replicas apart. This writer sorts the former and refuses the
-//! latter. It leaves scalars and all reading to `serde_json`.
+//! latter. It leaves scalars and the reading of JSON to `serde_json`.
+//!
+//! Snapshots may need the [extended form](Form::Extended). CBOR and MessagePack would not do, because they
+//! also lose `Some(None)`.
+
+mod reader;
+
+pub use reader::{Reader, chain, hash_unordered, name};
 
 use serde::de::DeserializeOwned;
 use serde::ser::{self, Error as _, Serialize, Serializer};
@@ -10,16 +17,43 @@ use serde_json::{Error, Result};
 use std::any::type_name;
 
 /// Reading recurses, so a deeper value might overflow the stack of every replica that restores it.
-const DEPTH_MAX: usize = 400;
+pub const DEPTH_MAX: usize = 400;
 /// What a digest leaves out of a struct, so that a release can add a field.
-const EMPTY: [&[u8]; 7] = [b"null", b"false", b"0", b"0.0", b"\"\"", b"[]", b"{}"];
+pub const EMPTY: [&[u8]; 7] = [b"null", b"false", b"0", b"0.0", b"\"\"", b"[]", b"{}"];
+/// A snapshot leaves a longer collection unsorted, because sorting copies its text.
+const SORTED_MAX: usize = 1 << 16;
+/// Begins the name of a struct in which `serde_json` passes text that is JSON already.
+const RAW: &str = "$serde_json::private::";
+
+/// The prefixes of the extended form.
+pub const SOME: u8 = b'?';
+const BYTES: u8 = b'#';
+const FLOAT_32: u8 = b'F';
+const FLOAT_64: u8 = b'D';
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Form {
     /// Only hash maps and hash sets are sorted, because other collections may remember their order.
     Exact,
-    /// For digests. All maps and structs are sorted, and [empty](EMPTY) fields are left out.
+    /// For digests. All maps and structs are sorted, and [empty](EMPTY) fields are left out. What JSON
+    /// cannot hold has the extended form.
     Comparable,
+    /// For snapshots. It is exact, except that long collections are not sorted.
+    Stored,
+    /// For a snapshot that JSON cannot hold. A key is any value, `?null` is `Some(None)`, `#[1,2]` are bytes,
+    /// and a float that is not finite has `F` or `D` before its bits.
+    Extended,
+}
+
+impl Form {
+    fn is_json(self) -> bool {
+        matches!(self, Form::Exact | Form::Stored)
+    }
+
+    fn sorts<Collection>(self, items: &impl Iterator) -> bool {
+        is_hashed::<Collection>()
+            && (matches!(self, Form::Exact | Form::Comparable) || items.size_hint().0 <= SORTED_MAX)
+    }
 }
 
 #[inline]
@@ -42,6 +76,22 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     reader.end().map(|()| value)
 }
 
+pub fn too_deep() -> Error {
+    Error::custom(format_args!("a value is nested more than {DEPTH_MAX} levels deep"))
+}
+
+/// The name of a type without its module and its parameters.
+pub fn base_name(name: &str) -> &str {
+    name.split('<').next().and_then(|path| path.rsplit(':').next()).unwrap_or(name)
+}
+
+/// Whether the order of this collection's elements is no part of its value.
+pub fn is_set(name: &str) -> bool {
+    let name = base_name(name);
+    ["HashSet", "BTreeSet", "OrdSet", "BinaryHeap"].iter().any(|kind| name.ends_with(kind))
+        && name != "LinkedHashSet"
+}
+
 struct Writer<'a> {
     out: &'a mut Vec<u8>,
     form: Form,
@@ -61,7 +111,7 @@ impl<'a> Writer<'a> {
     #[inline]
     fn nested(&mut self) -> Result<Writer<'_>> {
         if self.depth == DEPTH_MAX {
-            return Err(Error::custom(format_args!("a value is nested more than {DEPTH_MAX} levels deep")));
+            return Err(too_deep());
         }
         Ok(Writer { out: self.out, form: self.form, depth: self.depth + 1 })
     }
@@ -85,11 +135,17 @@ impl<'a> Writer<'a> {
         self.key(name).map(|()| self)
     }
 
-    fn finite(self, is_finite: bool, number: impl Serialize) -> Result<()> {
-        if !is_finite {
+    fn float(self, number: impl Serialize + Copy + Into<f64>, prefix: u8, bits: u64) -> Result<()> {
+        if number.into().is_finite() {
+            return serde_json::to_writer(self.out, &number);
+        }
+        if self.form.is_json() {
             return Err(Error::custom("JSON has neither NaN nor infinity"));
         }
-        serde_json::to_writer(self.out, &number)
+        self.out.push(prefix);
+        // The bits of a computed NaN depend on the processor.
+        let is_vague = self.form == Form::Comparable && number.into().is_nan();
+        serde_json::to_writer(self.out, &if is_vague { 0 } else { bits })
     }
 }
 
@@ -187,14 +243,19 @@ impl<'a> Serializer for Writer<'a> {
 
     scalars!(serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64, serialize_i128: i128);
     scalars!(serialize_u8: u8, serialize_u16: u16, serialize_u32: u32, serialize_u64: u64, serialize_u128: u128);
-    scalars!(serialize_bool: bool, serialize_char: char, serialize_str: &str, serialize_bytes: &[u8]);
+    scalars!(serialize_bool: bool, serialize_char: char, serialize_str: &str);
+
+    fn serialize_bytes(self, bytes: &[u8]) -> Result<()> {
+        self.out.extend((self.form == Form::Extended).then_some(BYTES));
+        serde_json::to_writer(self.out, bytes)
+    }
 
     fn serialize_f32(self, number: f32) -> Result<()> {
-        self.finite(number.is_finite(), number)
+        self.float(number, FLOAT_32, number.to_bits().into())
     }
 
     fn serialize_f64(self, number: f64) -> Result<()> {
-        self.finite(number.is_finite(), number)
+        self.float(number, FLOAT_64, number.to_bits())
     }
 
     #[inline]
@@ -213,9 +274,13 @@ impl<'a> Serializer for Writer<'a> {
         let start = out.len();
         value.serialize(Writer { out, form, depth })?;
         match &out[start..] {
-            b"null" => Err(Error::custom("JSON cannot tell `Some` of a null from `None`; use an enum")),
-            _ => Ok(()),
+            b"null" if form.is_json() => {
+                return Err(Error::custom("JSON cannot tell `Some` of a null from `None`; use an enum"));
+            }
+            b"null" | [SOME, ..] => out.insert(start, SOME),
+            _ => {}
         }
+        Ok(())
     }
 
     fn serialize_unit_struct(self, _: &'static str) -> Result<()> {
@@ -276,7 +341,7 @@ impl<'a> Serializer for Writer<'a> {
 
     #[inline]
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Items<'a>> {
-        if name.starts_with("$serde_json::private::") {
+        if name.starts_with(RAW) {
             return Ok(Items { writer: self, starts: None, closing: b"" });
         }
         self.serialize_map(None)
@@ -295,8 +360,10 @@ impl<'a> Serializer for Writer<'a> {
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Result<()> {
-        let mut items = self.open(b'[', b"]", is_hashed::<I>())?;
-        elements.into_iter().try_for_each(|element| items.element(&element))?;
+        let mut elements = elements.into_iter();
+        let is_sorted = self.form.sorts::<I>(&elements);
+        let mut items = self.open(b'[', b"]", is_sorted)?;
+        elements.try_for_each(|element| items.element(&element))?;
         items.close()
     }
 
@@ -304,11 +371,10 @@ impl<'a> Serializer for Writer<'a> {
         self,
         entries: I,
     ) -> Result<()> {
-        let is_sorted = self.form == Form::Comparable || is_hashed::<I>();
+        let mut entries = entries.into_iter();
+        let is_sorted = self.form == Form::Comparable || self.form.sorts::<I>(&entries);
         let mut items = self.open(b'{', b"}", is_sorted)?;
-        entries
-            .into_iter()
-            .try_for_each(|(key, value)| ser::SerializeMap::serialize_entry(&mut items, &key, &value))?;
+        entries.try_for_each(|(key, value)| ser::SerializeMap::serialize_entry(&mut items, &key, &value))?;
         items.close()
     }
 }
@@ -323,7 +389,8 @@ impl ser::SerializeMap for Items<'_> {
         let out = &mut *self.writer.out;
         match out[start] {
             b'"' => {}
-            b'[' | b'{' | b'n' => {
+            _ if self.writer.form == Form::Extended => {}
+            b'[' | b'{' | b'n' if self.writer.form.is_json() => {
                 return Err(Error::custom(
                     "the key of a map must be a string, a number or an enum without fields",
                 ));
@@ -346,10 +413,22 @@ impl ser::SerializeMap for Items<'_> {
     }
 }
 
-macro_rules! items {
-    ($($trait:ident::$method:ident($($name:ident)?) => $write:ident),*) => {$(
-        impl ser::$trait for Items<'_> {
-            type Ok = ();
+/// Implements serde's traits for sequences and structs by the methods `element`, `field` and `close`.
+macro_rules! compounds {
+    ($items:ident => $ok:ty) => {
+        $crate::embed::typed::json::compounds!(
+            $items => $ok;
+            SerializeSeq::serialize_element() => element,
+            SerializeTuple::serialize_element() => element,
+            SerializeTupleStruct::serialize_field() => element,
+            SerializeTupleVariant::serialize_field() => element,
+            SerializeStruct::serialize_field(name) => field,
+            SerializeStructVariant::serialize_field(name) => field
+        );
+    };
+    ($items:ident => $ok:ty; $($trait:ident::$method:ident($($name:ident)?) => $write:ident),*) => {$(
+        impl ser::$trait for $items<'_> {
+            type Ok = $ok;
             type Error = Error;
 
             #[inline]
@@ -358,21 +437,15 @@ macro_rules! items {
             }
 
             #[inline]
-            fn end(self) -> Result<()> {
+            fn end(self) -> Result<$ok> {
                 self.close()
             }
         }
     )*};
 }
+pub(super) use compounds;
 
-items!(
-    SerializeSeq::serialize_element() => element,
-    SerializeTuple::serialize_element() => element,
-    SerializeTupleStruct::serialize_field() => element,
-    SerializeTupleVariant::serialize_field() => element,
-    SerializeStruct::serialize_field(name) => field,
-    SerializeStructVariant::serialize_field(name) => field
-);
+compounds!(Items => ());
 
 #[cfg(test)]
 mod tests {

@@ -2,14 +2,16 @@
 
 use super::calls::decode_command;
 use super::json::{self, Form};
-use super::{Context, Rejection, Service};
-use crate::embed::{Position, Snapshot, StateMachine, Timers, Value};
-use sha2::{Digest, Sha256};
+use super::losses::LossFinder;
+use super::shape::{Recorded, Schema, Shape, trace};
+use super::{Context, Rejection, Service, digest, snapshot};
+use crate::embed::{DigestJob, Position, Snapshot, StateMachine, Timers, Value};
 use std::io::{self, Read};
 use std::marker::PhantomData;
+use std::mem;
 use std::ops::{Deref, RangeInclusive};
-use std::sync::atomic::AtomicUsize;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Arc;
+use twox_hash::XxHash3_64;
 
 /// How each kind of reply begins. A brace ends it.
 pub(super) const OK: &[u8] = br#"{"ok":"#;
@@ -18,19 +20,23 @@ pub(super) const MALFORMED: &[u8] = br#"{"malformed":"#;
 /// The command was applied, and JSON cannot hold its reply.
 pub(super) const UNENCODABLE: &[u8] = br#"{"unencodable":"#;
 
-/// On average, a request for a digest encodes at most this many bytes. `_service.py` samples alike.
-const DIGEST_BUDGET: usize = 256 << 10;
-
 /// The [`StateMachine`] of a [`Service`]. It dereferences to the service, so reads see its fields.
 #[derive(Debug)]
 pub struct Typed<S> {
     state: S,
     timers: Timers,
     version: u32,
-    /// That of the last command.
-    instance: u64,
-    /// The length of the state's JSON at the last digest or restore.
-    size: AtomicUsize,
+    shape: Arc<Shape>,
+    active: ActiveSchema,
+}
+
+/// What [`Recorded`] has said.
+#[derive(Clone, Debug)]
+enum ActiveSchema {
+    Nothing,
+    Unknown,
+    /// With a hash of its text.
+    Known(Arc<Schema>, u64),
 }
 
 impl<S: Service> Typed<S> {
@@ -40,8 +46,8 @@ impl<S: Service> Typed<S> {
             state,
             timers: Timers::default(),
             version: *S::VERSIONS.start(),
-            instance: 0,
-            size: AtomicUsize::new(0),
+            shape: trace::shape_of::<S>(),
+            active: ActiveSchema::Nothing,
         }
     }
 
@@ -58,17 +64,22 @@ impl<S: Service> Typed<S> {
         )
     }
 
-    /// Picks one instance in 2^n for a large state. Replicas that differ in n share the rarer picks.
-    fn is_sampled(&self) -> bool {
-        let bits = usize::BITS - (self.size.load(Relaxed) / DIGEST_BUDGET).leading_zeros();
-        self.instance.wrapping_mul(0x9e37_79b9_7f4a_7c15).leading_zeros() >= bits
+    /// Returns the function that computes digests under the present shape.
+    fn digester(&self) -> impl FnOnce(&S) -> io::Result<u64> + Send + use<S> {
+        let (shape, active) = (Arc::clone(&self.shape), self.active.clone());
+        move |state| {
+            Ok(match &active {
+                ActiveSchema::Nothing => digest::of_json(state)?,
+                ActiveSchema::Unknown => digest::of_shape(state, &shape.schema)?,
+                ActiveSchema::Known(schema, _) => digest::of_shape(state, schema)?,
+            })
+        }
     }
 }
 
 impl<S: Service> StateMachine for Typed<S> {
     #[inline]
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
-        self.instance = command.position.instance;
         let (state, mut context) = self.split(Some(command.position));
         match decode_command::<S>(command.bytes).map(|command| state.apply(command, &mut context)) {
             Ok(Ok(answer)) => {
@@ -113,37 +124,61 @@ impl<S: Service> StateMachine for Typed<S> {
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
-        let state = self.state.clone();
+        let (state, shape) = (self.state.clone(), Arc::clone(&self.shape));
         Some(Box::new(move |to| {
-            let bytes = json::encode(&state, Form::Exact);
-            to.write_all(
-                &bytes.map_err(|error| io::Error::other(format!("the state cannot be encoded: {error}")))?,
-            )
+            to.write_all(&snapshot::encode(state, &shape.schema).map_err(io::Error::other)?)
         }))
     }
 
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
         let mut bytes = Vec::new();
         from.read_to_end(&mut bytes)?;
-        self.state = json::decode(&bytes).map_err(|error| {
-            let name = std::any::type_name::<S>();
-            io::Error::other(format!(
-                "the snapshot holds no {name}: {error}; a new field needs `#[serde(default)]`"
-            ))
-        })?;
-        *self.size.get_mut() = bytes.len();
+        let fits_recorded_shape = matches!(self.active, ActiveSchema::Known(..));
+        let finder = LossFinder { schema: &self.shape.schema, retired: S::RETIRED, fits_recorded_shape };
+        let previous =
+            mem::replace(&mut self.state, snapshot::decode(&bytes, &finder).map_err(io::Error::other)?);
+        self.state.on_restore(previous);
         Ok(())
     }
 
-    /// A state that cannot be encoded has no digest. Its next save reports why.
+    /// Only a state machine that wraps this one asks, because a replica takes [`Typed::digest_job`].
     fn digest(&self) -> Option<u64> {
         // Until the upgrade, peers may run a release whose state has other fields.
-        if !S::HAS_DIGEST || self.version < *S::VERSIONS.end() || !self.is_sampled() {
-            return None;
-        }
-        let bytes = json::encode(&self.state, Form::Comparable).ok()?;
-        self.size.store(bytes.len(), Relaxed);
-        Sha256::digest(&bytes).first_chunk().copied().map(u64::from_be_bytes)
+        (S::HAS_DIGEST && self.version == *S::VERSIONS.end()).then(|| self.digester()(&self.state))?.ok()
+    }
+
+    fn digest_job(&self) -> Option<DigestJob> {
+        let (state, digester) = (S::HAS_DIGEST.then(|| self.state.clone())?, self.digester());
+        Some(Box::new(move || digester(&state)))
+    }
+
+    fn digest_scheme(&self) -> u64 {
+        // Where no shape describes the fields, only equal releases are sure to have the same.
+        let release =
+            json::chain(XxHash3_64::oneshot(self.shape.text().as_bytes()), (*S::VERSIONS.end()).into());
+        let scope = match &self.active {
+            ActiveSchema::Known(schema, hash) if schema.has_opaque_part(&schema.state) => {
+                json::chain(*hash, release)
+            }
+            ActiveSchema::Known(_, hash) => *hash,
+            _ => release,
+        };
+        json::chain(digest::SCHEME, scope)
+    }
+
+    fn command_shape(&self) -> Option<Arc<Shape>> {
+        Some(Arc::clone(&self.shape))
+    }
+
+    fn set_recorded_shape(&mut self, recorded: Recorded<'_>) -> Result<(), String> {
+        self.active = match recorded {
+            Recorded::Nothing => ActiveSchema::Nothing,
+            Recorded::Unknown => ActiveSchema::Unknown,
+            Recorded::Shape(text) => {
+                ActiveSchema::Known(Schema::parse(text)?.into(), XxHash3_64::oneshot(text.as_bytes()))
+            }
+        };
+        Ok(())
     }
 
     fn is_nonblocking(&self) -> bool {
@@ -160,7 +195,7 @@ impl<S> Deref for Typed<S> {
 }
 
 #[cold]
-fn refuse(reply: &mut Vec<u8>, kind: &[u8], reason: &str) {
+pub(super) fn refuse(reply: &mut Vec<u8>, kind: &[u8], reason: &str) {
     reply.clear();
     reply.extend_from_slice(kind);
     json::write(reply, reason, Form::Exact).expect("JSON holds any string");

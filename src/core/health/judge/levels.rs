@@ -26,6 +26,7 @@ impl ClusterJudge<'_> {
                 "upgrade-ready",
                 match current {
                     level::BASE => "the log has protocol level 1, so acceptors may trim what stopped replicas need".into(),
+                    level::MEMBERS => "the log has protocol level 3, so the releases of a typed service are not checked against each other".into(),
                     _ => format!("the log has protocol level {current}, so stuck and failed replicas are not reported, and newer features are off"),
                 },
                 format!("run `paxos upgrade {}` once you will not roll back any more", self.conf()),
@@ -40,8 +41,8 @@ impl ClusterJudge<'_> {
                 "replicas-unsaved",
                 format!("clients wait: the log is at its limit, and no replica has saved past instance {saved}"),
                 format!(
-                    "start a replica, or check why its snapshots fail. If the service is retired for good, run \
-                     `paxos release {}`",
+                    "start a replica, or check why its snapshots fail. If the service is retired for good, or has \
+                     taken a name, run `paxos release {}`",
                     self.conf()
                 ),
             );
@@ -60,7 +61,7 @@ mod tests {
     fn an_old_process_holds_the_level_back_and_is_outdated_once_it_has_risen() {
         let mut scene = Scene::healthy();
         for key in scene.cluster.processes().map(|process| process.key()).collect::<Vec<_>>() {
-            scene.change(key, |status| status.version_minor = 4.into());
+            scene.change(key, |status| status.version_minor = 5.into());
         }
         scene.pass(S);
         assert_eq!(scene.warnings(), ["upgrade-ready"]);

@@ -43,6 +43,14 @@ impl ClusterJudge<'_> {
             );
             self.findings.suggest([Remedy::FreeSpace(Role::Learner, process.sender.id)]);
         }
+        let uncompared = those(|replica| replica.is_uncompared);
+        if !uncompared.is_empty() {
+            self.findings.warning(
+                "state-not-compared",
+                format!("the state of {} was not compared with that of any peer for over a minute", senders(uncompared)),
+                "run a second replica with the same release and language, and check that both keep up with the log",
+            );
+        }
         let timeless = those(|replica| replica.report.lacks_time == 1);
         if !timeless.is_empty() {
             self.findings.warning(
@@ -60,8 +68,8 @@ impl ClusterJudge<'_> {
 #[cfg(test)]
 mod tests {
     use crate::health::process::ObservedReplica;
-    use crate::health::scene::Scene;
-    use wire::{Agreement, ReplicaReport};
+    use crate::health::scene::{ID, LOG, Scene};
+    use wire::{Agreement, ComparisonReport, ProcessId, ReplicaReport, Role};
     use zerocopy::FromZeros;
 
     #[test]
@@ -73,6 +81,17 @@ mod tests {
             scene.told("replica-diverged").0.contains("L2") && scene.told("replicas-differ").0.contains("L1")
         );
         assert_eq!(scene.warnings(), ["no-cluster-time"]);
+    }
+
+    #[test]
+    fn a_state_that_is_not_compared_gets_a_warning() {
+        let mut scene = Scene::healthy();
+        scene.replica(1, |_| ());
+        let (role, id, incarnation) = scene.key(Role::Learner, 1);
+        let report = ComparisonReport { is_uncompared: 1, ..ComparisonReport::new_zeroed() };
+        scene.packet(ProcessId { role, id, incarnation }, ID, LOG, &report);
+        scene.replica(1, |_| ());
+        assert_eq!(scene.warnings(), ["state-not-compared"]);
     }
 
     #[test]

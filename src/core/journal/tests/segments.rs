@@ -179,17 +179,19 @@ fn a_log_has_format_8_until_its_first_batch_of_level_2_and_remembers_that_after_
 }
 
 #[test]
-fn a_log_keeps_format_10_after_the_raise_to_level_3_is_trimmed() {
-    let mut disk = written(MemoryDisk::new(SEGMENT), 12);
-    let (mut journal, ..) = open(&mut disk, 0);
-    let (raise, mut raised) = (wire::Control::Raise { level: 3 }.to_batch(), Frame::with_capacity(0));
-    raised.accepted(13, ballot(13), true, Batch::parse(&raise).unwrap());
-    journal.commit(&mut raised).unwrap();
-    let (mut journal, ..) = open(&mut disk, 0);
-    (14..30).for_each(|number| journal.commit(&mut frame(number)).unwrap());
-    let mut trim = frame(1);
-    trim.trimmed(1000);
-    journal.commit(&mut trim).unwrap();
-    let (_, report, _) = open(&mut disk, 0);
-    assert_eq!((report.segments, report.format, report.level_3), (1, 10, true));
+fn a_log_keeps_the_format_of_its_level_after_the_raise_is_trimmed() {
+    for (level, format) in [(3, 10), (4, 11)] {
+        let mut disk = written(MemoryDisk::new(SEGMENT), 12);
+        let (mut journal, ..) = open(&mut disk, 0);
+        let (raise, mut raised) = (wire::Control::Raise { level }.to_batch(), Frame::with_capacity(0));
+        raised.accepted(13, ballot(13), true, Batch::parse(&raise).unwrap());
+        journal.commit(&mut raised).unwrap();
+        let (mut journal, ..) = open(&mut disk, 0);
+        (14..30).for_each(|number| journal.commit(&mut frame(number)).unwrap());
+        let mut trim = frame(1);
+        trim.trimmed(1000);
+        journal.commit(&mut trim).unwrap();
+        let (_, report, _) = open(&mut disk, 0);
+        assert_eq!((report.segments, report.format, report.level_3), (1, format, true));
+    }
 }

@@ -6,7 +6,7 @@ use super::super::{Nanos, Setup};
 use crate::limits::REPLICAS;
 use alloc::string::String;
 use alloc::vec::Vec;
-use wire::{Body, ClockReading, LIVES_MAX, Packet, Role, ServiceReport};
+use wire::{Body, ClockReading, ComparisonReport, LIVES_MAX, Packet, Role, ServiceReport};
 use zerocopy::FromZeros;
 
 /// A report carries no more bytes of the reason why saves fail, so that it fits the shortest packet.
@@ -15,6 +15,8 @@ const PROBLEM_MAX: usize = 256;
 pub struct ReplicaLink {
     /// What watchers get with the next status.
     pub report: ServiceReport,
+    /// What goes with that report, for a typed service at protocol level 4.
+    pub comparison: Option<ComparisonReport>,
     /// The log has protocol level 3, so the report may name the service.
     pub names_service: bool,
     /// Why the last save failed; empty if it did not.
@@ -29,6 +31,7 @@ pub struct ReplicaLink {
     pub has_new_voters: bool,
     /// Reports of other replicas, with their ids.
     pub reports: heapless::Vec<(u16, ServiceReport), REPLICAS>,
+    pub comparisons: heapless::Vec<(u16, ComparisonReport), REPLICAS>,
     /// The leader, if it was heard lately.
     pub leader: Option<u16>,
     /// Whether a majority of the acceptors was heard lately.
@@ -42,6 +45,7 @@ impl ReplicaLink {
     pub(super) fn new(setup: &Setup) -> ReplicaLink {
         ReplicaLink {
             report: ServiceReport::new_zeroed(),
+            comparison: None,
             names_service: false,
             problem: String::new(),
             tells_peers: false,
@@ -49,6 +53,7 @@ impl ReplicaLink {
             readings: heapless::Vec::new(),
             has_new_voters: false,
             reports: heapless::Vec::new(),
+            comparisons: heapless::Vec::new(),
             leader: None,
             hears_majority: false,
             suspect: setup.suspect,
@@ -87,6 +92,7 @@ impl ReplicaLink {
             }
             (_, Body::ReplicaReport(report, _)) => _ = self.reports.push((id, (*report).into())),
             (_, Body::ServiceReport(report)) => _ = self.reports.push((id, *report)),
+            (_, Body::ComparisonReport(report)) => _ = self.comparisons.push((id, *report)),
             _ => {}
         }
     }
@@ -110,6 +116,9 @@ impl ReplicaLink {
             } else if !self.report.service.is_named() {
                 out.send(To::Group(Role::Learner), &self.report.replica, &[]);
             }
+            if let Some(comparison) = &self.comparison {
+                out.send(To::Group(Role::Learner), comparison, &[]);
+            }
         }
     }
 
@@ -119,6 +128,9 @@ impl ReplicaLink {
         out.send(To::Group(Role::Proposer), &self.report.replica, &[problem]);
         if self.names_service {
             out.send(To::Group(Role::Proposer), &self.report, &[]);
+        }
+        if let Some(comparison) = &self.comparison {
+            out.send(To::Group(Role::Proposer), comparison, &[]);
         }
     }
 }

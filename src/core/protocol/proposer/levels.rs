@@ -56,9 +56,11 @@ impl PeerLevels {
         self.older.iter().any(|older| older.process == sender && older.level < level)
     }
 
-    /// Whether a proposer or acceptor below the highest level greeted after `since`.
+    /// Whether a proposer or acceptor that knows no admissions greeted after `since`.
     pub fn has_older_server(&self, since: Nanos) -> bool {
-        self.older.iter().any(|older| !older.process.role.is_guest() && older.greeted >= since)
+        self.older.iter().any(|older| {
+            older.level < level::MEMBERS && !older.process.role.is_guest() && older.greeted >= since
+        })
     }
 
     /// Whether the last greeting of the acceptor with this index had at least this level.

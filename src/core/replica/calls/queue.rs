@@ -19,6 +19,7 @@ pub(super) struct CommandQueue {
 struct QueuedCommand {
     call: CallId,
     id: Option<RequestId>,
+    is_validated: bool,
     place: Range<usize>,
 }
 
@@ -39,20 +40,20 @@ impl CommandQueue {
     }
 
     #[inline]
-    pub fn push(&mut self, call: CallId, Command { id, bytes }: Command<'_>) {
+    pub fn push(&mut self, call: CallId, Command { id, bytes, is_validated }: Command<'_>) {
         let start = self.buffer.len();
         self.buffer.extend_from_slice(bytes);
         self.bytes += bytes.len();
-        self.commands.push_back(QueuedCommand { call, id, place: start..start + bytes.len() });
+        self.commands.push_back(QueuedCommand { call, id, is_validated, place: start..start + bytes.len() });
     }
 
     /// Removes commands from the front for as long as `take` returns true.
     #[inline]
     pub fn take_while(&mut self, mut take: impl FnMut(CallId, Command<'_>) -> bool) {
         let mut taken = 0;
-        for QueuedCommand { call, id, place } in &self.commands {
+        for QueuedCommand { call, id, is_validated, place } in &self.commands {
             let bytes = &self.buffer[place.clone()];
-            if !take(*call, Command { id: *id, bytes }) {
+            if !take(*call, Command { id: *id, bytes, is_validated: *is_validated }) {
                 break;
             }
             taken += 1;
@@ -98,7 +99,7 @@ mod tests {
         let mut queue = CommandQueue::default();
         let bytes = |call: CallId| vec![call as u8; if call.is_multiple_of(100) { 10 } else { 100_000 }];
         for call in 0..300 {
-            queue.push(call, Command { id: None, bytes: &bytes(call) });
+            queue.push(call, bytes(call)[..].into());
             if !call.is_multiple_of(100) {
                 assert_eq!(queue.remove(&(call..call + 1)), 1);
             }

@@ -3,6 +3,7 @@
 //! A snapshot has all of it, as its *bookkeeping*. A database stores a *record* with each value instead.
 //! Most records hold only the changes. Once they outweigh the whole, a record of the whole replaces them.
 
+use super::contract::ShapeRecord;
 use super::identity::Label;
 use super::{Machine, Service, Unsupported};
 use crate::protocol::Nanos;
@@ -12,7 +13,6 @@ use crate::replica::envelope::{put_bytes, put_numbers, take_bytes, take_number};
 use crate::replica::replies::Replies;
 use crate::replica::timeline::Timeline;
 use crate::replica::timers::Timers;
-use alloc::string::ToString;
 use alloc::vec::Vec;
 use wire::level;
 
@@ -36,6 +36,7 @@ pub(super) struct Changes {
 
 struct Bookkeeping {
     label: Label,
+    shape: Option<ShapeRecord>,
     now: Nanos,
     timers: Timers,
     replies: Replies,
@@ -57,10 +58,15 @@ impl<M: Machine> Service<M> {
     /// Replaces the whole state with that of a snapshot. [`Service::restored`] must follow.
     pub fn restore(&mut self, bookkeeping: &[u8], state: &mut dyn Read) -> io::Result<()> {
         let unknown = || io::Error::new(ErrorKind::Unsupported, "its timers or replies have a newer format");
-        let unsupported = |error: Unsupported| io::Error::other(error.to_string());
-        let bookkeeping = Bookkeeping::parse(bookkeeping).ok_or_else(unknown)?;
+        let unsupported = |error: Unsupported| io::Error::other(error);
+        let mut bookkeeping = Bookkeeping::parse(bookkeeping).ok_or_else(unknown)?;
         self.identity.check_stored(bookkeeping.label).map_err(unsupported)?;
+        let (former, own) = (bookkeeping.label.name, self.identity.name);
+        if bookkeeping.shape.is_some() && former != own {
+            return Err(unsupported(Unsupported::Renamed { former, own }));
+        }
         self.machine.set_service_version(bookkeeping.label.version);
+        self.adopt(bookkeeping.shape.take()).map_err(unsupported)?;
         self.machine.restore(state)?;
         self.install(bookkeeping).map_err(unsupported)?;
         self.ask_position().map_err(unsupported)
@@ -128,11 +134,12 @@ impl<M: Machine> Service<M> {
 
     fn write(&mut self, type_hash: u64) -> Vec<u8> {
         let (mut bytes, none) = (Vec::new(), Timers::default());
-        let timers = self.machine.timers().map_or(&none, |timers| timers);
         let label = Label { name: self.identity.name, version: self.version, type_hash };
-        if label != Label::NONE || self.timeline.is_some() {
+        if label != Label::NONE || self.timeline.is_some() || self.active_shape().is_some() {
             label.write(&mut bytes);
+            self.write_shape(&mut bytes);
         }
+        let timers = self.machine.timers().map_or(&none, |timers| timers);
         if !bytes.is_empty() || self.now > 0 || timers.count > 0 || !self.replies.is_empty() {
             put_numbers(&mut bytes, [self.now]);
             timers.write(&mut bytes);
@@ -143,7 +150,8 @@ impl<M: Machine> Service<M> {
     }
 
     fn install(&mut self, bookkeeping: Bookkeeping) -> Result<(), Unsupported> {
-        let Bookkeeping { label, now, timers, replies, timeline } = bookkeeping;
+        let Bookkeeping { label, now, timers, replies, timeline, .. } = bookkeeping;
+        self.has_taken_name = label.name != self.identity.name;
         match self.machine.timers() {
             Some(own) => *own = timers,
             None if timers.is_empty() => {}
@@ -160,16 +168,17 @@ impl Bookkeeping {
     fn parse(mut bytes: &[u8]) -> Option<Bookkeeping> {
         let (from, timeline) = (&mut bytes, None);
         let label = Label::read(from).unwrap_or(Label::NONE);
+        let shape = ShapeRecord::read(from);
         if from.is_empty() {
             let (timers, replies) = Default::default();
-            return Some(Bookkeeping { label, now: 0, timers, replies, timeline });
+            return Some(Bookkeeping { label, shape, now: 0, timers, replies, timeline });
         }
         let (now, timers, mut replies) = (take_number(from)?, Timers::read(from)?, Replies::read(from)?);
         let timeline = match from.is_empty() {
             true => None,
             false => Some(replies.read_ids(from).and_then(|()| Timeline::read(from))?),
         };
-        from.is_empty().then_some(Bookkeeping { label, now, timers, replies, timeline })
+        from.is_empty().then_some(Bookkeeping { label, shape, now, timers, replies, timeline })
     }
 
     /// Returns what these records amount to, and the position of the last.

@@ -2,6 +2,7 @@
 
 use super::Machine;
 use crate::replica::envelope::{put_numbers, take_number};
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::fmt;
 use twox_hash::XxHash3_64;
@@ -38,7 +39,7 @@ pub(super) struct Label {
 }
 
 /// Why a state machine cannot hold a state, or cannot go on with it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unsupported {
     /// See [`NEEDS_RECORDS`].
     Database,
@@ -61,6 +62,13 @@ pub enum Unsupported {
     Timers,
     /// Its records are not those that the library gave it.
     Records,
+    /// A typed service has had another name.
+    Renamed {
+        former: ServiceName,
+        own: ServiceName,
+    },
+    /// Its types do not fit the recorded shape, or a validated command. The sentence says how.
+    Release(Box<str>),
 }
 
 /// The service whose state has this bookkeeping.
@@ -133,6 +141,8 @@ impl Unsupported {
     }
 }
 
+impl core::error::Error for Unsupported {}
+
 impl fmt::Display for Unsupported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
@@ -157,6 +167,15 @@ impl fmt::Display for Unsupported {
                 found.describe(),
                 own.describe()
             ),
+            Unsupported::Renamed { former, own } => write!(
+                f,
+                "this replica has belonged to {}, and this release is {}. Commands are addressed to the name, so a \
+                 typed service must keep it. Give a new service replicas with other ids and directories, or first \
+                 retire the former service with `paxos release`",
+                former.describe(),
+                own.describe()
+            ),
+            Unsupported::Release(ref sentence) => f.write_str(sentence),
             Unsupported::Type => f.write_str("its state machine may be another; give the service a name"),
             Unsupported::Timers => f.write_str("it holds timers, and the state machine has no `timers`"),
             Unsupported::Records => f.write_str(

@@ -123,6 +123,16 @@ pub fn tell(object: &mut Object, packet: &Packet) {
                 object.id("digest", one.digest.get());
             });
         }
+        Body::ComparisonReport(body) => {
+            object.text("service", &body.service.to_string());
+            fields(object, declared, bytes, &["service", "states", "outcomes"]);
+            for (name, recent) in [("digests", body.states), ("outcomes", body.outcomes)] {
+                object.objects(name, recent.digests(), |object, one| {
+                    object.quoted("after", one.after);
+                    object.id("digest", one.digest.get());
+                });
+            }
+        }
         Body::ReplicaHealth(body, reason) => {
             fields(object, declared, bytes, &["condition"]);
             object.quoted("condition", body.condition());

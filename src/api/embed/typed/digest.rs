@@ -1,0 +1,258 @@
+//! Hashes a state in one pass, without encoding it and without sorting.
+//!
+//! The hash of a map, a set or a struct is a sum, so the order of the items does not count. An empty value,
+//! such as zero or `None`, has the hash 0, and an empty field counts as absent.
+
+use super::json::{self, DEPTH_MAX, Form, chain};
+use super::shape::{Schema, Type, UnknownFields};
+use serde::ser::{self, Serialize, Serializer};
+use serde_json::{Error, Result};
+use sha2::{Digest, Sha256};
+use std::any::type_name;
+use twox_hash::XxHash3_64;
+
+/// Change this with the algorithm.
+pub const SCHEME: u64 = u64::from_be_bytes(*b"rust-xx1");
+
+/// The digest that replicas compare. It leaves out the fields that the schema lacks or has retired.
+pub fn of_shape(state: &impl Serialize, schema: &Schema) -> Result<u64> {
+    state.serialize(StateHasher { schema: Some(schema), part: schema.resolve(&schema.state), depth: 0 })
+}
+
+/// A hash of all data, in any order. A collection need not keep its order through a snapshot.
+pub fn of_content(state: &impl Serialize) -> Result<u64> {
+    state.serialize(StateHasher { schema: None, part: &Type::Any, depth: 0 })
+}
+
+/// The digest of release 0.4, which replicas compare until a shape is recorded.
+pub fn of_json(state: &impl Serialize) -> Result<u64> {
+    let hash = Sha256::digest(json::encode(state, Form::Comparable)?);
+    Ok(u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
+}
+
+#[derive(Clone, Copy)]
+struct StateHasher<'a> {
+    schema: Option<&'a Schema>,
+    part: &'a Type,
+    depth: usize,
+}
+
+/// An open sequence, map or struct.
+struct ItemHasher<'a> {
+    parent: StateHasher<'a>,
+    variant: Option<&'static str>,
+    is_ordered: bool,
+    count: usize,
+    key: u64,
+    hash: u64,
+}
+
+fn of_bytes(bytes: &[u8]) -> u64 {
+    if bytes.is_empty() { 0 } else { XxHash3_64::oneshot(bytes) }
+}
+
+impl<'a> StateHasher<'a> {
+    fn at(self, part: &'a Type) -> StateHasher<'a> {
+        StateHasher { part: self.schema.map_or(part, |schema| schema.resolve(part)), ..self }
+    }
+
+    fn hash_part<T: Serialize + ?Sized>(self, part: &'a Type, value: &T) -> Result<u64> {
+        if self.depth == DEPTH_MAX {
+            return Err(json::too_deep());
+        }
+        value.serialize(StateHasher { depth: self.depth + 1, ..self.at(part) })
+    }
+
+    fn payload(self, variant: &str) -> &'a Type {
+        self.part.live_field(variant).map_or(&Type::Any, |field| &field.content)
+    }
+
+    fn open(self, variant: Option<&'static str>) -> Result<ItemHasher<'a>> {
+        let parent = variant.map_or(self, |variant| self.at(self.payload(variant)));
+        let is_ordered = self.schema.is_some() && !matches!(parent.part, Type::Set(_));
+        Ok(ItemHasher { parent, variant, is_ordered, count: 0, key: 0, hash: 0 })
+    }
+}
+
+impl ItemHasher<'_> {
+    fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        let hash = self.parent.hash_part(self.parent.part.element(self.count), value)?;
+        self.add(if self.is_ordered { self.count as u64 } else { 0 }, hash);
+        Ok(())
+    }
+
+    fn field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<()> {
+        let part = match (self.parent.part, self.parent.part.live_field(name)) {
+            (_, Some(field)) => &field.content,
+            (Type::Record(record), None) if record.others != UnknownFields::Kept => return Ok(()),
+            _ => &Type::Any,
+        };
+        if let hash @ 1.. = self.parent.hash_part(part, value)? {
+            self.add(of_bytes(name.as_bytes()), hash);
+        }
+        Ok(())
+    }
+
+    /// `side` is 0 for a key, and 1 for a value.
+    fn entry<T: Serialize + ?Sized>(&self, side: usize, value: &T) -> Result<u64> {
+        self.parent
+            .hash_part(if let Type::Map(parts) = self.parent.part { &parts[side] } else { &Type::Any }, value)
+    }
+
+    fn add(&mut self, key: u64, value: u64) {
+        (self.count, self.hash) = (self.count + 1, self.hash.wrapping_add(chain(key, value)));
+    }
+
+    fn close(self) -> Result<u64> {
+        Ok(self.variant.map_or(self.hash, |variant| chain(of_bytes(variant.as_bytes()), self.hash)))
+    }
+}
+
+macro_rules! integers {
+    ($($method:ident: $type:ty),*) => {$(
+        fn $method(self, value: $type) -> Result<u64> {
+            Ok(value as u64)
+        }
+    )*};
+}
+
+impl<'a> Serializer for StateHasher<'a> {
+    type Ok = u64;
+    type Error = Error;
+    type SerializeSeq = ItemHasher<'a>;
+    type SerializeTuple = ItemHasher<'a>;
+    type SerializeTupleStruct = ItemHasher<'a>;
+    type SerializeTupleVariant = ItemHasher<'a>;
+    type SerializeMap = ItemHasher<'a>;
+    type SerializeStruct = ItemHasher<'a>;
+    type SerializeStructVariant = ItemHasher<'a>;
+
+    integers!(serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64, serialize_bool: bool);
+    integers!(serialize_u8: u8, serialize_u16: u16, serialize_u32: u32, serialize_u64: u64, serialize_char: char);
+
+    fn serialize_i128(self, value: i128) -> Result<u64> {
+        self.serialize_u128(value as u128)
+    }
+
+    fn serialize_u128(self, value: u128) -> Result<u64> {
+        Ok(value.try_into().unwrap_or_else(|_| of_bytes(&value.to_le_bytes())))
+    }
+
+    fn serialize_f32(self, value: f32) -> Result<u64> {
+        self.serialize_f64(value.into())
+    }
+
+    /// The bits of a computed NaN depend on the processor.
+    fn serialize_f64(self, value: f64) -> Result<u64> {
+        Ok(if value.is_nan() { u64::MAX } else { value.to_bits() })
+    }
+
+    fn serialize_str(self, value: &str) -> Result<u64> {
+        Ok(of_bytes(value.as_bytes()))
+    }
+
+    fn serialize_bytes(self, value: &[u8]) -> Result<u64> {
+        Ok(of_bytes(value))
+    }
+
+    fn serialize_none(self) -> Result<u64> {
+        Ok(0)
+    }
+
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<u64> {
+        let inner = if let Type::Option(inner) = self.part { inner } else { &Type::Any };
+        Ok(chain(1, value.serialize(self.at(inner))?))
+    }
+
+    fn serialize_unit(self) -> Result<u64> {
+        Ok(0)
+    }
+
+    fn serialize_unit_struct(self, _: &'static str) -> Result<u64> {
+        Ok(0)
+    }
+
+    fn serialize_unit_variant(self, _: &'static str, _: u32, variant: &'static str) -> Result<u64> {
+        self.serialize_str(variant)
+    }
+
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Result<u64> {
+        value.serialize(self)
+    }
+
+    fn serialize_newtype_variant<T: Serialize + ?Sized>(
+        self,
+        _: &'static str,
+        _: u32,
+        variant: &'static str,
+        value: &T,
+    ) -> Result<u64> {
+        Ok(chain(of_bytes(variant.as_bytes()), self.hash_part(self.payload(variant), value)?))
+    }
+
+    fn serialize_seq(self, _: Option<usize>) -> Result<ItemHasher<'a>> {
+        self.open(None)
+    }
+
+    fn serialize_tuple(self, _: usize) -> Result<ItemHasher<'a>> {
+        self.open(None)
+    }
+
+    fn serialize_tuple_struct(self, _: &'static str, _: usize) -> Result<ItemHasher<'a>> {
+        self.open(None)
+    }
+
+    fn serialize_tuple_variant(
+        self,
+        _: &'static str,
+        _: u32,
+        variant: &'static str,
+        _: usize,
+    ) -> Result<ItemHasher<'a>> {
+        self.open(Some(variant))
+    }
+
+    fn serialize_map(self, _: Option<usize>) -> Result<ItemHasher<'a>> {
+        self.open(None)
+    }
+
+    fn serialize_struct(self, _: &'static str, _: usize) -> Result<ItemHasher<'a>> {
+        self.open(None)
+    }
+
+    fn serialize_struct_variant(
+        self,
+        _: &'static str,
+        _: u32,
+        variant: &'static str,
+        _: usize,
+    ) -> Result<ItemHasher<'a>> {
+        self.open(Some(variant))
+    }
+
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Result<u64> {
+        let mut items = self.open(None)?;
+        items.is_ordered = items.is_ordered && !json::is_set(type_name::<I>());
+        elements.into_iter().try_for_each(|element| items.element(&element))?;
+        items.close()
+    }
+}
+
+impl ser::SerializeMap for ItemHasher<'_> {
+    type Ok = u64;
+    type Error = Error;
+
+    fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
+        self.entry(0, key).map(|hash| self.key = hash)
+    }
+
+    fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
+        self.entry(1, value).map(|hash| self.add(self.key, hash))
+    }
+
+    fn end(self) -> Result<u64> {
+        self.close()
+    }
+}
+
+json::compounds!(ItemHasher => u64);

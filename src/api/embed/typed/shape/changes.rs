@@ -1,0 +1,133 @@
+//! Which differences between a recorded shape and that of a release would lose data.
+
+use super::{RUST, Schema, Type};
+use std::collections::HashSet;
+use std::ptr;
+
+/// Fails with the first harmful change, and a safe way to make it.
+pub fn check(recorded: &Schema, own: &Schema) -> Result<(), String> {
+    for (is_command, root, before, now) in
+        [(true, "command", &recorded.commands, &own.commands), (false, "state", &recorded.state, &own.state)]
+    {
+        ChangeFinder { recorded, own, is_command, seen: HashSet::new() }.compare(root, before, now).map_err(
+            |change| format!("this release does not fit the active version of the service: {change}"),
+        )?;
+    }
+    Ok(())
+}
+
+struct ChangeFinder<'a> {
+    recorded: &'a Schema,
+    own: &'a Schema,
+    is_command: bool,
+    /// Types may be recursive, so each pair is compared once.
+    seen: HashSet<[*const Type; 2]>,
+}
+
+impl ChangeFinder<'_> {
+    fn compare(&mut self, path: &str, before: &Type, now: &Type) -> Result<(), String> {
+        let is_checked =
+            |schema: &Schema, part| schema.layers(part).any(|one| matches!(one, Type::Checked(_)));
+        let gains_check = self.is_command && is_checked(self.own, now) && !is_checked(self.recorded, before);
+        let (before, now) = (self.recorded.resolve(before), self.own.resolve(now));
+        if self.seen.insert([before, now].map(ptr::from_ref)) {
+            self.compare_forms(path, before, now)?;
+        }
+        if gains_check && !matches!(before, Type::Any) {
+            return Err(format!(
+                "`{path}` now has a type that may refuse values of earlier commands. Keep the former type, and \
+                 reject such values in a new version of the command"
+            ));
+        }
+        Ok(())
+    }
+
+    fn compare_forms(&mut self, path: &str, before: &Type, now: &Type) -> Result<(), String> {
+        match (before, now) {
+            (Type::Any, Type::Any) => Ok(()),
+            // Python's annotations are optional, and its snapshots do not depend on them.
+            (Type::Any, _) | (_, Type::Any) if !self.is_command && self.own.language != RUST => Ok(()),
+            (Type::Scalar(before), Type::Scalar(now)) if before == now => Ok(()),
+            (Type::Option(before), Type::Option(now)) => self.compare(path, before, now),
+            (Type::List(before), Type::List(now)) | (Type::Set(before), Type::Set(now)) => {
+                self.compare(&format!("{path}[]"), before, now)
+            }
+            (Type::Tuple(before), Type::Tuple(now)) if before.len() == now.len() => {
+                (0..now.len()).try_for_each(|at| self.compare(&format!("{path}.{at}"), &before[at], &now[at]))
+            }
+            (Type::Map(before), Type::Map(now)) => {
+                self.compare(&format!("{path}.keys()"), &before[0], &now[0])?;
+                self.compare(&format!("{path}[]"), &before[1], &now[1])
+            }
+            (Type::Record(first), Type::Record(second)) if first.class != second.class => Err(format!(
+                "`{path}` was {} and is now {}. Snapshots name the class, so keep its stored name",
+                describe(before),
+                describe(now)
+            )),
+            (Type::Record(_), Type::Record(_)) | (Type::Choice(_), Type::Choice(_)) => {
+                self.compare_fields(path, before, now)
+            }
+            _ => Err(format!(
+                "`{path}` was {} and is now {}. Keep the former type, add the new one under another name in a new \
+                 version, and list the former name in {}",
+                describe(before),
+                describe(now),
+                self.in_language("`RETIRED`", "`retired`")
+            )),
+        }
+    }
+
+    fn compare_fields(&mut self, path: &str, before: &Type, now: &Type) -> Result<(), String> {
+        let Some((former, present)) = before.fields().zip(now.fields()) else { return Ok(()) };
+        let is_record = matches!(now, Type::Record(_));
+        for (name, field) in former.iter().filter(|(_, field)| !field.retired) {
+            let Some(own) = present.get(name) else {
+                return Err(format!(
+                    "`{path}.{name}` is removed or renamed. To rename it, keep its stored name{}. To remove it, first \
+                     deploy a version that keeps it and lists it in {}",
+                    self.in_language(&format!(" with `#[serde(rename = \"{name}\")]`"), ""),
+                    self.in_language("`RETIRED`", "`retired`")
+                ));
+            };
+            if let Some(alias) = own.aliases.iter().find(|alias| !former.contains_key(*alias)) {
+                return Err(format!(
+                    "`{path}.{name}` is now also called `{alias}`, which the running release cannot read. Use \
+                     `#[serde(rename = \"{name}\")]` instead of an alias"
+                ));
+            }
+            if self.is_command && field.optional && field.default.is_none() && !own.optional {
+                return Err(format!(
+                    "`{path}.{name}` has lost its default, which earlier commands need. Keep it"
+                ));
+            }
+            self.compare(&format!("{path}.{name}"), &field.content, &own.content)?;
+        }
+        let needs_default =
+            |name: &str| is_record && (present[name].retired || before.live_field(name).is_none());
+        match present.iter().find(|(name, field)| !field.optional && needs_default(name)) {
+            Some((name, _)) => Err(format!(
+                "`{path}.{name}` is new or retired, so other releases omit it. Give it {}",
+                self.in_language("`#[serde(default)]`", "a default")
+            )),
+            None => Ok(()),
+        }
+    }
+
+    fn in_language<'a>(&self, rust: &'a str, other: &'a str) -> &'a str {
+        if self.own.language == RUST { rust } else { other }
+    }
+}
+
+fn describe(part: &Type) -> String {
+    match part {
+        Type::Any | Type::Checked(_) | Type::Ref(_) => "a value of any form".into(),
+        Type::Scalar(name) => format!("`{name}`"),
+        Type::Option(_) => "an option".into(),
+        Type::List(_) => "a list".into(),
+        Type::Set(_) => "a set".into(),
+        Type::Tuple(parts) => format!("a tuple of {}", parts.len()),
+        Type::Map(_) => "a map".into(),
+        Type::Record(record) => record.class.as_ref().map_or("a record".into(), |class| format!("`{class}`")),
+        Type::Choice(_) => "an enum".into(),
+    }
+}

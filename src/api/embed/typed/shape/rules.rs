@@ -1,0 +1,241 @@
+//! Translates commands between the form of a release and that of the recorded shape.
+//!
+//! That is needed only while the two differ, as during a deploy. It works on the JSON alone, so it serves
+//! every language.
+
+use super::{Field, RUST, Recorded, Schema, Shape, Type, UnknownFields, changes};
+use crate::embed::StateMachine;
+use crate::embed::typed::json::{self, Reader};
+use crate::embed::typed::machine::{MALFORMED, REJECTED, refuse};
+use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};
+use serde::de::IgnoredAny;
+use serde_json::Value;
+use std::sync::Arc;
+
+/// Deeper parts of a command stay as they are.
+const DEPTH_MAX: usize = 128;
+
+/// See [`paxos_core::replica::service::Machine::adopt_shape`].
+pub fn adopt(
+    machine: &mut impl StateMachine,
+    recorded: Option<&[u8]>,
+) -> Result<Option<Box<dyn CommandRules>>, String> {
+    let Some((own, recorded)) = machine.command_shape().zip(recorded) else {
+        return machine.set_recorded_shape(Recorded::Nothing).map(|()| None);
+    };
+    let text = String::from_utf8_lossy(recorded);
+    let schema = (!text.is_empty()).then(|| Schema::parse(&text)).transpose()?;
+    let schema = schema.filter(|schema| schema.language == own.schema.language);
+    if let Some(schema) = &schema {
+        changes::check(schema, &own.schema)?;
+    }
+    machine.set_recorded_shape(if schema.is_some() { Recorded::Shape(&text) } else { Recorded::Unknown })?;
+    let has_retired =
+        |part: &Type| part.fields().is_some_and(|fields| fields.values().any(|field| field.retired));
+    let is_opaque = schema.is_none() || own.schema.has_opaque_part(&own.schema.commands);
+    Ok(Some(Box::new(JsonRules {
+        needs_validation: schema.is_none() || !own.is_exact(),
+        may_ignore_data: is_opaque && own.schema.language == RUST,
+        recorded: schema.filter(|schema| text != own.text || schema.contains(&schema.commands, has_retired)),
+        name: machine.service_name().map(String::from),
+        digest_scheme: machine.digest_scheme(),
+        own,
+    })))
+}
+
+struct JsonRules {
+    own: Arc<Shape>,
+    /// `None`: commands need no translation.
+    recorded: Option<Schema>,
+    name: Option<String>,
+    needs_validation: bool,
+    /// Serde skips unknown fields, also where the shape does not describe them.
+    may_ignore_data: bool,
+    digest_scheme: u64,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Direction {
+    ToLog,
+    FromLog,
+}
+
+impl CommandRules for JsonRules {
+    fn admit<'a>(&self, command: &'a [u8]) -> Translation<'a> {
+        self.translate(command, Direction::ToLog)
+    }
+
+    fn conform<'a>(&self, command: &'a [u8]) -> Translation<'a> {
+        self.translate(command, Direction::FromLog)
+    }
+
+    fn needs_validation(&self) -> bool {
+        self.needs_validation
+    }
+
+    fn find_loss(&self, command: &[u8]) -> Option<String> {
+        self.may_ignore_data.then(|| self.own.validate(command))?.err()
+    }
+
+    fn outcome(&self, reply: &[u8]) -> CommandOutcome {
+        match reply {
+            _ if reply.starts_with(MALFORMED) => CommandOutcome::Undecodable,
+            _ if reply.starts_with(REJECTED) => CommandOutcome::Rejected,
+            _ => CommandOutcome::Applied,
+        }
+    }
+
+    fn identify(&self, command: &[u8]) -> u64 {
+        json::hash_unordered(command)
+    }
+
+    fn digest_scheme(&self) -> u64 {
+        self.digest_scheme
+    }
+}
+
+impl JsonRules {
+    /// Leaves alone whatever no release of this service can decode.
+    fn translate<'a>(&self, command: &'a [u8], direction: Direction) -> Translation<'a> {
+        let Some(recorded) = &self.recorded else { return Ok(command.into()) };
+        let Some(body) = self.body(command) else { return Ok(command.into()) };
+        let rewriter = Rewriter { recorded, own: &self.own.schema, direction };
+        match (rewriter.value(body, [&recorded.commands, &rewriter.own.commands], 0), &self.name) {
+            (Ok(None), _) => Ok(command.into()),
+            (Ok(Some(body)), None) => Ok(body.into()),
+            (Ok(Some(body)), Some(name)) => {
+                Ok([format!("[\"{name}\",").as_bytes(), &body, b"]"].concat().into())
+            }
+            (Err(reason), _) => {
+                let mut reply = Vec::new();
+                refuse(&mut reply, MALFORMED, &reason);
+                Err(reply)
+            }
+        }
+    }
+
+    /// A command without its address, if it is valid JSON and meant for this service.
+    fn body<'a>(&self, command: &'a [u8]) -> Option<&'a [u8]> {
+        serde_json::from_slice::<IgnoredAny>(command).ok()?;
+        let Some(name) = &self.name else { return Some(command.trim_ascii()) };
+        let [address, body] = Reader::new(command).elements().ok()?.try_into().ok()?;
+        (json::name(address) == **name).then_some(body)
+    }
+}
+
+struct Rewriter<'a> {
+    recorded: &'a Schema,
+    own: &'a Schema,
+    direction: Direction,
+}
+
+/// The new JSON, `None` if it stays as it is, or why the command is refused.
+type Rewritten = Result<Option<Vec<u8>>, String>;
+
+impl Rewriter<'_> {
+    /// Here and below, the recorded type comes before the own one.
+    fn value(&self, text: &[u8], [before, now]: [&Type; 2], depth: usize) -> Rewritten {
+        let types @ [before, now] = [self.recorded.resolve(before), self.own.resolve(now)];
+        match (before, now, text.first()) {
+            _ if depth > DEPTH_MAX => Ok(None),
+            (Type::Option(before), Type::Option(now), _) => self.value(text, [before, now], depth + 1),
+            (Type::List(_) | Type::Set(_) | Type::Tuple(_), _, Some(b'[')) => self.array(text, types, depth),
+            (Type::Map(_) | Type::Record(_) | Type::Choice(_), _, Some(b'{')) => {
+                self.object(text, types, depth)
+            }
+            (Type::Choice(_), _, Some(b'"')) if self.own.language == RUST => {
+                self.member((text, b"null"), types, depth).map(|_| None)
+            }
+            // In other languages, a command's name stands for a call with all its defaults.
+            (Type::Choice(_), _, Some(b'"')) => self.object(&[b"{", text, b":{}}"].concat(), types, depth),
+            // Serde also takes a struct from an array, whose meaning depends on the release.
+            (Type::Record(_), _, Some(b'['))
+                if self.direction == Direction::ToLog && self.own.language == RUST =>
+            {
+                Err("during a deploy, the arguments of a command must have names".into())
+            }
+            _ => Ok(None),
+        }
+    }
+
+    fn array(&self, text: &[u8], types: [&Type; 2], depth: usize) -> Rewritten {
+        let Ok(elements) = Reader::new(text).elements() else { return Ok(None) };
+        let mut items = Vec::new();
+        for (at, element) in elements.iter().enumerate() {
+            let new = self.value(element, types.map(|part| part.element(at)), depth + 1)?;
+            items.push(new.unwrap_or_else(|| element.to_vec()));
+        }
+        Ok((items != elements).then(|| [b"[", &items.join(&b',')[..], b"]"].concat()))
+    }
+
+    fn object(&self, text: &[u8], types: [&Type; 2], depth: usize) -> Rewritten {
+        let Ok(members) = Reader::new(text).members() else { return Ok(None) };
+        let (mut items, mut is_changed) = (Vec::new(), false);
+        for &(key, value) in &members {
+            let new = self.member((key, value), types, depth)?;
+            is_changed |= new.is_some();
+            match new.as_deref().unwrap_or(value) {
+                [] => {}
+                value => items.push([key, b":", value].concat()),
+            }
+        }
+        if let ([Type::Record(before), Type::Record(now)], Direction::FromLog) = (types, self.direction) {
+            let is_given = |name: &String| members.iter().any(|(key, _)| json::name(key) == **name);
+            for (name, field) in before.fields.iter().filter(|(_, field)| !field.retired) {
+                // A field with aliases counts under the first of its names.
+                if is_given(name) || field.aliases.iter().any(|alias| alias < name || is_given(alias)) {
+                    continue;
+                }
+                match &field.default {
+                    _ if !field.optional => {
+                        return Err(format!("the active version of the service needs `{name}`"));
+                    }
+                    Some(default)
+                        if !now.fields.get(name).is_some_and(|own| is_default(default.as_bytes(), own)) =>
+                    {
+                        items.push(format!("{}:{default}", Value::from(&**name)).into());
+                        is_changed = true;
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Ok(is_changed.then(|| [b"{", &items.join(&b',')[..], b"}"].concat()))
+    }
+
+    /// Rewrites the value of a member. No bytes mean that the member is left out.
+    fn member(&self, (key, value): (&[u8], &[u8]), [before, now]: [&Type; 2], depth: usize) -> Rewritten {
+        if let (Type::Map(before), Type::Map(now)) = (before, now) {
+            self.value(key, [&before[0], &now[0]], depth + 1)?; // a key may be a new variant
+            return self.value(value, [&before[1], &now[1]], depth + 1);
+        }
+        let name = json::name(key);
+        let [recorded, own] = [before, now].map(|part| part.fields()?.get(&*name));
+        let others = if let Type::Record(record) = before { Some(record.others) } else { None };
+        let is_from_log = self.direction == Direction::FromLog;
+        match (recorded, own) {
+            (Some(field), Some(own)) if !field.retired => {
+                self.value(value, [&field.content, &own.content], depth + 1)
+            }
+            (Some(retired), _) if is_default(value, retired) => Ok(Some(Vec::new())),
+            (Some(_), _) => Err(format!("the active version of the service has retired `{name}`")),
+            (None, _) if is_from_log && others == Some(UnknownFields::Ignored) => Ok(Some(Vec::new())),
+            (None, Some(own)) if !is_from_log && is_default(value, own) => Ok(Some(Vec::new())),
+            (None, Some(_)) => Err(format!(
+                "`{name}` is new in this release, and the active version of the service lacks it; finish the \
+                 deploy, and upgrade the service if the release has a new version"
+            )),
+            (None, None) if is_from_log && others == Some(UnknownFields::Refused) => {
+                Err(format!("the service cannot decode the command: `{name:.40}` is unknown"))
+            }
+            (None, None) => Ok(None),
+        }
+    }
+}
+
+fn is_default(value: &[u8], field: &Field) -> bool {
+    field
+        .default
+        .as_ref()
+        .is_some_and(|default| json::hash_unordered(default.as_bytes()) == json::hash_unordered(value))
+}

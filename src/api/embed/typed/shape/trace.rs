@@ -1,0 +1,334 @@
+//! Derives the shape of a Rust service from its implementations of `Deserialize`.
+//!
+//! `schemars` would need another trait on every type, and `serde-reflection` gives up on a type that
+//! validates its input or has a tag. This tracer [probes](probe) one part at a time, and calls a part that
+//! it cannot see into [`Type::Any`]. It also finds a *sample* of each part, a value that the part accepts.
+//! Leaving fields out of a sample shows which ones have defaults.
+
+mod probe;
+
+use super::{Field, Fields, RUST, Record, Schema, Shape, TEXT_MAX, Type, UnknownFields};
+use crate::embed::lock;
+use crate::embed::typed::json::{self, Form};
+use crate::embed::typed::{Service, calls};
+use probe::{Observation, PathStep, Request};
+use serde_json::{Map, Value, json};
+use std::any::TypeId;
+use std::collections::{BTreeMap, HashMap};
+use std::panic;
+use std::sync::{Arc, Mutex};
+
+const DEPTH_MAX: usize = 48;
+/// No type has a field or a variant with this name.
+const STRANGER: &str = "\u{1}";
+/// Common types that parse a string accept one of these.
+const STRINGS: [&str; 11] = [
+    "1",
+    "a",
+    "00000000-0000-0000-0000-000000000001",
+    "2000-01-01T00:00:00Z",
+    "2000-01-01T00:00:00",
+    "2000-01-01",
+    "00:00:00",
+    "127.0.0.1",
+    "127.0.0.1:1",
+    "::1",
+    "a@example.org",
+];
+
+/// Traces each service once.
+pub fn shape_of<S: Service>() -> Arc<Shape> {
+    static SHAPES: Mutex<BTreeMap<TypeId, Arc<Shape>>> = Mutex::new(BTreeMap::new());
+    if let Some(shape) = lock(&SHAPES).get(&TypeId::of::<S>()) {
+        return Arc::clone(shape);
+    }
+    let mut types = Vec::new();
+    let mut tracer = Tracer::new(probe::observe::<S::Command>, S::RETIRED, &mut types);
+    let commands = tracer.trace(&[], None);
+    tracer.find_defaults(|command| {
+        let decoded = serde_json::from_str::<S::Command>(&command.to_string()).ok()?;
+        json::decode(&json::encode(&decoded, Form::Exact).ok()?).ok()
+    });
+    let state = Tracer::new(probe::observe::<S>, S::RETIRED, &mut types).trace(&[], None);
+    let write = |schema: &Schema| serde_json::to_string(schema).expect("JSON holds any schema");
+    let mut schema = Schema { language: RUST.into(), commands, state, types };
+    if write(&schema).len() > TEXT_MAX {
+        schema = Schema { commands: Type::Any, state: Type::Any, types: Vec::new(), ..schema };
+    }
+    let shape = Arc::new(Shape { text: write(&schema), schema, validate: Box::new(calls::validate::<S>) });
+    Arc::clone(lock(&SHAPES).entry(TypeId::of::<S>()).or_insert(shape))
+}
+
+type Observer = fn(&[PathStep], Option<&Value>) -> Observation;
+
+struct Tracer<'a> {
+    observe: Observer,
+    retired: &'a [&'a str],
+    types: &'a mut Vec<Type>,
+    /// The index in `types` for the names of a visitor and of what it makes.
+    indexes: HashMap<[&'static str; 2], usize>,
+    /// Where each of `types` was found first.
+    paths: BTreeMap<usize, Vec<PathStep>>,
+    samples: HashMap<Vec<PathStep>, Value>,
+}
+
+impl<'a> Tracer<'a> {
+    fn new(observe: Observer, retired: &'a [&'a str], types: &'a mut Vec<Type>) -> Tracer<'a> {
+        Tracer {
+            observe,
+            retired,
+            types,
+            indexes: HashMap::new(),
+            paths: BTreeMap::new(),
+            samples: HashMap::new(),
+        }
+    }
+
+    /// `wanted` names the type at the end of the path, for a place where serde does not.
+    fn trace(&mut self, path: &[PathStep], wanted: Option<&'static str>) -> Type {
+        let seen = (self.observe)(path, None);
+        let mut is_checked = seen.wanted.or(wanted).is_some_and(|wanted| bare(wanted) != bare(seen.made));
+        let traced = match seen.request {
+            _ if path.len() > DEPTH_MAX => return Type::Any,
+            Request::Any | Request::Identifier => return self.trace_opaque(path),
+            Request::UnitVariant => {
+                self.find_sample(path, [Value::Null]);
+                return Type::Scalar("unit".into());
+            }
+            Request::Scalar(name) => {
+                is_checked |= name != "()" && bare(seen.made) != name;
+                self.find_sample(path, scalars());
+                Type::Scalar(name.into())
+            }
+            Request::Option => {
+                self.find_sample(path, [Value::Null]);
+                let inner = unwrap(seen.made, "Option");
+                Type::Option(self.trace(&extended(path, PathStep::Inner), inner).into())
+            }
+            Request::Tuple(length) => self.trace_tuple(path, length),
+            _ => self.trace_once(path, &seen),
+        };
+        if is_checked { Type::Checked(traced.into()) } else { traced }
+    }
+
+    /// Traces a type that may be shared or recursive.
+    fn trace_once(&mut self, path: &[PathStep], seen: &Observation) -> Type {
+        // The visitors of all variants of an enum have the same name.
+        let is_payload = matches!(seen.request, Request::Struct("", _));
+        let next = self.types.len();
+        let index =
+            if is_payload { next } else { *self.indexes.entry([seen.visitor, seen.made]).or_insert(next) };
+        if index < next {
+            self.find_sample(path, self.samples.get(&self.paths[&index]).cloned());
+            return Type::Ref(index);
+        }
+        self.types.push(Type::Any);
+        self.paths.insert(index, path.into());
+        self.types[index] = match (seen.request, path.last()) {
+            (Request::Struct("", names), Some(&PathStep::Variant(name)))
+            | (Request::Struct(name, names), _) => self.trace_struct(path, name, names),
+            (Request::Enum(name, names), _) => self.trace_enum(path, name, names),
+            (Request::Map, _) => self.trace_map(path),
+            (Request::Sequence, _) => {
+                self.find_sample(path, [json!([])]);
+                let (element, _) = self.trace_part(path, PathStep::Element(Vec::new()));
+                let is_set = json::is_set(seen.made);
+                if is_set { Type::Set(element.into()) } else { Type::List(element.into()) }
+            }
+            _ => {
+                let (inner, sample) = self.trace_part(path, PathStep::Inner);
+                self.find_sample(path, sample);
+                inner
+            }
+        };
+        Type::Ref(index)
+    }
+
+    fn trace_part(&mut self, path: &[PathStep], step: PathStep) -> (Type, Option<Value>) {
+        let path = extended(path, step);
+        (self.trace(&path, None), self.samples.get(&path).cloned())
+    }
+
+    fn trace_tuple(&mut self, path: &[PathStep], length: usize) -> Type {
+        let (mut parts, mut samples) = (Vec::new(), Vec::new());
+        while parts.len() < length && parts.len() == samples.len() {
+            let (part, sample) = self.trace_part(path, PathStep::Element(samples.clone()));
+            parts.push(part);
+            samples.extend(sample);
+        }
+        parts.resize(length, Type::Any);
+        self.find_sample(path, [samples.into()]);
+        Type::Tuple(parts)
+    }
+
+    fn trace_map(&mut self, path: &[PathStep]) -> Type {
+        self.find_sample(path, [json!({})]);
+        if (self.observe)(&extended(path, PathStep::Key), None).request == Request::Identifier {
+            return Type::Any; // a struct with a flattened field
+        }
+        let (key, sample) = self.trace_part(path, PathStep::Key);
+        Type::Map([key, sample.map_or(Type::Any, |key| self.trace_part(path, PathStep::Entry(key)).0)].into())
+    }
+
+    fn trace_struct(&mut self, path: &[PathStep], name: &'static str, names: &[&'static str]) -> Type {
+        let (mut fields, sample) = self.trace_members(path, name, names, PathStep::Field);
+        self.find_sample(path, [sample.clone().into()]);
+        for (name, field) in &mut fields {
+            let is_same = |key: &str| key == name || field.aliases.iter().any(|alias| alias == key);
+            let others = sample.clone().into_iter().filter(|(key, _)| !is_same(key)).collect();
+            // Without a whole sample, another field may be missed first. This one then counts as optional.
+            field.optional =
+                !self.complaint(path, &others, "missing field").first().is_some_and(|key| is_same(key));
+        }
+        let is_strict = !self.complaint(path, &json!({STRANGER: 0}), "unknown field").is_empty();
+        let others = if is_strict { UnknownFields::Refused } else { UnknownFields::Ignored };
+        Type::Record(Record { fields, others, class: None, name })
+    }
+
+    fn trace_enum(&mut self, path: &[PathStep], name: &str, names: &[&'static str]) -> Type {
+        let (variants, samples) = self.trace_members(path, name, names, PathStep::Variant);
+        self.find_sample(
+            path,
+            samples.into_iter().flat_map(|(name, payload)| [json!(name), json!({name: payload})]),
+        );
+        Type::Choice(variants)
+    }
+
+    /// Returns the fields or variants, and a sample under one name of each.
+    fn trace_members(
+        &mut self,
+        path: &[PathStep],
+        owner: &str,
+        names: &[&'static str],
+        step: fn(&'static str) -> PathStep,
+    ) -> (Fields, Map<String, Value>) {
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
+        for name in names {
+            groups.entry((self.observe)(&extended(path, step(name)), None).member).or_default().push(*name);
+        }
+        let mut groups: Vec<_> = groups.into_values().collect();
+        groups.sort(); // so that the text depends on the names alone
+        let (mut fields, mut samples) = (Fields::new(), Map::new());
+        for group in groups {
+            let (content, sample) = self.trace_part(path, step(group[0]));
+            samples.extend(sample.map(|sample| (group[0].into(), sample)));
+            for name in &group {
+                let aliases = group.iter().filter(|alias| *alias != name).map(ToString::to_string).collect();
+                fields
+                    .insert(name.to_string(), Field { aliases, ..self.field(owner, name, content.clone()) });
+            }
+        }
+        (fields, samples)
+    }
+
+    /// Serde buffers an internally tagged enum, so only its errors tell the tag and the variants.
+    fn trace_opaque(&mut self, path: &[PathStep]) -> Type {
+        self.find_sample(path, scalars());
+        let Some(tag) = self.complaint(path, &json!({}), "missing field").pop() else { return Type::Any };
+        let names = self.complaint(path, &json!({&tag: STRANGER}), "unknown variant");
+        let Some((_, names)) = names.split_first() else { return Type::Any };
+        self.find_sample(path, names.iter().map(|name| json!({&tag: name})));
+        let owner = (self.observe)(path, None).wanted.map_or("", |wanted| json::base_name(bare(wanted)));
+        let variants = names.iter().map(|name| (name.clone(), self.field(owner, name, Type::Any))).collect();
+        let tag = (tag.clone(), self.field(owner, &tag, Type::Choice(variants)));
+        Type::Record(Record { fields: [tag].into(), others: UnknownFields::Kept, ..Record::default() })
+    }
+
+    fn field(&self, owner: &str, name: &str, content: Type) -> Field {
+        let retired = is_retired(self.retired, owner, name);
+        Field { content, optional: false, default: None, retired, aliases: Vec::new() }
+    }
+
+    /// Offers a value. If serde's error begins with these words, this returns the names that it quotes.
+    fn complaint(&self, path: &[PathStep], value: &Value, kind: &str) -> Vec<String> {
+        let error = (self.observe)(path, Some(value)).verdict.and_then(Result::err).unwrap_or_default();
+        error.strip_prefix(kind).unwrap_or("").split('`').skip(1).step_by(2).map(String::from).collect()
+    }
+
+    fn find_sample(&mut self, path: &[PathStep], candidates: impl IntoIterator<Item = Value>) {
+        let is_accepted = |value: &Value| (self.observe)(path, Some(value)).verdict == Some(Ok(()));
+        if let Some(sample) = candidates.into_iter().find(is_accepted) {
+            self.samples.insert(path.into(), sample);
+        }
+    }
+
+    /// `round_trip` decodes a whole command and encodes it again, which fills in what it omits.
+    fn find_defaults(&mut self, round_trip: fn(&Value) -> Option<Value>) {
+        for (index, path) in &self.paths {
+            let Type::Record(record) = &mut self.types[*index] else { continue };
+            for (name, field) in record.fields.iter_mut().filter(|(_, field)| field.optional) {
+                let filled = || {
+                    let mut sample = self.samples.get(path)?.as_object()?.clone();
+                    sample.retain(|key, _| key != name && !field.aliases.contains(key));
+                    let command = embed(&self.samples, path, sample.into())?;
+                    let command = panic::catch_unwind(|| round_trip(&command)).ok()??;
+                    Some(path.iter().try_fold(&command, extract)?.get(name).map(Value::to_string))
+                };
+                field.default = match filled() {
+                    // A default that is drawn anew each time is none.
+                    Some(default) => default.clone().filter(|_| filled() == Some(default)),
+                    None => matches!(field.content, Type::Option(_)).then(|| "null".into()),
+                };
+            }
+        }
+    }
+}
+
+/// Whether [`Service::RETIRED`] lists a member. An empty `owner` is unknown, and matches any.
+pub fn is_retired(retired: &[&str], owner: &str, name: &str) -> bool {
+    let mut listed = retired.iter().filter_map(|entry| entry.split_once('.'));
+    listed.any(|entry| entry.1 == name && (owner.is_empty() || entry.0 == owner))
+}
+
+/// Returns a whole value that has this part at the end of the path.
+fn embed(samples: &HashMap<Vec<PathStep>, Value>, path: &[PathStep], part: Value) -> Option<Value> {
+    let Some((step, parent)) = path.split_last() else { return Some(part) };
+    let whole = match step {
+        PathStep::Inner => part,
+        PathStep::Key => return None,
+        PathStep::Variant(name) => json!({*name: part}),
+        PathStep::Entry(key) => json!({key.as_str().map_or_else(|| key.to_string(), String::from): part}),
+        PathStep::Field(name) => {
+            let mut fields = samples.get(parent)?.as_object()?.clone();
+            fields.insert(name.to_string(), part);
+            fields.into()
+        }
+        PathStep::Element(before) => {
+            let after = samples.get(parent)?.as_array()?.iter().skip(before.len() + 1);
+            before.iter().chain([&part]).chain(after).cloned().collect()
+        }
+    };
+    embed(samples, parent, whole)
+}
+
+fn extract<'a>(whole: &'a Value, step: &PathStep) -> Option<&'a Value> {
+    match step {
+        PathStep::Inner => Some(whole),
+        PathStep::Field(name) => whole.get(name),
+        PathStep::Element(before) => whole.get(before.len()),
+        PathStep::Variant(_) | PathStep::Key | PathStep::Entry(_) => whole.as_object()?.values().next(),
+    }
+}
+
+fn extended(path: &[PathStep], step: PathStep) -> Vec<PathStep> {
+    [path, &[step]].concat()
+}
+
+fn scalars() -> impl Iterator<Item = Value> {
+    [json!(1), json!(0), json!(false), Value::Null, json!([])].into_iter().chain(STRINGS.map(Value::from))
+}
+
+/// The name of a type without the wrappers and the spellings that accept the same values.
+fn bare(name: &str) -> &str {
+    match ["Box", "Arc", "Rc"].iter().find_map(|pointer| unwrap(name, pointer)) {
+        Some(inner) => bare(inner),
+        None if name == "usize" => "u64",
+        None if name == "isize" => "i64",
+        None if name == "str" || name == std::any::type_name::<String>() => "String",
+        None => name,
+    }
+}
+
+fn unwrap<'a>(name: &'a str, wrapper: &str) -> Option<&'a str> {
+    name.split_once('<').filter(|_| json::base_name(name) == wrapper)?.1.strip_suffix('>')
+}

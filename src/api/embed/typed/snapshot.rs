@@ -1,0 +1,90 @@
+//! The snapshot of a typed service. It counts only if it can be read back (invariant 23).
+//!
+//! It is plain JSON whenever that holds the state, because release 0.4 and Python read only that.
+//! Otherwise it has the [extended form](Form::Extended).
+
+use super::json::{self, Form, Reader};
+use super::losses::LossFinder;
+use super::shape::{Schema, Type};
+use super::{Service, digest};
+use paxos_engine::heap;
+use serde::de::Error as _;
+use serde_json::{Error, Result};
+use std::any::type_name;
+
+/// Begins a snapshot in the extended form. No JSON begins like this.
+const EXTENDED: &[u8] = b"extended\n";
+/// From this length of its snapshot on, the copies of a state take memory that matters.
+const LARGE: usize = 4 << 20;
+
+/// Encodes a copy of the state, and proves that the bytes restore it.
+pub fn encode<S: Service>(state: S, schema: &Schema) -> std::result::Result<Vec<u8>, String> {
+    let unencodable = |error| format!("the state cannot be encoded: {error}");
+    let extended = |state: &S| {
+        let mut bytes = EXTENDED.to_vec();
+        json::write(&mut bytes, state, Form::Extended).map(|()| bytes).map_err(unencodable)
+    };
+    let bytes = json::encode(&state, Form::Stored).or_else(|_| extended(&state))?;
+    // A state without digests need not encode alike each time.
+    let expected = S::HAS_DIGEST.then(|| digest::of_content(&state)).transpose().map_err(unencodable)?;
+    let verify = |bytes: Vec<u8>| match read_back::<S>(&bytes, expected) {
+        Ok(()) => Ok(bytes),
+        Err(error) => Err(format!("the snapshot cannot be read back: {error}")),
+    };
+    if bytes.len() < LARGE {
+        return verify(bytes).or_else(|_| verify(extended(&state)?));
+    }
+    // Reading back makes another copy, so this one must go first.
+    let spare = (!bytes.starts_with(EXTENDED) && may_misread_json(schema)).then(|| extended(&state));
+    drop(state);
+    heap::release_free_pages();
+    let verified = verify(bytes).or_else(|error| verify(spare.ok_or(error)??));
+    heap::release_free_pages();
+    verified
+}
+
+/// Decodes a snapshot, unless that would drop data.
+pub fn decode<S: Service>(bytes: &[u8], finder: &LossFinder<'_>) -> std::result::Result<S, String> {
+    let unfit = |error| {
+        format!(
+            "the snapshot holds no {}: {error}. A renamed field needs `#[serde(rename = \"FORMER NAME\")]`, and only \
+             a new one `#[serde(default)]`",
+            type_name::<S>()
+        )
+    };
+    let (state, root) = (read::<S>(bytes).map_err(unfit)?, &finder.schema.state);
+    if finder.fits_recorded_shape && !finder.schema.has_opaque_part(root) {
+        return Ok(state);
+    }
+    let text = bytes.strip_prefix(EXTENDED).unwrap_or(bytes);
+    match finder.find(root, text, || json::encode(&state, Form::Extended)).map_err(unfit)? {
+        None => Ok(state),
+        Some(name) => Err(format!(
+            "the snapshot has data in `{name}`, which this release would drop. If the field is renamed, keep its \
+             stored name with `#[serde(rename)]`. To drop the data, list the field in `RETIRED` as \"Type.field\""
+        )),
+    }
+}
+
+fn read<S: Service>(bytes: &[u8]) -> Result<S> {
+    bytes
+        .strip_prefix(EXTENDED)
+        .map_or_else(|| json::decode(bytes), |text| S::deserialize(&mut Reader::new(text)))
+}
+
+fn read_back<S: Service>(bytes: &[u8], expected: Option<u64>) -> Result<()> {
+    let state = read::<S>(bytes)?;
+    match expected {
+        Some(expected) if digest::of_content(&state)? != expected => Err(Error::custom(
+            "it restores another state. `Deserialize` must take all that `Serialize` writes; a field that is no \
+             part of the state needs `#[serde(skip)]`",
+        )),
+        _ => Ok(()),
+    }
+}
+
+/// JSON turns keys into strings and bytes into lists, which only some types undo.
+fn may_misread_json(schema: &Schema) -> bool {
+    schema.has_opaque_part(&schema.state)
+        || schema.contains(&schema.state, |part| matches!(part, Type::Scalar(name) if name == "bytes"))
+}

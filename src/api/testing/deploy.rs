@@ -1,0 +1,116 @@
+//! Rehearses a rolling deploy, its rollback and the upgrade on the order of a finished run.
+
+use super::audit::{
+    Factory, Order, STRIDE, Specimen, command, compare_replies, report, restore, with_upgrade,
+};
+use paxos_core::protocol::safety::value_list::ValueOrigin;
+use paxos_core::replica::envelope::{Declaration, Envelope, ShapeNote};
+
+const PREVIOUS: &str = "the previous version";
+const NEW: &str = "the new version";
+
+type Values = Vec<(ValueOrigin, Vec<u8>)>;
+
+/// Panics with the first finding. The order must not upgrade the service past the previous release.
+pub fn rehearse(order: &Order, previous: &Factory, current: &Factory) {
+    let Some(&(last, _)) = order.last() else { return };
+    let (mut old, mut new) = (previous(), current());
+    let (name, highest) = new.identity();
+    if old.contract().is_some() && old.identity().0 != name {
+        report(order, 0, " the new version has another name, and a typed service must keep its name");
+    }
+    let mut deploy = Values::new();
+    for (origin, value) in order {
+        // The previous release has recorded the shape, and the callers use the new one.
+        let mut decide = |value: Option<Vec<u8>>, old: &mut dyn Specimen, new: &mut dyn Specimen| {
+            let Some(value) = value else { return };
+            old.apply(origin, &value);
+            new.apply(origin, &value);
+            deploy.push((*origin, value));
+        };
+        if command(origin, value).is_some() {
+            decide(declaration(origin, &*old), &mut *old, &mut *new);
+        }
+        decide(admitted(origin, value, &*new), &mut *old, &mut *new);
+    }
+    compare(&deploy, (PREVIOUS, previous), (NEW, current));
+    compare(&deploy, (NEW, current), (PREVIOUS, previous));
+    if highest == old.identity().1 {
+        return;
+    }
+
+    // One replica has run the new release all along. The other gets it just before the upgrade.
+    let mut late = restore(&deploy, deploy.len() - 1, (NEW, current), &old.image());
+    let commands = order.iter().filter_map(|(origin, value)| Some((last, command(origin, value)?.to_vec())));
+    let upgraded = with_upgrade(&commands.take(4 * STRIDE).collect::<Values>(), 0, name, highest);
+    let who = "after the upgrade, the replica that was deployed last";
+    for (origin, value) in upgraded {
+        for value in declaration(&origin, &*new).into_iter().chain([value]) {
+            let (expected, reply) = (new.apply(&origin, &value), late.apply(&origin, &value));
+            deploy.push((origin, value));
+            compare_replies(&deploy, deploy.len() - 1, who, &reply, &expected);
+            if differ(&*new, &*late) {
+                let finding =
+                    format!(" {who} has another digest. A new field must keep its default until the upgrade");
+                report(&deploy, deploy.len() - 1, &finding);
+            }
+        }
+    }
+}
+
+/// In a rolling deploy and in a rollback, either version replays the other's order and loads its state.
+fn compare(order: &Order, (giver, first): (&str, &Factory), (taker, second): (&str, &Factory)) {
+    let (mut original, mut replayed, mut restored) = (first(), second(), None::<Box<dyn Specimen>>);
+    let heir = format!("{taker}, with a snapshot of {giver},");
+    for (at, (origin, value)) in order.iter().enumerate() {
+        let reply = original.apply(origin, value);
+        for (who, other) in [(taker, Some(&mut replayed)), (heir.as_str(), restored.as_mut())] {
+            let Some(other) = other else { continue };
+            compare_replies(order, at, who, &other.apply(origin, value), &reply);
+            if differ(&*original, &**other) {
+                report(order, at, &format!(" {who} has another digest than {giver}"));
+            }
+        }
+        let has_shape = original.contract().is_none_or(|contract| contract.active.is_some());
+        if has_shape && at % STRIDE == 0 {
+            restored = Some(restore(order, at, (taker, second), &original.image()));
+        }
+    }
+}
+
+/// Whether two replicas would find that their digests differ.
+fn differ(first: &dyn Specimen, second: &dyn Specimen) -> bool {
+    let scheme = |replica: &dyn Specimen| match replica.contract() {
+        Some(contract) => contract.active.as_ref().map(|active| active.rules.digest_scheme()),
+        None => Some(0),
+    };
+    scheme(first).is_some()
+        && scheme(first) == scheme(second)
+        && first.digest().zip(second.digest()).is_some_and(|(first, second)| first != second)
+}
+
+/// The tick with which a typed replica records its shape, if the active version has none.
+fn declaration(origin: &ValueOrigin, replica: &dyn Specimen) -> Option<Vec<u8>> {
+    let contract = replica
+        .contract()
+        .filter(|contract| contract.active.as_ref().is_none_or(|active| active.shape.is_empty()))?;
+    let declaration = Declaration {
+        service: replica.identity().0,
+        version: replica.version(),
+        replaces: contract.recorded_hash(),
+    };
+    let note = Some(ShapeNote::Declares(declaration));
+    let tick = Envelope { tick: Some(0), note, command: &contract.own, ..Envelope::default() };
+    Some(tick.seal(origin.session, origin.sequence))
+}
+
+/// A value as this replica would submit it. `None`: its caller is refused until the upgrade.
+fn admitted(origin: &ValueOrigin, value: &[u8], replica: &dyn Specimen) -> Option<Vec<u8>> {
+    let active = replica.contract().and_then(|contract| contract.active.as_ref());
+    let Some((active, command)) = active.zip(command(origin, value)) else { return Some(value.into()) };
+    let command = &active.rules.admit(command).ok()?;
+    Some(match Envelope::open(origin.session, origin.sequence, value) {
+        Some(envelope) => Envelope { command, ..envelope }.seal(origin.session, origin.sequence),
+        None => command.to_vec(),
+    })
+}

@@ -1,0 +1,67 @@
+//! What a replica does when its service has had another name.
+//!
+//! The commands of a typed service are addressed to its name. Under a new name it would skip those of its
+//! peers, so it is refused. Any other unnamed service may take a name. Its replicas then release the saved
+//! positions of the unnamed service, because that of a retired replica would hold the log for ever.
+
+use super::{Action, Replica};
+use crate::limits::MS;
+use crate::protocol::Nanos;
+use crate::protocol::learner::Learner;
+use wire::{Control, ServiceName};
+
+/// How long no unnamed replica must be heard. Each reports once a second.
+const SILENCE: Nanos = 3_000 * MS;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Naming {
+    /// The log has not shown yet that this typed service keeps its name. The replica saves and submits nothing.
+    Unconfirmed,
+    /// The service has taken a name, and the log has no position of this replica under that name.
+    Taken,
+    /// The log has had one since the instance `before`. No unnamed replica was heard after `since`.
+    Recorded {
+        before: u64,
+        since: Nanos,
+    },
+    Settled,
+}
+
+impl Naming {
+    pub fn hears(&mut self, now: Nanos, service: ServiceName) {
+        if let (Naming::Recorded { since, .. }, ServiceName::NONE) = (self, service) {
+            *since = now;
+        }
+    }
+}
+
+impl Replica {
+    pub(super) fn settle_name(&mut self, now: Nanos, learner: &mut Learner) -> Option<Action> {
+        if self.naming == Naming::Settled || !self.is_current(learner) {
+            return None;
+        }
+        let (name, saved) = (self.needs.identity.name, &learner.sessions().saved);
+        let own = saved.services().find(|service| saved.of(*service).any(|(id, _)| id == learner.id()));
+        match self.naming {
+            Naming::Unconfirmed if saved.of(name).next().is_some() => self.naming = Naming::Settled,
+            Naming::Unconfirmed if learner.has_read_to_end() => {
+                if let Some(former) = own.or(self.needs.has_taken_name.then_some(ServiceName::NONE)) {
+                    self.abandon();
+                    return Some(Action::RefuseName { former, own: name });
+                }
+                self.naming = Naming::Settled;
+            }
+            Naming::Taken if own == Some(name) => {
+                self.naming = Naming::Recorded { before: learner.delivered_until(), since: now };
+            }
+            // The entry is void if an unnamed replica has saved since. The last one to take the name succeeds.
+            Naming::Recorded { before, since } if now - since >= SILENCE => {
+                learner.request(Control::release(ServiceName::NONE, before));
+                self.naming = Naming::Settled;
+                return Some(Action::Turn);
+            }
+            _ => {}
+        }
+        None
+    }
+}

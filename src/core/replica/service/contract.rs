@@ -1,0 +1,198 @@
+//! What all releases of a typed service agree on (invariant 22).
+//!
+//! A typed state machine describes its commands and its state in a *shape*. From protocol level 4 on, the
+//! log records the shape of the active version. Every release judges commands by that shape, so none skips
+//! what another applies. Where the shape cannot decide, the sender marks a command that it has validated,
+//! and a replica that cannot decode a marked command stops.
+
+use super::{Machine, Service, Unsupported};
+use crate::protocol::safety::value_list::{Position, ValueOrigin};
+use crate::replica::envelope::{Declaration, Validation, put_bytes, put_numbers, take_bytes, take_number};
+use alloc::borrow::Cow;
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use twox_hash::XxHash3_64;
+
+/// Begins a [`ShapeRecord`] in the bookkeeping. Release 0.4 reads an impossible number of timers here.
+const RECORDED: [u8; 24] = [0xfe; 24];
+
+/// A command in the form of the active version, or the reply that refuses it.
+pub type Translation<'a> = Result<Cow<'a, [u8]>, Vec<u8>>;
+
+/// How one release treats commands under one recorded shape.
+pub trait CommandRules: Send + Sync {
+    /// Prepares a call of this release for the log. This runs under the callers' lock.
+    fn admit<'a>(&self, command: &'a [u8]) -> Translation<'a>;
+    /// Prepares a command of the log for this release.
+    fn conform<'a>(&self, command: &'a [u8]) -> Translation<'a>;
+    /// Whether a release with a compatible shape might still fail to decode a command.
+    fn needs_validation(&self) -> bool;
+    /// Describes the data that this release would drop from a validated command without an error.
+    fn find_loss(&self, command: &[u8]) -> Option<String>;
+    fn outcome(&self, reply: &[u8]) -> CommandOutcome;
+    /// A hash that is the same for all spellings of a command, by which a retry is recognized.
+    fn identify(&self, command: &[u8]) -> u64;
+    /// Only digests of the same scheme can be compared.
+    fn digest_scheme(&self) -> u64;
+}
+
+/// What a state machine has done with a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommandOutcome {
+    Applied,
+    Rejected,
+    Undecodable,
+}
+
+/// The shape of a typed state machine, and how it relates to the recorded one.
+pub struct Contract {
+    pub own: Arc<[u8]>,
+    pub own_hash: u64,
+    /// `None` until the log has recorded a shape.
+    pub active: Option<ActiveShape>,
+}
+
+pub struct ActiveShape {
+    /// Empty if no release has told the shape of the active version.
+    pub shape: Box<[u8]>,
+    pub hash: u64,
+    /// Identifies the position of the first record, at which the hash of outcomes began.
+    pub origin: u64,
+    pub rules: Box<dyn CommandRules>,
+}
+
+/// The part of a [`Contract`] that follows from the log alone, as a snapshot holds it.
+pub(super) struct ShapeRecord {
+    shape: Box<[u8]>,
+    origin: u64,
+    outcomes: u64,
+}
+
+impl Contract {
+    pub(super) fn new(own: Arc<[u8]>) -> Contract {
+        Contract { own_hash: XxHash3_64::oneshot(&own), own, active: None }
+    }
+
+    /// What a [`Declaration`] must name to take effect.
+    pub fn recorded_hash(&self) -> u64 {
+        self.active.as_ref().map_or(0, |active| active.hash)
+    }
+}
+
+impl<M: Machine> Service<M> {
+    /// `None` unless the state machine is typed.
+    pub fn contract(&self) -> Option<&Contract> {
+        self.contract.as_deref()
+    }
+
+    #[inline]
+    pub(super) fn active_shape(&self) -> Option<&ActiveShape> {
+        self.contract.as_ref()?.active.as_ref()
+    }
+
+    /// Records a shape, unless its sender had not seen the latest upgrade or the latest record.
+    pub(super) fn declare(
+        &mut self,
+        position: Position,
+        Declaration { service, version, replaces }: Declaration,
+        shape: &[u8],
+    ) -> Result<(), Unsupported> {
+        let is_current = self.contract().is_some_and(|contract| contract.recorded_hash() == replaces);
+        if !is_current || (service, version) != (self.identity.name, self.version) {
+            return Ok(());
+        }
+        self.identity.check_version(version)?;
+        let here = position.instance ^ u64::from(position.log_id) << 32;
+        let origin = self.active_shape().map_or(here, |active| active.origin);
+        self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes: self.outcomes }))
+    }
+
+    /// After an upgrade the shape is unknown until a replica declares it.
+    pub(super) fn forget_shape(&mut self) -> Result<(), Unsupported> {
+        let Some(&ActiveShape { origin, .. }) = self.active_shape() else { return Ok(()) };
+        self.adopt(Some(ShapeRecord { shape: Box::default(), origin, outcomes: self.outcomes }))
+    }
+
+    /// Has the state machine follow this record, or none.
+    pub(super) fn adopt(&mut self, record: Option<ShapeRecord>) -> Result<(), Unsupported> {
+        let Some(contract) = &self.contract else { return Ok(()) };
+        let rules = self.machine.adopt_shape(record.as_ref().map(|record| &*record.shape));
+        let rules = rules.map_err(|reason| Unsupported::Release(reason.into()))?;
+        self.outcomes = record.as_ref().map_or(0, |record| record.outcomes);
+        let active = record.zip(rules).map(|(ShapeRecord { shape, origin, .. }, rules)| ActiveShape {
+            hash: XxHash3_64::oneshot(&shape),
+            shape,
+            origin,
+            rules,
+        });
+        self.contract = Some(Arc::new(Contract { own: Arc::clone(&contract.own), active, ..**contract }));
+        Ok(())
+    }
+
+    /// Applies a command under the recorded shape, which must exist.
+    pub(super) fn run_typed(
+        &mut self,
+        origin: &ValueOrigin,
+        (command, validation): (&[u8], Option<Validation>),
+        reply: &mut Vec<u8>,
+    ) -> Result<(), Unsupported> {
+        let active = self.contract.as_ref().and_then(|contract| contract.active.as_ref());
+        let rules = &active.expect("the caller has checked it").rules;
+        let validation = validation.filter(|validation| validation.is_for(self.identity.name));
+        let stop = |reason: &str| Err(undecodable(origin.position, reason));
+        let outcome = match rules.conform(command) {
+            Ok(command) => {
+                // A later release ignores its own additions until the upgrade, so those may be dropped.
+                if validation.is_some_and(|validation| validation.highest <= self.identity.highest)
+                    && let Some(loss) = rules.find_loss(&command)
+                {
+                    return stop(&loss);
+                }
+                self.machine.apply(origin, &command, reply);
+                rules.outcome(reply)
+            }
+            Err(refusal) => {
+                *reply = refusal;
+                CommandOutcome::Rejected
+            }
+        };
+        if outcome == CommandOutcome::Undecodable && validation.is_some() {
+            return stop(&String::from_utf8_lossy(reply));
+        }
+        // One release may reject what another cannot decode, so both count alike. Each step is a
+        // bijection, so a difference never fades.
+        let step = 1 + u64::from(outcome == CommandOutcome::Applied);
+        self.outcomes = (self.outcomes ^ step).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
+        Ok(())
+    }
+
+    pub(super) fn write_shape(&self, to: &mut Vec<u8>) {
+        if let Some(ActiveShape { shape, origin, .. }) = self.active_shape() {
+            to.extend_from_slice(&RECORDED);
+            put_numbers(to, [*origin, self.outcomes]);
+            put_bytes(to, shape);
+        }
+    }
+}
+
+impl ShapeRecord {
+    /// Takes nothing unless there is a whole record.
+    pub fn read(from: &mut &[u8]) -> Option<ShapeRecord> {
+        let rest = &mut from.strip_prefix(&RECORDED)?;
+        let (origin, outcomes, shape) = (take_number(rest)?, take_number(rest)?, take_bytes(rest)?.into());
+        *from = rest;
+        Some(ShapeRecord { shape, origin, outcomes })
+    }
+}
+
+#[cold]
+fn undecodable(position: Position, reason: &str) -> Unsupported {
+    let sentence = format!(
+        "another release of this service has accepted the command at {position}, and this release cannot decode \
+         it ({reason}). The replica stops instead of skipping it. Start a release that decodes the command"
+    );
+    Unsupported::Release(sentence.into())
+}

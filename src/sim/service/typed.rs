@@ -1,0 +1,62 @@
+//! What makes the built-in state machine a typed service (invariant 22).
+//!
+//! Its shape describes nothing, so only the marks on validated commands keep a release from skipping one.
+
+use super::subject::{Release, hash};
+use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};
+
+/// The reply of a release that cannot decode a command.
+pub const UNDECODABLE: &[u8] = b"undecodable";
+
+/// Which typed releases can decode a command.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Decoders {
+    #[default]
+    All,
+    /// A plain client has sent garbage, for which no replica may stop.
+    None,
+    /// Those of this service that have this version.
+    Since { service: usize, version: u32 },
+}
+
+impl Decoders {
+    pub fn include(self, release: Release) -> bool {
+        match self {
+            Decoders::All => true,
+            Decoders::None => false,
+            Decoders::Since { service, version } => service == release.service && version <= release.highest,
+        }
+    }
+}
+
+pub struct OpaqueRules;
+
+impl CommandRules for OpaqueRules {
+    fn admit<'a>(&self, command: &'a [u8]) -> Translation<'a> {
+        Ok(command.into())
+    }
+
+    fn conform<'a>(&self, command: &'a [u8]) -> Translation<'a> {
+        Ok(command.into())
+    }
+
+    fn needs_validation(&self) -> bool {
+        true
+    }
+
+    fn find_loss(&self, _: &[u8]) -> Option<String> {
+        None
+    }
+
+    fn outcome(&self, reply: &[u8]) -> CommandOutcome {
+        if reply == UNDECODABLE { CommandOutcome::Undecodable } else { CommandOutcome::Applied }
+    }
+
+    fn identify(&self, command: &[u8]) -> u64 {
+        hash(command)
+    }
+
+    fn digest_scheme(&self) -> u64 {
+        1
+    }
+}
