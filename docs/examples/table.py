@@ -1,14 +1,18 @@
 """An SQLite database that is the same everywhere: python3 table.py ID paxos.conf STATEMENT...
 
 The position of the last statement is stored in the statement's own transaction. So after a crash the
-database resumes exactly where it stopped, without snapshots. The library's records are stored there too,
-so a retry with a request id is safe. Statements must be deterministic, so they must not use the clock. It
-needs Python 3.11.
+database resumes exactly where it stopped. The library's records are stored there too, so a retry with a
+request id is safe. Snapshots let a new replica join after the log is trimmed. A statement that would give
+another result on each replica is refused. It needs Python 3.11.
 """
 
+import contextlib
+import functools
+import hashlib
 import json
 import sqlite3
 import sys
+from typing import Any, NoReturn
 
 import paxos
 
@@ -21,21 +25,66 @@ WRONG_STATEMENT = {
     sqlite3.SQLITE_MISMATCH,
     sqlite3.SQLITE_TOOBIG,
 }
+# Lists the functions that SQLite does not mark as deterministic, such as random() and last_insert_rowid().
+UNSTEADY = "SELECT DISTINCT name FROM pragma_function_list WHERE builtin AND type = 's' AND NOT flags & 2048"
+# These are deterministic unless they are asked for the present, or for the host's time zone.
+DATE_FUNCTIONS = ("date", "time", "datetime", "julianday", "unixepoch", "strftime", "timediff")
 
 
-def authorize(action: int, first: str | None, second: str | None, *_: str | None) -> int:
-    """Keeps a statement from touching the transaction, the position or other files, and from rolling dice."""
+def authorize(action: int, first: str | None, second: str | None, database: str | None, _: str | None) -> int:
+    """Keeps a statement from touching the transaction, the position, and what only this replica has."""
     actions = (sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_ATTACH, sqlite3.SQLITE_PRAGMA)
-    is_random = action == sqlite3.SQLITE_FUNCTION and second in ("random", "randomblob")
+    is_temporary = action == sqlite3.SQLITE_INSERT and database == "temp"
+    is_local = is_temporary or not {first, second}.isdisjoint(("dbstat", "sqlite_stmt"))
     is_column = action in (sqlite3.SQLITE_READ, sqlite3.SQLITE_UPDATE)
     is_position = first == "position" or (second == "position" and not is_column)
-    return sqlite3.SQLITE_DENY if action in actions or is_random or is_position else sqlite3.SQLITE_OK
+    return sqlite3.SQLITE_DENY if action in actions or is_local or is_position else sqlite3.SQLITE_OK
 
 
 class Database(paxos.StateMachine):
     def __init__(self, path: str) -> None:
         self.sqlite = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
         self.sqlite.execute("CREATE TABLE IF NOT EXISTS position (at TEXT, record BLOB)")
+        self.calendar = sqlite3.connect(":memory:", check_same_thread=False)
+        self.refusal = ""
+        # The authorizer does not see the functions in a column's default, so they are replaced instead.
+        for (name,) in self.sqlite.execute(UNSTEADY).fetchall():
+            self.sqlite.create_function(name, -1, functools.partial(self.refuse, name))
+        for name in DATE_FUNCTIONS:
+            self.sqlite.create_function(name, -1, functools.partial(self.date, name), deterministic=True)
+
+    def refuse(self, name: str, *_: object) -> NoReturn:
+        self.refusal = f"{name}() would differ between replicas; put the value into the statement"
+        raise ValueError(self.refusal)
+
+    def date(self, name: str, *arguments: object) -> Any:
+        times = arguments[1:] if name == "strftime" else arguments
+        words = [(one.decode() if isinstance(one, bytes) else str(one)).lower() for one in times]
+        if not words or words[0].startswith("subsec") or {"now", "localtime", "utc"} & set(words):
+            self.refuse(name)
+        return self.calendar.execute(
+            f"SELECT {name}({','.join('?' * len(arguments))})", arguments
+        ).fetchone()[0]
+
+    def snapshot(self) -> bytes:
+        return self.sqlite.serialize()
+
+    def restore(self, state: bytes) -> None:
+        """The copy has its own position and records, so it is safe that backup() commits."""
+        with contextlib.closing(sqlite3.connect(":memory:")) as copy:
+            copy.deserialize(state)
+            copy.backup(self.sqlite)
+
+    def digest(self) -> bytes:
+        """Hashes the rows, because the same rows may lie in other pages."""
+        digest = hashlib.sha256()
+        schema = "SELECT name, type = 'table' AND rootpage, sql FROM sqlite_schema WHERE name != 'position'"
+        for name, has_rows, sql in sorted(self.sqlite.execute(schema), key=repr):
+            digest.update(ascii(sql).encode())
+            quoted = name.replace('"', '""')
+            for row in self.sqlite.execute(f'SELECT * FROM "{quoted}" NOT INDEXED') if has_rows else ():
+                digest.update(ascii(row).encode())
+        return digest.digest()
 
     def position(self) -> paxos.Position | None:
         row = self.sqlite.execute("SELECT at FROM position ORDER BY rowid DESC").fetchone()
@@ -61,7 +110,7 @@ class Database(paxos.StateMachine):
             # Errors without a code come from Python's own checks of the text.
             if getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF not in WRONG_STATEMENT:
                 raise
-            result = str(error)
+            result, self.refusal = self.refusal or str(error), ""
         return json.dumps(result, default=bytes.hex).encode()
 
     def run(self, statement: bytes) -> list[object]:

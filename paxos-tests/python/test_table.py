@@ -1,12 +1,14 @@
 """docs/examples/table.py."""
 
+import runpy
 import sqlite3
 import subprocess
 import sys
 from pathlib import Path
 
+import paxos
 import pytest
-from machines import LONG
+from machines import LONG, until
 
 pytestmark = pytest.mark.skipif(sys.version_info < (3, 11), reason="the example needs Python 3.11")
 TABLE = Path(__file__).resolve().parents[2] / "docs/examples/table.py"
@@ -45,3 +47,25 @@ def test_a_wrong_statement_gets_an_error_and_changes_nothing(config):
     lines = table(2, *setup, *wrong, "SELECT x, x'ff' FROM t").stdout.splitlines()
     assert [line[0] for line in lines[2:-1]] == ['"'] * len(wrong)
     assert lines[-1] == '[[1, "ff"]]'
+
+
+def test_a_statement_that_is_not_deterministic_is_refused(config):
+    setup = "CREATE TABLE t (x, at DEFAULT CURRENT_TIMESTAMP)", "INSERT INTO t VALUES ('NOW', 1)"
+    values = ["last_insert_rowid()", "total_changes()", "date()", "date(x)", "time(0, 'localtime')"]
+    wrong = ["INSERT INTO t (x) VALUES (1)", *(f"SELECT {one} FROM t" for one in values)]
+    right = "ALTER TABLE t RENAME TO u", "SELECT date('2000-02-28', '+1 day'), count(*) FROM u"
+    lines = table(2, *setup, *wrong, "CREATE TEMP TABLE mine (x)", *right).stdout.splitlines()
+    assert ["would differ between replicas" in line for line in lines[2:-3]] == [True] * len(wrong)
+    assert lines[-3:] == ['"not authorized"', "[]", '[["2000-02-29", 1]]']
+
+
+def test_a_new_replica_gets_a_snapshot_and_a_changed_row_is_noticed(config, monkeypatch):
+    monkeypatch.setattr(sys, "argv", ["table.py", "2", "paxos.conf", "CREATE TABLE t AS SELECT 1 AS x"])
+    database = runpy.run_path(str(TABLE))["Database"]
+    first, second = database("table-2.db"), database("table-3.db")
+    second.restore(first.snapshot())
+    assert (second.position(), second.digest()) == (first.position(), first.digest())
+    second.sqlite.execute("UPDATE t SET x = 2")
+    with paxos.Replica(config, 2, "table-2", first), paxos.Replica(config, 3, "table-3", second) as wrong:
+        assert wrong.call(b"SELECT x FROM t", LONG) == b"[[2]]"
+        until(lambda: wrong.status().agreement is paxos.Agreement.DISPUTED)
