@@ -1,5 +1,6 @@
 """paxos.testing passes a correct service, and finds mistakes."""
 
+import collections
 import itertools
 
 import paxos
@@ -62,3 +63,66 @@ def test_an_exception_is_the_cause():
         with pytest.raises(Counterexample, match=cause.__name__) as raised:
             simulate(machine, command, seeds=ONE)
         assert isinstance(raised.value.__cause__, cause)
+
+
+class Team(paxos.Service):
+    members, notes = [], "x" * 40_000
+    visits = collections.defaultdict(int)
+
+    def __init__(self, order=sorted):
+        self.is_sorted = order is sorted
+
+    @paxos.command
+    def choose(self, names: list[str]) -> None:
+        self.members = sorted(set(names)) if self.is_sorted else list(set(names))
+
+    @paxos.query
+    def visits_of(self, name: str) -> int:
+        return self.visits[name]
+
+
+def choose(random):
+    return Team.choose.encode([f"name {random.randrange(9)}" for _ in range(3)])
+
+
+@pytest.mark.filterwarnings("error")
+def test_a_large_state_and_a_lookup_in_a_defaultdict_pass():
+    simulate(Team, choose, seeds=ONE)
+
+
+def test_a_loop_over_a_set_is_found():
+    class Local(paxos.Service):
+        @paxos.command
+        def choose(self, names: list[str]) -> str:
+            return set(names).pop()
+
+    for machine, what in [(lambda: Team(list), "the attribute `members`"), (Local, "the reply")]:
+        with pytest.raises(Counterexample, match=f"choose.*{what} differs between processes"):
+            simulate(machine, choose, seeds=ONE)
+
+
+def test_a_query_that_changes_the_state_is_found():
+    class Forgets(Locks):
+        @paxos.query
+        def owner(self, name: str) -> str:
+            return self.owners.pop(name)
+
+    with pytest.raises(Counterexample, match=r"owner\(\) has changed the attribute `owners`"):
+        simulate(Forgets, command, seeds=ONE)
+    with pytest.raises(Counterexample, match="only commands and timers may change `token`"):
+        simulate(Locks, command, queries=[lambda locks, _: setattr(locks, "token", 0)], seeds=ONE)
+
+
+def test_a_deploy_is_rehearsed():
+    class Careful(Locks):
+        service_versions, releases, SINCE = (1, 2), 0, 2
+
+        @paxos.command
+        def release(self, name: str, owner: str, weight: int = 1) -> None:
+            super().release(name, owner)
+            self.releases += weight if self.service_version >= self.SINCE else 0
+
+    simulate(Careful, command, previous_version=Locks, seeds=ONE)
+    for change, finding in [({"SINCE": 1}, "another digest"), ({"token": 5}, "`token`")]:
+        with pytest.raises(Counterexample, match=finding):
+            simulate(type("Hasty", (Careful,), change), command, previous_version=Locks, seeds=ONE)

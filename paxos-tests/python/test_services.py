@@ -288,7 +288,7 @@ def test_a_named_service_takes_only_its_commands_and_upgrades(node):
     shop = node.service(New())
     assert shop.replica.call(Shop.add.encode(Item("x")), LONG).startswith(b'{"malformed"')
     assert shop.replica.call(Old.add.encode(Item("x")), LONG) == b'{"ok":1}'
-    assert shop.replica.read(lambda shop: (b"fee" in shop.snapshot(), shop.digest())) == (False, None)
+    assert b"fee" not in shop.replica.read(New.snapshot)
     shop.replica.upgrade(2, LONG)
     assert shop.add(Item("y")) == 3 and b"fee" in shop.replica.read(New.snapshot)
 

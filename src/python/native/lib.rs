@@ -17,10 +17,13 @@ mod learner;
 mod logger;
 mod machine;
 mod members;
+mod misses;
 mod node;
 mod pending;
 mod process;
 mod replica;
+mod shape;
+mod state;
 mod statics;
 mod stream;
 mod testing;
@@ -46,10 +49,12 @@ mod native {
         learner::Learner,
         logger::log_to,
         members::{Answer, Members},
+        misses::MissObserver,
         node::Node,
         pending::{Inbox, Pending},
         replica::Replica,
         run_command,
+        state::{Pieces, StateCopy, read_state},
         stream::Stream,
         testing::simulate,
         timers::{timers_cancel, timers_count, timers_now, timers_remaining, timers_set},

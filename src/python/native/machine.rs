@@ -2,16 +2,19 @@
 
 use crate::batch;
 use crate::gate::{self, Held};
+use crate::shape;
+use crate::state::StateCopy;
 use crate::stream::{End, Stream};
 use crate::timers::{self, Access};
 use crate::value;
-use paxos::{Position, Snapshot, StateMachine, Timers, Value};
+use paxos::{DigestJob, Position, Recorded, Shape, Snapshot, StateMachine, Timers, Value};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
 use std::panic;
+use std::sync::Arc;
 
 pub struct Machine {
     adapter: Held,
@@ -24,6 +27,9 @@ pub struct Machine {
     type_name: String,
     /// `None`: it declares none, and is told none.
     versions: Option<(u32, u32)>,
+    is_typed: bool,
+    shape: Option<Arc<Shape>>,
+    digest_scheme: u64,
 }
 
 impl Machine {
@@ -37,6 +43,9 @@ impl Machine {
             name: adapter.getattr("service_name")?.extract()?,
             type_name: adapter.getattr("type_name")?.extract()?,
             versions: adapter.getattr("service_versions")?.extract()?,
+            is_typed: has("is_typed")?,
+            shape: adapter.getattr("shape")?.extract::<Option<_>>()?.map(shape::parse).transpose()?,
+            digest_scheme: 0,
             adapter: Held::new(adapter),
         })
     }
@@ -109,6 +118,40 @@ impl StateMachine for Machine {
     fn digest(&self) -> Option<u64> {
         let ask = |adapter: &Bound<'_, PyAny>| adapter.call_method0("digest")?.extract::<Option<u64>>();
         self.has_digest.then(|| self.call(Access::Read, ask))??
+    }
+
+    fn digest_job(&self) -> Option<DigestJob> {
+        let start = |adapter: &Bound<'_, PyAny>| {
+            Ok(match adapter.call_method0("start_digest") {
+                Ok(copy) => copy.cast::<StateCopy>().ok().map(|copy| copy.get().digest_job()),
+                Err(error) => {
+                    let error = io::Error::other(error.to_string());
+                    Some(Box::new(|| Err(error)) as DigestJob)
+                }
+            })
+        };
+        self.is_typed.then(|| self.call(Access::Read, start))??
+    }
+
+    fn digest_scheme(&self) -> u64 {
+        self.digest_scheme
+    }
+
+    fn command_shape(&self) -> Option<Arc<Shape>> {
+        self.shape.clone()
+    }
+
+    fn set_recorded_shape(&mut self, recorded: Recorded<'_>) -> Result<(), String> {
+        let arguments = match recorded {
+            Recorded::Nothing => (false, None),
+            Recorded::Unknown => (true, None),
+            Recorded::Shape(shape) => (true, Some(shape)),
+        };
+        self.digest_scheme = self.call_or_end(Access::Read, |adapter| {
+            let scheme = adapter.call_method1("set_recorded_shape", arguments).and_then(|one| one.extract());
+            Ok(scheme.map_err(|error| error.value(adapter.py()).to_string()))
+        })?;
+        Ok(())
     }
 
     fn snapshot(&self) -> Option<Snapshot> {

@@ -8,6 +8,7 @@ use crate::gate;
 use crate::machine::Machine;
 use crate::pending::{Operation, Outcome, Pending};
 use crate::process::Local;
+use crate::shape;
 use crate::value;
 use paxos::{CallError, Failure, PendingCall, RequestId};
 use pyo3::prelude::*;
@@ -62,17 +63,19 @@ impl Replica {
     }
 
     /// `goes_on`: dropping the result does not withdraw the call.
-    fn call(&self, command: &[u8], request_id: Option<(u64, u64)>, goes_on: bool) -> Result<Pending, Fault> {
+    fn call(&self, command: &[u8], request_id: Option<(u64, u64)>, goes_on: bool) -> PyResult<Pending> {
         let replica = self.share().map_err(Fault::not_submitted)?;
         let call = match request_id {
             Some((client, sequence)) => replica.call_once_async(RequestId { client, sequence }, command),
             None => replica.call_async(command),
         };
+        shape::check_interruption()?;
         Ok(Pending::new(Call { call, replica, goes_on }))
     }
 
-    fn call_many(&self, commands: Vec<Bound<'_, PyBytes>>) -> Result<(Pending, many::Results), Fault> {
-        Ok(many::start(self.share().map_err(Fault::not_submitted)?, &commands))
+    fn call_many(&self, commands: Vec<Bound<'_, PyBytes>>) -> PyResult<(Pending, many::Results)> {
+        let calls = many::start(self.share().map_err(Fault::not_submitted)?, &commands);
+        shape::check_interruption().map(|()| calls)
     }
 
     /// Is done when the state holds all that any replica had replied before. With a token, the replica's

@@ -2,6 +2,7 @@
 
 use crate::gate::{self, Held};
 use crate::machine::Machine;
+use crate::shape;
 use paxos::testing::{Random, Simulation, Step};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
@@ -18,7 +19,7 @@ pub fn simulate(
     command: Bound<'_, PyAny>,
     invariants: Vec<(String, Bound<'_, PyAny>)>,
     seeds: (u64, u64),
-) -> Option<(u64, String)> {
+) -> PyResult<Option<(u64, String)>> {
     let py = machine.py();
     let (machine, previous, command) = (Held::new(machine), previous.map(Held::new), Held::new(command));
     let invariants: Vec<_> = invariants.into_iter().map(|(name, holds)| (name, Held::new(holds))).collect();
@@ -37,7 +38,10 @@ pub fn simulate(
         simulation.try_run().err().map(|found| (found.seed(), found.finding().to_owned()))
     };
     // A factory that raises at once unwinds to here.
-    gate::detach(py, || panic::catch_unwind(AssertUnwindSafe(run)).unwrap_or(Some((seeds.0, String::new()))))
+    let found = gate::detach(py, || {
+        panic::catch_unwind(AssertUnwindSafe(run)).unwrap_or(Some((seeds.0, String::new())))
+    });
+    shape::check_interruption().map(|()| found)
 }
 
 fn factory(adapter: Held) -> impl Fn() -> Machine {

@@ -12,11 +12,11 @@ import functools
 import inspect
 import json
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
-from ._errors import Error, Malformed, Outcome, Rejected, reentrant
-from ._messages import MISMATCH, Converter, convert_fields, converter, dump
+from ._errors import Error, IdReused, Malformed, Outcome, Rejected, reentrant
+from ._messages import MISMATCH, Converter, convert_fields, converter, dump, parse
 from ._values import RequestId
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ class Method:
 
         def of(name: str, to_json: bool) -> Converter:
             try:
-                return converter(hints.get(name, Any), to_json=to_json)
+                return converter(hints.get(name, Any), to_json=to_json, is_reply=name == "return")
             except TypeError as error:
                 raise TypeError(f"{self.name}(): {name}: {error}") from None
 
@@ -119,9 +119,19 @@ class Command(Method):
         return UnboundCommand(self, owner) if service is None else BoundCommand(self, service)
 
     def encode(self, service_name: str | None, /, *arguments: object, **keywords: object) -> bytes:
-        bound, converters = self.signature.bind(*arguments, **keywords), self.converters[True][0]
+        return self.encode_without((), service_name, self.signature.bind(*arguments, **keywords))
+
+    def encode_without(
+        self, new: Collection[str], service_name: str | None, bound: inspect.BoundArguments
+    ) -> bytes:
+        """Leaves out the arguments in `new` that have their defaults."""
+        converters = self.converters[True][0]
         # A default goes into the log, so that a replay does not depend on a later release's.
         bound.apply_defaults()
+        for name in new:
+            value, default = bound.arguments[name], self.signature.parameters[name].default
+            if type(value) is type(default) and value == default:
+                del bound.arguments[name]
         try:
             plain = {self.name: convert_fields(converters, bound.arguments)} if converters else self.name
             return dump(plain if service_name is None else [service_name, plain])
@@ -182,21 +192,39 @@ class BoundCommand(_Bound[Command]):
     def __call__(self, /, *arguments: object, **keywords: object) -> Any:
         if self._is_direct():
             return self._run_here(arguments, keywords)
-        data = self.encode(*arguments, **keywords)
-        reply = self._service.replica.call(data, self._timeout, request_id=self._request_id)
+        data = self._encode_for_peers(arguments, keywords)
+        try:
+            reply = self._service.replica.call(data, self._timeout, request_id=self._request_id)
+        except IdReused:  # The first try may have named all arguments.
+            if data == (whole := self.encode(*arguments, **keywords)):
+                raise
+            reply = self._service.replica.call(whole, self._timeout, request_id=self._request_id)
         return self._method.decode_reply(reply)
 
     async def acall(self, /, *arguments: object, **keywords: object) -> Any:
         """The same for asyncio."""
         if self._is_direct():
             return self._run_here(arguments, keywords)
-        data = self.encode(*arguments, **keywords)
-        reply = await self._service.replica.acall(data, self._timeout, request_id=self._request_id)
+        data = self._encode_for_peers(arguments, keywords)
+        try:
+            reply = await self._service.replica.acall(data, self._timeout, request_id=self._request_id)
+        except IdReused:  # The first try may have named all arguments.
+            if data == (whole := self.encode(*arguments, **keywords)):
+                raise
+            reply = await self._service.replica.acall(whole, self._timeout, request_id=self._request_id)
         return self._method.decode_reply(reply)
 
     def encode(self, /, *arguments: object, **keywords: object) -> bytes:
         """Returns the command as the log holds it, for a Client or a simulation."""
         return self._method.encode(self._service.service_name, *arguments, **keywords)
+
+    def _encode_for_peers(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> bytes:
+        service, command = self._service, self._method
+        is_unprotected = not service._keeper_.has_shapes and service._awaits_upgrade()
+        new = service._keeper_.seen_arguments.presumed_new(command) if is_unprotected else ()
+        return command.encode_without(
+            new, service.service_name, command.signature.bind(*arguments, **keywords)
+        )
 
     def _run_here(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Any:
         if self._service._replica is not None and not self._service._may_change:
@@ -218,6 +246,38 @@ class BoundQuery(_Bound[Query]):
 
     def _look(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Callable[[Any], Any]:
         return lambda service: copy.deepcopy(self._method.function(service, *arguments, **keywords))
+
+
+def decode(
+    what: str, methods: Mapping[str, Method], data: bytes, address: str | None
+) -> tuple[Method, dict[str, Any]]:
+    """Returns the method that a command or a query names, and its arguments."""
+    name, plain = _split(parse(data), address)
+    if name not in methods:
+        raise ValueError(f"there is no {what} {name[:40]!r}")
+    return methods[name], methods[name].decode_arguments(plain)
+
+
+def find_fault(commands: Mapping[str, Method], address: str | None, data: bytes) -> str | None:
+    try:
+        decode("command", commands, data, address)
+    except MISMATCH as error:
+        return str(error).encode(errors="backslashreplace").decode()
+    return None
+
+
+def _split(plain: Any, address: str | None) -> tuple[str, Any]:
+    """Returns the name of the method, and its arguments."""
+    if address is not None:
+        if not (isinstance(plain, list) and len(plain) == 2 and plain[0] == address):
+            raise ValueError(f'it is not addressed to this service, as in ["{address}", ...]')
+        plain = plain[1]
+    if isinstance(plain, str):
+        return plain, {}
+    if not isinstance(plain, dict) or len(plain) != 1:
+        raise ValueError("it must be the name of a method, or an object with that name as its only key")
+    [(name, arguments)] = plain.items()
+    return name, arguments
 
 
 def is_deferred(function: object) -> bool:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import functools
 import hashlib
+import inspect
 import io
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, BinaryIO, NoReturn, cast
+from typing import TYPE_CHECKING, Any, BinaryIO, NoReturn, TypeVar, cast
 
-from . import _native
-from ._commands import is_deferred, refuse_deferred
+from . import _native, _reads
+from ._commands import find_fault, is_deferred, refuse_deferred
 from ._logging import logger
 from ._timers import Timers
 from ._values import Position, Value, to_bytes
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
     from typing_extensions import Buffer
 
     from ._service import Service
+
+T = TypeVar("T")
 
 _CHUNK = 1 << 18
 _CALLBACKS = ("apply", "snapshot", "restore", "restore_from", "position")
@@ -118,14 +121,24 @@ class Adapter:
         optional = {
             "on_timer": self.has_timers,
             "on_upgrade": self.service_versions is not None,
+            "on_restore": self.is_typed,
             "store_record": self.has_records,
             "load_records": self.has_records,
         }
         for name in (*_CALLBACKS, *(name for name, is_used in optional.items() if is_used)):
             if is_deferred(getattr(machine, name, None)):
                 raise TypeError(f"the state machine's {name}() must be a plain function: nothing awaits it")
+        self.built_in: set[str] = set()
+        """The methods that a typed service has not overridden. They have quicker ways."""
+        self.shape: tuple[str, Callable[[bytes], str | None]] | None = None
+        """That of a typed service, and a function that tells why it cannot decode a command."""
         if self.is_typed:
-            cast("Service", machine)._prepare()
+            service = cast("Service", machine)
+            service._prepare()
+            self.built_in = {"digest", *_CALLBACKS} - service._keeper_.release.overridden
+            if "apply" in self.built_in:
+                validate = functools.partial(find_fault, service._commands, self.service_name)
+                self.shape = service._keeper_.shape, validate
 
     def note(self, error: BaseException) -> None:
         """Sees every exception of the state machine. The test kit overrides this."""
@@ -133,11 +146,22 @@ class Adapter:
     def is_held_here(self) -> bool:
         return self.lock._is_owned()  # type: ignore[attr-defined, no-any-return]  # as Condition does
 
+    def read(self, machine: Any, look: Callable[[Any], T]) -> T:
+        """Returns look(machine). The caller holds the lock."""
+        return _reads.read(machine, look) if self.is_typed else look(machine)
+
+    def attach(self, replica: object) -> None:
+        """Tells a typed service that it runs."""
+        self.machine._replica = replica
+        if "snapshot" in self.built_in:
+            _reads.guarded[id(self)] = self.machine._keeper_.defaultdicts
+
     def release(self) -> None:
         """Call this once the replica has ended. The garbage collector cannot see that the library holds this
         adapter, so a machine that refers to its replica would live for ever."""
         self.is_whole = False
         self.machine = None
+        _reads.guarded.pop(id(self), None)
 
     def begin_batch(self) -> Callable[[Value], object]:
         """Takes the lock for a run of commands. The library calls the result itself, which saves each
@@ -191,6 +215,31 @@ class Adapter:
         if hasattr(self.machine, "on_upgrade"):
             self.run("on_upgrade", version)
 
+    def set_recorded_shape(self, has_shapes: bool, shape: str | None) -> int:
+        """Returns the scheme of the digests from now on. An exception refuses the shape."""
+        with self.lock:
+            service: Service = self.machine
+            service._keeper_.set_recorded(has_shapes, shape)
+            return service._keeper_.digest_scheme(service)
+
+    def start_digest(self) -> _native.StateCopy | None:
+        """Copies the state of a typed service, which another thread then hashes. After None, the library asks
+        digest(). An exception means that the state cannot be saved either."""
+        if "digest" not in self.built_in or not self.has_digest:
+            return None
+        if self.shape is None and self.machine._awaits_upgrade():  # The library takes it for a StateMachine.
+            return None
+        with self.lock:
+            try:
+                state = cast("Service", self.machine)._keeper_.copy_for_digest(self.machine)
+            except BaseException as error:
+                if "snapshot" not in self.built_in:
+                    return None
+                self.note(error)
+                raise
+            self.has_digested = True
+            return state
+
     def digest(self) -> int | None:
         """An exception in the first call ends the comparison: an older program may mean something else by the
         name. A later one costs only that digest."""
@@ -223,6 +272,8 @@ class Adapter:
         """An exception counts as a failed save, which the replica retries."""
         with self.lock:
             try:
+                if "snapshot" in self.built_in:
+                    return functools.partial(self._write, self.machine._keeper_.start_snapshot(self.machine))
                 state = self.machine.snapshot() if hasattr(self.machine, "snapshot") else None
                 if state is None:
                     return None
@@ -238,10 +289,14 @@ class Adapter:
                 file = io.BufferedReader(_File(stream), _CHUNK)
                 if _overrides(self.machine, "restore_from"):
                     refuse_deferred(self.machine.restore_from(file), "restore_from")
+                elif "restore" in self.built_in:
+                    self.machine._keeper_.restore(self.machine, functools.partial(stream.read, _CHUNK))
                 else:
                     refuse_deferred(self.machine.restore(file.read()), "restore")
                 while stream.read(_CHUNK):  # damage may show only at the end
                     pass
+                if self.is_typed and inspect.ismethod(self.machine.on_restore):
+                    refuse_deferred(_reads.read(self.machine, lambda one: one.on_restore()), "on_restore")
             except BaseException as error:
                 self.note(error)
                 self.restore_error = error

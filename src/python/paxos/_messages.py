@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import base64
 import collections.abc
+import contextlib
 import contextvars
+import copy
 import dataclasses
 import datetime
 import decimal
@@ -21,7 +23,9 @@ import types
 import typing
 import uuid
 from collections.abc import Callable
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
+
+from ._classes import fields_of, fixed_defaults, is_record
 
 Converter = Callable[[Any], Any]
 
@@ -40,7 +44,10 @@ TEXTS: dict[type, tuple[Converter, Converter]] = {
 MISMATCH = (ValueError, TypeError, ArithmeticError, AssertionError)
 """What a converter raises for a wrong value, perhaps in the __post_init__ of a dataclass."""
 
-_UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
+RULES = contextvars.ContextVar("rules", default="command")
+"""What is being decoded: a "command", a "query", or a "legacy" command, which release 0.4 may decode too."""
+
+UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
 _STRING = re.compile(r'"[^"\\]*(?:\\.?[^"\\]*)*(?:"|\Z)', re.DOTALL)
 # What each JSON object within the outermost union has become as each record, or why it has not.
 _TRIED: contextvars.ContextVar[dict[tuple[type, int], tuple[object, Any]]] = contextvars.ContextVar("tried")
@@ -62,32 +69,36 @@ def parse(data: bytes) -> Any:
     return _decode(text)
 
 
-def converter(hint: Any, *, to_json: bool) -> Converter:
+def converter(hint: Any, *, to_json: bool, is_reply: bool = False) -> Converter:
     """Returns a function that checks and converts a value. Raises TypeError if JSON cannot hold the type."""
     origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
-    inner = functools.partial(converter, to_json=to_json)
+    inner = functools.partial(converter, to_json=to_json, is_reply=is_reply)
     if hint is Any or hint is object:
         return _plain if to_json else lambda value: value
     if hasattr(hint, "__supertype__"):  # a NewType
         return inner(hint.__supertype__)
+    if hint is None:  # as in tuple[int, None]
+        return inner(type(None))
     if hint in (type(None), bool, int, str):
         return functools.partial(_expect, hint)
     if hint is float:
         return lambda value: _finite(value if type(value) is int else _expect(float, value))
     if origin is typing.Literal:
         return lambda value: value if value in arguments else _refuse(f"one of {arguments}", value)
-    if origin in _UNIONS:
-        readers = [converter(one, to_json=False) for one in arguments]
+    if origin in UNIONS:
+        readers = [inner(one, to_json=False) for one in arguments]
         if to_json:
             return functools.partial(_write_union, hint, [inner(one) for one in arguments], readers)
         return functools.partial(_first_that_fits, hint, readers)
+    if hint is datetime.date and to_json:
+        return _date
     if hint in TEXTS:
         write, read = (str, _decimal) if hint is decimal.Decimal else TEXTS[hint]
         return lambda value: write(_expect(hint, value)) if to_json else read(_expect(str, value))
     if isinstance(origin, type) and issubclass(origin, enum.Enum):
         return (lambda value: _plain(_expect(origin, value).value)) if to_json else origin
     if isinstance(origin, type) and is_record(origin):
-        return functools.partial(_record, origin, to_json)
+        return functools.partial(_write_record if to_json else _record, origin, is_reply)
     if origin is tuple and arguments and arguments[-1] is not ...:
         return functools.partial(_row, [inner(one) for one in arguments])
     if origin in (list, tuple, set, frozenset, collections.abc.Sequence):
@@ -96,11 +107,7 @@ def converter(hint: Any, *, to_json: bool) -> Converter:
         key, item = arguments or (str, Any)
         name = int if key is int and not to_json else inner(key)
         return functools.partial(_mapping, name, inner(item))
-    raise TypeError(f"JSON cannot hold {hint}; use a dataclass, or another type from docs/program/python.md")
-
-
-def is_record(kind: type) -> bool:
-    return dataclasses.is_dataclass(kind) or (issubclass(kind, tuple) and hasattr(kind, "_fields"))
+    raise TypeError(f"JSON cannot hold {hint}; use a dataclass, or a type from docs/reference/python.md")
 
 
 def convert_fields(converters: dict[str, Converter], fields: dict[str, Any]) -> dict[str, Any]:
@@ -129,6 +136,12 @@ def _finite(number: Any) -> float:
     if not math.isfinite(value := float(number)):
         raise ValueError("JSON has neither NaN nor infinity")
     return value
+
+
+def _date(value: object) -> Any:
+    if isinstance(value, datetime.datetime):  # It is a date too, but would lose its time.
+        _refuse("date", value)
+    return _expect(datetime.date, value).isoformat()
 
 
 def _decimal(text: str) -> decimal.Decimal:
@@ -184,15 +197,62 @@ def _write_union(hint: object, writers: list[Converter], readers: list[Converter
     _refuse(hint, value)
 
 
-def _record(kind: type, to_json: bool, value: object) -> Any:
-    if to_json:
-        converters = _field_converters(kind, to_json)
-        return convert_fields(converters, {name: getattr(_expect(kind, value), name) for name in converters})
+class RecordFields(NamedTuple):
+    """How the fields of a record travel."""
+
+    converters: dict[str, Converter]
+    derived: list[str]
+    """The constructor does not take these. Those that JSON cannot hold have no converter."""
+    computed: list[str]
+    """Each replica would make another default for these."""
+    runs_code: bool
+    """The constructor may change or refuse its arguments."""
+
+
+def _write_record(kind: Any, is_reply: bool, value: object) -> Any:
+    fields = record_fields(kind, True, is_reply)
+    if type(_expect(kind, value)) is not kind:
+        raise TypeError(
+            f"this {type(value).__name__} would arrive as {kind.__name__}; annotate its own class"
+        )
+    given = {name: getattr(value, name) for name in fields.converters if name not in fields.derived}
+    plain = convert_fields(fields.converters, given)
+    others = [name for name in getattr(value, "__dict__", ()) if name not in given]
+    if not (others or fields.derived or (fields.runs_code and not is_reply)):
+        return plain
+    if is_reply:  # It gets all fields, because an HTTP caller has no constructor.
+        for name in fields.derived:
+            with contextlib.suppress(*MISMATCH, KeyError, AttributeError):
+                plain[name] = fields.converters[name](getattr(value, name))
+        if plain.keys() >= {*fields.derived, *others}:
+            return plain
+
+    # The receiver calls the constructor, so find out what that makes of the fields.
+    plain.update(convert_fields(fields.converters, {name: getattr(value, name) for name in fields.computed}))
+    arrived = _read_record(kind, is_reply, json.loads(to_text(plain)))
+    for name in given:
+        if fields.converters[name](getattr(arrived, name)) != plain[name]:
+            raise TypeError(f"{name}: the constructor of {kind.__name__} would change it again on arrival")
+    for name in dict.fromkeys(fields.derived + others):
+        if not hasattr(value, name) or name == "__orig_class__":
+            continue
+        own, made = getattr(value, name), getattr(arrived, name, dataclasses.MISSING)
+        is_rebuilt = type(own) is type(made) and (type(own).__eq__ is object.__eq__ or own == made)
+        if isinstance(own, enum.Enum):
+            is_rebuilt = own is made
+        if name in fields.converters and not is_rebuilt:
+            plain.update(convert_fields(fields.converters, {name: own}))
+        elif not is_rebuilt:
+            raise TypeError(f"{name}: it would be lost; make it a field with a type that JSON can hold")
+    return plain
+
+
+def _record(kind: type, is_reply: bool, value: object) -> Any:
     # Otherwise each level of nested unions would double the time.
     tried, key = _TRIED.get({}), (kind, id(value))
     if key not in tried:
         try:
-            tried[key] = value, _read_record(kind, value)
+            tried[key] = value, _read_record(kind, is_reply, value)
         except MISMATCH as error:
             tried[key] = value, error
     if isinstance(result := tried[key][1], MISMATCH):
@@ -200,8 +260,24 @@ def _record(kind: type, to_json: bool, value: object) -> Any:
     return result
 
 
-def _read_record(kind: type, value: object) -> Any:
-    fields = convert_fields(_field_converters(kind, False), _expect(dict, value))
+def _read_record(kind: type, is_reply: bool, value: object) -> Any:
+    fields = record_fields(kind, False, is_reply)
+    values = convert_fields(fields.converters, _expect(dict, value))
+    derived = {name: values.pop(name) for name in fields.derived if name in values}
+    if derived and RULES.get() == "legacy":
+        raise TypeError(f"{min(derived)} has init=False, so it needs protocol level 4; run `paxos upgrade`")
+    for name in fields.computed:
+        if not (name in values or name in derived or is_reply) and RULES.get() == "command":
+            raise TypeError(f"{name} is missing, and each replica would make another default for it")
+    if is_reply and fields.runs_code and not issubclass(kind, tuple):
+        derived.update(copy.deepcopy(values))  # The sender's constructor has made its changes already.
+    record = _construct(kind, values)
+    for name, one in derived.items():
+        object.__setattr__(record, name, one)
+    return record
+
+
+def _construct(kind: type, fields: dict[str, Any]) -> Any:
     try:
         return kind(**fields)
     except (*MISMATCH, MemoryError, RecursionError, OSError):
@@ -211,13 +287,23 @@ def _read_record(kind: type, value: object) -> Any:
 
 
 @functools.cache  # and late, because a record may contain itself
-def _field_converters(kind: Any, to_json: bool) -> dict[str, Converter]:
+def record_fields(kind: Any, to_json: bool, is_reply: bool) -> RecordFields:
     try:
         hints = typing.get_type_hints(kind)
     except NameError as error:
         raise TypeError(f"the annotations of {kind.__name__} cannot be resolved: {error}") from None
-    names = getattr(kind, "_fields", None) or [one.name for one in dataclasses.fields(kind) if one.init]
-    return {name: converter(hints.get(name, Any), to_json=to_json) for name in names}
+    is_tuple, defaults, converters = issubclass(kind, tuple), fields_of(kind), {}
+    derived = [] if is_tuple else [one.name for one in dataclasses.fields(kind) if not one.init]
+    for name in defaults:
+        try:
+            converters[name] = converter(hints.get(name, Any), to_json=to_json, is_reply=is_reply)
+        except TypeError:
+            if name not in derived:
+                raise
+    fixed = fixed_defaults(kind)
+    computed = [name for name in converters if defaults[name] and name not in fixed]
+    runs_code = "_fields" not in vars(kind) if is_tuple else hasattr(kind, "__post_init__")
+    return RecordFields(converters, derived, computed, runs_code)
 
 
 def _row(converters: list[Converter], value: Any) -> tuple[Any, ...]:

@@ -6,6 +6,7 @@ from typing import Any, final, type_check_only
 from typing_extensions import Self
 
 from ._machine import Adapter
+from ._state import Builders, Forms
 from ._values import Position, Value
 
 __all__ = [
@@ -15,14 +16,18 @@ __all__ = [
     "Inbox",
     "Learner",
     "Members",
+    "MissObserver",
     "Node",
     "Pending",
+    "Pieces",
     "Replica",
     "Server",
+    "StateCopy",
     "Stream",
     "is_in_callback",
     "log_to",
     "new_request_id",
+    "read_state",
     "reset_gate",
     "run_command",
     "shut_gate",
@@ -161,9 +166,29 @@ class Stream:
     def read(self, length: int) -> bytes: ...
     def write(self, bytes: bytes) -> None: ...
 
+@final
+class StateCopy:
+    def __new__(cls, attributes: list[tuple[str, Any]], forms: Forms) -> Self: ...
+    def digest(self) -> int: ...
+    def fingerprints(self) -> list[tuple[str, int, bool]]: ...
+    def pieces(self, omitted: list[str]) -> Pieces: ...
+
+@final
+class Pieces:
+    def read(self) -> bytes: ...
+
+@final
+class MissObserver:
+    @staticmethod
+    def install(kind: type, namespace: dict[str, Any], guarded: dict[int, Any], default: object) -> None: ...
+    @staticmethod
+    def note_in(misses: dict[int, Any] | None) -> dict[int, Any] | None: ...
+    def __get__(self, instance: object, owner: type | None = None, /) -> Any: ...
+
 def is_in_callback() -> bool: ...
 def log_to(socket: int, with_debug: bool) -> None: ...
 def new_request_id() -> tuple[int, int]: ...
+def read_state(read: Callable[[], bytes], builders: Builders, is_trial: bool) -> dict[str, Any]: ...
 def reset_gate() -> None: ...
 def run_command(program: str, arguments: list[str]) -> int: ...
 def shut_gate() -> bool: ...

@@ -62,7 +62,7 @@ class Replica(_lifetime.Handle):
             raise
         _lifetime.register(self)
         if self._adapter.is_typed:
-            self._adapter.machine._replica = self
+            self._adapter.attach(self)
 
     def call(
         self, command: Buffer, timeout: float | None = None, *, request_id: RequestId | None = None
@@ -162,7 +162,7 @@ class Replica(_lifetime.Handle):
                 machine = adapter.machine
                 is_whole = adapter.is_whole
                 if is_whole and not adapter.has_timers:
-                    return look(machine)
+                    return adapter.read(machine, look)
             if is_whole:
                 # Only the library can lend the timers. Its wait ignores signals, but is now short.
                 with _Look(adapter, look) as job:
@@ -425,7 +425,7 @@ class _Look(Generic[T]):
 
     def _run(self) -> None:
         try:
-            self._seen = self._look(self._adapter.machine)
+            self._seen = self._adapter.read(self._adapter.machine, self._look)
         except BaseException as error:
             self._errors.append(error)
 

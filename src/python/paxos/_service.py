@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import copy
 import functools
-import hashlib
-import json
-import sys
+import inspect
+import io
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
 
-from . import _state
-from ._commands import Command, Method, Query, is_deferred
+from . import _reads
+from ._commands import Command, Method, Query, decode, is_deferred
+from ._keeper import Keeper
 from ._machine import StateMachine
-from ._messages import MISMATCH, dump, parse
+from ._messages import MISMATCH, RULES, dump
+from ._release import Release
 from ._timers import Timers
 
 if TYPE_CHECKING:
@@ -24,10 +25,7 @@ if TYPE_CHECKING:
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-DELETED = "$deleted"
-"""A snapshot lists under this name the initial attributes that the service has deleted."""
-DIGEST_BUDGET = 32 << 10
-"""On average, a request for a digest encodes at most this many bytes. `typed/machine.rs` samples alike."""
+_assign = object.__setattr__
 
 
 class _NoTimers:
@@ -42,11 +40,12 @@ def _changing(callback: F) -> F:
 
     @functools.wraps(callback)
     def run(service: Service, argument: object) -> object:
-        outer, service._may_change = service._may_change, True
+        outer = service._may_change
+        _assign(service, "_may_change", True)
         try:
             return callback(service, argument)
         finally:
-            service._may_change = outer
+            _assign(service, "_may_change", outer)
 
     return cast(F, run)
 
@@ -62,24 +61,25 @@ class Service(StateMachine):
     anything. Any other exception ends every replica, because the state may be half changed.
     """
 
-    __slots__ = ("_classes", "_initial", "_instance", "_may_change", "_replica", "_size")
+    # The last underscore keeps the name apart from the attributes of existing programs.
+    __slots__ = ("_keeper_", "_may_change", "_replica")
 
     timers: Timers = _NoTimers()  # type: ignore[assignment]
     transient: ClassVar[tuple[str, ...]] = ()
     """Names of attributes that are no part of the state, such as a logger."""
     state_types: ClassVar[tuple[type, ...]] = ()
     """Dataclasses, named tuples and enums in the state, beside those in the module or in annotations."""
+    service_retired: ClassVar[tuple[str, ...]] = ()
+    """What this release keeps only for earlier versions, so that the next one may delete it: attributes,
+    commands and classes, arguments such as "deposit.fee", and fields such as "Job.tries"."""
 
     _is_paxos_service: ClassVar[bool] = True
     _commands: ClassVar[dict[str, Command]] = {}
     _queries: ClassVar[dict[str, Query]] = {}
     _defaults: ClassVar[dict[str, Any]] = {}
-    _classes: _state.Classes
-    _initial: bytes | None
-    _instance: int
+    _keeper_: Keeper
     _may_change: bool
     _replica: Replica | None
-    _size: int
 
     def __init_subclass__(cls, **keywords: Any) -> None:
         super().__init_subclass__(**keywords)
@@ -101,10 +101,21 @@ class Service(StateMachine):
         if cls.__init__ is object.__init__ and (arguments or keywords):
             raise TypeError(f"{cls.__name__}() takes no arguments")
         service = super().__new__(cls)
-        service._initial, service._replica = None, None
-        service._instance, service._may_change, service._size = 0, False, 0
+        _assign(service, "_keeper_", None)
+        _assign(service, "_replica", None)
+        _assign(service, "_may_change", False)
         vars(service).update(copy.deepcopy(cls._defaults))
         return service
+
+    if not TYPE_CHECKING:  # A type checker would accept misspelt attributes.
+
+        def __setattr__(self, name: str, value: object) -> None:
+            _guard(self, name)
+            super().__setattr__(name, value)
+
+        def __delattr__(self, name: str) -> None:
+            _guard(self, name)
+            super().__delattr__(name)
 
     @property
     def replica(self) -> Replica:
@@ -116,55 +127,37 @@ class Service(StateMachine):
     def on_timer(self, key: Any) -> None:
         """A timer has fired, at the same place in the order on every replica. `key` is a str."""
 
+    def on_restore(self) -> None:
+        """A snapshot has replaced the state. Rebuild the `transient` attributes that depend on it."""
+
     @_changing
     def apply(self, command: Value) -> bytes:
-        self._instance = command.position.instance
         return self._dispatch("command", self._commands, command.bytes, self.service_name)
 
     def snapshot(self) -> bytes:
-        attributes = self._attributes()
-        deleted = sorted(json.loads(self._initial or b"{}").keys() - attributes.keys())
-        if self._awaits_upgrade():  # a replica of the former release must not adopt the new attributes
-            initial = _state.read(self._initial or b"{}", self._classes)
-            before, now = (_state.write_unshared(one, self._classes) for one in (initial, attributes))
-            unchanged = dict(before.items() & now.items())
-            attributes = {name: one for name, one in attributes.items() if name not in unchanged}
-        return _state.write({**attributes, DELETED: deleted} if deleted else attributes, self._classes)
+        file = io.BytesIO()
+        self._keeper_.start_snapshot(self)(file)
+        return file.getvalue()
 
     def restore(self, state: bytes) -> None:
-        assert self._initial is not None
-        # An attribute that the snapshot lacks is new in this release, and gets its initial value.
-        attributes = {**_state.read(self._initial, self._classes), **_state.read(state, self._classes)}
-        for name in attributes.pop(DELETED, ()):
-            attributes.pop(name, None)
-        for name in self._attributes().keys() - attributes.keys():
-            del vars(self)[name]
-        vars(self).update((name, one) for name, one in attributes.items() if name not in self.transient)
-        self._size = len(state)
+        self._keeper_.restore(self, io.BytesIO(state).read)
 
     def digest(self) -> int | None:
-        """A large state is compared less often. Return None to turn the comparison off."""
-        bits = (self._size // DIGEST_BUDGET).bit_length()
-        if self._instance * 0x9E3779B97F4A7C15 % 2**64 >> (64 - bits) or self._awaits_upgrade():
+        """Override this and return None to turn the comparison of states off."""
+        if not self._keeper_.has_shapes and self._awaits_upgrade():
             return None
-        data = _state.write(self._attributes(), self._classes, for_digest=True)
-        self._size = len(data)
-        return int.from_bytes(hashlib.sha256(data).digest()[:8], "big")
+        return self._keeper_.copy_for_digest(self).digest()
 
     def _prepare(self) -> None:
         """Finds mistakes in the class before the first command does."""
-        if self._initial is not None:
+        if self._keeper_:
             raise ValueError("this service has been given to a replica before; make a new one")
-        kind, methods = type(self), self._commands.values()
-        for method in methods:
+        if isinstance(self.service_retired, str):
+            raise TypeError(f'service_retired must be a tuple of names, such as ("{self.service_retired}",)')
+        for method in self._commands.values():
             _ = method.converters
-        candidates = [*self.state_types, *_state.hints_of(kind)]
-        candidates += [hint for method in methods for hint in _state.hints_of(method.function)]
-        for base in kind.__mro__[: kind.__mro__.index(Service)]:
-            module = getattr(sys.modules.get(base.__module__), "__dict__", {})
-            candidates += [one for one in (*vars(base).values(), *module.values()) if isinstance(one, type)]
-        self._classes = _state.find_classes(candidates)
-        self._initial = _state.write(self._attributes(), self._classes) if self._is_encoded() else b"{}"
+        self._keeper_ = Keeper(self, Release(self, Service))
+        _reads.observe_defaultdicts()
 
     @_changing
     def _fire(self, key: bytes) -> object:
@@ -174,43 +167,44 @@ class Service(StateMachine):
         """Until then, peers may run a release whose state has other attributes."""
         return self.service_versions is not None and self.service_version < self.service_versions[1]
 
-    def _is_encoded(self) -> bool:
-        return type(self).snapshot is Service.snapshot
-
-    def _attributes(self) -> dict[str, Any]:
-        others = ("timers", "service_version", *self.transient)
-        return {name: one for name, one in vars(self).items() if name not in others}
-
     def _answer(self, query: bytes) -> bytes:
         """Runs a query from the gateway, which has the form of a command."""
-        return self._dispatch("query", self._queries, query, None)
+        return _reads.read(self, lambda _: self._dispatch("query", self._queries, query, None))
 
     def _dispatch(self, what: str, methods: Mapping[str, Method], data: bytes, address: str | None) -> bytes:
+        keeper = self._keeper_
+        is_legacy = what == "command" and keeper and not keeper.has_shapes
+        outer = RULES.set("legacy" if is_legacy else what)
         try:
-            name, plain = _split(parse(data), address)
-            if name not in methods:
-                raise ValueError(f"there is no {what} {name[:40]!r}")
-            arguments = methods[name].decode_arguments(plain)
+            method, arguments = decode(what, methods, data, address)
         except MISMATCH as error:
             return dump({"malformed": f"the service cannot decode the {what}: {error}"})
-        return methods[name].run(self, arguments)
+        finally:
+            RULES.reset(outer)
+        if is_legacy:
+            keeper.seen_arguments.note(method, arguments)
+        return method.run(self, arguments)
 
 
-_RESERVED = {*dir(Service), *Service.__annotations__}
+# A program from before the hook may have a command or an attribute with its name.
+_RESERVED = {*dir(Service), *Service.__annotations__} - {"on_restore"}
 
 
-def _split(plain: Any, address: str | None) -> tuple[str, Any]:
-    """Returns the name of the method, and its arguments."""
-    if address is not None:
-        if not (isinstance(plain, list) and len(plain) == 2 and plain[0] == address):
-            raise ValueError(f'it is not addressed to this service, as in ["{address}", ...]')
-        plain = plain[1]
-    if isinstance(plain, str):
-        return plain, {}
-    if not isinstance(plain, dict) or len(plain) != 1:
-        raise ValueError("it must be the name of a method, or an object with that name as its only key")
-    [(name, arguments)] = plain.items()
-    return name, arguments
+def _guard(service: Service, name: str) -> None:
+    """Refuses to change the state of a running service at one replica only."""
+    keeper, replica = service._keeper_, service._replica
+    if not keeper:
+        return
+    if not keeper.is_reading and (replica is None or replica._adapter.is_held_here()):
+        return
+    # A copy of the service is not running. With its own snapshot(), a service decides what its state is.
+    is_running = replica is None or replica._adapter.machine is service
+    is_state = name not in keeper.release.others and "snapshot" not in keeper.release.overridden
+    if is_running and is_state and not inspect.isdatadescriptor(getattr(type(service), name, None)):
+        raise _reads.StateChanged(
+            f"only commands and timers may change `{name}`, because this would change one replica alone; "
+            "call a command, or name the attribute in `transient` if it is no part of the state"
+        )
 
 
 def _is_initial_value(kind: type[Service], name: str, value: object) -> bool:

@@ -1,244 +1,396 @@
 """Writes the attributes of a typed service as JSON, and brings them back exactly.
 
-What JSON lacks becomes an object with one tag, such as {"$tuple": [1, 2]}. Dictionaries keep their order,
-and an object that the state holds twice stays one object. Unlike pickle, reading imports nothing and runs
-no constructor: a snapshot can name only the classes in `Classes`.
+What JSON lacks becomes an object with one tag, such as {"$tuple": [1, 2]}. Some tags have an argument, as in
+{"$record": ["Job", {"id": 1}]}. Dictionaries keep their order. Mutable objects are numbered as they begin,
+and {"$same": 3} refers to one, so an object that the state holds twice stays one object.
+
+Unlike pickle, reading imports nothing and runs no constructor of a record: a snapshot can name only the
+types in this file and the service's classes. native/state.rs does the work, and asks here about each type.
 """
 
 from __future__ import annotations
 
 import collections
+import contextlib
+import copy
 import dataclasses
 import datetime
-import enum
+import functools
+import gc
+import io
+import itertools
 import json
-import math
-import typing
-from collections.abc import Iterable
-from typing import Any
+import types
+from collections.abc import Callable, Collection, Container, Iterable
+from typing import Any, NamedTuple
 
-from ._messages import TEXTS, dump, is_record, to_text
+from . import _native
+from ._classes import Classes, fields_of, fixed_defaults, is_enum, is_record
+from ._code import FACTORIES, is_constant
+from ._kinds import VALUES, ZONED, Body, Codec, has_zone_rules
+from ._messages import to_text
 
-Classes = dict[str, type]
-"""The dataclasses, named tuples and enums that a state may hold."""
-
-_SCALARS = {type(None), bool, str}
-_MAPS = {kind.__name__: kind for kind in (dict, collections.OrderedDict, collections.Counter)}
-_FACTORIES = {kind.__name__: kind for kind in (list, set, dict, int, float, str, collections.deque)}
-_TEXTS = {kind.__name__: read for kind, (_, read) in TEXTS.items()}
+Splitter = Callable[[Any], tuple[int, Iterable[Any]]]
+"""Returns the number of a value's form, and its parts. A dict stands for its keys and values."""
 
 
-def find_classes(candidates: Iterable[Any]) -> Classes:
-    """Looks through classes and annotations, and through the fields of those that it finds."""
-    found: Classes = {}
-    queue = collections.deque(candidates)
-    while queue:
-        one = queue.popleft()
-        if arguments := typing.get_args(one):
-            queue.extend(arguments)
-        elif isinstance(one, type) and one.__name__ not in found and (is_record(one) or _is_enum(one)):
-            found[one.__name__] = one
-            queue.extend(hints_of(one))
-    return found
+@dataclasses.dataclass(frozen=True)
+class Schema:
+    """What snapshots hold at the moment. An attribute is named like `jobs`, and a field like `Job.tries`."""
+
+    classes: Classes
+    new: Container[str] = ()
+    """The active version lacks these, so they are left out while they have their defaults."""
+    dropped: Collection[str] = ()
+    """These are neither written nor read."""
+    known: Collection[str] = ()
+    """Names that the code assigns or `on_upgrade` uses, so a record may have them beside its fields."""
 
 
-def hints_of(annotated: object) -> Iterable[Any]:
+def capture(attributes: dict[str, Any], forms: Forms) -> _native.StateCopy:
+    # Python makes an object's __dict__ on first use, and so many new objects would start full collections.
+    collects = gc.isenabled()
+    gc.disable()
     try:
-        return typing.get_type_hints(annotated).values()
-    except (NameError, TypeError):  # a name that only a type checker imports
-        return ()
+        return _native.StateCopy(list(attributes.items()), forms)
+    finally:
+        if collects:
+            gc.enable()
 
 
-def write(attributes: dict[str, Any], classes: Classes, *, for_digest: bool = False) -> bytes:
-    """A digest gets dictionaries sorted, and no empty attributes, so that a release can add one."""
-    return dump(_Writer(classes, for_digest).fields(attributes))
+def write(attributes: dict[str, Any], schema: Schema) -> bytes:
+    return b"".join(iter(capture(attributes, Forms(schema)).pieces([]).read, b""))
 
 
-def write_unshared(attributes: dict[str, Any], classes: Classes) -> dict[str, bytes]:
-    """Writes each attribute that shares no object with another. Unlike ==, the bytes tell 0 from 0.0, and
-    show the order of a dictionary."""
-    writers = {name: _Writer(classes, for_digest=False) for name in attributes}
-    written = {name: dump(writers[name].fields({name: one})) for name, one in attributes.items()}
-    holders = collections.Counter(key for writer in writers.values() for key in writer.numbers)
-    return {
-        name: data
-        for name, data in written.items()
-        if all(holders[key] == 1 for key in writers[name].numbers)
-    }
+def read(data: bytes, schema: Schema) -> dict[str, Any]:
+    return Builders(schema).read(io.BytesIO(data).read)
 
 
-def read(data: bytes, classes: Classes) -> dict[str, Any]:
-    return _Reader(classes).fields(json.loads(data))
+def save(state: _native.StateCopy, omitted: list[str], schema: Schema, to: Callable[[bytes], object]) -> None:
+    """Writes a snapshot, and raises unless it can be read back."""
+    pieces = state.pieces(omitted)
+
+    def pass_on() -> bytes:
+        to(piece := pieces.read())
+        return piece
+
+    try:
+        _native.read_state(pass_on, Builders(schema), True)
+        return
+    except (OSError, MemoryError):
+        raise
+    except Exception:  # The trial may have dropped something that it needed, so a whole reading decides.
+        while pass_on():
+            pass
+    try:
+        Builders(schema).read(state.pieces(omitted).read)
+    except Exception as error:
+        raise ValueError(f"the snapshot could not be read back: {error}") from error
 
 
-class _Writer:
-    def __init__(self, classes: Classes, for_digest: bool) -> None:
-        self.classes, self.for_digest = classes, for_digest
-        self.numbers: dict[int, int] = {}
-        """Numbers the mutable objects in the order in which the reader will make them."""
+def renamed(unknown: str, missing: str) -> ValueError:
+    return ValueError(
+        f"the snapshot holds `{unknown}`, which this release does not use, and lacks `{missing}`. To rename "
+        f"it, keep both and move the data in on_upgrade(). To discard it, list `{unknown}` in service_retired"
+    )
 
-    def fields(self, fields: dict[str, Any]) -> dict[str, Any]:
-        written = {}
-        for name in sorted(fields) if self.for_digest else fields:
-            try:
-                plain = self.value(fields[name])
-            except TypeError as error:
-                raise TypeError(f"{name}: {error}") from None
-            if not self.for_digest or fields[name]:
-                written[name] = plain
-        return written
 
-    def value(self, value: Any) -> Any:
-        kind = type(value)
-        if kind in _SCALARS:
-            return value
+class _Form(NamedTuple):
+    opening: str
+    closing: str
+    body: Body
+    is_mutable: bool
+    names: tuple[str, ...] = ()
+
+
+def _tagged(tag: str, body: Body, is_mutable: bool, *argument: object) -> _Form:
+    opening, closing = {Body.SINGLE: ("", ""), Body.FIELDS: ("{", "}")}.get(body, ("[", "]"))
+    if argument:
+        opening, closing = f"[{to_text(argument[0])},{opening}", f"{closing}]"
+    return _Form(f'{{"${tag}":{opening}', f"{closing}}}", body, is_mutable)
+
+
+# native/state/capture.rs knows these by their numbers.
+_BUILT_IN = (
+    _Form("[", "]", Body.ITEMS, True),
+    _tagged("tuple", Body.ITEMS, False),
+    _tagged("set", Body.MEMBERS, True),
+    _tagged("frozenset", Body.MEMBERS, False),
+    _Form("{", "}", Body.ENTRIES, True),
+    _tagged("dict", Body.PAIRS, True),
+)
+
+_CONTAINERS: dict[type, tuple[Body, Callable[[Any], Iterable[Any]]]] = {
+    collections.Counter: (Body.PAIRS, lambda counter: counter),
+    collections.OrderedDict: (Body.PAIRS, lambda ordered: itertools.chain.from_iterable(ordered.items())),
+    collections.ChainMap: (Body.SINGLE, lambda chain: (chain.maps,)),
+    types.SimpleNamespace: (Body.SINGLE, lambda namespace: (dict(vars(namespace)),)),
+    bytearray: (Body.SINGLE, lambda data: (bytes(data),)),
+}
+
+
+class Forms:
+    """Tells one capture how to write each type."""
+
+    def __init__(self, schema: Schema) -> None:
+        self.table = list(_BUILT_IN)
+        self.defaultdicts: list[object] = []
+        """Those that the capture has met."""
+        self._schema = schema
+        self._numbers: dict[object, int] = {}
+        self._layouts: dict[object, tuple[int, list[tuple[str, list[Any]]]]] = {}
+
+    def splitter(self, kind: type) -> Splitter | None:
+        """Returns None for a record, which has a layout instead."""
         if kind is int:
-            return value if value.bit_length() <= 128 else {"$int": hex(value)}
-        if kind is float:
-            return value if math.isfinite(value) else {"$float": str(value)}
-        if kind is datetime.datetime and not isinstance(value.tzinfo, (datetime.timezone, type(None))):
-            raise TypeError("a datetime would lose the rules of its time zone; convert it to UTC")
-        if kind in TEXTS:
-            return {f"${kind.__name__}": TEXTS[kind][0](value)}
-        if kind is datetime.timedelta:
-            return {"$timedelta": [value.days, value.seconds, value.microseconds]}
-        if kind is tuple:
-            return {"$tuple": self.items(value)}
-        if kind is frozenset:
-            return {"$frozenset": self.members(value)}
-        if isinstance(value, enum.Enum):
-            return {"$enum": [self.name(kind), self.value(value.value)]}
-        if isinstance(value, tuple) and is_record(kind):
-            return {"$record": [self.name(kind), self.fields(kind._asdict(value))]}
-        if not self.for_digest:
-            if id(value) in self.numbers:
-                return {"$same": self.numbers[id(value)]}
-            self.numbers[id(value)] = len(self.numbers)
-        return self.mutable(kind, value)
-
-    def mutable(self, kind: type, value: Any) -> Any:
-        if kind is list:
-            return self.items(value)
-        if kind is dict and all(type(key) is str and key[:1] != "$" for key in value):
-            keys = sorted(value, key=to_text) if self.for_digest else value
-            return {key: self.value(value[key]) for key in keys}
-        if _MAPS.get(kind.__name__) is kind:
-            return {f"${kind.__name__}": self.entries(value)}
-        if kind is collections.defaultdict and value.default_factory in _FACTORIES.values():
-            return {"$defaultdict": [value.default_factory.__name__, self.entries(value)]}
-        if kind is set:
-            return {"$set": self.members(value)}
+            digits, huge = self._add(_Form("", "", Body.DIGITS, False)), self._value("int", VALUES[int])
+            return lambda value: (digits, (str(value),)) if value.bit_length() <= 128 else huge(value)
+        if kind is datetime.datetime:
+            fixed, zoned = self._value("datetime", VALUES[kind]), self._value("zoned", ZONED)
+            return lambda value: zoned(value) if has_zone_rules(value) else fixed(value)
+        if kind in VALUES:
+            return self._value(kind.__name__, VALUES[kind])
+        if kind in _CONTAINERS:
+            body, parts = _CONTAINERS[kind]
+            form = self._add(_tagged(kind.__name__, body, True))
+            return lambda value: (form, parts(value))
         if kind is collections.deque:
-            return {"$deque": [value.maxlen, self.items(value)]}
-        if dataclasses.is_dataclass(kind):
-            fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(kind)}
-            return {"$record": [self.name(kind), self.fields({**fields, **getattr(value, "__dict__", {})})]}
+            return self._split_deque
+        if kind is collections.defaultdict:
+            return self._split_defaultdict
+        if is_enum(kind):
+            form = self._add(_tagged("enum", Body.SINGLE, False, self._name(kind)))
+            return lambda member: (form, (member.value,))
+        if is_record(kind):
+            return None
         raise TypeError(
             f"a snapshot cannot hold this {kind.__name__}; make it a dataclass, or name the attribute in "
             "`transient` if it is no part of the state"
         )
 
-    def items(self, values: Iterable[Any]) -> list[Any]:
-        return [self.value(value) for value in values]
+    def layout(self, record: object, keys: list[str]) -> tuple[int, list[tuple[str, list[Any]]]]:
+        """Returns the form of records whose __dict__ has these keys, and the attributes to write. Each comes
+        with the values at which it is left out."""
+        kind, is_tuple = type(record), isinstance(record, tuple)
+        if (key := (kind, *keys)) not in self._layouts:
+            name, schema = self._name(kind), self._schema
+            present = dict.fromkeys([*fields_of(kind), *([] if is_tuple else keys)])
+            names = tuple(one for one in present if f"{name}.{one}" not in schema.dropped)
+            defaults = fixed_defaults(kind) if schema.new else {}
+            new = {one: [value] for one, value in defaults.items() if f"{name}.{one}" in schema.new}
+            form = self._add(_tagged("record", Body.FIELDS, not is_tuple, name)._replace(names=names))
+            self._layouts[key] = form, [(one, new.get(one, [])) for one in names]
+        return self._layouts[key]
 
-    def members(self, values: Iterable[Any]) -> list[Any]:
-        comparable = _Writer(self.classes, for_digest=True)
-        return self.items(sorted(values, key=lambda value: to_text(comparable.value(value))))
+    def _add(self, form: _Form) -> int:
+        self.table.append(form)
+        return len(self.table) - 1
 
-    def entries(self, mapping: dict[Any, Any]) -> list[Any]:
-        entries = [self.items(entry) for entry in mapping.items()]
-        return sorted(entries, key=to_text) if self.for_digest else entries
+    def _value(self, tag: str, codec: Codec) -> Splitter:
+        form, split = self._add(_tagged(tag, codec.body, False)), codec.split
+        if codec.body is Body.SINGLE:
+            return lambda value: (form, (split(value),))
+        return lambda value: (form, split(value))
 
-    def name(self, kind: type) -> str:
-        if self.classes.get(kind.__name__) is not kind:
+    def _split_deque(self, value: collections.deque[Any]) -> tuple[int, Iterable[Any]]:
+        if (key := ("deque", value.maxlen)) not in self._numbers:
+            self._numbers[key] = self._add(_tagged("deque", Body.ITEMS, True, value.maxlen))
+        return self._numbers[key], value
+
+    def _split_defaultdict(self, value: collections.defaultdict[Any, Any]) -> tuple[int, Iterable[Any]]:
+        self.defaultdicts.append(value)
+        factory = value.default_factory
+        key: object = id(factory)
+        if isinstance(factory, types.FunctionType) and not (factory.__closure__ or factory.__defaults__):
+            key = id(factory.__code__)  # A command may make a new lambda for each dictionary.
+        if key not in self._numbers:
+            self._numbers[key] = self._add(_tagged("defaultdict", Body.PAIRS, True, self._factory(factory)))
+        return self._numbers[key], value
+
+    def _factory(self, factory: Any) -> str | None:
+        """A snapshot holds no code, so it describes a function by its result."""
+        if factory is None:
+            return None
+        if isinstance(factory, type) and factory in FACTORIES.values():
+            return str(factory.__name__)
+        if isinstance(factory, type) and is_record(factory):
+            return f"class {self._name(factory)}"
+        if not (isinstance(factory, _Prototype) or is_constant(factory)):
+            raise TypeError(
+                "a snapshot cannot hold the factory of this defaultdict; use a type, or a function that "
+                "needs no variables, such as `lambda: defaultdict(int)`"
+            )
+        result = factory()
+        if getattr(result, "default_factory", None) is factory and not result:
+            return "tree"
+        return write({"result": result}, self._schema).decode()
+
+    def _name(self, kind: type) -> str:
+        if self._schema.classes.get(kind.__name__) is not kind:
             raise TypeError(f"the service does not know {kind.__qualname__}; add it to `state_types`")
         return kind.__name__
 
 
-class _Reader:
-    def __init__(self, classes: Classes) -> None:
-        self.classes = classes
-        self.made: list[Any] = []
+class _Prototype(NamedTuple):
+    """The factory of a restored defaultdict whose original had a function."""
 
-    def fields(self, fields: dict[str, Any]) -> dict[str, Any]:
-        return {name: self.value(plain) for name, plain in fields.items()}
+    result: Any
 
-    def value(self, plain: Any) -> Any:
-        if type(plain) is list:
-            return self.filled([], "extend", map(self.value, plain))
-        if type(plain) is not dict:
-            return plain
-        if len(plain) == 1 and (tag := next(iter(plain)))[:1] == "$":
-            return self.tagged(tag[1:], plain[tag])
-        return self.filled({}, "update", ((key, self.value(item)) for key, item in plain.items()))
+    def __call__(self) -> Any:
+        return copy.deepcopy(self.result)
 
-    def tagged(self, tag: str, content: Any) -> Any:
-        if tag == "same":
-            return self.made[content]
-        if tag == "tuple":
-            return tuple(map(self.value, content))
-        if tag == "frozenset":
-            return frozenset(map(self.value, content))
-        if tag == "set":
-            return self.filled(set(), "update", map(self.value, content))
-        if tag == "deque":
-            return self.filled(collections.deque(maxlen=content[0]), "extend", map(self.value, content[1]))
-        if tag == "defaultdict":
-            return self.mapping(collections.defaultdict(_FACTORIES[content[0]]), content[1])
+
+def _tree() -> collections.defaultdict[Any, Any]:
+    return collections.defaultdict(_tree)
+
+
+class _Builder(NamedTuple):
+    body: Body
+    make: Callable[[], Any] | None
+    fill: Callable[..., Any]
+
+
+def _fill_mapping(mapping: dict[Any, Any], parts: list[Any]) -> None:
+    rest = iter(parts)
+    for key in rest:
+        mapping[key] = next(rest)
+
+
+_MAPS = {kind.__name__: kind for kind in (dict, collections.OrderedDict, collections.Counter)}
+_BUILDERS = {
+    **{kind.__name__: _Builder(codec.body, None, codec.join) for kind, codec in VALUES.items()},
+    "zoned": _Builder(ZONED.body, None, ZONED.join),
+    "tuple": _Builder(Body.ITEMS, None, tuple),
+    "bytearray": _Builder(Body.SINGLE, bytearray, bytearray.extend),
+    "ChainMap": _Builder(Body.SINGLE, collections.ChainMap, lambda one, maps: setattr(one, "maps", maps)),
+    "SimpleNamespace": _Builder(
+        Body.SINGLE, types.SimpleNamespace, lambda one, own: one.__dict__.update(own)
+    ),
+}
+
+
+class Builders:
+    """Tells one reading what to make of each tag."""
+
+    loads = staticmethod(json.loads)
+
+    def __init__(self, schema: Schema) -> None:
+        self.has_cycle = False
+        """The reader sets this when it hands out an incomplete object, which cannot be hashed yet."""
+        self.added: set[str] = set()
+        """The fields that the snapshot lacks."""
+        self._schema = schema
+        self._last_steps: list[Callable[[], object]] = []
+
+    def read(self, next_piece: Callable[[], bytes]) -> dict[str, Any]:
+        attributes = _native.read_state(next_piece, self, False)
+        for step in self._last_steps:
+            step()
+        return attributes
+
+    def find(self, text: bytes) -> _Builder | None:
+        """Gets a tag, perhaps with its argument. Returns None if it needs the argument."""
+        marked, *argument = json.loads(b"[%s]" % text)
+        tag = marked[1:]
+        if tag in ("deque", "defaultdict", "enum", "record"):
+            return self._find_with(tag, *argument) if argument else None
         if tag in _MAPS:
-            return self.mapping(_MAPS[tag](), content)
+            return _Builder(Body.PAIRS, _MAPS[tag], self._hashing(_fill_mapping))
+        if tag == "set":
+            return _Builder(Body.MEMBERS, set, self._hashing(set.update))
+        if tag == "frozenset":
+            return _Builder(Body.MEMBERS, None, self._frozenset)
+        if tag not in _BUILDERS:
+            raise ValueError(f"the snapshot has the unknown tag ${tag}")
+        return _BUILDERS[tag]
+
+    def _find_with(self, tag: str, argument: Any) -> _Builder:
+        if tag == "deque":
+            return _Builder(Body.ITEMS, lambda: collections.deque(maxlen=argument), collections.deque.extend)
+        if tag == "defaultdict":
+            factory = self._factory(argument)
+            return _Builder(
+                Body.PAIRS, lambda: collections.defaultdict(factory), self._hashing(_fill_mapping)
+            )
         if tag == "enum":
-            return self.kind(content[0])(self.value(content[1]))
-        if tag == "record":
-            return self.record(self.kind(content[0]), content[1])
-        if tag == "timedelta":
-            return datetime.timedelta(*content)
-        if tag == "int":
-            return int(content, 16)
-        if tag == "float":
-            return float(content)
-        if tag in _TEXTS:
-            return _TEXTS[tag](content)
-        raise ValueError(f"the snapshot has the unknown tag ${tag}")
+            return _Builder(Body.SINGLE, None, self._kind(argument, is_enum))
+        return self._record(self._kind(argument, is_record))
 
-    def filled(self, container: Any, method: str, contents: Iterable[Any]) -> Any:
-        """`contents` is lazy, so the container gets its number before them."""
-        self.made.append(container)
-        getattr(container, method)(contents)
-        return container
+    def _hashing(self, fill: Callable[[Any, list[Any]], object]) -> Callable[[Any, list[Any]], None]:
+        def fill_when_hashable(container: object, parts: list[Any]) -> None:
+            if self.has_cycle:
+                self._last_steps.append(functools.partial(fill, container, parts))
+            else:
+                fill(container, parts)
 
-    def mapping(self, mapping: Any, entries: list[Any]) -> Any:
-        self.made.append(mapping)
-        for plain_key, plain in entries:
-            key = self.value(plain_key)
-            mapping[key] = self.value(plain)
-        return mapping
+        return fill_when_hashable
 
-    def record(self, kind: Any, fields: dict[str, Any]) -> Any:
+    def _frozenset(self, members: list[Any]) -> frozenset[Any]:
+        if not self.has_cycle:
+            return frozenset(members)
+        made: frozenset[Any] = frozenset()
+        with contextlib.suppress(AttributeError):  # A member has no fields yet, which check() reports.
+            made = frozenset(members)
+
+        def check() -> None:
+            if not all(member in made for member in members):
+                raise ValueError("a record is in a frozenset within itself; use a set there")
+
+        self._last_steps.append(check)
+        return made
+
+    def _record(self, kind: Any) -> _Builder:
+        fields, assign = fields_of(kind), object.__setattr__  # It may be frozen.
+        names = fields.keys()
+
+        def fill(record: object, values: dict[str, Any]) -> None:
+            if values.keys() != names:
+                values = self._adapt(kind.__name__, fields, values)
+            for name, value in values.items():
+                assign(record, name, value)
+
+        def make_tuple(values: dict[str, Any]) -> Any:
+            if values.keys() != names:
+                values = self._adapt(kind.__name__, fields, values)
+                if unknown := values.keys() - names:
+                    path = f"{kind.__name__}.{min(unknown)}"
+                    raise ValueError(f"the snapshot holds `{path}`; keep it, or list it in service_retired")
+            return tuple.__new__(kind, map(values.get, names))
+
         if issubclass(kind, tuple):
-            return kind(**self.fields(fields))
-        self.made.append(record := object.__new__(kind))
-        values = self.fields(fields)
-        for field in dataclasses.fields(kind):
-            if field.name not in values:
-                values[field.name] = _default(kind, field)
-        for name, value in values.items():
-            object.__setattr__(record, name, value)  # it may be frozen
-        return record
+            return _Builder(Body.FIELDS, None, make_tuple)
+        return _Builder(Body.FIELDS, functools.partial(object.__new__, kind), fill)
 
-    def kind(self, name: str) -> type:
-        if name not in self.classes:
-            raise ValueError(f"the snapshot holds a {name}, which the service does not know")
-        return self.classes[name]
+    def _adapt(self, kind: str, fields: dict[str, Any], stored: dict[str, Any]) -> dict[str, Any]:
+        """Fits a record of another release to its class."""
+        schema = self._schema
+        values = {name: one for name, one in stored.items() if f"{kind}.{name}" not in schema.dropped}
+        unknown = [name for name in values if name not in fields and name not in schema.known]
+        for name in [name for name in fields if name not in values]:
+            path, make = f"{kind}.{name}", fields[name]
+            if path not in schema.dropped:
+                if unknown and path not in schema.new:
+                    raise renamed(f"{kind}.{unknown[0]}", path)
+                if make is None:
+                    raise ValueError(f"the snapshot lacks {path}; a new field needs a default")
+                self.added.add(path)
+            values[name] = make and make()
+        return values
 
+    def _factory(self, name: str | None) -> Any:
+        if name is None:
+            return None
+        if name.startswith("{"):
+            return _Prototype(read(name.encode(), self._schema)["result"])
+        if name == "tree":
+            return _tree
+        return FACTORIES.get(name) or self._kind(name.removeprefix("class "), is_record)
 
-def _is_enum(kind: type) -> bool:
-    return issubclass(kind, enum.Enum)
-
-
-def _default(kind: type, field: dataclasses.Field[Any]) -> Any:
-    if field.default_factory is not dataclasses.MISSING:
-        return field.default_factory()
-    if field.default is dataclasses.MISSING:
-        raise ValueError(f"the snapshot lacks {kind.__name__}.{field.name}; a new field needs a default")
-    return field.default
+    def _kind(self, name: str, fits: Callable[[type], bool]) -> type:
+        kind = self._schema.classes.get(name)
+        if kind is None or not fits(kind):
+            raise ValueError(
+                f"the snapshot holds a {name}, which the service does not know; keep the class until "
+                "on_upgrade() has converted its objects"
+            )
+        return kind

@@ -4,20 +4,24 @@
         simulate(Bank, lambda random: Bank.deposit.encode(random.randrange(9)), invariants=[is_solvent])
 
 Three replicas go through crashes, partitions, trimming, state transfers and jumps of the clock, without
-sockets, threads or files. Replicas, replays and restored snapshots must agree on every reply and state.
+sockets or threads. Replicas, replays and restored snapshots must agree on every reply and state. A Service
+must also do the same in processes with other hash seeds, and its queries must change nothing.
 """
 
 from __future__ import annotations
 
 import functools
+import os
+import warnings
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from random import Random
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from . import _native
+from . import _native, _replay
 from ._machine import Adapter, StateMachine
-from ._values import to_bytes
+from ._query_check import QueryCheck
+from ._values import Value, to_bytes
 
 if TYPE_CHECKING:
     from typing_extensions import Buffer
@@ -50,6 +54,7 @@ def simulate(
     *,
     invariants: Iterable[Callable[[M], object]] = (),
     step_invariants: Iterable[Callable[[Step[M]], object]] = (),
+    queries: Iterable[Callable[[M, Random], object]] = (),
     previous_version: Callable[[], StateMachine] | None = None,
     seeds: range = range(1, 11),
 ) -> None:
@@ -57,13 +62,17 @@ def simulate(
 
     `machine` returns an empty state, and `command` makes up the next command. Draw keys from a small set, so
     that commands meet. An invariant fails by raising, or by returning something false other than None.
-    `previous_version` is the release that runs now: both must treat all commands alike, and load each
-    other's snapshots.
+    Each @query of a Service runs with arguments from the commands, and `queries` adds reads of your own.
+    `previous_version` is the release that runs now. The kit then rehearses the deploy, its rollback and the
+    upgrade: both releases must treat all commands alike, and load each other's snapshots.
     """
     __tracebackhide__ = True  # for pytest
     if not seeds or seeds.step != 1 or seeds.start < 0:
         raise ValueError("seeds must be consecutive numbers, such as range(1, 11)")
+    if _replay.IS_CHILD in os.environ:
+        raise SystemExit("its module calls simulate() while it is imported")
     errors: list[BaseException] = []
+    histories: list[list[_replay.Event]] = []
 
     def recorded(function: Callable[..., Any]) -> Callable[..., Any]:
         def call(*arguments: object) -> Any:
@@ -76,7 +85,10 @@ def simulate(
         return call
 
     def adapter(make: Callable[[], StateMachine]) -> Adapter:
-        return _RecordingAdapter(make(), errors)
+        made = _RecordingAdapter(make(), errors)
+        if make is machine and made.is_typed:
+            histories.append(made.history)
+        return made
 
     def next_command(seed: int) -> bytes:
         made = command(Random(seed))
@@ -86,17 +98,48 @@ def simulate(
     checks += [(_name(one), recorded(functools.partial(_holds, one, True))) for one in step_invariants]
     current = recorded(functools.partial(adapter, machine))
     previous = previous_version and recorded(functools.partial(adapter, previous_version))
-    found = _native.simulate(current, previous, recorded(next_command), checks, (seeds[0], seeds[-1]))
-    cause = errors[0] if errors else None
-    if cause is not None and not isinstance(cause, Exception):
-        raise cause  # such as KeyboardInterrupt
-    if found is not None:
-        seed, text = found
-        if cause is not None and not text.startswith("after command"):
-            text = f"{type(cause).__name__}: {cause}"
-        error = Counterexample(f"seed {seed}: {text}. Repeat it with seeds=range({seed}, {seed + 1})")
-        error.seed = seed
-        raise error from cause
+    runs: list[tuple[int, list[_replay.Event]]] = []
+    queries = list(queries)
+    for seed in seeds:
+        reads = QueryCheck(queries, seed)
+        every_check = [*checks, ("queries succeed and change nothing", recorded(reads))]
+        found = _native.simulate(current, previous, recorded(next_command), every_check, (seed, seed))
+        cause = errors[0] if errors else None
+        if cause is not None and not isinstance(cause, Exception):
+            raise cause  # such as KeyboardInterrupt
+        if found is not None:
+            _, text = found
+            if cause is not None and not text.startswith("after command"):
+                text = f"{type(cause).__name__}: {cause}"
+            raise _counterexample(seed, f"{text}: {reads.finding}" if reads.finding else text) from cause
+        # The longest history with an upgrade, and the longest without one.
+        longest = {
+            any(one.method == "on_upgrade" for one in each): each for each in sorted(histories, key=len)
+        }
+        runs += [(seed, history) for history in longest.values()]
+        histories.clear()
+    if runs:
+        _compare_processes(machine, runs)
+
+
+def _compare_processes(machine: Callable[[], Any], runs: list[tuple[int, list[_replay.Event]]]) -> None:
+    __tracebackhide__ = True
+    try:
+        if difference := _replay.find_difference(machine, [history for _, history in runs]):
+            raise _counterexample(runs[difference[0]][0], difference[1])
+    except _replay.NotReplayed as error:
+        warnings.warn(
+            f"the kit cannot look for loops over sets, because a new process lacks the service ({error}); "
+            "define it at the top level of a module, or install cloudpickle",
+            RuntimeWarning,
+            stacklevel=3,
+        )
+
+
+def _counterexample(seed: int, text: str) -> Counterexample:
+    error = Counterexample(f"seed {seed}: {text}. Repeat it with seeds=range({seed}, {seed + 1})")
+    error.seed = seed
+    return error
 
 
 class _RecordingAdapter(Adapter):
@@ -104,16 +147,54 @@ class _RecordingAdapter(Adapter):
 
     def __init__(self, machine: StateMachine, errors: list[BaseException]) -> None:
         super().__init__(machine)
-        self._errors = errors
+        self._errors, self._is_recording = errors, self.is_typed
+        self.history: list[_replay.Event] = []
+        """What has changed the state, until the first restore."""
 
     def note(self, error: BaseException) -> None:
         self._errors.append(error)
+
+    def begin_batch(self) -> Callable[[Value], object]:
+        apply = super().begin_batch()
+
+        def record_and_apply(command: Value) -> object:
+            self._record("apply", command)
+            return apply(command)
+
+        return record_and_apply
+
+    def on_timer(self, key: bytes) -> None:
+        self._record("on_timer", key)
+        super().on_timer(key)
+
+    def on_upgrade(self, version: int) -> None:
+        self._record("on_upgrade", version)
+        super().on_upgrade(version)
+
+    def set_version(self, version: int) -> None:
+        self._record("set_version", version)
+        super().set_version(version)
+
+    def set_recorded_shape(self, has_shapes: bool, shape: str | None) -> int:
+        self._record("set_recorded_shape", has_shapes, None)
+        return super().set_recorded_shape(has_shapes, shape)
+
+    def restore(self, stream: _native.Stream) -> None:
+        self._is_recording = False
+        super().restore(stream)
+
+    def _record(self, method: str, *arguments: object) -> None:
+        if self._is_recording:
+            self.history.append(
+                _replay.Event(method, arguments, _native.timers_now() if self.has_timers else 0)
+            )
 
 
 def _holds(
     invariant: Callable[[Any], object], takes_step: bool, before: Adapter, after: Adapter, *value: Any
 ) -> bool:
-    result = invariant(Step(before.machine, after.machine, *value) if takes_step else after.machine)
+    subject = Step(before.machine, after.machine, *value) if takes_step else after.machine
+    result = before.read(before.machine, lambda _: after.read(after.machine, lambda _: invariant(subject)))
     return result is None or bool(result)
 
 

@@ -1,0 +1,165 @@
+"""The source of a service, and ordinary changes to it. A change is a list of replacements."""
+
+from __future__ import annotations
+
+import itertools
+import sys
+import types
+from collections.abc import Iterable
+
+Change = list[tuple[str, str]]
+
+FIRST = """
+import enum
+from dataclasses import dataclass, field
+import paxos
+
+class Lane(enum.Enum):
+    SLOW = "slow"
+    FAST = "fast"
+    # members
+
+# classes
+
+@dataclass
+class Owner:
+    login: str
+    quota: int = 9
+    # owner
+
+@dataclass
+class Job:
+    owner: Owner
+    lane: Lane
+    weight: int = 0
+    tries: int = 3
+    # job
+
+class Queue(paxos.Service):
+    service_versions = (1, 1)
+    service_retired = ()
+    jobs: dict[int, Job] = {}
+    total: int = 0
+    spare = 4
+    # attributes
+
+    @paxos.command
+    def put(self, id: int, owner: Owner, lane: Lane, size: int = 1, *, hint: str = "") -> int:
+        is_new = self.service_version > 1
+        job = self.jobs[id] = Job(owner, lane)
+        job.weight = size
+        self.total += size
+        # put
+        return size
+
+    @paxos.command
+    def ping(self) -> None: ...
+
+    @paxos.query
+    def show(self):
+        is_new = self.service_version > 1
+        return (self.total), {id: (job.owner.login, job.weight) for id, job in self.jobs.items()}
+
+    def on_upgrade(self, version):
+        pass
+        # upgrade
+
+    # methods
+
+SERVICE = Queue
+"""
+
+
+def add(place: str, *lines: str) -> tuple[str, str]:
+    indent = " " * {"classes": 0, "put": 8, "upgrade": 8}.get(place, 4)
+    return f"# {place}\n", f"\n{indent}".join([*lines, f"# {place}\n"])
+
+
+def retire(name: str) -> tuple[str, str]:
+    return "service_retired = (", f"service_retired = ({name!r}, "
+
+
+PING = "@paxos.command\n    def ping(self) -> None: ..."
+
+SAFE: dict[str, Change] = {
+    "new command": [add("methods", "@paxos.command", "def pong(self) -> None: ...")],
+    "new argument": [("*, ", "*, fee: int = 2, ")],
+    "new default of an argument": [("size: int = 1", "size: int = 5")],
+    "new attribute": [add("attributes", "puts = 7"), add("put", "if is_new: self.puts += 1")],
+    "new index": [
+        add("attributes", "ids = []"),
+        add("put", "self.ids.append(id)"),
+        add("upgrade", "self.ids = list(self.jobs)"),
+    ],
+    "new field": [add("job", "rank: int = 3"), add("put", "if is_new: job.rank = id")],
+    "new nested field": [add("owner", "teams: list[str] = field(default_factory=lambda: ['all'])")],
+    "new class": [
+        add("classes", "@dataclass", "class Limit:", "    hours: int = 1"),
+        add("job", "limit: Limit = field(default_factory=Limit)"),
+    ],
+    "new member": [add("members", "BULK = 'bulk'")],
+    "renamed service class": [("Queue", "Backlog")],
+    "retired command": [retire("ping")],
+    "retired argument": [retire("put.hint")],
+    "retired attribute": [retire("spare")],
+    "replaced attribute": [
+        retire("total"),
+        add("attributes", "volume: float = 0.0"),
+        ("self.total += size", "if is_new: self.volume += size\n        else: self.total += size"),
+        ("(self.total)", "(self.volume if is_new else self.total)"),
+        add("upgrade", "self.volume = self.total + 0.0"),
+    ],
+    "replaced field": [
+        retire("Job.weight"),
+        add("job", "mass: int = 0"),
+        ("job.weight = size", "if is_new: job.mass = size\n        else: job.weight = size"),
+        ("job.weight)", "job.mass if is_new else job.weight)"),
+        add("upgrade", "for job in self.jobs.values(): job.mass = job.weight"),
+    ],
+}
+
+CLEANUP: dict[str, Change] = {
+    "retired command": [(PING, "")],
+    "retired argument": [('hint: str = ""', ""), ("*, )", ")")],
+    "retired attribute": [("spare = 4", "")],
+    "replaced attribute": [("total: int = 0", ""), ("else: self.total += size", ""), ("self.total", "0")],
+    "replaced field": [("weight: int = 0", ""), ("else: job.weight = size", ""), ("job.weight", "0")],
+}
+"""What the release after the upgrade may delete."""
+
+HARMFUL: list[tuple[str, Change]] = [
+    ("ping", [(PING, "")]),
+    ("ping", [("ping", "probe")]),
+    ("hint", CLEANUP["retired argument"]),
+    ("size", [("size", "amount")]),
+    ("hint", [('hint: str = ""', "hint: int = 0")]),
+    ("urgent", [("*, ", "*, urgent: bool, ")]),
+    ("spare", [("spare = 4", "")]),
+    ("jobs", [("jobs", "tasks")]),
+    ("total", [("total: int", "total: str")]),
+    ("spare", [("spare = 4", "spare = 5")]),
+    ("tries", [("tries: int = 3", "")]),
+    ("tries", [("tries", "attempts")]),
+    ("tries", [("tries: int", "tries: float")]),
+    ("tries", [("tries: int = 3", "tries: int = 4")]),
+    ("due", [("weight: int", "due: int\n    weight: int")]),
+    ("quota", [("quota: int = 9", "")]),
+    ("login", [("login", "user")]),
+    ("login", [("login: str", "login: bytes")]),
+    ("Job", [("Job", "Task")]),
+    ("(?i)fast", [('FAST = "fast"', "")]),
+    ("name", [add("attributes", "service_name = 'queue'")]),
+]
+"""Each with what its error must name."""
+
+_numbers = itertools.count()
+
+
+def build(versions: tuple[int, int], changes: Iterable[Change] = ()) -> types.ModuleType:
+    source = FIRST.replace("(1, 1)", str(versions))
+    for old, new in itertools.chain(*changes):
+        source = source.replace(old, new)
+    module = types.ModuleType(f"release_{next(_numbers)}")
+    sys.modules[module.__name__] = module
+    exec(source, vars(module))
+    return module

@@ -1,0 +1,169 @@
+"""Every ordinary change of a service's code works, or is refused before it does harm."""
+
+import importlib
+import shutil
+from pathlib import Path
+from random import Random
+
+import paxos
+import pytest
+from machines import LONG
+from releases import CLEANUP, HARMFUL, SAFE, build
+from test_services import prepared
+
+IDS = (2, 3, 4)
+
+
+def pytest_generate_tests(metafunc):
+    if "seed" in metafunc.fixturenames:
+        first = metafunc.config.getoption("seed")
+        metafunc.parametrize("seed", range(first, first + metafunc.config.getoption("pairs")))
+
+
+class Cluster:
+    """Replicas of any releases, and the commands that they have confirmed."""
+
+    def __init__(self, config, random):
+        self.config, self.random, self.running, self.confirmed = config, random, {}, {}
+
+    def stop(self, id, loses_disk=False):
+        if id in self.running:
+            self.running.pop(id)[1].replica.close()
+        if loses_disk:
+            shutil.rmtree(f"replica-{id}")
+
+    def start(self, id, release):
+        self.stop(id)
+        paxos.Replica(self.config, id, f"replica-{id}", service := release.SERVICE())
+        self.running[id] = release, service
+        return service
+
+    def deploy(self, release, ids=IDS):
+        for id in self.random.sample(ids, len(ids)):
+            self.start(id, release)
+            self.work()
+
+    def work(self):
+        for release, service in self.running.values():
+            id, login = len(self.confirmed), self.random.choice(["ada", "bob"])
+            size = self.random.choice([{}, {"size": self.random.randrange(9)}])
+            put = service.put.using(timeout=LONG)
+            self.confirmed[id] = login, put(id, release.Owner(login), release.Lane.SLOW, **size)
+            # A caller without the classes leaves out defaults, and may use what only one release has.
+            extra = self.random.choice([b"", b',"fee":3', b',"hint":"x"'])
+            text = b'{"put":{"id":%d,"owner":{"login":"eve"},"lane":"fast"%s}}' % (id + 1, extra)
+            if (reply := service.replica.call(text, LONG)).startswith(b'{"ok"'):
+                self.confirmed[id + 1] = "eve", int(reply[6:-1])
+        total = sum(size for _, size in self.confirmed.values())
+        services = [service for _, service in self.running.values()]
+        assert [one.show.using(timeout=LONG)() for one in services] == [(total, self.confirmed)] * len(
+            services
+        )
+        assert len({one.replica.read(lambda state: state.digest(), LONG) for one in services}) == 1
+
+
+@pytest.fixture
+def cluster(config):
+    yield (cluster := Cluster(config, Random(0)))
+    for id in IDS:
+        cluster.stop(id)
+
+
+def test_a_pair_of_releases_loses_no_command(cluster, seed):
+    # Two consecutive seeds split the safe changes between them.
+    names = Random((seed + 1) // 2).sample(list(SAFE), len(SAFE))[seed % 2 :: 2]
+    print("changes:", names)
+    cluster.random.seed(seed)
+    changes, one = [SAFE[name] for name in names], cluster.random.choice(IDS)
+    old, new = build((1, 1)), build((1, 2), changes)
+    cluster.deploy(old)
+
+    for named, harm in HARMFUL:
+        with pytest.raises(paxos.Error, match=named):
+            cluster.start(one, build((1, cluster.random.choice([1, 2])), [*changes, harm]))
+    cluster.deploy(new, [one])
+    cluster.deploy(new, [id for id in IDS if id != one])
+    cluster.deploy(old, cluster.random.sample(IDS, 2))
+    cluster.stop(one, loses_disk=True)
+    cluster.deploy(old, [one])
+
+    cluster.deploy(new)
+    cluster.running[one][1].replica.upgrade(2, LONG)
+    cluster.work()
+    for id in IDS:  # The first to return replays the whole log, and the others take its state.
+        cluster.stop(id, loses_disk=True)
+    cluster.deploy(new)
+    cluster.deploy(build((2, 2), [*changes, *(CLEANUP.get(name, []) for name in names)]))
+
+
+def test_a_call_that_needs_the_new_version_is_refused_until_the_upgrade(cluster):
+    cluster.deploy(build((1, 1)), [2])
+    queue = cluster.start(2, new := build((1, 2), SAFE.values()))
+    calls = [
+        queue.pong,
+        lambda: queue.put(9, new.Owner("ada"), new.Lane.BULK),
+        lambda: queue.put(9, new.Owner("ada"), new.Lane.SLOW, fee=3),
+        lambda: queue.put(9, new.Owner("ada", teams=[]), new.Lane.SLOW),
+    ]
+    for call in calls:
+        with pytest.raises(paxos.Malformed, match="upgrade"):
+            call()
+    cluster.work()
+    queue.replica.upgrade(2, LONG)
+    assert [call() for call in calls] == [None, 5, 5, 5]
+    with pytest.raises(paxos.Malformed):
+        queue.ping()
+
+
+def test_a_release_that_does_not_wait_for_the_upgrade_is_noticed_during_its_deploy(cluster):
+    cluster.deploy(build((1, 1)))
+    queue = cluster.start(2, new := build((1, 2), [SAFE["new field"], [("if is_new: ", "")]]))
+    queue.put(99, new.Owner("ada"), new.Lane.SLOW)
+    assert queue.replica.wait_failure(LONG).kind is paxos.FailureKind.DIVERGED
+
+
+def test_without_a_shape_the_log_tells_which_arguments_and_fields_are_new():
+    old, new = (
+        build((1, 1)),
+        build((1, 2), [SAFE[f"new {one}"] for one in ("argument", "default of an argument", "field")]),
+    )
+    first, second = prepared(old.Queue()), prepared(new.Queue())
+    command = old.Queue.put.encode(1, old.Owner("ada"), old.Lane.SLOW, 5)
+    for queue in first, second:
+        queue.apply(paxos.Value(command, paxos.Position(1, 1, 0), 1, 1, 1))
+    assert second.put._encode_for_peers((1, new.Owner("ada"), new.Lane.SLOW), {}) == command
+    second.restore(first.snapshot())
+    assert b"rank" not in second.snapshot()
+
+
+def test_an_initial_value_may_differ_between_runs_unless_the_source_spells_it_out(node, monkeypatch):
+    source = """if True:
+        import dataclasses, time, paxos
+        @dataclasses.dataclass
+        class Note:
+            at: float = time.time()
+        def write(diary):
+            diary.last = Note()
+        class Diary(paxos.Service):
+            imported = time.time()
+            def __init__(self):
+                self.opened = time.time()
+                self.pages = 10
+            @paxos.command
+            def note(self) -> float:
+                write(self)
+                return self.opened
+    """
+
+    def run(name, text):
+        Path(f"{name}.py").write_text(text)
+        monkeypatch.syspath_prepend(Path.cwd())
+        with (diary := node.service(importlib.import_module(name).Diary())).replica:
+            return diary.note()
+
+    assert run("diary_1", source) == run("diary_2", source)
+    for number, (old, new, named) in enumerate(
+        [("10", "11", "`pages`"), ("at: float", "at: int", "`Note.at`")]
+    ):
+        with pytest.raises(paxos.Error, match=named):
+            run(f"changed_diary_{number}", source.replace(old, new))

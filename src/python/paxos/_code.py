@@ -1,0 +1,179 @@
+"""What the code of a service tells about it, where annotations are silent."""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import collections
+import dataclasses
+import datetime
+import decimal
+import dis
+import enum
+import fractions
+import functools
+import inspect
+import textwrap
+import types
+from collections.abc import Iterable, Iterator
+from typing import Any, NamedTuple
+
+FACTORIES: dict[str, Any] = {
+    kind.__name__: kind
+    for kind in (
+        *(list, set, dict, int, float, str, bool, bytes, bytearray, tuple, frozenset, complex),
+        *(collections.deque, collections.Counter, collections.OrderedDict, collections.defaultdict),
+        *(decimal.Decimal, fractions.Fraction, datetime.timedelta),
+    )
+}
+"""The types that a snapshot can name as the factory of a defaultdict."""
+
+_DYNAMIC = {"getattr", "setattr", "hasattr", "delattr", "vars", "__dict__", "__setattr__"}
+_PURE = (*FACTORIES.values(), collections, decimal, fractions, len, max, min, range, sorted, sum, zip)
+
+
+class Uses(NamedTuple):
+    """The names that some functions use."""
+
+    assigned: set[str]
+    """Attributes of `self`."""
+    deleted: set[str]
+    """Attributes of `self`."""
+    mentioned: set[str]
+    """Attributes of `self`, and the strings of functions that use getattr() or the like."""
+    assigned_elsewhere: set[str]
+    """Attributes of other objects."""
+    overwritten: set[str]
+    """Attributes of any object that are assigned before any other use."""
+    names: set[str]
+    """Attributes of any object, variables from outside, and strings."""
+
+
+def uses_of(functions: Iterable[types.FunctionType]) -> Uses:
+    uses = Uses(*(set() for _ in Uses._fields))
+    for function in functions:
+        first = function.__code__.co_varnames[:1]
+        is_dynamic = not _DYNAMIC.isdisjoint(function.__code__.co_names)
+        previous: tuple[object, ...] = ()
+        for operation, argument in _instructions(function.__code__):
+            is_own = bool(first) and previous == first
+            if isinstance(argument, str) and "FAST" not in operation:
+                if operation == "STORE_ATTR" and argument not in uses.names:
+                    uses.overwritten.add(argument)
+                uses.names.add(argument)
+                if (is_dynamic and operation == "LOAD_CONST") or (is_own and operation.endswith("_ATTR")):
+                    uses.mentioned.add(argument)
+                if operation == "STORE_ATTR":
+                    (uses.assigned if is_own else uses.assigned_elsewhere).add(argument)
+                if operation == "DELETE_ATTR" and is_own:
+                    uses.deleted.add(argument)
+            if "LOAD_FAST" in operation or operation == "LOAD_DEREF":
+                previous = argument[-1:] if isinstance(argument, tuple) else (argument,)  # 3.13 loads two
+            elif operation not in ("COPY", "DUP_TOP", "EXTENDED_ARG"):
+                previous = ()
+    return uses
+
+
+def functions_in(members: Iterable[object]) -> Iterator[types.FunctionType]:
+    """Looks behind decorators and properties."""
+    for member in members:
+        parts = [member]
+        if hasattr(type(member), "__get__"):
+            parts += [getattr(member, name, None) for name in ("function", "__func__", "fget", "fset")]
+        unwrapped = (inspect.unwrap(part) for part in parts if inspect.isfunction(part))
+        yield from filter(inspect.isfunction, unwrapped)
+
+
+def helpers_of(functions: list[types.FunctionType], classes: dict[str, type]) -> list[types.FunctionType]:
+    """Returns the functions of their own modules that these name, and the methods of the classes, in turn."""
+    found = list(functions)
+    for function in found:
+        for name in sorted(uses_of([function]).names):
+            members = vars(classes[name]).values() if name in classes else [function.__globals__.get(name)]
+            near = (
+                one
+                for one in functions_in(members)
+                if name in classes or one.__globals__ is function.__globals__
+            )
+            found += [one for one in near if one not in found and not _is_generated(one)]
+    return found[len(functions) :]
+
+
+def _is_generated(function: types.FunctionType) -> bool:
+    is_special = function.__name__.startswith("__") and function.__name__ != "__post_init__"
+    return is_special or function.__module__ in ("enum", "collections")
+
+
+def literal_attributes(kind: type, classes: Iterable[str]) -> dict[str, bool]:
+    """Tells for each attribute that the class or its constructor assigns, whether the source spells its value
+    out. Any other value may come from the clock or the environment, and differ from run to run."""
+    allowed = {*FACTORIES, *classes, "field", "dataclasses", "collections", "decimal", "enum", "auto"}
+    return {
+        name: needs <= allowed
+        for base in reversed(kind.__mro__)
+        for name, needs in _assignments(base).items()
+    }
+
+
+@functools.lru_cache(maxsize=1024)
+def _assignments(kind: Any) -> dict[str, set[str]]:
+    """Returns the variables from which each attribute is computed."""
+    if kind.__module__ in ("builtins", "enum", "typing", "paxos"):
+        return {}
+    try:
+        definition: Any = ast.parse(textwrap.dedent(inspect.getsource(kind))).body[0]
+        body = list(definition.body)
+    except (OSError, TypeError, SyntaxError, AttributeError):
+        return {}
+    needs: dict[str, set[str]] = {}
+    for statement in body:
+        if isinstance(statement, ast.FunctionDef):
+            body += statement.body if statement.name == "__init__" else []
+            continue
+        parts = list(ast.walk(statement))
+        value = statement.value if isinstance(statement, (ast.Assign, ast.AnnAssign)) else statement
+        variables = {one.id for one in ast.walk(value or ast.Pass()) if isinstance(one, ast.Name)}
+        if any(isinstance(one, ast.Subscript) and isinstance(one.ctx, ast.Store) for one in parts):
+            variables.add("self")
+        names = [one.id for one in parts if isinstance(one, ast.Name) and isinstance(one.ctx, ast.Store)]
+        for name in names + [one.attr for one in parts if isinstance(one, ast.Attribute)]:
+            needs.setdefault(name, set()).update(variables)
+    return needs
+
+
+def is_constant(factory: Any, within: tuple[object, ...] = ()) -> bool:
+    """Whether a factory is known to return the same on every call, unlike uuid4 or time."""
+    if any(factory is one for one in (*_PURE, *within)) or isinstance(factory, enum.EnumMeta):
+        return True
+    needs: list[object]
+    if isinstance(factory, functools.partial):
+        needs = [factory.func, *filter(callable, (*factory.args, *factory.keywords.values()))]
+    elif isinstance(factory, type) and dataclasses.is_dataclass(factory):
+        needs = [one.default_factory for one in dataclasses.fields(factory) if callable(one.default_factory)]
+    elif inspect.isfunction(factory):
+        needs = [one for name, one in _variables(factory) if callable(one) or not name.isupper()]
+    elif isinstance(factory, type):
+        return issubclass(factory, tuple)
+    else:
+        return inspect.isbuiltin(factory) and factory.__name__ == "copy"
+    return all(is_constant(one, (*within, factory)) for one in needs)
+
+
+def _variables(function: types.FunctionType) -> Iterator[tuple[str, object]]:
+    """Yields what a function takes from outside."""
+    for at, cell in enumerate(function.__closure__ or ()):
+        yield function.__code__.co_freevars[at], cell.cell_contents
+    for default in function.__defaults__ or ():
+        if not isinstance(default, (int, float, str, type(None))):
+            yield "default", default
+    for operation, name in _instructions(function.__code__):
+        if operation == "LOAD_GLOBAL":
+            yield name, function.__globals__.get(name, vars(builtins).get(name))
+        elif operation in ("IMPORT_NAME", "STORE_GLOBAL"):
+            yield "effect", None
+
+
+@functools.lru_cache(maxsize=1024)
+def _instructions(code: types.CodeType) -> list[tuple[str, Any]]:
+    found = [(one.opname, one.argval) for one in dis.get_instructions(code)]
+    return [one for inner in code.co_consts if inspect.iscode(inner) for one in _instructions(inner)] + found

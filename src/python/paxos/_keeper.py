@@ -1,0 +1,160 @@
+"""Copies, saves and restores the state of one service, in the form of the active version."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import hashlib
+import json
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Any, BinaryIO
+
+from . import _native, _state, _state_shape
+from ._legacy import SeenArguments
+from ._logging import logger
+from ._release import Release
+
+if TYPE_CHECKING:
+    from ._service import Service
+
+DELETED = "$deleted"
+"""A snapshot lists under this name the initial attributes that the service has deleted."""
+
+
+class Keeper:
+    def __init__(self, service: Service, release: Release) -> None:
+        self.release, self.shape = release, release.shape()
+        self.is_reading = False
+        self.has_shapes = False
+        """The log has begun to record shapes, so no replica runs release 0.4 of the library."""
+        self.seen_arguments = SeenArguments()
+        self.defaultdicts: dict[int, object] = {}
+        """Those that the state held at the last copy, by their ids."""
+        self._recorded: _state_shape.Description | None = None
+        self._added: set[str] = set()
+        """The fields that a snapshot lacked. Without a recorded shape, nothing else tells what is new."""
+        self._reported: set[str] = set()
+        self._whole = _state.Schema(release.classes)
+        initial = {} if "snapshot" in release.overridden else self.attributes(service)
+        self._initial, self._initial_prints = _state.write(initial, self._whole), self.fingerprints(initial)
+        self._note_defaultdicts(initial.values())
+
+    def attributes(self, service: Service) -> dict[str, Any]:
+        return {name: one for name, one in vars(service).items() if name not in self.release.others}
+
+    def fingerprints(self, attributes: dict[str, Any]) -> dict[str, tuple[int, bool]]:
+        """Unlike == and the digest, these tell 0 from 0.0, and show the order of a dictionary."""
+        return _fingerprints(_state.capture(attributes, _state.Forms(self._whole)))
+
+    def set_recorded(self, has_shapes: bool, shape: str | None) -> None:
+        """Raises ValueError if this release would harm the state of the release with this shape."""
+        recorded = json.loads(shape).get("attributes") if shape and self.release.describes_state else None
+        if shape == self.shape and recorded is not None:
+            recorded = self.release.state
+        if recorded is not None:
+            _state_shape.check(recorded, self.release.state, self.release.mentioned)
+        self.has_shapes, self._recorded = has_shapes, recorded
+
+    def digest_scheme(self, service: Service) -> int:
+        """Without a recorded shape, two releases cannot know what they have in common."""
+        if self._recorded is not None:
+            return 0
+        release = f"{service.service_versions} {self.shape}"
+        return int.from_bytes(hashlib.sha256(release.encode()).digest()[:8], "big")
+
+    def copy_for_digest(self, service: Service) -> _native.StateCopy:
+        schema = self._schema(service)
+        return self._capture(self._stored(service, schema), schema)
+
+    def start_snapshot(self, service: Service) -> Callable[[BinaryIO], None]:
+        """Copies the state. The result may run in any thread."""
+        schema = self._schema(service)
+        attributes = self._stored(service, schema)
+        if deleted := sorted(self._initial_prints.keys() - vars(service).keys()):
+            attributes[DELETED] = deleted
+        state = self._capture(attributes, schema)
+        # Any unchanged attribute may be new then, and a replica of the former release must not adopt it.
+        omits_unchanged = self._recorded is None and service._awaits_upgrade()
+        omits_unchanged &= not self.release.strangers(vars(service))  # That would look like a rename.
+
+        def write(file: BinaryIO) -> None:
+            same = _fingerprints(state).items() & self._initial_prints.items() if omits_unchanged else ()
+            _state.save(state, [name for name, (_, is_shared) in same if not is_shared], schema, file.write)
+
+        return write
+
+    def restore(self, service: Service, next_piece: Callable[[], bytes]) -> None:
+        schema = self._schema(service)
+        builders = _state.Builders(schema)
+        stored = {name: one for name, one in builders.read(next_piece).items() if name not in schema.dropped}
+        initial = _state.read(self._initial, self._whole)
+        for name in stored.pop(DELETED, ()):
+            initial.pop(name, None)
+        missing = initial.keys() - stored.keys() - set(schema.dropped)
+        if self._recorded is None and missing and (strangers := self.release.strangers(stored)):
+            raise _state.renamed(min(strangers), min(missing))
+        # An attribute that the snapshot lacks is new in this release, and gets its initial value.
+        attributes = {**initial, **stored}
+        for name in self.attributes(service).keys() - attributes.keys():
+            del vars(service)[name]
+        vars(service).update(item for item in attributes.items() if item[0] not in self.release.others)
+        self._added = builders.added
+        self._note_defaultdicts(attributes.values())
+        self.seen_arguments.has_history = True
+
+    def find_defaultdicts(self, service: Service) -> None:
+        forms = _state.Forms(self._whole)
+        for name, value in self.attributes(service).items():
+            with contextlib.suppress(TypeError):  # The next save reports it.
+                _state.capture({name: value}, forms)
+        self._note_defaultdicts(forms.defaultdicts)
+
+    def _note_defaultdicts(self, values: Iterable[object]) -> None:
+        found = {id(one): one for one in values if type(one) is collections.defaultdict}
+        self.defaultdicts.update(found)  # Other threads look at this very object, without the lock.
+        for key in self.defaultdicts.keys() - found.keys():
+            del self.defaultdicts[key]
+
+    def _capture(self, attributes: dict[str, Any], schema: _state.Schema) -> _native.StateCopy:
+        forms = _state.Forms(schema)
+        state = _state.capture(attributes, forms)
+        self._note_defaultdicts(forms.defaultdicts)
+        return state
+
+    def _schema(self, service: Service) -> _state.Schema:
+        release, recorded, awaits_upgrade = self.release, self._recorded, service._awaits_upgrade()
+        if recorded is None:
+            new = self._added if awaits_upgrade else set()
+            # on_upgrade() may still need what the release declares.
+            needed = release.state.keys() | release.mentioned if awaits_upgrade else set()
+            return _state.Schema(release.classes, new, release.retired - needed, release.known)
+        new = set(_state_shape.additions(recorded, release.state))
+        dropped = {path for path, entry in recorded.items() if entry.get("retired")}
+        dropped |= release.retired - recorded.keys() - new
+        if awaits_upgrade:  # It does not matter what these hold until on_upgrade() assigns them.
+            upgrade = release.upgrade
+            fields = upgrade.assigned_elsewhere & upgrade.overwritten
+            dropped |= new & upgrade.assigned & upgrade.overwritten
+            dropped |= {path for path in new if path.partition(".")[2] in fields}
+            new |= {path for path in self._added if path.partition(".")[0] not in recorded}
+        else:
+            dropped |= new & release.retired
+        return _state.Schema(release.classes, new, dropped, release.known)
+
+    def _stored(self, service: Service, schema: _state.Schema) -> dict[str, Any]:
+        stored = {name: one for name, one in self.attributes(service).items() if name not in schema.dropped}
+        for name in [name for name in stored if name in schema.new and name in self._initial_prints]:
+            if self.fingerprints({name: stored[name]})[name][0] == self._initial_prints[name][0]:
+                del stored[name]
+            elif name not in self._reported and service._awaits_upgrade():
+                self._reported.add(name)
+                logger.warning(
+                    "the new attribute `%s` has changed before the upgrade, so this replica differs from "
+                    "those of the former release; check service_version before you change it",
+                    name,
+                )
+        return stored
+
+
+def _fingerprints(state: _native.StateCopy) -> dict[str, tuple[int, bool]]:
+    return {name: (number, is_shared) for name, number, is_shared in state.fingerprints()}

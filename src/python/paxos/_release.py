@@ -1,0 +1,119 @@
+"""What the code of a service declares: its classes, its attributes and its shape."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import json
+import sys
+import typing
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any
+
+from ._classes import find_classes, hints_of
+from ._code import functions_in, helpers_of, literal_attributes, uses_of
+from ._command_shape import describe_commands
+from ._state_shape import Description, Entry, describe_classes, describe_type, describe_value
+
+if TYPE_CHECKING:
+    from ._service import Service
+
+
+class Release:
+    def __init__(self, service: Service, base: type[Service]) -> None:
+        self._kind = kind = type(service)
+        self.retired = frozenset(service.service_retired)
+        self.others = frozenset(("timers", "service_version", *service.transient))
+        """The attributes that are no part of the state."""
+        self.overridden = {
+            name
+            for name in ("apply", "snapshot", "restore", "restore_from", "digest")
+            if getattr(kind, name) is not getattr(base, name)
+        }
+        bases = [one for one in kind.__mro__ if one not in base.__mro__]
+        members = [member for one in bases for member in vars(one).values()]
+        functions = list(functions_in(members))
+        self._uses = uses_of(functions)
+        self.upgrade = uses_of(functions_in(vars(one).get("on_upgrade") for one in bases))
+        self._hints = {name: hint for one in reversed(bases) for name, hint in _own_hints(one).items()}
+
+        signatures = [hints_of(method.function) for method in kind._commands.values()]
+        candidates = [*service.state_types, *(hint for one in signatures for hint in one.values())]
+        for one in bases:
+            module = getattr(sys.modules.get(one.__module__), "__dict__", {})
+            candidates += [each for each in (*vars(one).values(), *module.values()) if isinstance(each, type)]
+        self.classes = find_classes([*candidates, *self._hints.values()])
+        helpers = uses_of(helpers_of(functions, self.classes))
+        assigned_elsewhere = self._uses.assigned_elsewhere | helpers.assigned | helpers.assigned_elsewhere
+        self.mentioned = self._uses.mentioned | self._hints.keys()
+        """The attributes that the code knows of."""
+        self._assigned_elsewhere = assigned_elsewhere
+        parts = [part for one in self.classes.values() for part in vars(one).items()]
+        cached = {name for name, member in parts if isinstance(member, functools.cached_property)}
+        methods = uses_of(functions_in(member for name, member in parts if name == "__post_init__"))
+        self.known = self.upgrade.names | assigned_elsewhere | methods.mentioned | cached
+        """The attributes that a record may have beside its fields."""
+
+        # The module may have classes that never enter the state, and those may change freely.
+        stored = [*service.state_types, *(one for name, one in self._hints.items() if self._is_state(name))]
+        stored += [hint for one in signatures for name, hint in one.items() if name != "return"]
+        stored += [
+            self.classes[name] for name in sorted((self._uses.names | helpers.names) & self.classes.keys())
+        ]
+        stored += [type(value) for name, value in vars(service).items() if name not in self.others]
+        self._unused = self.classes.keys() - find_classes(stored).keys()
+        self.describes_state = self.overridden.isdisjoint(("snapshot", "restore", "restore_from"))
+        self.state = self._describe_state(service) if self.describes_state else {}
+
+    def shape(self) -> str:
+        """The library compares the commands with those of other releases, and `_state_shape` the rest."""
+        state = {path: one for path, one in self.state.items() if path.partition(".")[0] not in self._unused}
+        for name in self.upgrade.deleted - self.upgrade.assigned:
+            state.pop(name, None)
+        shape = {
+            "language": "python",
+            "state": "any",
+            **describe_commands(self._kind._commands, self.retired),
+        }
+        if self.describes_state:
+            shape["attributes"] = dict(sorted(state.items()))
+        return json.dumps(shape, separators=(",", ":"))
+
+    def strangers(self, names: Iterable[str]) -> set[str]:
+        """Returns the attributes among these that only another release can have made."""
+        if not self.describes_state or not self._uses.names.isdisjoint(("setattr", "vars", "__dict__")):
+            return set()
+        return set(names) - self.state.keys() - self.mentioned - self._assigned_elsewhere - self.others
+
+    def _describe_state(self, service: Service) -> Description:
+        initial = {name: one for name, one in vars(service).items() if name not in self.others}
+        defaults, is_literal = self._kind._defaults, literal_attributes(self._kind, self.classes)
+        values = {
+            name: one
+            for name, one in {**initial, **defaults}.items()
+            if is_literal.get(name, name in defaults)
+        }
+        state = describe_classes(self.classes)
+        for name in {*initial, *filter(self._is_state, self._uses.assigned)}:
+            state[name] = describe_value(values[name], self.classes) if name in values else Entry()
+            state[name]["type"] = describe_type(self._hints.get(name, Any))
+            state[name]["initial"] = name in initial
+        for path, entry in state.items():
+            if path in self.retired:
+                entry["retired"] = True
+        return state
+
+    def _is_state(self, name: str) -> bool:
+        return name not in self.others and not inspect.isdatadescriptor(getattr(self._kind, name, None))
+
+
+def _own_hints(kind: type) -> dict[str, Any]:
+    """Resolves each annotation by itself, because one may name what only a type checker imports."""
+    hints = {}
+    for name, annotation in getattr(kind, "__annotations__", {}).items():
+        holder = type("Holder", (), {"__annotations__": {name: annotation}, "__module__": kind.__module__})
+        try:
+            hints[name] = typing.get_type_hints(holder, localns=dict(vars(kind)))[name]
+        except (NameError, TypeError, AttributeError, SyntaxError):
+            hints[name] = Any
+    return hints

@@ -1,0 +1,140 @@
+"""Describes the state of a service, and finds the changes that would harm an existing one.
+
+A description has one entry for each attribute (`jobs`), class (`Job`), and field or member (`Job.tries`).
+"""
+
+from __future__ import annotations
+
+import enum
+import typing
+from collections.abc import Collection
+from typing import Any, TypedDict
+
+from . import _state
+from ._classes import Classes, fields_of, fixed_defaults, hints_of
+from ._code import literal_attributes
+from ._messages import UNIONS
+
+
+class Entry(TypedDict, total=False):
+    type: list[Any]
+    """A name and its arguments, such as ["list", ["int"]]. An empty list fits any type."""
+    default: str
+    """A hash of the initial value, the default, or the member's value, if that is the same in every run."""
+    initial: bool
+    """The attribute exists before the first command."""
+    required: bool
+    retired: bool
+
+
+Description = dict[str, Entry]
+
+
+def describe_type(hint: Any) -> list[Any]:
+    origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if hasattr(hint, "__supertype__"):
+        return describe_type(hint.__supertype__)
+    if origin is typing.ClassVar and arguments:
+        return describe_type(arguments[0])
+    if origin is typing.Literal:
+        return ["|", *([name] for name in sorted({type(one).__name__ for one in arguments}))]
+    if origin in UNIONS:
+        return ["|", *map(describe_type, arguments)]
+    if hint is ...:
+        return ["..."]
+    if origin in (Any, object) or not isinstance(origin, type) or origin.__module__ == "collections.abc":
+        return []
+    if not arguments and issubclass(origin, dict):  # such as a TypedDict
+        return [origin.__name__ if origin.__module__ == "collections" else "dict"]
+    return [origin.__name__, *map(describe_type, arguments)]
+
+
+def describe_value(value: object, classes: Classes) -> Entry:
+    """Leaves out fields that have their defaults, so that a record in the value may gain one."""
+    try:
+        forms = _state.Forms(_state.Schema(classes, new=_AllFields()))
+        return {"default": f"{_state.capture({'value': [value]}, forms).digest():016x}"}
+    except TypeError:
+        return {}
+
+
+class _AllFields:
+    def __contains__(self, path: object) -> bool:
+        return True
+
+
+def describe_classes(classes: Classes) -> Description:
+    entries: Description = {}
+    for name, kind in classes.items():
+        if issubclass(kind, enum.Enum):
+            entries[name] = {"type": ["enum"]}
+            for label, member in kind.__members__.items():
+                entries[f"{name}.{label}"] = describe_value(member.value, classes)
+            continue
+        entries[name] = {"type": ["named tuple" if issubclass(kind, tuple) else "dataclass"]}
+        hints, defaults = hints_of(kind), fixed_defaults(kind)
+        for field in fields_of(kind):
+            entry = Entry() if field in defaults else Entry(required=True)
+            if field in defaults and literal_attributes(kind, classes).get(field, True):
+                entry = describe_value(defaults[field], classes)
+            entry["type"] = describe_type(hints.get(field, Any))
+            entries[f"{name}.{field}"] = entry
+    return entries
+
+
+def check(recorded: Description, own: Description, mentioned: Collection[str]) -> None:
+    """Raises ValueError if this release cannot run beside the recorded one. `mentioned` has the attributes
+    that its code uses without declaring them."""
+    for path, old in recorded.items():
+        new = own.get(path)
+        if "." in path and recorded[path.partition(".")[0]].get("retired"):
+            continue
+        if old.get("retired"):
+            if new is not None and not new.get("retired"):
+                raise ValueError(f"`{path}` was retired, and its data is gone; keep it retired, or delete it")
+        elif new is None:
+            if old.get("initial") or path not in mentioned:
+                raise ValueError(f"this release has removed or renamed `{path}` in the state. {_keep(path)}")
+        elif not _fits(before := old.get("type", []), after := new.get("type", [])):
+            change = f"the type of `{path}` from {_text(before)} to {_text(after)}"
+            raise ValueError(f"this release changes {change}. {_keep(path)}")
+        elif "default" in old and new.get("default", old["default"]) != old["default"]:
+            raise ValueError(
+                f"this release changes the initial value or default of `{path}`, so a replay would give "
+                "another state. Keep it, and let on_upgrade() or the commands of a new version set the value"
+            )
+    for path in additions(recorded, own):
+        if own[path].get("required") and not own[path].get("retired"):
+            raise ValueError(f"`{path}` is new, so it needs a default that is the same on every replica")
+
+
+def additions(recorded: Description, own: Description) -> list[str]:
+    """Returns what is new, except for the fields of new classes."""
+    new = (path for path in own if path not in recorded)
+    return [path for path in new if "." not in path or path.partition(".")[0] in recorded]
+
+
+def _keep(path: str) -> str:
+    return (
+        f"Keep `{path}` as it was for one more version, and list it in service_retired. Give its successor "
+        "another name, and move the data in on_upgrade()"
+    )
+
+
+def _fits(old: list[Any], new: list[Any]) -> bool:
+    """Whether each value of the old type is one of the new type."""
+    if not old or not new:
+        return True
+    if old[0] == "|":
+        return all(_fits(member, new) for member in old[1:])
+    if new[0] == "|":
+        return any(_fits(old, member) for member in new[1:])
+    is_bare = 1 in (len(old), len(new))
+    return old[0] == new[0] and (is_bare or (len(old) == len(new) and all(map(_fits, old[1:], new[1:]))))
+
+
+def _text(description: list[Any]) -> str:
+    name, *arguments = description or ["Any"]
+    if name == "|":
+        return " | ".join(map(_text, arguments))
+    return f"{name}[{', '.join(map(_text, arguments))}]" if arguments else str(name)
