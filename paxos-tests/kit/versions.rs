@@ -44,3 +44,69 @@ fn a_change_before_the_upgrade_is_found() {
 fn an_invariant_that_only_the_new_version_breaks_is_found() {
     finds(simulation::<2>().invariant("no debt", |account: &Account<2, 2>| account.0 >= 0), &["no debt"]);
 }
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Till {
+    total: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Sale {
+    price: u64,
+}
+
+impl Service for Till {
+    type Command = Sale;
+    type Reply = u64;
+
+    fn apply(&mut self, sale: Sale, _: &mut Context<Self>) -> Result<u64, Rejection> {
+        self.total += sale.price;
+        Ok(self.total)
+    }
+}
+
+/// Version 2 takes tips and counts sales, and should count only from `SINCE` = 2 on.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct CountingTill<const SINCE: u32> {
+    total: u64,
+    #[serde(default)]
+    sales: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct TippedSale {
+    price: u64,
+    #[serde(default)]
+    tip: u64,
+}
+
+impl<const SINCE: u32> Service for CountingTill<SINCE> {
+    type Command = TippedSale;
+    type Reply = u64;
+    const VERSIONS: RangeInclusive<u32> = 1..=2;
+
+    fn apply(&mut self, sale: TippedSale, context: &mut Context<Self>) -> Result<u64, Rejection> {
+        self.sales += u64::from(context.version() >= SINCE);
+        self.total += sale.price + sale.tip;
+        Ok(self.total)
+    }
+}
+
+fn tills<const SINCE: u32>() -> Simulation {
+    Simulation::of_service(CountingTill::<SINCE>::default, |random| TippedSale {
+        price: 5,
+        tip: random.below(2),
+    })
+    .previous_version(|| Typed::new(Till::default()))
+    .seeds(1..=1)
+}
+
+#[test]
+fn a_new_argument_and_a_new_field_pass_the_deploy_and_its_rollback() {
+    tills::<2>().run();
+}
+
+#[test]
+fn a_new_field_that_changes_before_the_upgrade_is_found() {
+    finds(tills::<1>(), &["A new field must keep its default until the upgrade"]);
+}

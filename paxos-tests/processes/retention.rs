@@ -5,10 +5,15 @@ use paxos::{Config, Replica, Snapshot, StateMachine, Value};
 use std::io::{self, Read, Write};
 use std::process::Stdio;
 
-struct Stateless;
+/// With the name of its service.
+struct Stateless(Option<&'static str>);
 
 impl StateMachine for Stateless {
     fn apply(&mut self, _: &Value<'_>, _: &mut Vec<u8>) {}
+
+    fn service_name(&self) -> Option<&str> {
+        self.0
+    }
 
     fn snapshot(&self) -> Option<Snapshot> {
         Some(Box::new(|_: &mut dyn Write| Ok(())))
@@ -25,7 +30,8 @@ fn clients_wait_for_a_stopped_service_until_it_is_released() {
     let _servers = (cluster.acceptors([1]), cluster.proposers([1]));
     let tool = |command, more: &[&str]| cluster.run(&[command], cluster.conf(), more, Stdio::null());
     let config = Config::load(cluster.conf()).unwrap();
-    let replica = Replica::open(&config, 7, cluster.conf().with_file_name("replica"), Stateless).unwrap();
+    let replica =
+        Replica::open(&config, 7, cluster.conf().with_file_name("replica"), Stateless(None)).unwrap();
     replica.call(b"first", PATIENCE).unwrap();
     assert!(tool("upgrade", &[]).succeeds().stderr.contains("level 4 already"));
     assert!(tool("release", &["--yes"]).fails().stderr.contains("replica 7 still runs"));
@@ -41,4 +47,22 @@ fn clients_wait_for_a_stopped_service_until_it_is_released() {
     assert!(client.runs());
     tool("release", &["--yes"]).succeeds();
     client.succeeds();
+}
+
+#[test]
+fn a_retired_replica_does_not_hold_the_log_after_its_service_has_taken_a_name() {
+    let (cluster, [_node]) = crate::typed::nodes();
+    let config = Config::load(cluster.conf()).unwrap();
+    let open = |id: u16, name| {
+        let directory = cluster.conf().with_file_name(format!("replica-{id}"));
+        let replica = Replica::open(&config, id, directory, Stateless(name)).unwrap();
+        replica.call(b"command", PATIENCE).unwrap();
+        replica
+    };
+    drop([open(7, None), open(8, None)]);
+    let _named = open(7, Some("store"));
+    until(|| {
+        let said = cluster.run(&["release"], cluster.conf(), &[], Stdio::null()).fails().stderr;
+        said.contains("does not hold the log").then_some(()).ok_or(said)
+    });
 }

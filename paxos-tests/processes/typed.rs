@@ -12,9 +12,9 @@ use paxos::{
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-fn nodes<const N: usize>() -> (Cluster, [Node; N]) {
+pub fn nodes<const N: usize>() -> (Cluster, [Node; N]) {
     let cluster = crate::nodes::nodes(N as u16, true, "");
     let config = Config::load(cluster.conf()).unwrap();
     let open =
@@ -119,7 +119,7 @@ impl Service for Quotient {
 }
 
 #[test]
-fn what_json_cannot_hold_fails_a_call_or_a_save_and_ends_nothing() {
+fn what_json_cannot_hold_fails_a_call_and_is_saved_all_the_same() {
     let (_cluster, [node]) = nodes();
     let replica = node.service(Quotient { value: 0.0 }).unwrap();
     assert!(matches!(
@@ -130,11 +130,38 @@ fn what_json_cannot_hold_fails_a_call_or_a_save_and_ends_nothing() {
         replica.execute(&0.0, PATIENCE),
         Err(CallError::AppliedWithoutReply(Error::Malformed(_)))
     ));
-    assert!(
-        replica.save(PATIENCE).unwrap_err().to_string().ends_with("value: JSON has neither NaN nor infinity")
-    );
-    assert_eq!(replica.execute(&4.0, PATIENCE), Ok(0.25));
-    assert_eq!(replica.save(PATIENCE), Ok(()));
+    replica.close().unwrap();
+    let replica = node.service(Quotient { value: 0.0 }).unwrap();
+    assert_eq!(replica.read_local(|quotient| quotient.value), Ok(f64::INFINITY));
+}
+
+/// Serde refuses to write a time before 1970.
+#[derive(Clone, Serialize, Deserialize)]
+struct Calendar {
+    start: SystemTime,
+}
+
+impl Service for Calendar {
+    type Command = u64;
+    type Reply = ();
+
+    fn apply(&mut self, earlier: u64, _: &mut Context<Self>) -> Result<(), Rejection> {
+        self.start = UNIX_EPOCH - Duration::from_secs(earlier);
+        Ok(())
+    }
+}
+
+#[test]
+fn a_state_that_cannot_be_saved_is_reported_before_a_save_is_due_and_a_command_repairs_it() {
+    let (_cluster, [node]) = nodes();
+    let replica = node.service(Calendar { start: UNIX_EPOCH }).unwrap();
+    replica.execute(&0, PATIENCE).unwrap();
+    replica.save(PATIENCE).unwrap();
+    replica.execute(&1, PATIENCE).unwrap();
+    let error = until(|| replica.status().snapshot_error.ok_or("no error".into()));
+    assert!(error.contains("cannot be encoded: start:"), "{error}");
+    replica.execute(&0, PATIENCE).unwrap();
+    until(|| replica.status().snapshot_error.map_or(Ok(()), Err));
 }
 
 /// Adds to a total, and from version 2 on takes a fee.

@@ -61,7 +61,7 @@ fn older_processes_that_come_after_the_raise_do_not_stop_the_cluster() {
     {
         run(&format!(
             "3 acceptors; start proposer 2; 1 learner; {USED}; begin counting; programs have level 1; {old}; \
-             programs have level 3; start proposer 3; client 2 submits 100 values at 4/s; \
+             programs have level 4; start proposer 3; client 2 submits 100 values at 4/s; \
              expect clients done within 26s; expect at most {campaigns} campaigns"
         ));
     }

@@ -167,6 +167,7 @@ impl Replica {
             reopen: None,
             stop: None,
             naming: match needs.contract {
+                Some(_) if needs.awaits_name => Naming::Awaited { is_contested: false },
                 Some(_) => Naming::Unconfirmed,
                 None if needs.has_taken_name => Naming::Taken,
                 None => Naming::Settled,
@@ -200,6 +201,7 @@ impl Replica {
     /// this replica, or a crash right after it could lose an acknowledged command.
     pub fn may_answer(&self) -> bool {
         self.is_following()
+            && !self.naming.is_open()
             && match self.saves.persistence {
                 Persistence::Unknown => self.prefix.last.is_none(),
                 Persistence::Volatile => true,
@@ -220,7 +222,7 @@ impl Replica {
 
     /// The last command of a state that may be looked at.
     fn settled(&self) -> Option<Position> {
-        let is_confirmed = self.prefix.until.is_some() && self.naming != Naming::Unconfirmed;
+        let is_confirmed = self.prefix.until.is_some() && !self.naming.is_open();
         self.prefix.last.filter(|_| self.is_following() && is_confirmed)
     }
 
@@ -277,8 +279,7 @@ impl Replica {
         }
         let is_wanted = self.is_following() && learner.is_save_wanted();
         // A digest has a copy of the state already, and memory must suffice for only one.
-        let waits =
-            self.comparison.is_running() || self.naming == Naming::Unconfirmed && self.prefix.until.is_some();
+        let waits = self.comparison.is_running() || self.naming.is_open() && self.prefix.until.is_some();
         if !waits && self.saves.is_due(now, self.prefix, is_wanted) {
             return Some(Action::Capture { with_snapshot: self.saves.wants_snapshot(self.prefix) });
         }
@@ -397,7 +398,7 @@ impl Replica {
     pub fn close(&mut self) {
         if !matches!(self.phase, Phase::Closing { .. }) {
             (self.phase, self.reopen) = (Phase::Closing { linger_until: None }, None);
-            self.prefix.until.take_if(|_| self.naming == Naming::Unconfirmed);
+            self.prefix.until.take_if(|_| self.naming.is_open());
             self.saves.request_last();
         }
     }
@@ -477,7 +478,7 @@ impl Replica {
         let can_save = matches!(self.saves.persistence, Persistence::Snapshots | Persistence::Database);
         let saved = self.saves.saved.unwrap_or(Position::START);
         let is_news = match self.reported {
-            None => can_save && self.is_current(learner) && self.naming != Naming::Unconfirmed,
+            None => can_save && self.is_current(learner) && !self.naming.is_open(),
             // A replica that keeps changing its first report might never see it recorded.
             Some(reported) => reported != saved && (self.is_registered || learner.is_save_wanted()),
         };

@@ -10,6 +10,8 @@ mod losses;
 mod machine;
 mod shape;
 mod snapshot;
+#[cfg(test)]
+mod tests;
 
 pub use calls::PendingReply;
 #[cfg(feature = "testing")]
@@ -55,7 +57,8 @@ use std::time::Duration;
 /// }
 ///
 /// # let directory = tempfile::tempdir()?;
-/// let node = Node::open(&Config::single_node(), 1, &directory)?;
+/// let config = Config::builder().node(1, "127.0.0.1:7400").build()?;
+/// let node = Node::open(&config, 1, &directory)?;
 /// let stock = node.service(Stock { left: 10 })?;
 /// let timeout = Duration::from_secs(60);
 /// assert_eq!(stock.execute(&7, timeout)?, 3);

@@ -17,7 +17,7 @@ pub fn rehearse(order: &Order, previous: &Factory, current: &Factory) {
     let (mut old, mut new) = (previous(), current());
     let (name, highest) = new.identity();
     if old.contract().is_some() && old.identity().0 != name {
-        report(order, 0, " the new version has another name, and a typed service must keep its name");
+        report(order, 0, " the new version has another name, which a rolling deploy cannot change");
     }
     let mut deploy = Values::new();
     for (origin, value) in order {

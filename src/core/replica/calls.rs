@@ -106,6 +106,11 @@ pub struct Calls {
     unapplied: usize,
     /// Those without a mark come last.
     reads: VecDeque<Read>,
+    /// A read for the calls below its id, which the recorded shape would refuse. Their callers may have seen
+    /// an upgrade that this replica has yet to apply.
+    shape_read: Option<Read>,
+    /// Such a read is complete for the calls below this one.
+    refusable_until: CallId,
     /// How often the client had migrated when the marks were set.
     moves: u32,
     answers: VecDeque<HeldAnswer>,
@@ -218,7 +223,8 @@ impl Calls {
             has_offered = client.former().is_none();
         }
         self.forget_stale_marks(client);
-        for read in self.reads.iter_mut().rev().take_while(|read| read.mark.is_none()) {
+        let unmarked = self.reads.iter_mut().rev().take_while(|read| read.mark.is_none());
+        for read in unmarked.chain(self.shape_read.as_mut().filter(|read| read.mark.is_none())) {
             read.mark = client.mark();
             has_offered |= read.mark.is_some();
         }
@@ -257,6 +263,9 @@ impl Calls {
         self.session = Some(*latest);
         self.skip_through(latest.values - latest.former);
         self.forget_stale_marks(client);
+        if let Some(read) = self.shape_read.take_if(|read| read.mark.is_some_and(|mark| mark < latest.next)) {
+            self.refusable_until = read.id;
+        }
         while let Some(&Read { id, mark: Some(mark) }) = self.reads.front()
             && mark < latest.next
         {
@@ -346,6 +355,11 @@ impl Calls {
             let bytes = match &admitted {
                 None => bytes,
                 Some(Ok(translated)) => translated,
+                Some(Err(_)) if call >= self.refusable_until => {
+                    self.shape_read.get_or_insert(Read { id: self.next_id, mark: None });
+                    self.is_gated = true;
+                    return false;
+                }
                 Some(Err(reply)) => {
                     if self.answers.is_empty() {
                         self.replies.clear();
@@ -435,7 +449,7 @@ impl Calls {
     /// A client renumbers its entries when it migrates.
     fn forget_stale_marks(&mut self, client: &Client) {
         if core::mem::replace(&mut self.moves, client.moves()) != self.moves {
-            self.reads.iter_mut().for_each(|read| read.mark = None);
+            self.reads.iter_mut().chain(&mut self.shape_read).for_each(|read| read.mark = None);
         }
     }
 }
@@ -454,6 +468,9 @@ impl Briefing {
             (ShapeNeed::Due { declaration, is_own }, Some(contract)) => {
                 let command = if is_own { &contract.own[..] } else { &[] };
                 Envelope { note: Some(ShapeNote::Declares(declaration)), command, ..tick }
+            }
+            (ShapeNeed::Name { service, outcomes }, _) => {
+                Envelope { note: Some(ShapeNote::TakesName { service, outcomes }), ..tick }
             }
             _ => Envelope { time: self.time(now), context: self.context, ..tick },
         }

@@ -26,6 +26,7 @@ const REBASES: u8 = 16;
 const UPGRADES: u8 = 32;
 const DECLARES: u8 = 64;
 const IS_VALIDATED: u8 = 128;
+const TAKES_NAME: u8 = DECLARES | IS_VALIDATED;
 
 /// The most bytes that an envelope without a context adds to a command.
 pub const OVERHEAD: usize = MAGIC.len() + 16 + 1 + 8 + 16;
@@ -51,6 +52,8 @@ pub enum ShapeNote {
     Declares(Declaration),
     /// The sender has decoded the command.
     Validated(Validation),
+    /// A tick gives the unnamed service this name, if its hash of outcomes is still this one.
+    TakesName { service: ServiceName, outcomes: u64 },
 }
 
 /// Which service and version a shape describes.
@@ -139,6 +142,9 @@ impl<'a> Envelope<'a> {
                 let (service, highest) = (take_number(rest)?, take_number(rest)?.try_into().ok()?);
                 Some(ShapeNote::Validated(Validation { service, highest }))
             }
+            TAKES_NAME if tick.is_some() => {
+                Some(ShapeNote::TakesName { outcomes: take_number(rest)?, service: take_name(rest)? })
+            }
             _ => return None,
         };
         (change.is_none() || context.is_some()).then_some(Envelope {
@@ -166,7 +172,8 @@ impl<'a> Envelope<'a> {
                 | flag(matches!(change, Some(Change::Rebase { .. })), REBASES)
                 | flag(matches!(change, Some(Change::Upgrade { .. })), UPGRADES)
                 | flag(matches!(self.note, Some(ShapeNote::Declares(_))), DECLARES)
-                | flag(matches!(self.note, Some(ShapeNote::Validated(_))), IS_VALIDATED),
+                | flag(matches!(self.note, Some(ShapeNote::Validated(_))), IS_VALIDATED)
+                | flag(matches!(self.note, Some(ShapeNote::TakesName { .. })), TAKES_NAME),
         );
         let id = self.id.into_iter().flat_map(|id| [id.client, id.sequence]);
         put_numbers(&mut value, self.time.into_iter().chain(id).chain(self.tick));
@@ -180,6 +187,10 @@ impl<'a> Envelope<'a> {
             None => {}
         }
         match self.note {
+            Some(ShapeNote::TakesName { service, outcomes }) => {
+                put_numbers(&mut value, [outcomes]);
+                value.extend_from_slice(&service.to_be_bytes());
+            }
             Some(ShapeNote::Declares(Declaration { service, version, replaces })) => {
                 put_numbers(&mut value, [version.into(), replaces]);
                 value.extend_from_slice(&service.to_be_bytes());
@@ -239,6 +250,10 @@ mod tests {
         );
         let declaration = Declaration { service: "orders".parse().unwrap(), version: 2, replaces: 3 };
         let with_notes = [
+            Envelope {
+                note: Some(ShapeNote::TakesName { service: declaration.service, outcomes: 4 }),
+                ..tick
+            },
             Envelope { note: Some(ShapeNote::Declares(declaration)), command: b"shape", ..tick },
             Envelope {
                 note: Some(ShapeNote::Validated(Validation::new(declaration.service, 2))),

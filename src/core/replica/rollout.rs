@@ -13,7 +13,7 @@ use crate::protocol::learner::Learner;
 use alloc::collections::BTreeMap;
 use core::fmt;
 use core::ops::RangeInclusive;
-use wire::level;
+use wire::{ServiceName, level};
 
 const REPORT_INTERVAL: Nanos = 1000 * MS;
 /// How long a replica listens before it knows its peers, and how long a silent one still counts.
@@ -43,6 +43,8 @@ pub(super) enum ShapeNeed {
     Undecided,
     /// A tick should declare the replica's own shape, or else that the shape is unknown.
     Due { declaration: Declaration, is_own: bool },
+    /// A tick should give the service its name.
+    Name { service: ServiceName, outcomes: u64 },
 }
 
 /// Why a service does not switch to a version.
@@ -72,6 +74,11 @@ impl Rollout {
             self.shapes.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
         }
         is_due
+    }
+
+    /// Whether it has listened for long enough to have heard every running replica.
+    pub fn knows_peers(&self, now: Nanos) -> bool {
+        self.listens_since.is_some_and(|since| now - since >= LISTENING_TIME)
     }
 
     pub fn has_peers(&self) -> bool {
@@ -109,12 +116,12 @@ impl Replica {
         if self.level < level::MEMBERS {
             return Err(UpgradeRefusal::Level);
         }
-        let Rollout { peers, listens_since, request, .. } = &mut self.rollout;
+        let peers = &self.rollout.peers;
         if let Some((&id, _)) = peers.iter().find(|(_, (_, versions))| !versions.contains(&version)) {
             return Err(UpgradeRefusal::Peer { id });
         }
-        if listens_since.is_some_and(|since| now - since >= LISTENING_TIME) {
-            *request = Some((version, now + REQUEST_LIFE));
+        if self.rollout.knows_peers(now) {
+            self.rollout.request = Some((version, now + REQUEST_LIFE));
         }
         Ok(false)
     }
@@ -125,7 +132,7 @@ impl Replica {
         };
         // The types of a release describe its highest version.
         let is_own = version == identity.highest;
-        let Rollout { shapes, listens_since, .. } = &self.rollout;
+        let shapes = &self.rollout.shapes;
         let is_certain = match &contract.active {
             _ if self.level < level::SHAPES || version < identity.lowest => return ShapeNeed::Settled,
             None => true,
@@ -135,8 +142,7 @@ impl Replica {
                 return ShapeNeed::Settled;
             }
             Some(_) => {
-                learner.is_only_replica() && learner.peers().is_empty()
-                    || listens_since.is_some_and(|since| now - since >= LISTENING_TIME)
+                learner.is_only_replica() && learner.peers().is_empty() || self.rollout.knows_peers(now)
             }
         };
         if !is_certain || !learner.has_read_to_end() {

@@ -84,6 +84,8 @@ pub struct Service<M> {
     outcomes: u64,
     /// It has a name, and has restored a state without one.
     has_taken_name: bool,
+    /// That state has a shape, so the name holds only from a [`ShapeNote::TakesName`] on.
+    awaits_name: bool,
 }
 
 /// A method of the state machine that [`Service::apply`] calls.
@@ -117,6 +119,7 @@ pub struct Needs {
     pub(super) contract: Option<Arc<Contract>>,
     pub(super) outcomes: u64,
     pub(super) has_taken_name: bool,
+    pub(super) awaits_name: bool,
 }
 
 impl Needs {
@@ -148,6 +151,7 @@ impl<M: Machine> Service<M> {
             contract: None,
             outcomes: 0,
             has_taken_name: false,
+            awaits_name: false,
         };
         service.load_records()?;
         // The records of a database have no place for the hash of outcomes.
@@ -217,6 +221,7 @@ impl<M: Machine> Service<M> {
             contract: self.contract.clone().filter(|_| self.lacks_records != Some(true)),
             outcomes: self.outcomes,
             has_taken_name: self.has_taken_name,
+            awaits_name: self.awaits_name,
         }
     }
 
@@ -240,6 +245,9 @@ impl<M: Machine> Service<M> {
             if let Some(ShapeNote::Validated(validation)) = note { Some(validation) } else { None };
         if !self.has_bookkeeping() {
             self.ask_position()?; // a database may have committed since its first command
+        }
+        if tick.is_some() && self.contract.is_some() {
+            self.follow_name(&envelope)?;
         }
         let upgrade = match context.and_then(|context| context.change) {
             Some(Change::Upgrade { service, version }) if service == self.identity.name => version,

@@ -3,7 +3,6 @@
 use super::calls::Refusal;
 use super::digests::field;
 use super::envelope::{Change, Context, Validation};
-use super::naming::Naming;
 use super::rollout::ShapeNeed;
 use super::service::{Contract, FIRST_VERSION, Needs};
 use super::{Action, Persistence, Replica};
@@ -84,10 +83,7 @@ impl Replica {
             self.due_upgrade(now).map(|version| Change::Upgrade { service: needs.identity.name, version });
         let change = self.clock.rebase.map(|skew| Change::Rebase { skew }).or(upgrade);
         let context = Context { seen: needs.values, base: self.clock.base.number, change };
-        let shape_need = match self.naming {
-            Naming::Unconfirmed => ShapeNeed::Undecided,
-            _ => self.shape_need(now, learner),
-        };
+        let shape_need = self.name_need(now).unwrap_or_else(|| self.shape_need(now, learner));
         let tick = match change {
             _ if shape_need == ShapeNeed::Undecided => None,
             _ if shape_need != ShapeNeed::Settled => Some((0, 0)),

@@ -61,10 +61,6 @@ impl<M: Machine> Service<M> {
         let unsupported = |error: Unsupported| io::Error::other(error);
         let mut bookkeeping = Bookkeeping::parse(bookkeeping).ok_or_else(unknown)?;
         self.identity.check_stored(bookkeeping.label).map_err(unsupported)?;
-        let (former, own) = (bookkeeping.label.name, self.identity.name);
-        if bookkeeping.shape.is_some() && former != own {
-            return Err(unsupported(Unsupported::Renamed { former, own }));
-        }
         self.machine.set_service_version(bookkeeping.label.version);
         self.adopt(bookkeeping.shape.take()).map_err(unsupported)?;
         self.machine.restore(state)?;
@@ -152,6 +148,7 @@ impl<M: Machine> Service<M> {
     fn install(&mut self, bookkeeping: Bookkeeping) -> Result<(), Unsupported> {
         let Bookkeeping { label, now, timers, replies, timeline, .. } = bookkeeping;
         self.has_taken_name = label.name != self.identity.name;
+        self.awaits_name = self.has_taken_name && self.active_shape().is_some();
         match self.machine.timers() {
             Some(own) => *own = timers,
             None if timers.is_empty() => {}

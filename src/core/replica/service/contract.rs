@@ -5,9 +5,11 @@
 //! what another applies. Where the shape cannot decide, the sender marks a command that it has validated,
 //! and a replica that cannot decode a marked command stops.
 
-use super::{Machine, Service, Unsupported};
+use super::{FIRST_VERSION, Machine, Service, Unsupported};
 use crate::protocol::safety::value_list::{Position, ValueOrigin};
-use crate::replica::envelope::{Declaration, Validation, put_bytes, put_numbers, take_bytes, take_number};
+use crate::replica::envelope::{
+    Change, Declaration, Envelope, ShapeNote, Validation, put_bytes, put_numbers, take_bytes, take_number,
+};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::format;
@@ -15,6 +17,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use twox_hash::XxHash3_64;
+use wire::ServiceName;
 
 /// Begins a [`ShapeRecord`] in the bookkeeping. Release 0.4 reads an impossible number of timers here.
 const RECORDED: [u8; 24] = [0xfe; 24];
@@ -110,6 +113,34 @@ impl<M: Machine> Service<M> {
         self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes: self.outcomes }))
     }
 
+    /// Commands are addressed to the name, so each release can apply only those on its side of the tick that
+    /// gives the service a name. It stops rather than skip the others.
+    pub(super) fn follow_name(&mut self, tick: &Envelope<'_>) -> Result<(), Unsupported> {
+        let (own, has_shape) = (self.identity.name, self.active_shape().is_some());
+        match (tick.note, tick.context.and_then(|context| context.change)) {
+            (Some(ShapeNote::TakesName { service, outcomes }), _) => {
+                let holds = has_shape && (outcomes, self.version) == (self.outcomes, FIRST_VERSION);
+                let was_unnamed = self.awaits_name || !own.is_named();
+                if holds && service == own {
+                    self.awaits_name = false;
+                } else if holds && was_unnamed || service == own && !has_shape {
+                    return Err(Unsupported::Named(service));
+                }
+                Ok(())
+            }
+            (Some(ShapeNote::Declares(Declaration { service: ServiceName::NONE, .. })), _)
+            | (_, Some(Change::Upgrade { service: ServiceName::NONE, .. })) => self.check_name(),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_name(&self) -> Result<(), Unsupported> {
+        match self.awaits_name {
+            true => Err(Unsupported::Renamed { former: ServiceName::NONE, own: self.identity.name }),
+            false => Ok(()),
+        }
+    }
+
     /// After an upgrade the shape is unknown until a replica declares it.
     pub(super) fn forget_shape(&mut self) -> Result<(), Unsupported> {
         let Some(&ActiveShape { origin, .. }) = self.active_shape() else { return Ok(()) };
@@ -139,6 +170,7 @@ impl<M: Machine> Service<M> {
         (command, validation): (&[u8], Option<Validation>),
         reply: &mut Vec<u8>,
     ) -> Result<(), Unsupported> {
+        self.check_name()?;
         let active = self.contract.as_ref().and_then(|contract| contract.active.as_ref());
         let rules = &active.expect("the caller has checked it").rules;
         let validation = validation.filter(|validation| validation.is_for(self.identity.name));

@@ -1,6 +1,7 @@
 //! Which service a state belongs to, and which version of its code (invariant 20).
 
 use super::Machine;
+use super::contract::ShapeRecord;
 use crate::replica::envelope::{put_numbers, take_number};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -27,6 +28,7 @@ pub struct Identity {
     pub highest: u32,
     /// A hash of its type's name, or 0. Unnamed services have nothing else to tell them apart.
     pub type_hash: u64,
+    pub is_typed: bool,
 }
 
 /// What the bookkeeping of a state says of it.
@@ -67,6 +69,8 @@ pub enum Unsupported {
         former: ServiceName,
         own: ServiceName,
     },
+    /// The unnamed typed service has taken this name, and this replica lacks the name or the state.
+    Named(ServiceName),
     /// Its types do not fit the recorded shape, or a validated command. The sentence says how.
     Release(Box<str>),
 }
@@ -84,7 +88,13 @@ impl Identity {
             return Err(Unsupported::NoVersions);
         }
         let type_hash = machine.type_name().map_or(0, |name| XxHash3_64::oneshot(name.as_bytes()));
-        Ok(Identity { name: name.unwrap_or_default(), lowest, highest, type_hash })
+        Ok(Identity {
+            name: name.unwrap_or_default(),
+            lowest,
+            highest,
+            type_hash,
+            is_typed: machine.shape().is_some(),
+        })
     }
 
     #[inline]
@@ -99,7 +109,10 @@ impl Identity {
         if label.name != self.name {
             return Err(Unsupported::Service { found: label.name, own: self.name });
         }
-        if has_choice && !self.name.is_named() && (self.type_hash == 0 || self.type_hash != label.type_hash) {
+        // A shape says more than the name of a type, which a release may change.
+        let is_identified =
+            self.name.is_named() || self.is_typed && ShapeRecord::read(&mut bookkeeping).is_some();
+        if has_choice && !is_identified && (self.type_hash == 0 || self.type_hash != label.type_hash) {
             return Err(Unsupported::Type);
         }
         self.check_version(label.version)
@@ -166,6 +179,18 @@ impl fmt::Display for Unsupported {
                 "the state belongs to {}, and this state machine to {}",
                 found.describe(),
                 own.describe()
+            ),
+            Unsupported::Named(name) => write!(
+                f,
+                "the unnamed service has taken the name {name}. Start a release with that name and an empty \
+                 directory while another replica of it runs"
+            ),
+            Unsupported::Renamed { former: ServiceName::NONE, own } => write!(
+                f,
+                "this replica belongs to the unnamed service, whose commands it would skip under the name {own}. To \
+                 take the name, run the unnamed release at protocol level 4, stop all callers, let each replica read \
+                 and close, and then start the named release. If another replica has the name already, start this \
+                 one with an empty directory. For a new service, use another id"
             ),
             Unsupported::Renamed { former, own } => write!(
                 f,

@@ -72,7 +72,7 @@ impl ChangeFinder<'_> {
                  version, and list the former name in {}",
                 describe(before),
                 describe(now),
-                self.in_language("`RETIRED`", "`retired`")
+                self.in_language("`RETIRED`", "`service_retired`")
             )),
         }
     }
@@ -86,7 +86,7 @@ impl ChangeFinder<'_> {
                     "`{path}.{name}` is removed or renamed. To rename it, keep its stored name{}. To remove it, first \
                      deploy a version that keeps it and lists it in {}",
                     self.in_language(&format!(" with `#[serde(rename = \"{name}\")]`"), ""),
-                    self.in_language("`RETIRED`", "`retired`")
+                    self.in_language("`RETIRED`", "`service_retired`")
                 ));
             };
             if let Some(alias) = own.aliases.iter().find(|alias| !former.contains_key(*alias)) {

@@ -1,0 +1,165 @@
+use super::*;
+use crate::embed::StateMachine;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::ffi::CString;
+use std::fmt::Debug;
+use std::net::IpAddr;
+use std::num::NonZero;
+
+trait Data: Serialize + DeserializeOwned + Clone + Debug + Send + 'static {}
+impl<T: Serialize + DeserializeOwned + Clone + Debug + Send + 'static> Data for T {}
+
+/// Its state and its commands have the same type.
+#[derive(Clone, Serialize, Deserialize)]
+struct Holder<T> {
+    value: Option<T>,
+    #[serde(skip)]
+    restores: u32,
+}
+
+impl<T: Data> Service for Holder<T> {
+    type Command = T;
+    type Reply = ();
+    const RETIRED: &'static [&'static str] = &["Plain.retired"];
+
+    fn apply(&mut self, value: T, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
+        self.value = Some(value);
+        Ok(())
+    }
+
+    fn on_restore(&mut self, previous: Self) {
+        self.restores = previous.restores + 1;
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Plain {
+    #[serde(default, alias = "former")]
+    count: u32,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "status")]
+enum Tagged {
+    Open { counts: BTreeMap<u32, f32>, host: Option<IpAddr> },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+enum Tree {
+    Leaf,
+    Pair(u128, i128),
+    Fork { name: String, children: Vec<Tree> },
+}
+
+fn holder<T: Data>(value: Option<T>) -> Typed<Holder<T>> {
+    Typed::new(Holder { value, restores: 0 })
+}
+
+fn save(value: impl Data) -> Result<String, String> {
+    let mut bytes = Vec::new();
+    holder(Some(value)).snapshot().unwrap()(&mut bytes).map_err(|error| error.to_string())?;
+    Ok(String::from_utf8(bytes).unwrap())
+}
+
+fn load<T: Data>(snapshot: &str) -> Result<T, String> {
+    let mut machine = holder::<T>(None);
+    machine.restore(&mut snapshot.as_bytes()).map_err(|error| error.to_string())?;
+    assert_eq!(machine.restores, 1);
+    Ok(machine.value.clone().unwrap())
+}
+
+fn comes_back<T: Data>(value: T) {
+    assert_eq!(format!("{:?}", load::<T>(&save(value.clone()).unwrap()).unwrap()), format!("{value:?}"));
+}
+
+#[test]
+fn a_snapshot_holds_what_json_cannot() {
+    let tree =
+        Tree::Fork { name: "\"]:,\\".into(), children: vec![Tree::Leaf, Tree::Pair(u128::MAX, i128::MIN)] };
+    let floats = (f64::NAN, f64::NEG_INFINITY, -0.0_f64, f32::INFINITY, 0.1_f32);
+    let options = [None, Some(None), Some(Some(None)), Some(Some(Some(())))];
+    comes_back((BTreeMap::from([(Some(tree), floats), (None, floats)]), options, CString::from(c"bytes")));
+    comes_back(Tagged::Open { counts: [(7, 0.1)].into(), host: Some([127, 0, 0, 1].into()) });
+}
+
+#[test]
+fn the_formats_of_snapshots_and_hashes_stay() {
+    assert_eq!(save(Plain { count: 3 }).unwrap(), r#"{"value":{"count":3}}"#);
+    let odd = BTreeMap::from([((1_u8, Some(())), f32::INFINITY)]);
+    assert_eq!(save(odd).unwrap(), "extended\n{\"value\":{[1,?null]:F2139095040}}");
+    let [first, second, third] =
+        [r#"{"a":[1,2],"b":3}"#, r#"{ "b": 3, "a": [1, 2] }"#, r#"{"a":[2,1],"b":3}"#]
+            .map(|text| json::hash_unordered(text.as_bytes()));
+    assert!(first == second && first != third);
+}
+
+#[test]
+fn a_save_fails_unless_it_restores_the_same_state() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Lossy {
+        #[serde(default, rename(serialize = "other"))]
+        count: u32,
+        #[serde(skip_serializing_if = "String::is_empty")]
+        name: String,
+    }
+    assert!(save(Lossy { count: 0, name: "a".into() }).is_ok());
+    assert!(save(Lossy { count: 1, name: "a".into() }).unwrap_err().contains("restores another state"));
+    assert!(save(Lossy { count: 0, name: String::new() }).unwrap_err().contains("missing field `name`"));
+}
+
+#[test]
+fn loading_drops_only_what_is_empty_or_retired() {
+    assert_eq!(load::<Plain>(r#"{"value":{"former":3,"retired":{"a":1},"empty":[]}}"#).unwrap().count, 3);
+    assert!(load::<Plain>(r#"{"value":{"total":{"z":3}}}"#).unwrap_err().contains("`Plain.total`"));
+    let renamed = r#"{"value":{"status":"Open","counts":{},"address":"::1"}}"#;
+    assert!(load::<Tagged>(renamed).unwrap_err().contains("`address`"));
+}
+
+#[test]
+fn a_digest_ignores_the_order_of_sets_and_maps_and_nothing_else() {
+    fn of(value: impl Data) -> u64 {
+        let machine = holder(Some(value));
+        digest::of_shape(&*machine, &machine.command_shape().unwrap().schema).unwrap()
+    }
+    let hashed: HashMap<u8, HashSet<u8>> = (0..9).map(|key| (key, (0..9).collect())).collect();
+    let sorted: BTreeMap<u8, BTreeSet<u8>> = (0..9).map(|key| (key, (0..9).collect())).collect();
+    assert_eq!(of(hashed), of(sorted));
+    let lists = [vec![], vec![None], vec![Some(0)], vec![None, Some(0)], vec![Some(0), None]];
+    assert_eq!(BTreeSet::from(lists.map(of)).len(), 5);
+}
+
+#[test]
+fn commands_take_the_recorded_form_behind_validating_and_recursive_types() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Route<Leg> {
+        host: IpAddr,
+        legs: BTreeMap<NonZero<u8>, (Tree, Vec<Leg>)>,
+        next: Option<Box<Route<Leg>>>,
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Wider {
+        #[serde(default, alias = "former")]
+        count: u32,
+        #[serde(default)]
+        toll: f32,
+    }
+    let old = holder::<Route<Plain>>(None).command_shape().unwrap();
+    assert!(!old.is_exact() && holder::<Tree>(None).command_shape().unwrap().is_exact());
+    let rules = adopt(&mut holder::<Route<Wider>>(None), Some(old.text().as_bytes())).unwrap().unwrap();
+    let route = |leg: &str| {
+        format!(r#"{{"host":"::1","legs":{{}},"next":{{"host":"::1","legs":{{"2":["Leaf",[{leg}]]}}}}}}"#)
+            .into_bytes()
+    };
+    let [former, free, costly] =
+        [r#"{"count":1}"#, r#"{"count":1,"toll":0.0}"#, r#"{"count":1,"toll":2}"#].map(route);
+    assert_eq!((rules.admit(&free), rules.conform(&costly)), (Ok((&former).into()), Ok((&former).into())));
+    assert!(String::from_utf8(rules.admit(&costly).unwrap_err()).unwrap().contains("`toll` is new"));
+
+    let deep = [r#"{"host":"::1","legs":{},"x":"#, &"[".repeat(50_000), &"]".repeat(50_000), "}"].concat();
+    assert!(old.validate(deep.as_bytes()).is_err() && rules.conform(deep.as_bytes()).is_ok());
+    for garbage in (0..costly.len()).map(|length| &costly[..length]) {
+        assert_eq!(rules.conform(garbage), Ok(garbage.into()));
+        assert_ne!(rules.identify(garbage), rules.identify(&costly));
+    }
+}
