@@ -79,6 +79,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("keys-differ", Warning),
     ("moved", Warning),
     ("no-cluster-time", Warning),
+    ("state-not-compared", Warning),
     ("no-learner", Warning),
     ("no-standby", Warning),
     ("unanswered", Warning),
