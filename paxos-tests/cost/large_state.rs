@@ -30,6 +30,7 @@ struct Item {
 
 trait Table: Extend<(u64, Item)> + Clone + Default + Serialize + DeserializeOwned + Send + 'static {}
 impl Table for HashMap<u64, Item> {}
+#[cfg(feature = "imbl")]
 impl Table for imbl::OrdMap<u64, Item> {}
 
 #[derive(Default, Serialize, Deserialize)]
@@ -75,7 +76,10 @@ impl<T: Table> Service for Inventory<T> {
 fn main() {
     match env::args().nth(1).as_deref() {
         Some("hash") => measure_pauses::<HashMap<_, _>>("HashMap"),
+        #[cfg(feature = "imbl")]
         Some("imbl") => measure_pauses::<imbl::OrdMap<_, _>>("imbl::OrdMap"),
+        #[cfg(not(feature = "imbl"))]
+        Some("imbl") => println!("The persistent map needs `--features imbl`."),
         Some("wrong") => measure_detection(),
         _ => {
             for case in ["hash", "imbl", "wrong"] {

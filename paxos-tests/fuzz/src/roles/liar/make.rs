@@ -239,6 +239,13 @@ impl Liar {
                 (body.service, body.active) = (self.service(input), u32::from(input.byte()).into());
                 self.encode(sender, flags, &body, &[], input)
             }
+            Kind::ComparisonReport => {
+                let mut body = wire::ComparisonReport::new_zeroed();
+                (body.service, body.shape) = (self.service(input), u64::from(input.byte()).into());
+                (body.is_uncompared, body.states.newest) =
+                    (input.byte() % 2, self.replica_report(input).newest);
+                self.encode(sender, flags, &body, &[], input)
+            }
             Kind::Invite => {
                 let body = wire::Invite { successor: u32::from(input.byte()).into() };
                 self.encode(sender, flags, &body, &[TEXT], input)
