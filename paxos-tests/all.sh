@@ -83,7 +83,7 @@ install_packages() {
     fi
     ((${#packages[@]})) || return 0
     # shellcheck disable=SC2016 # for the inner shell
-    begin_step "install ${packages[*]}" $NO_LIMIT "$BASH" -c '
+    begin_step "install ${packages[*]}" "$NO_LIMIT" "$BASH" -c '
         skip() { echo "skipped: $1; the steps that need these packages skip themselves"; exit 77; }
         { ((EUID == 0)) && command -v apt-get; } || skip "only root with apt-get can install them"
         export DEBIAN_FRONTEND=noninteractive
@@ -95,11 +95,11 @@ install_packages() {
 build_tests() {
     command -v cargo >/dev/null || die "cargo is missing; install Rust, or set PAXOS_BIN and pass --shell"
     if [[ $quick ]]; then
-        begin_step "build the programs" $NO_LIMIT env "${test_build[@]}" "${build_programs[@]}"
+        begin_step "build the programs" "$NO_LIMIT" env "${test_build[@]}" "${build_programs[@]}"
         await_builds
-        begin_step "build the tests" $NO_LIMIT "${cargo_test[@]}" --no-run "${quick_tests[@]}"
+        begin_step "build the tests" "$NO_LIMIT" "${cargo_test[@]}" --no-run "${quick_tests[@]}"
     else
-        begin_step "build the programs and the tests" $NO_LIMIT env "${test_build[@]}" "${build_programs[@]}" --all-targets
+        begin_step "build the programs and the tests" "$NO_LIMIT" env "${test_build[@]}" "${build_programs[@]}" --all-targets
     fi
     await_builds
     # The steps run copies, so that another build in this checkout does not change them.
@@ -110,7 +110,7 @@ build_tests() {
 
 build_release() {
     wait_for_steps 0
-    begin_step "build the release" $NO_LIMIT cargo build --release --target-dir target \
+    begin_step "build the release" "$NO_LIMIT" cargo build --release --target-dir target \
         --workspace --exclude paxos-tests --lib --bins --example typed
     await_builds
     export PAXOS_BIN=$root/target/release/paxos WIRE_BIN=$root/target/release/wire
@@ -118,7 +118,7 @@ build_release() {
 
 build_earlier_releases() {
     local previous
-    begin_step "build the earlier releases" $NO_LIMIT "$suite/compat/run.sh" build
+    begin_step "build the earlier releases" "$NO_LIMIT" "$suite/compat/run.sh" build
     await_builds
     # Life cycles begin on the last release of protocol level 1, so that their upgrade raises the level.
     previous=${PAXOS_RELEASES:-$root/target/releases}/$(awk '$1 == "0.2.0" { print $2 }' "$suite/compat/releases.txt")/target/release/paxos
@@ -129,7 +129,7 @@ install_cargo_tools() {
     local tool
     PATH=$root/target/tools/bin:$PATH
     for tool in cargo-deny cargo-deb; do
-        command -v $tool >/dev/null || begin_step "install $tool" $NO_LIMIT cargo install --locked --debug --root target/tools $tool
+        command -v $tool >/dev/null || begin_step "install $tool" "$NO_LIMIT" cargo install --locked --debug --root target/tools $tool
     done
     wait_for_steps 0
 }
@@ -167,7 +167,7 @@ if [[ ! $shell ]]; then
             --test allocations --test check --test fuzz --test kit --test model --test roles --bench codec --bench turns
         # These tests keep all processors busy, which would starve the clusters of other steps.
         alone "Rust tests with real processes" $suite_limit "${cargo_test[@]}" --test processes
-        beside "examples in the API reference" $NO_LIMIT "${cargo_test[@]}" --doc
+        beside "examples in the API reference" "$NO_LIMIT" "${cargo_test[@]}" --doc
         beside "tests of planted.sh" $step_limit python3 -B -m unittest discover "$suite/planted"
     fi
 fi
@@ -256,12 +256,12 @@ done
 # The steps that mostly compile come last, so that they starve no cluster.
 wait_for_steps 0
 jobs=${STEPS:-1} prerequisites+=(install_cargo_tools)
-if is_lint_rust rustc; then beside "cargo clippy" $NO_LIMIT cargo clippy --workspace --all-targets -- -D warnings; fi
+if is_lint_rust rustc; then beside "cargo clippy" "$NO_LIMIT" cargo clippy --workspace --all-targets -- -D warnings; fi
 beside "cargo deny: licences, bans and sources" 300 cargo deny --workspace check licenses bans sources
 beside "cargo deny: advisories" 300 "$BASH" -c '
     cargo deny fetch db || { echo "skipped: the database of advisories cannot be fetched"; exit 77; }
     cargo deny --workspace check advisories'
-beside "demo.sh with its own build" $NO_LIMIT env -u PAXOS_BIN CARGO_TARGET_DIR=target/first-run "$scripts/demo.sh" 10000
-beside "run_package.sh" $NO_LIMIT "$suite/run_package.sh"
+beside "demo.sh with its own build" "$NO_LIMIT" env -u PAXOS_BIN CARGO_TARGET_DIR=target/first-run "$scripts/demo.sh" 10000
+beside "run_package.sh" "$NO_LIMIT" "$suite/run_package.sh"
 declared long building
 conclude
