@@ -1,8 +1,8 @@
 """Measures what saves and digests cost a large typed service: large_state.py RECORDS [SAVES].
 
 The package must be installed, and optimized. One caller changes a record every 2 ms, while the replica saves
-and takes its digests. A busy host stretches every wait, so this also prints the processor time of the
-longest copy, which is the part of a save or a digest that calls wait for.
+and takes its digests. A pause is the time from one reply to the next, because a copy also keeps the caller
+from starting a call. A busy host stretches every pause, so this also prints the process's processor time.
 """
 
 from __future__ import annotations
@@ -14,11 +14,8 @@ import tempfile
 import time
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
-from unittest import mock
 
 import paxos
-from paxos._state import capture
 
 
 @dataclass
@@ -30,15 +27,21 @@ class Job:
 
 
 class Queue(paxos.Service):
+    transient = ("filled",)
     jobs: dict[int, Job] = {}
 
     @paxos.command
     def fill(self, count: int) -> None:
         self.jobs = {id: Job(id, f"job {id}", {"new"}) for id in range(count)}
+        self.filled = clocks(), memory("VmRSS")  # The first digest may begin before the caller wakes.
 
     @paxos.command
     def retry(self, id: int) -> None:
         self.jobs[id].tries += 1
+
+
+def clocks() -> tuple[float, float]:
+    return time.perf_counter(), time.process_time()
 
 
 def memory(field: str) -> float:
@@ -47,18 +50,6 @@ def memory(field: str) -> float:
 
 
 def measure(queue: Queue, records: int, saves: int = 3) -> None:
-    copies: list[float] = []
-    waits: list[float] = []
-    sizes: list[float] = []
-
-    def timed_capture(attributes: dict[str, Any], forms: Any) -> object:
-        if attributes["jobs"]:
-            sizes.append(memory("VmRSS") - empty)
-        start = time.thread_time()
-        state = capture(attributes, forms)
-        copies.append(time.thread_time() - start)
-        return state
-
     def save() -> None:
         for _ in range(saves):
             time.sleep(3)  # for digests
@@ -66,25 +57,29 @@ def measure(queue: Queue, records: int, saves: int = 3) -> None:
 
     queue.fill(0)
     empty = memory("VmRSS")
-    with mock.patch("paxos._state.capture", timed_capture), concurrent.futures.ThreadPoolExecutor() as pool:
-        queue.fill(records)
+    queue.fill(records)
+    replies, size = [queue.filled[0]], queue.filled[1] - empty
+    with concurrent.futures.ThreadPoolExecutor() as pool:
         saver = pool.submit(save)
         while not saver.done():
-            start = time.perf_counter()
-            queue.retry(len(waits) % records)
-            waits.append(time.perf_counter() - start)
+            queue.retry(len(replies) % records)
+            replies.append(clocks())
             time.sleep(0.002)
         saver.result()
     peak = memory("VmHWM") - empty
     queue.replica.close()
 
-    start, start_here = time.perf_counter(), time.thread_time()
+    start = clocks()
     pickle.dumps(queue.jobs)
-    wall, processor = time.perf_counter() - start, time.thread_time() - start_here
-    print(f"{records:,} records, {len(waits):,} calls, {len(sizes)} copies for saves and digests")
-    print(f"longest call  {max(waits):7.3f} s, {max(waits) / wall:.2f} of pickle.dumps ({wall:.3f} s)")
-    print(f"longest copy  {max(copies):7.3f} s, {max(copies) / processor:.2f} of it in processor time")
-    print(f"peak memory   {peak:7.0f} MiB, {peak / sizes[0]:.2f} of the state ({sizes[0]:.0f} MiB)")
+    end = clocks()
+    print(f"{records:,} records, {len(replies):,} calls, {saves} saves")
+    for clock, name in enumerate(("elapsed", "processor")):
+        pause = max(replies[at][clock] - replies[at - 1][clock] for at in range(1, len(replies)))
+        pickled = end[clock] - start[clock]
+        print(
+            f"longest pause, {name}: {pause:.3f} s, {pause / pickled:.2f} of pickle.dumps ({pickled:.3f} s)"
+        )
+    print(f"peak memory: {peak:.0f} MiB, {peak / size:.2f} of the state ({size:.0f} MiB)")
 
 
 with tempfile.TemporaryDirectory() as directory:
