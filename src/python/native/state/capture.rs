@@ -38,7 +38,16 @@ pub fn capture<'py>(attributes: Vec<(String, Object<'py>)>, forms: Object<'py>) 
     for (name, value) in &attributes {
         capture.push_attribute(value).map_err(|error| within(py, name, error))?;
     }
-    capture.graph.forms = capture.forms.getattr("table")?.extract()?;
+    for form in capture.forms.getattr("table")?.try_iter()? {
+        let (opening, closing, body, is_mutable, names) = form?.extract()?;
+        capture.graph.forms.push(Form {
+            opening,
+            closing,
+            body: Body::from_number(body)?,
+            is_mutable,
+            names,
+        });
+    }
     capture.close(ROOT, narrow(capture.graph.forms.len())?, 0, None)?;
     capture.graph.forms.push(Form {
         opening: "{".into(),

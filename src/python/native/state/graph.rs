@@ -45,11 +45,9 @@ pub struct Node {
 }
 
 /// How a node is written.
-#[derive(FromPyObject)]
 pub struct Form {
     pub opening: String,
     pub closing: String,
-    #[pyo3(from_py_with = Body::from_number)]
     pub body: Body,
     /// A snapshot preserves the identity of such a node.
     pub is_mutable: bool,
@@ -77,10 +75,10 @@ pub enum Body {
 }
 
 impl Body {
-    pub fn from_number(number: &Bound<'_, PyAny>) -> PyResult<Body> {
+    pub fn from_number(number: usize) -> PyResult<Body> {
         use Body::*;
         let all = [Single, Items, Members, Pairs, Fields, Entries, Digits];
-        all.get(number.extract::<usize>()?).copied().ok_or_else(|| PyValueError::new_err("no such body"))
+        all.get(number).copied().ok_or_else(|| PyValueError::new_err("no such body"))
     }
 
     /// The punctuation before the cell with this index.

@@ -67,9 +67,7 @@ struct Reader<'py> {
     numbered: Vec<(Object<'py>, bool)>,
 }
 
-#[derive(FromPyObject)]
 struct Builder<'py> {
-    #[pyo3(from_py_with = Body::from_number)]
     body: Body,
     /// Makes an empty object, if the type is mutable.
     make: Option<Object<'py>>,
@@ -190,7 +188,10 @@ impl<'py> Reader<'py> {
             return Ok(known.clone());
         }
         let found = self.builders.call_method1("find", (PyBytes::new(self.builders.py(), tag),))?;
-        let found = found.extract::<Option<Builder<'py>>>()?.map(Rc::new);
+        let found = match found.extract()? {
+            Some((body, make, fill)) => Some(Rc::new(Builder { body: Body::from_number(body)?, make, fill })),
+            None => None,
+        };
         self.tags.insert(tag.to_vec(), found.clone());
         Ok(found)
     }
