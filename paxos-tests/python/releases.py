@@ -148,7 +148,6 @@ HARMFUL: list[tuple[str, Change]] = [
     ("login", [("login: str", "login: bytes")]),
     ("Job", [("Job", "Task")]),
     ("(?i)fast", [('FAST = "fast"', "")]),
-    ("name", [add("attributes", "service_name = 'queue'")]),
 ]
 """Each with what its error must name."""
 

@@ -8,7 +8,7 @@ from random import Random
 import paxos
 import pytest
 from machines import LONG
-from releases import CLEANUP, HARMFUL, SAFE, build
+from releases import CLEANUP, HARMFUL, SAFE, add, build
 from test_services import prepared
 
 IDS = (2, 3, 4)
@@ -94,6 +94,19 @@ def test_a_pair_of_releases_loses_no_command(cluster, seed):
         cluster.stop(id, loses_disk=True)
     cluster.deploy(new)
     cluster.deploy(build((2, 2), [*changes, *(CLEANUP.get(name, []) for name in names)]))
+
+
+def test_a_service_takes_a_name_only_while_no_unnamed_replica_runs(cluster):
+    old, named = build((1, 1)), build((1, 1), [[add("attributes", "service_name = 'queue'")]])
+    cluster.deploy(old, [2, 3])
+    with pytest.raises(paxos.Ended, match="name"):
+        cluster.start(2, named).ping.using(timeout=LONG)()
+    cluster.deploy(old, [2])
+    for id in 2, 3:
+        cluster.stop(id)
+    first, second = (cluster.start(id, named) for id in (2, 3))
+    first.put.using(timeout=LONG)(99, named.Owner("ada"), named.Lane.SLOW)
+    assert second.show.using(timeout=LONG)()[1] == {**cluster.confirmed, 99: ("ada", 1)}
 
 
 def test_a_call_that_needs_the_new_version_is_refused_until_the_upgrade(cluster):
