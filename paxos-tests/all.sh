@@ -11,6 +11,7 @@
 # The steps that --long adds default to the number of processors plus 1.
 # At the end it prints a table and `N passed, N failed, N skipped`, and fails if a step failed. results-all/ (or RESULTS)
 # keeps what each step printed, beside the outputs of its processes.
+# shellcheck disable=SC2317 # lib/steps.sh calls the prerequisites
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/lib/run.sh"
@@ -36,7 +37,7 @@ while (($#)); do
         scale=$2
         shift
         ;;
-    -h | --help) exec sed -n '/^set /q; s/^# //p' "$0" ;;
+    -h | --help) exec sed -n '/^# shellcheck/q; s/^# //p' "$0" ;;
     *) die "there is no option '$1'; --help lists them" ;;
     esac
     shift
@@ -129,7 +130,7 @@ install_cargo_tools() {
     local tool
     PATH=$root/target/tools/bin:$PATH
     for tool in cargo-deny cargo-deb; do
-        command -v $tool >/dev/null || begin_step "install $tool" "$NO_LIMIT" cargo install --locked --debug --root target/tools $tool
+        command -v "$tool" >/dev/null || begin_step "install $tool" "$NO_LIMIT" cargo install --locked --debug --root target/tools "$tool"
     done
     wait_for_steps 0
 }
