@@ -87,6 +87,7 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "P1 admission",
         "A2 members",
         "C1 submit-fragment",
+        "L1 comparison",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();
