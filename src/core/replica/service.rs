@@ -279,7 +279,7 @@ impl<M: Machine> Service<M> {
             self.forget_shape()?;
         }
         if let Some(ShapeNote::Declares(declaration)) = note {
-            self.declare(origin.position, declaration, command)?;
+            self.declare(origin, declaration, command)?;
         }
         if tick.is_some() {
             return Ok(Ok(()));

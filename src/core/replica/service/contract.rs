@@ -62,7 +62,7 @@ pub struct ActiveShape {
     /// Empty if no release has told the shape of the active version.
     pub shape: Box<[u8]>,
     pub hash: u64,
-    /// Identifies the position of the first record, at which the hash of outcomes began.
+    /// Identifies the tick with the first shape, at which the hash of outcomes began.
     pub origin: u64,
     pub rules: Box<dyn CommandRules>,
 }
@@ -99,7 +99,7 @@ impl<M: Machine> Service<M> {
     /// Records a shape, unless its sender had not seen the latest upgrade or the latest record.
     pub(super) fn declare(
         &mut self,
-        position: Position,
+        tick: &ValueOrigin,
         Declaration { service, version, replaces }: Declaration,
         shape: &[u8],
     ) -> Result<(), Unsupported> {
@@ -108,7 +108,8 @@ impl<M: Machine> Service<M> {
             return Ok(());
         }
         self.identity.check_version(version)?;
-        let here = position.instance ^ u64::from(position.log_id) << 32;
+        // A restore gives the tick another position, but keeps its session and its sequence number.
+        let here = tick.session.wrapping_add(tick.sequence);
         let origin = self.active_shape().map_or(here, |active| active.origin);
         self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes: self.outcomes }))
     }
