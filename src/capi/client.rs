@@ -85,6 +85,7 @@ pub unsafe extern "C" fn paxos_wait(client: *const paxos_client, ticket: u64, ti
 }
 
 /// Tells how many values of earlier clients with this id are in the order.
+/// It fails for a client with an automatic id, because others may have used that id.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn paxos_resume_after(
     client: *const paxos_client,

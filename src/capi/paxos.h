@@ -436,6 +436,7 @@ int paxos_try_submit(const struct paxos_client *client,
 int paxos_wait(const struct paxos_client *client, uint64_t ticket, int64_t timeout_ms);
 
 // Tells how many values of earlier clients with this id are in the order.
+// It fails for a client with an automatic id, because others may have used that id.
 int paxos_resume_after(const struct paxos_client *client, int64_t timeout_ms, uint64_t *values);
 
 // Reads the key file again. After an error the old keys stay in use.
