@@ -22,6 +22,7 @@ pub mod protocol;
 pub mod replica;
 pub mod text;
 pub mod timer_wheel;
+pub mod tolerance;
 
 /// The few types that only `std` has. None of them can reach the system.
 mod pure_std {

@@ -21,7 +21,7 @@ use wire::{Ballot, Control, ListedNode, MemberList, Members, Seat, level};
 pub enum MemberChange {
     /// Nothing but the list.
     None,
-    /// A new node. Without an id it gets the one after the highest.
+    /// A new node. Without an id it gets the next one that no node has had, and that no client or learner uses.
     Add {
         id: Option<u16>,
         site: Site,
@@ -38,6 +38,8 @@ pub enum MemberChange {
     Lead {
         id: u16,
     },
+    /// No node is preferred as the leader any more.
+    LeadAny,
 }
 
 /// Where a new node will run.
@@ -51,8 +53,10 @@ pub struct Site {
 /// What a command has come to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberOutcome {
-    /// Its version is 0 if the cluster has never changed its members.
+    /// See [`MemberList::planned`]. Its version is 0 if the cluster has never changed its members.
     pub list: MemberList,
+    /// The replaced nodes that still vote, because their successors cannot yet.
+    pub predecessors: Vec<ListedNode>,
     /// The node that the command was about.
     pub id: Option<u16>,
     /// The list was not as wanted when the command began.
@@ -90,6 +94,14 @@ enum Step {
     Ask(MemberList),
     Wait,
     Done(Option<u16>),
+}
+
+impl MemberOutcome {
+    /// The outcome of a command that has only heard this list.
+    pub fn of(list: &MemberList) -> MemberOutcome {
+        let predecessors = list.nodes.iter().filter(|node| node.successor.is_some()).cloned().collect();
+        MemberOutcome { list: list.planned(), predecessors, id: None, has_changed: false, leader: None }
+    }
 }
 
 impl MemberCommand {
@@ -137,7 +149,12 @@ impl MemberCommand {
             Step::Wait => return Ok(None),
             Step::Done(id) => {
                 let leader = (!view.leader.is_zero()).then(|| view.leader.proposer());
-                self.result = Some(Ok(MemberOutcome { list, id, has_changed: self.asked != 0, leader }));
+                self.result = Some(Ok(MemberOutcome {
+                    id,
+                    has_changed: self.asked != 0,
+                    leader,
+                    ..MemberOutcome::of(&list)
+                }));
                 return Ok(None);
             }
         };
@@ -204,6 +221,8 @@ impl MemberCommand {
                 return Ok(if leads { Step::Done(Some(id)) } else { Step::Wait });
             }
             MemberChange::Lead { id } => next.leader = Some(id),
+            MemberChange::LeadAny if list.leader.is_none() => return Ok(Step::Done(None)),
+            MemberChange::LeadAny => next.leader = None,
         }
         if self.awaits_vote {
             return Err(ChangeRefusal::Overtaken); // to ask again would undo what another command has done
@@ -229,13 +248,13 @@ impl Site {
             return Err(ChangeRefusal::PortTaken { id: node.id });
         }
         let (since, host) = (list.version + 1, self.host.clone());
-        Ok(ListedNode { id, since, seat: Seat::Joining, life: 0, next_life: 0, host, ports })
+        Ok(ListedNode { since, seat: Seat::Joining, ..founder(id, host, ports) })
     }
 }
 
 /// A node of a configuration, as a list has it before it has voted.
 pub fn founder(id: u16, host: String, ports: [u16; 2]) -> ListedNode {
-    ListedNode { id, since: 0, seat: Seat::Voter, life: 0, next_life: 0, host, ports }
+    ListedNode::founder(id, host, ports)
 }
 
 #[cfg(test)]

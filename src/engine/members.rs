@@ -90,7 +90,7 @@ fn follow(
         // Operators need the list most when nobody leads.
         let is_leaderless = only_lists && begun.elapsed() >= timeout.min(2 * suspect);
         if let Some(list) = learner.members().filter(|_| is_leaderless) {
-            return Ok(MemberOutcome { list: list.clone(), id: None, has_changed: false, leader: None });
+            return Ok(MemberOutcome::of(list));
         }
         if begun.elapsed() >= timeout {
             let cause = match learner.members() {

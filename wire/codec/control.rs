@@ -4,7 +4,8 @@
 //! announces more values than a packet can hold, so a program of level 1 refuses the batch. The low
 //! byte of that field is the entry's type. A program of level 2 refuses the types from 5 on.
 
-use crate::{CHECKPOINT, ENTRY_OVERHEAD, Entry, EntryHeader, ServiceName, level};
+use crate::kinds::LIST_ENTRY;
+use crate::{CHECKPOINT, ENTRY_OVERHEAD, Entry, EntryHeader, MemberList, ServiceName, level};
 use core::fmt;
 use zerocopy::IntoBytes;
 
@@ -36,6 +37,7 @@ pub fn is_control(ends: u16) -> bool {
 pub(crate) fn level_of(ends: u16, fields: &[u8]) -> u8 {
     match (ends - CONTROL, fields) {
         (1, [level, ..]) => level::CONTROLS.max(*level),
+        _ if ends == LIST_ENTRY => MemberList::level_of(fields),
         _ if ends < PIECE_OF_LEVEL_3 => level::CONTROLS,
         _ if ends < PIECE_OF_LEVEL_4 => level::MEMBERS,
         _ => level::SHAPES,

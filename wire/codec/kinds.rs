@@ -43,7 +43,8 @@ pub use health::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 pub use heartbeat::Heartbeat;
 pub use hello::{Hello, traits};
 pub use invite::Invite;
-pub use members::{LIST_MAX, ListedNode, MemberList, Members, Seat, Settings};
+pub(crate) use members::LIST_ENTRY;
+pub use members::{LIST_MAX, ListedNode, MemberList, Members, NextHost, Seat, SeatReport, Settings};
 pub use nack::Nack;
 pub use phase1::{Life, Phase1a, Phase1b, RUNS_MAX, Run};
 pub use phase2::{Phase2a, Phase2b};
@@ -250,6 +251,8 @@ kinds! {
     SubmitFragment = 41 (bytes: &'a [u8]),
     /// A replica of a typed service tells its shape and its hashes.
     ComparisonReport = 42,
+    /// A node tells whom it hears, and where its configuration places it.
+    SeatReport = 43 (host: &'a [u8]),
 }
 
 /// What a kind's declaration says beside its fields.

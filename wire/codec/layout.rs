@@ -146,6 +146,12 @@ pub(crate) const REASON: Tail = Tail {
     doc: "Why it has failed, or else why it cannot listen, in UTF-8.",
     ..PROBLEM
 };
+pub(crate) const HOST: Tail = Tail {
+    name: "host",
+    all: "host",
+    doc: "The host that an acceptor's own configuration names, if the member list has another one.",
+    ..PROBLEM
+};
 pub(crate) const ACCEPTED: Tail =
     records(("accepted", "accepted"), &HeldKey::LAYOUT, KEYS_MAX - 1, "The other keys that it accepts.");
 pub(crate) const HEARD: Tail =

@@ -4,7 +4,7 @@
 //! packet kinds and [control entries](crate::Control). A program cannot parse a batch above its own
 //! level. So it never reads past the entry that raises the log's level, and never misreads it.
 
-use crate::{Body, Packet};
+use crate::{Body, MemberList, Packet};
 
 /// The level of release 0.2, and of every log until an entry raises it.
 pub const BASE: u8 = 1;
@@ -14,6 +14,8 @@ pub const CONTROLS: u8 = 2;
 pub const MEMBERS: u8 = 3;
 /// The level of release 0.5. It adds the recorded shapes of typed services.
 pub const SHAPES: u8 = 4;
+/// The same level adds successors and addresses to the member list.
+pub const SEATS: u8 = SHAPES;
 /// The highest level that this program supports.
 pub const HIGHEST: u8 = SHAPES;
 
@@ -36,7 +38,9 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::Retention(_) | Body::Pressure(_) => CONTROLS,
         Body::ClockReading(_) | Body::ReplicaReport(..) | Body::Invite(..) => CONTROLS,
         Body::ReplicaHealth(..) | Body::KeyList(..) => MEMBERS,
-        Body::Members(..) | Body::Settings(..) => MEMBERS,
+        Body::Members(_, list) => MemberList::level_of(list),
+        Body::Settings(..) => MEMBERS,
+        Body::SeatReport(..) => SEATS,
         Body::ServiceReport(_) => MEMBERS,
         Body::Admission(_) => MEMBERS,
         Body::ComparisonReport(_) => SHAPES,

@@ -9,6 +9,7 @@ mod queries;
 mod recovery;
 #[cfg(test)]
 mod tests;
+mod tolerance;
 
 use super::process::{ObservedProcess, ObservedPulse, ObservedReplica, ProcessKey, StatusReport, printable};
 use super::strangers::{self, Stranger, StrangerReason};

@@ -162,6 +162,8 @@ impl Frame {
     pub fn standing(&mut self, standing: &LogMembership) {
         self.summary.take(&LogRecord::Membership(standing.clone()));
         self.features.level_3 |= standing.members.is_some();
+        self.features.level_4 |=
+            standing.members.as_ref().is_some_and(|list| list.level() >= wire::level::SEATS);
         self.push(RecordKind::Membership, 0, 0, Ballot::ZERO, &standing.body());
     }
 

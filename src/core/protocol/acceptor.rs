@@ -539,6 +539,10 @@ impl Process for Acceptor {
         status.mark(state::FULL, self.refused.is_some() || self.stays_full);
     }
 
+    fn send_details(&self, out: &mut Outbox) {
+        self.report_seat(out);
+    }
+
     fn partial_repair(&mut self) {
         self.catch_up.partial_repair();
     }

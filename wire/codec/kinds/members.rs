@@ -2,7 +2,8 @@
 
 mod list;
 
-pub use list::{LIST_MAX, ListedNode, MemberList, Seat};
+pub(crate) use list::LIST_ENTRY;
+pub use list::{LIST_MAX, ListedNode, MemberList, NextHost, Seat};
 
 use super::{demand, fixed};
 use crate::layout::body;
@@ -15,13 +16,14 @@ body! {
         name: "members",
         senders: &[Role::Acceptor, Role::Proposer],
         group: None,
-        flags: flags::ASK | flags::DURABLE,
+        flags: flags::ASK | flags::DURABLE | flags::WAITING,
         names_log: false,
         topic: Topic::Membership,
     }
     /// Acceptor or proposer → everybody, level 3: the newest member list that the sender knows to be
     /// decided. A cluster that has never changed its members has none, and never sends this. With the flag
-    /// ASK, acceptors answer at once.
+    /// ASK, the others answer at once; of the proposers only the leader asks. DURABLE says that the acceptor has
+    /// a disk with space. At level 4, WAITING says that it is the successor of the voter with its id.
     pub struct Members: 32 bytes, then LIST {
         /// The life of the acceptor; 0 if it is blank, and for a proposer.
         pub life: U64 as Hex,
@@ -34,7 +36,7 @@ body! {
         /// The id of the node that the refusal is about.
         pub culprit: U16,
         /// Why it refuses: 1 the level is too low, 2 the log has moved, 3 no majority would be left, 4 the
-        /// node has the last copy of a state, 5 it is no node, 6 it does not answer.
+        /// node has the last copy of a state, 5 it is no node, 6 it does not answer, 7 a client or learner has its id.
         pub cause: u8,
         /// Zero.
         pub reserved: u8 as Zero,
@@ -56,6 +58,59 @@ body! {
     pub struct Settings: 4 bytes, then CONF {
         /// A random number of the question, which the answer repeats.
         pub nonce: U32 as Hex,
+    }
+}
+
+body! {
+    KindInfo {
+        name: "seat",
+        senders: &[Role::Acceptor, Role::Proposer],
+        group: Some(Role::Proposer),
+        flags: 0,
+        names_log: false,
+        topic: Topic::Membership,
+    }
+    /// Acceptor or proposer → leader and watchers, level 4: what the member list cannot know of its node.
+    pub struct SeatReport: 13 bytes, then HOST {
+        /// The version of the list that the sender has.
+        pub list_version: U32,
+        /// Proposer: bit i: it hears the acceptor of the i-th node of that list.
+        pub heard: U16 as Bits,
+        /// Proposer: bit i: it hears the successor of that node.
+        pub successors: U16 as Bits,
+        /// Acceptor: its port, if a host follows.
+        pub acceptor_port: U16,
+        /// The same for the proposer of its node.
+        pub proposer_port: U16,
+        /// Acceptor: 1 if its configuration would let it found a second log with an empty disk, otherwise 0.
+        pub could_found: u8,
+    }
+}
+
+impl SeatReport {
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&SeatReport, &[u8]), Refusal> {
+        let (body, host) = fixed::<SeatReport>(bytes, "seat")?;
+        demand(body.could_found <= 1 && list::as_host(host).is_some(), "an impossible report of a seat")?;
+        Ok((body, host))
+    }
+
+    /// See [`ListedNode::ports`].
+    pub fn ports(&self) -> [u16; 2] {
+        [self.acceptor_port.get(), self.proposer_port.get()]
+    }
+
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, host: &[u8]) -> fmt::Result {
+        write!(
+            f,
+            " v{} hears {:b} successors {:b}",
+            self.list_version,
+            self.heard.get(),
+            self.successors.get()
+        )?;
+        if let Some(host) = list::as_host(host).filter(|host| !host.is_empty()) {
+            write!(f, " moved to {host} port {}", self.acceptor_port)?;
+        }
+        if self.could_found == 1 { f.write_str(" (could found)") } else { Ok(()) }
     }
 }
 

@@ -211,6 +211,12 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             },
             &[],
         ),
+        encoded(
+            acceptor,
+            0,
+            &SeatReport { list_version: 3.into(), acceptor_port: 7000.into(), ..SeatReport::new_zeroed() },
+            &[b"db7"],
+        ),
     ]
 }
 
@@ -290,8 +296,7 @@ fn successor() -> Successor {
 }
 
 fn one_member() -> Vec<u8> {
-    let (seat, host) = (Seat::Voter, "db1".into());
-    let node = ListedNode { id: 1, since: 0, seat, life: 5, next_life: 0, host, ports: [7000, 7001] };
+    let node = ListedNode { life: 5, ..ListedNode::founder(1, "db1".into(), [7000, 7001]) };
     MemberList { log: 9, version: 1, nodes: vec![node], ..MemberList::default() }.to_bytes().unwrap().to_vec()
 }
 

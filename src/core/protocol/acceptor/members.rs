@@ -4,7 +4,8 @@ use super::super::notice::Notice;
 use super::super::outbox::{Outbox, To};
 use super::{Acceptor, Nanos};
 use core::net::SocketAddr;
-use wire::{Body, Packet, Role, flags};
+use wire::{Body, Packet, Role, SeatReport, flags, level};
+use zerocopy::FromZeros;
 
 #[derive(Default)]
 pub(super) struct MemberReports {
@@ -12,11 +13,19 @@ pub(super) struct MemberReports {
     /// The version in the last report, and whether the acceptor held the whole of a sealed epoch then.
     told: (u32, bool),
     has_warned: bool,
+    /// The configuration names the founders, so it never lets this node found a log.
+    names_founders: bool,
 }
 
 impl Acceptor {
     /// The configuration lists other nodes than the founders. So a start without memory must not found a log.
     pub fn expect_list(&mut self) {
+        self.reports.names_founders = true;
+        self.forbid_founding();
+    }
+
+    /// The same, but only this host knows it. So watchers still hear that the configuration could found a log.
+    pub fn forbid_founding(&mut self) {
         self.state.expect_list();
     }
 
@@ -47,6 +56,23 @@ impl Acceptor {
         let list = self.state.membership().list();
         self.reports.is_due |= !self.has_log()
             || list.is_some_and(|list| list.ends.is_some() || list.voters().count() < list.nodes.len());
+    }
+
+    /// Tells watchers and the leader where its configuration and the list differ.
+    pub(super) fn report_seat(&self, out: &mut Outbox) {
+        let Some(list) = self.state.membership().list().filter(|_| self.log_level >= level::SEATS) else {
+            return;
+        };
+        // A new log takes all founders. If they are a majority of the voters, the log is lost with their disks anyway.
+        let founders =
+            list.voters().filter(|node| node.since == 0 && self.setup.acceptors.contains(&node.id));
+        let could_found = !self.reports.names_founders && 2 * founders.count() <= list.voters().count();
+        let report = SeatReport {
+            list_version: list.version.into(),
+            could_found: could_found.into(),
+            ..SeatReport::new_zeroed()
+        };
+        out.send(To::Group(Role::Proposer), &report, &[]);
     }
 
     /// Answers `paxos node --join`, which does not know the cluster's id yet.

@@ -4,6 +4,7 @@ use super::super::Nanos;
 use super::super::outbox::{Outbox, To};
 use super::super::safety::quorum::Acceptors;
 use crate::limits::{ACCEPTORS_MAX, MS};
+use crate::tolerance::mask;
 use core::net::SocketAddr;
 use wire::{Ballot, ExpiredLife, Hello, Role, flags};
 
@@ -121,8 +122,4 @@ impl AcceptorWatch {
             out.send(To::Peer(address), &ExpiredLife::new(self.set.ids()[acceptor], latest), &[]);
         }
     }
-}
-
-fn mask(acceptors: impl Iterator<Item = bool>) -> u16 {
-    acceptors.enumerate().fold(0, |bits, (at, set)| bits | u16::from(set) << at)
 }

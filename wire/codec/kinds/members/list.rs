@@ -1,7 +1,8 @@
 //! The member list, as log entries, packets and journals hold it.
 
-use crate::{Ballot, CHECKPOINT, CONTROL, Entry, EntryHeader, LIVES_MAX};
+use crate::{Ballot, CHECKPOINT, CONTROL, Entry, EntryHeader, LIVES_MAX, level};
 use core::fmt;
+use core::net::IpAddr;
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
@@ -9,7 +10,10 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 pub const LIST_MAX: usize = 1024;
 
 /// The [`EntryHeader::ends`] of the control entry that holds a list.
-const LIST_ENTRY: u16 = CONTROL | 0x20;
+pub(crate) const LIST_ENTRY: u16 = CONTROL | 0x20;
+/// In the flags of a list, and in the seat of a node: the fields of level 4 follow. A program of level 3 refuses it.
+const EXTENDED: u8 = 0x80;
+const HAS_LEADER: u8 = 1;
 
 /// The nodes of a cluster. An *epoch* is a run of instances that one set of voters decides.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -26,6 +30,8 @@ pub struct MemberList {
     pub ends: Option<u64>,
     /// The node that should lead. `None`: the lowest id.
     pub leader: Option<u16>,
+    /// From level 4 on: a new node gets an id up to this one only if the operator names it.
+    pub last_id: u16,
     /// Ascending by id.
     pub nodes: Vec<ListedNode>,
 }
@@ -48,9 +54,27 @@ pub struct ListedNode {
     pub host: String,
     /// The ports of its acceptor and its proposer; 0 with multicast.
     pub ports: [u16; 2],
+    /// From level 4 on: the version of the list that last gave it another host with the same disk; 0 for none.
+    pub moved: u32,
+    /// From level 4 on, with multicast: where the last voter with this id was heard. For a node that is
+    /// still joining, that is the host which it replaces.
+    pub address: Option<IpAddr>,
+    /// From level 4 on: the host that copies the log, and then takes this seat.
+    pub successor: Option<NextHost>,
 }
 
-/// What a node does in this epoch and in the next. Only a seal has the last three.
+/// The host that will take the seat of a voter. Its fields are those of a [`ListedNode`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct NextHost {
+    /// The version of the list that first named it.
+    pub since: u32,
+    /// Its name or address.
+    pub host: String,
+    /// The ports of its acceptor and its proposer.
+    pub ports: [u16; 2],
+}
+
+/// What a node does in this epoch and in the next. Only a seal has the last four.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Seat {
@@ -64,6 +88,8 @@ pub enum Seat {
     Leaving = 4,
     /// It votes, and in the next epoch a new node joins with its id. The list has that node's host.
     Replaced = 5,
+    /// From level 4 on: it votes, and from the next epoch on its successor does.
+    Succeeded = 6,
 }
 
 #[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
@@ -76,7 +102,8 @@ struct ListRecord {
     ends: U64,
     epoch: U16,
     leader: U16,
-    has_leader: u8,
+    /// With [`EXTENDED`], the last id follows.
+    flags: u8,
 }
 
 /// The bytes of the host follow.
@@ -92,20 +119,42 @@ struct NodeRecord {
     host: u8,
 }
 
+/// Follows the host of an [`EXTENDED`] node. The bytes of the address and of the successor's host follow it.
+#[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+struct ExtensionRecord {
+    moved: U32,
+    /// 0: the node has no successor.
+    successor_since: U32,
+    successor_ports: [U16; 2],
+    successor_host: u8,
+    address: u8,
+}
+
+/// A node, as it stands in the bytes of a list.
+struct NodeView<'a> {
+    record: &'a NodeRecord,
+    seat: Seat,
+    host: &'a str,
+    moved: u32,
+    address: Option<IpAddr>,
+    successor: Option<(&'a ExtensionRecord, &'a str)>,
+}
+
 impl Seat {
     /// Whether the node votes in the list's own epoch.
     pub fn votes(self) -> bool {
-        matches!(self, Seat::Voter | Seat::Leaving | Seat::Replaced)
+        matches!(self, Seat::Voter | Seat::Leaving | Seat::Replaced | Seat::Succeeded)
     }
 
-    /// Whether it votes after the seal.
+    /// Whether its id votes after the seal.
     pub fn will_vote(self) -> bool {
-        matches!(self, Seat::Voter | Seat::Entering)
+        matches!(self, Seat::Voter | Seat::Entering | Seat::Succeeded)
     }
 
-    /// Whether it votes now, and not after the seal.
+    /// Whether its host votes now, and not after the seal.
     pub fn leaves(self) -> bool {
-        matches!(self, Seat::Leaving | Seat::Replaced)
+        matches!(self, Seat::Leaving | Seat::Replaced | Seat::Succeeded)
     }
 
     /// In lower case, as messages and JSON show it.
@@ -115,13 +164,75 @@ impl Seat {
             Seat::Joining => "joining",
             Seat::Entering => "entering",
             Seat::Leaving => "leaving",
-            Seat::Replaced => "replaced",
+            Seat::Replaced | Seat::Succeeded => "replaced",
         }
     }
 
+    fn changes(self) -> bool {
+        !matches!(self, Seat::Voter | Seat::Joining)
+    }
+
     fn from_wire(number: u8) -> Option<Seat> {
-        let all = [Seat::Voter, Seat::Joining, Seat::Entering, Seat::Leaving, Seat::Replaced];
+        let all =
+            [Seat::Voter, Seat::Joining, Seat::Entering, Seat::Leaving, Seat::Replaced, Seat::Succeeded];
         all.into_iter().find(|seat| *seat as u8 == number)
+    }
+}
+
+impl ListedNode {
+    /// A node of a configuration, as a list has it before it has voted.
+    pub fn founder(id: u16, host: String, ports: [u16; 2]) -> ListedNode {
+        let (seat, address, successor) = (Seat::Voter, None, None);
+        ListedNode { id, since: 0, seat, life: 0, next_life: 0, host, ports, moved: 0, address, successor }
+    }
+
+    /// The version of the list that gave the seat to its present host. 0: no other host ever had it.
+    pub fn tenure(&self) -> u32 {
+        self.since.max(self.moved)
+    }
+
+    /// Its successor, as a node that is joining.
+    pub fn next_node(&self) -> Option<ListedNode> {
+        let NextHost { since, host, ports } = self.successor.clone()?;
+        let node = ListedNode::founder(self.id, host, ports);
+        Some(ListedNode { since, seat: Seat::Joining, address: self.address, ..node })
+    }
+
+    fn is_extended(&self) -> bool {
+        self.moved > 0 || self.address.is_some() || self.successor.is_some()
+    }
+
+    fn write(&self, bytes: &mut heapless::Vec<u8, LIST_MAX>) -> Option<()> {
+        let record = NodeRecord {
+            id: self.id.into(),
+            since: self.since.into(),
+            life: self.life.into(),
+            next_life: self.next_life.into(),
+            ports: self.ports.map(U16::new),
+            seat: self.seat as u8 | if self.is_extended() { EXTENDED } else { 0 },
+            host: self.host.len().try_into().ok()?,
+        };
+        let mut put = |part: &[u8]| bytes.extend_from_slice(part).ok();
+        put(record.as_bytes())?;
+        put(self.host.as_bytes())?;
+        if !self.is_extended() {
+            return Some(());
+        }
+        let address: &[u8] = match self.address {
+            None => &[],
+            Some(IpAddr::V4(ip)) => &ip.octets(),
+            Some(IpAddr::V6(ip)) => &ip.octets(),
+        };
+        let (since, host, ports) =
+            self.successor.as_ref().map_or((0, "", [0; 2]), |next| (next.since, &next.host, next.ports));
+        let extension = ExtensionRecord {
+            moved: self.moved.into(),
+            successor_since: since.into(),
+            successor_ports: ports.map(U16::new),
+            successor_host: host.len().try_into().ok()?,
+            address: address.len() as u8,
+        };
+        [extension.as_bytes(), address, host.as_bytes()].into_iter().try_for_each(put)
     }
 }
 
@@ -146,6 +257,34 @@ impl MemberList {
         self.nodes.iter().filter(|node| node.seat.will_vote())
     }
 
+    /// The nodes that the operator has asked for: each successor stands in its predecessor's place, and is joining.
+    pub fn planned(&self) -> MemberList {
+        let nodes = self.nodes.iter().map(|node| node.next_node().unwrap_or_else(|| node.clone())).collect();
+        MemberList { nodes, ..*self }
+    }
+
+    /// Whether it must end its epoch: it changes the voters, or names a new host for one. So a host must have
+    /// read the list that concerns it before it can vote or ask for help.
+    pub fn needs_seal(&self) -> bool {
+        self.nodes.iter().any(|node| {
+            let named = node.successor.as_ref().map_or(0, |next| next.since);
+            node.seat.changes() || named.max(node.moved) == self.version
+        })
+    }
+
+    /// The protocol level that a program needs to read it.
+    pub fn level(&self) -> u8 {
+        let is_extended = self.last_id > 0 || self.nodes.iter().any(ListedNode::is_extended);
+        if is_extended { level::SEATS } else { level::MEMBERS }
+    }
+
+    /// The same for the bytes of a list.
+    pub(crate) fn level_of(bytes: &[u8]) -> u8 {
+        let is_extended =
+            ListRecord::ref_from_prefix(bytes).is_ok_and(|(list, _)| list.flags & EXTENDED != 0);
+        if is_extended { level::SEATS } else { level::MEMBERS }
+    }
+
     /// The list of the next epoch, if this one is a seal. It takes the next version.
     pub fn successor(&self) -> Option<MemberList> {
         let (begins, version) = (self.ends?, self.version + 1);
@@ -155,6 +294,9 @@ impl MemberList {
                 Seat::Joining => (Seat::Joining, node.since, 0),
                 Seat::Replaced => (Seat::Joining, version, 0),
                 Seat::Leaving => return None,
+                Seat::Succeeded => {
+                    return Some(ListedNode { seat: Seat::Voter, life: node.next_life, ..node.next_node()? });
+                }
             };
             Some(ListedNode { seat, since, life, next_life: 0, ..node.clone() })
         };
@@ -165,6 +307,7 @@ impl MemberList {
             begins,
             ends: None,
             leader: self.leader.filter(|id| self.next_voters().any(|node| node.id == *id)),
+            last_id: self.last_id,
             nodes: self.nodes.iter().filter_map(next).collect(),
         })
     }
@@ -181,21 +324,28 @@ impl MemberList {
 
     /// Whether [`MemberList::parse`] takes these bytes. This allocates nothing.
     pub fn is_valid(bytes: &[u8]) -> bool {
-        read(bytes, |_, _, _| {}).is_some()
+        read(bytes, |_| {}).is_some()
     }
 
     /// `None` unless the bytes are a list with voters, in its epoch and in the next.
     pub fn parse(bytes: &[u8]) -> Option<MemberList> {
         let mut nodes = Vec::new();
-        let list = read(bytes, |node, seat, host| {
+        let (list, last_id) = read(bytes, |NodeView { record, seat, host, moved, address, successor }| {
             nodes.push(ListedNode {
-                id: node.id.get(),
-                since: node.since.get(),
+                id: record.id.get(),
+                since: record.since.get(),
                 seat,
-                life: node.life.get(),
-                next_life: node.next_life.get(),
+                life: record.life.get(),
+                next_life: record.next_life.get(),
                 host: host.into(),
-                ports: node.ports.map(U16::get),
+                ports: record.ports.map(U16::get),
+                moved,
+                address,
+                successor: successor.map(|(extension, host)| NextHost {
+                    since: extension.successor_since.get(),
+                    host: host.into(),
+                    ports: extension.successor_ports.map(U16::get),
+                }),
             });
         })?;
         Some(MemberList {
@@ -204,13 +354,15 @@ impl MemberList {
             epoch: list.epoch.get(),
             begins: list.begins.get(),
             ends: Some(list.ends.get()).filter(|ends| *ends > 0),
-            leader: (list.has_leader == 1).then_some(list.leader.get()),
+            leader: (list.flags & HAS_LEADER != 0).then_some(list.leader.get()),
+            last_id,
             nodes,
         })
     }
 
     /// `None` if the list is too long, or otherwise not valid.
     pub fn to_bytes(&self) -> Option<heapless::Vec<u8, LIST_MAX>> {
+        let is_extended = self.level() > level::MEMBERS;
         let list = ListRecord {
             log: self.log.into(),
             version: self.version.into(),
@@ -218,22 +370,13 @@ impl MemberList {
             ends: self.ends.unwrap_or(0).into(),
             epoch: self.epoch.into(),
             leader: self.leader.unwrap_or(0).into(),
-            has_leader: self.leader.is_some().into(),
+            flags: u8::from(self.leader.is_some()) | if is_extended { EXTENDED } else { 0 },
         };
         let mut bytes = heapless::Vec::from_slice(list.as_bytes()).ok()?;
-        for node in &self.nodes {
-            let record = NodeRecord {
-                id: node.id.into(),
-                since: node.since.into(),
-                life: node.life.into(),
-                next_life: node.next_life.into(),
-                ports: node.ports.map(U16::new),
-                seat: node.seat as u8,
-                host: node.host.len().try_into().ok()?,
-            };
-            bytes.extend_from_slice(record.as_bytes()).ok()?;
-            bytes.extend_from_slice(node.host.as_bytes()).ok()?;
+        if is_extended {
+            bytes.extend_from_slice(&self.last_id.to_be_bytes()).ok()?;
         }
+        self.nodes.iter().try_for_each(|node| node.write(&mut bytes))?;
         MemberList::is_valid(&bytes).then_some(bytes)
     }
 
@@ -256,30 +399,59 @@ impl MemberList {
     }
 }
 
-/// Checks a list, and hands each node to `each`.
-fn read(bytes: &[u8], mut each: impl FnMut(&NodeRecord, Seat, &str)) -> Option<&ListRecord> {
-    let (list, mut rest) = ListRecord::ref_from_prefix(bytes).ok()?;
+/// Checks a list, and hands each node to `each`. Returns its head and its last id.
+fn read<'a>(bytes: &'a [u8], mut each: impl FnMut(NodeView<'a>)) -> Option<(&'a ListRecord, u16)> {
+    let mut rest = bytes;
+    let list = take::<ListRecord>(&mut rest)?;
+    let is_extended = list.flags & EXTENDED != 0;
+    let last_id = if is_extended { take::<U16>(&mut rest)?.get() } else { 0 };
     let (mut last, mut count, mut has_voter, mut has_next_voter) = (None, 0, false, false);
     while !rest.is_empty() {
-        let (node, after) = NodeRecord::ref_from_prefix(rest).ok()?;
-        let (host, after) = after.split_at_checked(node.host.into())?;
-        let seat = Seat::from_wire(node.seat)?;
-        // Hosts end up in configuration files.
-        let is_host = host.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-._:".contains(byte));
-        let needs_seal = seat.votes() != seat.will_vote();
-        if !is_host || last >= Some(node.id.get()) || needs_seal && list.ends.get() == 0 {
+        let node = take_node(&mut rest, is_extended)?;
+        if last >= Some(node.record.id.get()) || node.seat.changes() && list.ends.get() == 0 {
             return None;
         }
-        each(node, seat, str::from_utf8(host).ok()?);
-        (last, count, rest) = (Some(node.id.get()), count + 1, after);
-        has_voter |= seat.votes();
-        has_next_voter |= seat.will_vote();
+        (last, count) = (Some(node.record.id.get()), count + 1);
+        // A successor gets the log from the voters with other ids, so one of those must stay.
+        has_voter |= node.seat.votes() && node.successor.is_none();
+        has_next_voter |= node.seat.will_vote() && node.successor.is_none();
+        each(node);
     }
     let is_bounded = bytes.len() <= LIST_MAX
         && count <= LIVES_MAX
         && list.epoch.get() <= Ballot::EPOCH_MAX - u16::from(list.ends.get() > 0)
         && (1..u32::MAX - 2).contains(&list.version.get());
-    (is_bounded && has_voter && has_next_voter && list.has_leader <= 1).then_some(list)
+    (is_bounded && has_voter && has_next_voter && list.flags & !(HAS_LEADER | EXTENDED) == 0)
+        .then_some((list, last_id))
+}
+
+fn take_node<'a>(bytes: &mut &'a [u8], may_be_extended: bool) -> Option<NodeView<'a>> {
+    let record = take::<NodeRecord>(bytes)?;
+    let seat = Seat::from_wire(if may_be_extended { record.seat & !EXTENDED } else { record.seat })?;
+    let host = as_host(bytes.split_off(..record.host.into())?)?;
+    let mut node = NodeView { record, seat, host, moved: 0, address: None, successor: None };
+    if record.seat & EXTENDED != 0 {
+        let extension = take::<ExtensionRecord>(bytes)?;
+        node.moved = extension.moved.get();
+        node.address = match bytes.split_off(..extension.address.into())? {
+            [] => None,
+            &[a, b, c, d] => Some([a, b, c, d].into()),
+            octets => Some(<[u8; 16]>::try_from(octets).ok()?.into()),
+        };
+        let host = as_host(bytes.split_off(..extension.successor_host.into())?)?;
+        node.successor = (extension.successor_since.get() > 0).then_some((extension, host));
+    }
+    (seat == Seat::Voter || node.successor.is_some() == (seat == Seat::Succeeded)).then_some(node)
+}
+
+fn take<'a, T: FromBytes + KnownLayout + Immutable>(bytes: &mut &'a [u8]) -> Option<&'a T> {
+    T::ref_from_bytes(bytes.split_off(..size_of::<T>())?).ok()
+}
+
+/// Hosts end up in configuration files, so only the characters of names and addresses pass.
+pub(super) fn as_host(bytes: &[u8]) -> Option<&str> {
+    let is_host = bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-._:".contains(byte));
+    str::from_utf8(bytes).ok().filter(|_| is_host)
 }
 
 /// `members v4 epoch 1 i90..: 1 2 3(joining)`
@@ -289,6 +461,7 @@ impl fmt::Display for MemberList {
         self.ends.map_or(Ok(()), |ends| write!(f, "{ends}"))?;
         f.write_str(":")?;
         self.nodes.iter().try_for_each(|node| match node.seat {
+            Seat::Voter if node.successor.is_some() => write!(f, " {}(awaits successor)", node.id),
             Seat::Voter => write!(f, " {}", node.id),
             seat => write!(f, " {}({})", node.id, seat.name()),
         })
@@ -298,20 +471,26 @@ impl fmt::Display for MemberList {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Batch, level};
+    use crate::Batch;
 
     fn seal(seats: &[Seat]) -> MemberList {
         let node = |(id, seat): (u16, &Seat)| ListedNode {
-            id,
-            since: 0,
             seat: *seat,
             life: 5,
             next_life: 7,
-            host: format!("db{id}"),
-            ports: [7000, 7001],
+            ..ListedNode::founder(id, format!("db{id}"), [7000, 7001])
         };
         let nodes = (1..).zip(seats).map(node).collect();
-        MemberList { log: 9, version: 3, epoch: 1, begins: 20, ends: Some(90), leader: Some(2), nodes }
+        MemberList {
+            log: 9,
+            version: 3,
+            epoch: 1,
+            begins: 20,
+            ends: Some(90),
+            leader: Some(2),
+            last_id: 0,
+            nodes,
+        }
     }
 
     #[test]
@@ -329,6 +508,22 @@ mod tests {
         assert_eq!(next.to_string(), "members v4 epoch 2 i90..: 1 2(joining) 4");
         let facts: Vec<_> = next.nodes.iter().map(|node| (node.since, node.life)).collect();
         assert_eq!((facts, next.leader), (vec![(0, 7), (4, 0), (0, 7)], None));
+    }
+
+    #[test]
+    fn a_successor_needs_level_4_and_votes_right_after_the_seal() {
+        let mut list = seal(&[Seat::Voter, Seat::Succeeded]);
+        assert_eq!(list.to_bytes(), None, "it names no successor");
+        list.nodes[1].successor = Some(NextHost { since: 2, host: "db9".into(), ports: [8000, 8001] });
+        (list.nodes[0].address, list.nodes[1].address) = ("10.0.0.1".parse().ok(), "fd00::9".parse().ok());
+        (list.nodes[0].moved, list.last_id) = (1, 7);
+        let bytes = list.to_batch().unwrap();
+        let batch = Batch::parse(&bytes).unwrap();
+        assert_eq!((batch.members().as_ref(), batch.level()), (Some(&list), level::SEATS));
+        let next = list.successor().unwrap().nodes.remove(1);
+        assert_eq!((next.seat, next.since, next.life, &*next.host), (Seat::Voter, 2, 7, "db9"));
+        list.nodes.remove(0);
+        assert_eq!(list.to_bytes(), None, "nobody could give it the log");
     }
 
     #[test]

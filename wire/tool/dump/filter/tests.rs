@@ -88,6 +88,7 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "A2 members",
         "C1 submit-fragment",
         "L1 comparison",
+        "A2 seat",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();

@@ -103,6 +103,10 @@ pub fn tell(object: &mut Object, packet: &Packet) {
                 &wire::MemberList::parse(list).map(|list| list.to_string()).unwrap_or_default(),
             );
         }
+        Body::SeatReport(_, host) => {
+            fields(object, declared, bytes, &[]);
+            object.text("host", &String::from_utf8_lossy(host));
+        }
         Body::ReplicaReport(body, problem) => {
             object.quoted("applied", body.applied);
             object.quoted("saved", body.saved);

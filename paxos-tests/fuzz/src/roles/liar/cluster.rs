@@ -58,16 +58,22 @@ impl Liar {
         let ends = (shape & 1 == 1).then(|| self.instance(input));
         let seats = [Voter, Voter, Voter, Joining, Entering, Leaving, Replaced];
         let node = |id| ListedNode {
-            id,
             since: (input.byte() % 3).into(),
             seat: input.one_of(if ends.is_some() { &seats } else { &seats[..4] }),
             life: self.life(input),
             next_life: self.life(input),
-            host: "127.0.0.1".into(),
-            ports: [4001, 4002],
+            ..ListedNode::founder(id, "127.0.0.1".into(), [4001, 4002])
         };
+        let mut nodes: Vec<ListedNode> = ids.into_iter().map(node).collect();
+        if shape & 0x60 == 0x40 && self.knows(Kind::SeatReport) {
+            let at = usize::from(input.byte()) % nodes.len();
+            let (node, since) = (&mut nodes[at], (1 + input.byte() % 3).into());
+            node.successor = Some(wire::NextHost { since, host: "db7".into(), ports: node.ports });
+            (node.seat, node.moved) = (ends.map_or(Voter, |_| Seat::Succeeded), (input.byte() % 3).into());
+        }
         MemberList {
-            nodes: ids.into_iter().map(node).collect(),
+            nodes,
+            last_id: 0,
             log: if shape & 0x18 == 0x18 { 3 } else { self.log },
             version: input.one_of(&[1, 1, 2, 3, 4, u32::MAX - 3]),
             epoch: input.one_of(&[0, 0, 1, 1, 2, Ballot::EPOCH_MAX]),

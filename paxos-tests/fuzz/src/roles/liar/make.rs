@@ -246,6 +246,15 @@ impl Liar {
                     (input.byte() % 2, self.replica_report(input).newest);
                 self.encode(sender, flags, &body, &[], input)
             }
+            Kind::SeatReport => {
+                let mut body = wire::SeatReport::new_zeroed();
+                (body.list_version, body.could_found) =
+                    (u32::from(input.byte() % 4).into(), input.byte() % 2);
+                (body.heard, body.successors) =
+                    (u16::from(input.byte()).into(), u16::from(input.byte()).into());
+                let host = input.one_of(&["", "db7"]);
+                self.encode(sender, flags, &body, &[host.as_bytes()], input)
+            }
             Kind::Invite => {
                 let body = wire::Invite { successor: u32::from(input.byte()).into() };
                 self.encode(sender, flags, &body, &[TEXT], input)
