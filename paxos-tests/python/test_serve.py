@@ -6,6 +6,7 @@ import signal
 import socket
 import threading
 from pathlib import Path
+from urllib.request import urlopen
 
 import paxos
 import pytest
@@ -44,6 +45,13 @@ def test_a_service_takes_commands_and_queries_as_json(node):
     with pytest.raises(Unavailable):
         Remote(server.url, timeout=0.1).command(acquire("ada"))
     assert locks.acquire("door", "ada", 600) == 2
+
+
+def test_a_service_has_the_page_and_the_metrics(node):
+    with paxos.serve(node.replica(Counter()), "127.0.0.1:0") as server:
+        for path, text in ("/", b"page.js"), ("/metrics", b"paxos_healthy"), ("/v1/status", b"findings"):
+            with urlopen(server.url + path, timeout=LONG) as response:
+                assert text in response.read()
 
 
 def test_a_state_machine_takes_bytes_and_only_loopback_is_open(node):

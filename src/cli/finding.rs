@@ -4,7 +4,7 @@
 use anstyle::{AnsiColor, Style};
 pub use paxos_core::health::finding::{Finding, Findings, Severity, problems};
 use paxos_core::text::{grouped, wrap};
-use serde_json::{Value, json};
+pub use paxos_watch::json::finding_objects as json;
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
@@ -71,23 +71,10 @@ pub fn write_count(to: &mut impl Write, findings: &[Finding]) -> fmt::Result {
     writeln!(to, "{style}{text}{style:#}{warnings}")
 }
 
-/// The findings as an array of objects.
-pub fn json(findings: &[Finding]) -> Value {
-    let object = |finding: &Finding| {
-        let Finding { severity, kind, message, advice, .. } = finding;
-        json!({
-            "severity": severity.name(), "kind": kind, "message": message, "advice": advice,
-            // The names that `status` and `doctor` had in release 0.1.
-            "code": kind, "name": kind, "problem": *severity == Severity::Problem,
-            "what": message, "todo": advice, "do": advice,
-        })
-    };
-    findings.iter().map(object).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     fn text(findings: Vec<Finding>, width: Option<usize>) -> String {
         let mut text = String::new();

@@ -8,6 +8,7 @@ pub mod bench;
 pub mod commands;
 pub mod doctor;
 pub mod finding;
-pub mod interrupt;
 pub mod keygen;
 pub mod watch;
+
+pub use paxos_watch::interrupt;

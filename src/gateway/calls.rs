@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
-use paxos_broadcast::{Error, Replica, RequestId, StateMachine, Typed};
+use paxos_broadcast::{Config, Error, Replica, RequestId, StateMachine, Typed};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -53,6 +53,7 @@ enum Refusal {
 }
 
 trait AnyCalls: Send + Sync {
+    fn config(&self) -> &Config;
     fn command(&self, body: Vec<u8>, id: Option<RequestId>) -> (&'static str, PendingAnswer);
     fn query(&self, body: Vec<u8>) -> (&'static str, PendingAnswer);
     fn readiness(&self) -> Result<(), Problem>;
@@ -139,6 +140,10 @@ impl<M: StateMachine> Calls<M> {
 }
 
 impl<M: StateMachine> AnyCalls for Calls<M> {
+    fn config(&self) -> &Config {
+        self.replica.config()
+    }
+
     fn command(&self, body: Vec<u8>, id: Option<RequestId>) -> (&'static str, PendingAnswer) {
         let command = (self.to_command)(body).map(|command| address(self.addressee.as_deref(), command));
         let call = command.map(|command| match id {
@@ -183,6 +188,10 @@ impl<M> fmt::Debug for Calls<M> {
 }
 
 impl Service {
+    pub fn config(&self) -> &Config {
+        self.0.config()
+    }
+
     pub fn readiness(&self) -> Result<(), Problem> {
         self.0.readiness()
     }

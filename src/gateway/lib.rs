@@ -42,10 +42,13 @@ mod session;
 mod submit;
 mod tickets;
 mod tls;
+mod watching;
 
 pub use calls::Calls;
 pub use problem::Problem;
 pub use reports::{Report, ReportRequests};
+#[doc(hidden)] // For the commands.
+pub use watching::answer_reports;
 
 use access::Access;
 use axum::body::Body;
@@ -74,6 +77,7 @@ use std::{fmt, io};
 use submit::Submitters;
 use tls::TlsIdentity;
 use tokio::runtime::{self, Handle};
+use watching::WatchThread;
 
 /// What a server offers, and to whom.
 #[derive(Default)]
@@ -111,6 +115,7 @@ pub struct Server {
     life: LifeCycle,
     http_thread: Option<JoinHandle<()>>,
     feed_thread: Option<JoinHandle<()>>,
+    watch_thread: Option<WatchThread>,
 }
 
 impl Gateway {
@@ -129,7 +134,8 @@ impl Gateway {
         Gateway { service: Some(calls.into_service()), ..self }
     }
 
-    /// Offers the status, the members, the metrics and the page. The caller must answer the requests.
+    /// Lets the caller answer the requests for the status, the members, the metrics and readiness.
+    /// Without this, the gateway watches the cluster on a thread of its own.
     ///
     /// # Errors
     /// When the system refuses a socket.
@@ -138,7 +144,8 @@ impl Gateway {
         Ok((Gateway { reporter: Some(reporter), ..self }, requests))
     }
 
-    /// Demands tokens. Each line of the file is `read TOKEN` or `write TOKEN`.
+    /// Demands tokens. Each line of the file is `read TOKEN` or `write TOKEN`, and may end with
+    /// `name=NAME` for the log.
     pub fn tokens(self, file: impl Into<PathBuf>) -> Gateway {
         Gateway { tokens: Some(file.into()), ..self }
     }
@@ -181,13 +188,19 @@ impl Gateway {
             .transpose()?
             .map(Arc::new);
         let (life, bodies, failures) = (LifeCycle::default(), BodyBudget::default(), Arc::default());
+        let watched = self.config.as_ref().or(self.service.as_ref().map(Service::config));
+        let (watch_thread, own_reporter) = match watched {
+            Some(config) if self.reporter.is_none() => WatchThread::start(config)?.unzip(),
+            _ => (None, None),
+        };
         let feed = self.config.map(|config| Arc::new(Feed::new(config, life.clone())));
         let submitters = feed.clone().map(|feed| Arc::new(Submitters::new(feed, bodies.clone())));
         let readers = feed.clone().map(|feed| Arc::new(Readers::new(feed)));
         let parts = Arc::new(Parts {
             order: submitters.clone().zip(readers),
             service: self.service,
-            reporter: self.reporter,
+            asks_for_readiness: self.reporter.is_some(),
+            reporter: self.reporter.or(own_reporter),
             bodies,
             life: life.clone(),
             failures: Arc::clone(&failures),
@@ -195,6 +208,7 @@ impl Gateway {
         let routes = routes::all(Arc::clone(&parts), &access, origins);
         let mut server = Server::start(address, Endpoint { routes, tls, life, failures })?;
         server.runtime.spawn(call_gate::watch_replica(parts));
+        server.watch_thread = watch_thread;
         server.access = Some(access);
         server.order = feed.zip(submitters);
         if let Some((feed, submitters)) = server.order.clone() {
@@ -247,6 +261,7 @@ impl Server {
             life,
             http_thread: Some(thread),
             feed_thread: None,
+            watch_thread: None,
         })
     }
 

@@ -38,6 +38,8 @@ pub struct Parts {
     pub order: Option<(Arc<Submitters>, Arc<Readers>)>,
     pub service: Option<Service>,
     pub reporter: Option<Reporter>,
+    /// Otherwise the learner and the replica decide that alone, which they can do sooner after a start.
+    pub asks_for_readiness: bool,
     pub bodies: BodyBudget,
     pub life: LifeCycle,
     pub failures: Arc<FailureLog>,
@@ -150,7 +152,7 @@ impl Parts {
 }
 
 async fn ready(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
-    if parts.reporter.is_some() {
+    if parts.asks_for_readiness {
         parts.ask(Report::Readiness).await?;
     }
     parts.service.as_ref().map_or(Ok(()), Service::readiness)?;

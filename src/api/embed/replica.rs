@@ -50,6 +50,7 @@ use worker::{Event, TICK};
 /// Threads can share it. Dropping it saves the state and ends it, as [`Replica::close`] does.
 pub struct Replica<M> {
     handle: ProcessBound<Handle<M>>,
+    config: Box<Config>,
 }
 
 impl<M: StateMachine> Replica<M> {
@@ -90,7 +91,14 @@ impl<M: StateMachine> Replica<M> {
         directory: &Path,
         machine: M,
     ) -> Result<Replica<M>, Failure> {
-        Ok(Replica { handle: ProcessBound::new(Handle::open(node, config, id, directory, machine)?) })
+        let handle = ProcessBound::new(Handle::open(node, config, id, directory, machine)?);
+        Ok(Replica { handle, config: Box::new(config.clone()) })
+    }
+
+    /// The configuration that it was opened with.
+    #[doc(hidden)] // For the gateway.
+    pub fn config(&self) -> &Config {
+        &self.config
     }
 
     /// Submits a command, and returns the reply of this replica's `apply`. A new replica first catches up.

@@ -3,7 +3,6 @@
 use super::error::CommandError;
 use super::load;
 use crate::interrupt::{self, is_interrupted};
-use crate::watch::reports;
 use crate::watch::watcher::Watcher;
 use clap::Args;
 use paxos_broadcast::Config;
@@ -163,7 +162,7 @@ impl WatchedGateway {
     }
 
     fn turn(&mut self, node: Option<u16>) -> Result<(), String> {
-        reports::answer(&mut self.watcher, &mut self.requests, node)?;
+        paxos_gateway::answer_reports(&mut self.watcher, &mut self.requests, node)?;
         if self.must_reload.swap(false, Ordering::Relaxed)
             && let Err(error) = self.server.reload()
         {

@@ -7,7 +7,7 @@ use crate::interrupt;
 use crate::watch::listen::StatusListener;
 use crate::watch::table::Rows;
 use crate::watch::watcher::Watcher;
-use crate::watch::{json, reports, successor, table, top};
+use crate::watch::{json, successor, table, top};
 use clap::Args;
 use paxos_core::health::cluster::ClusterView;
 use paxos_core::health::finding::Finding;
@@ -111,7 +111,7 @@ pub fn exporter(args: &ExporterArgs) -> Result<ExitCode, CommandError> {
     watcher.listener.listen_for(watcher.cluster().warm_up())?;
     log::info!(target: "paxos", "serving the metrics of {} at {}/metrics", args.conf.display(), server.url());
     while !interrupt::is_interrupted() {
-        reports::answer(&mut watcher, &mut requests, None)?;
+        paxos_gateway::answer_reports(&mut watcher, &mut requests, None)?;
     }
     Ok(ExitCode::SUCCESS)
 }

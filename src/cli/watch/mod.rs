@@ -1,23 +1,9 @@
-//! Watching a cluster: `paxos status`, `paxos top` and `paxos exporter`.
-//!
-//! ```text
-//! proposers' group ─► listen ─► cluster ─► judge ─┬► table, json: `paxos status`, once
-//!                                                 ├► top: a terminal, live
-//!                                                 └► metrics, reports: over HTTP, on request
-//! ```
-//!
-//! [`paxos_core::health`] collects the reports and judges them. This module listens, and shows the result.
+//! Shows a cluster in a terminal: once for `paxos status`, and live for `paxos top`.
 
-mod crowd;
-pub mod hosts;
-pub mod json;
-pub mod listen;
-pub mod metrics;
-pub mod reports;
-pub mod successor;
 pub mod table;
 pub mod top;
-pub mod watcher;
+
+pub use paxos_watch::{json, listen, metrics, successor, watcher};
 
 #[cfg(test)]
 mod tests;

@@ -4,8 +4,8 @@
 //! Names follow its conventions: base units, and `_total` at the end of counters. Counters start at
 //! 0 again when a process restarts.
 
-use crate::finding::{self, Finding, Severity};
 use paxos_core::health::cluster::ClusterView;
+use paxos_core::health::finding::{self, Finding, Severity};
 use paxos_core::health::judge::KINDS;
 use paxos_core::health::process::{ObservedProcess, ObservedPulse, ObservedReplica, ProcessKey};
 use paxos_core::protocol::Nanos;
@@ -422,8 +422,8 @@ mod tests {
         let page = told(&Scene::healthy());
         let typed = page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
         let there: BTreeSet<String> = typed.map(str::to_owned).collect();
-        assert_eq!(names(include_str!("../../../docs/operate/watching.md")), there);
-        let dashboard = include_str!("../../../docs/operate/grafana-dashboard.json");
+        assert_eq!(names(include_str!("../../docs/operate/watching.md")), there);
+        let dashboard = include_str!("../../docs/operate/grafana-dashboard.json");
         serde_json::from_str::<serde_json::Value>(dashboard).expect("it is JSON");
         let drawn = names(dashboard);
         assert!(drawn.len() > 10 && drawn.is_subset(&there), "{:?}", drawn.difference(&there));

@@ -1,10 +1,11 @@
 //! `paxos status --json`: the table as one object. `docs/operate/watching.md` explains the fields.
 
-use crate::finding::{self, Finding};
 use paxos_core::health::cluster::ClusterView;
+use paxos_core::health::finding::{self, Finding, Severity};
 use paxos_core::health::process::{ObservedProcess, ObservedPulse, ObservedReplica};
 use paxos_core::protocol::Nanos;
 use serde_json::{Value, json};
+use wire::Role;
 use wire::status::{NEVER, state};
 
 pub fn object(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Value {
@@ -22,9 +23,35 @@ pub fn object(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Value 
         "level": cluster.level(now),
         "saved_until": cluster.retention(now).filter(|told| told.replicas > 0).map(|told| told.newest.get()),
         "replicas": cluster.pulses().map(pulse).collect::<Vec<_>>(),
-        "findings": finding::json(findings),
+        "findings": finding_objects(findings),
         "processes": cluster.processes().map(|observed| process(observed, now)).collect::<Vec<_>>(),
     })
+}
+
+/// The findings as an array of objects.
+pub fn finding_objects(findings: &[Finding]) -> Value {
+    let object = |finding: &Finding| {
+        let Finding { severity, kind, message, advice, .. } = finding;
+        json!({
+            "severity": severity.name(), "kind": kind, "message": message, "advice": advice,
+            // The names that `status` and `doctor` had in release 0.1.
+            "code": kind, "name": kind, "problem": *severity == Severity::Problem,
+            "what": message, "todo": advice, "do": advice,
+        })
+    };
+    findings.iter().map(object).collect()
+}
+
+/// A gateway's `/v1/members`.
+pub fn members(cluster: &ClusterView, now: Nanos) -> Value {
+    let leader = cluster.leader(now).map(|leader| leader.sender.id);
+    let members = cluster.conf.acceptors.iter().map(|&id| {
+        let running = cluster.running(Role::Acceptor, id, now);
+        let address =
+            running.or_else(|| cluster.starts(Role::Acceptor, id).last()).map(|one| cluster.place(one));
+        json!({ "id": id, "address": address, "live": running.is_some(), "leader": leader == Some(id) })
+    });
+    json!({ "members": members.collect::<Vec<_>>() })
 }
 
 fn process(observed: &ObservedProcess, now: Nanos) -> Value {
@@ -124,11 +151,10 @@ fn replica(replica: &ObservedReplica) -> Value {
 mod tests {
     use super::*;
     use paxos_core::health::scene::{S, Scene};
-    use wire::Role;
 
     #[test]
     fn the_documentation_names_each_field() {
-        let page = include_str!("../../../docs/operate/watching.md");
+        let page = include_str!("../../docs/operate/watching.md");
         let page = &page[page.find("## JSON").expect("it is there")..];
         let scene = Scene::healthy();
         let object = object(&scene.cluster, &scene.findings(), scene.now);

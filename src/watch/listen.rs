@@ -289,6 +289,7 @@ const NAMES_WAIT: Duration = Duration::from_secs(7);
 mod tests {
     use super::*;
     use std::net::UdpSocket;
+    use std::os::unix::fs::PermissionsExt;
     use std::time::Instant;
 
     /// The sockets of a proposer and an acceptor, and a configuration that lists them.
@@ -305,7 +306,9 @@ mod tests {
     fn a_listener_with_a_key_asks_a_proposer_before_it_answers() {
         let (directory, ([socket, _], text)) = (tempfile::tempdir().unwrap(), servers());
         let key = directory.path().join("paxos.key");
-        crate::keygen::create(&key, None).unwrap();
+        let digits: String = (0..32_u8).map(|at| format!("{:02x}", at * 7)).collect();
+        std::fs::write(&key, format!("1 {digits}\n")).unwrap();
+        std::fs::set_permissions(&key, PermissionsExt::from_mode(0o600)).unwrap();
         let conf = Conf::parse(&format!("{text}key {}\n", key.display()), "paxos.conf").unwrap();
         let mut receiver = GroupReceiver::open(&conf, Clock::start()).unwrap();
         let (address, proposer) =

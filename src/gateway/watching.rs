@@ -1,0 +1,87 @@
+//! Answers what the gateway and the exporter ask about the cluster.
+
+use crate::reports::{self, Reporter};
+use crate::{Report, ReportRequests, StartError, refused, spawn};
+use paxos_broadcast::Config;
+use paxos_core::health::cluster::ClusterView;
+use paxos_core::health::judge::judge;
+use paxos_core::health::readiness::{Demand, readiness};
+use paxos_core::protocol::Nanos;
+use paxos_watch::watcher::Watcher;
+use paxos_watch::{json, metrics};
+use std::os::fd::AsFd;
+use std::sync::mpsc::{self, TryRecvError};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+/// How often the caller gets to check whether to stop.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Watches the cluster for a gateway whose program answers no reports. Dropping it ends the thread.
+pub struct WatchThread(Option<(mpsc::Sender<()>, JoinHandle<()>)>);
+
+impl WatchThread {
+    /// `None` if the cluster cannot be watched, as with `status off`. That must not stop a service.
+    pub fn start(config: &Config) -> Result<Option<(WatchThread, Reporter)>, StartError> {
+        let mut watcher = match Watcher::open(config.conf().clone()) {
+            Ok(watcher) => watcher,
+            Err(error) => {
+                log::info!(target: "paxos", "the gateway has no page: {error}");
+                return Ok(None);
+            }
+        };
+        let ((reporter, mut requests), (owner, stop)) =
+            (reports::channel().map_err(refused)?, mpsc::channel());
+        let thread = spawn("paxos reports", move || {
+            while stop.try_recv() == Err(TryRecvError::Empty) {
+                if let Err(error) = answer_reports(&mut watcher, &mut requests, None) {
+                    return log::error!(target: "paxos", "the gateway no longer watches the cluster: {error}");
+                }
+            }
+        })?;
+        Ok(Some((WatchThread(Some((owner, thread))), reporter)))
+    }
+}
+
+impl Drop for WatchThread {
+    fn drop(&mut self) {
+        if let Some((owner, thread)) = self.0.take() {
+            drop(owner);
+            let _ = thread.join(); // A panic was reported when it happened.
+        }
+    }
+}
+
+/// Listens for a moment, and answers what was asked meanwhile. `node` runs in this process.
+pub fn answer_reports(
+    watcher: &mut Watcher,
+    requests: &mut ReportRequests,
+    node: Option<u16>,
+) -> Result<(), String> {
+    // Questions wait until every process had time to report, or the answer would call it missing.
+    let is_warm = watcher.cluster().is_warm(watcher.listener.now());
+    watcher.listen(PAUSE, is_warm.then(|| requests.as_fd()))?;
+    let (cluster, now) = (watcher.cluster(), watcher.listener.now());
+    if cluster.is_warm(now) {
+        requests.answer(|report| match report {
+            Report::Status => Ok(format!("{}\n", json::object(cluster, &judge(cluster, now), now))),
+            Report::Members => Ok(format!("{}\n", json::members(cluster, now))),
+            Report::Metrics => Ok(metrics::text(cluster, &judge(cluster, now), now)),
+            Report::Readiness => any_ready(cluster, node, now).map(|()| String::new()),
+        });
+    }
+    Ok(())
+}
+
+/// A node's gateway is ready with its node. Any other needs one acceptor that works in a quorum.
+fn any_ready(cluster: &ClusterView, node: Option<u16>, now: Nanos) -> Result<(), String> {
+    let check = |id: u16| {
+        readiness(cluster, id, Demand::Quorum, now)
+            .map_err(|reason| format!("node {id} is not ready: {reason}"))
+    };
+    match node {
+        Some(id) => check(id),
+        None if cluster.conf.acceptors.iter().any(|id| check(*id).is_ok()) => Ok(()),
+        None => Err("no node is part of a working quorum; `paxos status` says why".into()),
+    }
+}

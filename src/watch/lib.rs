@@ -1,0 +1,16 @@
+//! Listens to a cluster for `paxos status`, `top`, `ready`, the exporter and every gateway.
+//!
+//! ```text
+//! proposers' group ─► listen ─► cluster ─► judge ─► json, metrics
+//! ```
+//!
+//! [`paxos_core::health`] collects the reports and judges them. This crate has no stable API.
+
+mod crowd;
+pub mod hosts;
+pub mod interrupt;
+pub mod json;
+pub mod listen;
+pub mod metrics;
+pub mod successor;
+pub mod watcher;
