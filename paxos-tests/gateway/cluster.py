@@ -53,6 +53,7 @@ class Response:
     def refusal(self):
         assert self.headers["Content-Type"] == "application/problem+json", self.body
         assert self.json()["status"] == self.status
+        assert self.json()["type"].endswith("#" + self.json()["code"])
         return self.status, self.json()["code"]
 
 

@@ -189,6 +189,8 @@ class LifeCycle(unittest.TestCase):
         with self.assertRaises(remote.Refused) as raised:
             client(port).producer(72).submit("new")
         self.assertEqual((raised.exception.code, raised.exception.problem["expected"]), ("sequence-taken", 2))
+        with self.assertLogs("paxos", "WARNING"):
+            self.assertEqual(client(port).producer(72).submit("old 0"), positions[:1])
         self.assertEqual(client(port).producer(72, 1).submit("old 1"), positions[1:])
         positions += client(port).producer(72, None).submit("old 0")
         newest = request(port, "/v1/values?last=3&until=now").lines()
@@ -237,7 +239,7 @@ class Guards(unittest.TestCase):
         refused = cluster.run("gateway", "paxos.conf", "--http", "0.0.0.0:0", status=78)
         self.assertIn(b"name a file of tokens", refused.stderr)
         read, write, newer = "r" * 16, "w" * 16, "n" * 16
-        (cluster.path / "tokens").write_text(f"read {read}\nwrite {write}\n")
+        (cluster.path / "tokens").write_text(f"read {read} name=reports\nwrite {write}\n")
         make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=test"
         make += " -addext subjectAltName=IP:127.0.0.1 -keyout tls.key -out tls.pem"
         subprocess.run(make.split(), cwd=cluster.path, check=True, capture_output=True)
@@ -254,6 +256,7 @@ class Guards(unittest.TestCase):
                 return refusal.status
 
         self.assertEqual([status(token) for token in (None, newer, read, write)], [401, 401, 403, 200])
+        until("the token is named", lambda: 'as "reports" with 403' in (cluster.path / "3.log").read_text())
         reader = remote.Remote(f"https://127.0.0.1:{port}", read_token=read, tls=tls)
         values = reader.values()
         self.assertEqual(next(values).bytes, b"before the second gateway")

@@ -6,11 +6,12 @@
 
 use crate::cors::OriginPermit;
 use crate::{Problem, StartError};
+use axum::Extension;
 use axum::extract::{Query, Request, State};
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -27,7 +28,7 @@ pub enum Access {
     },
     Tokens {
         file: PathBuf,
-        tokens: RwLock<Vec<(Right, String)>>,
+        tokens: RwLock<Vec<AccessToken>>,
     },
 }
 
@@ -35,6 +36,22 @@ pub enum Access {
 pub enum Right {
     Read,
     Write,
+}
+
+pub struct AccessToken {
+    right: Right,
+    secret: String,
+    name: Option<TokenName>,
+}
+
+/// Stands for a token in the log. The response has it as an extension.
+#[derive(Clone)]
+pub struct TokenName(pub Arc<str>);
+
+impl AccessToken {
+    fn matches(&self, offered: &str) -> bool {
+        self.secret.as_bytes().ct_eq(offered.as_bytes()).into()
+    }
 }
 
 #[derive(Deserialize)]
@@ -64,12 +81,18 @@ impl Access {
         }
     }
 
+    fn token_name(&self, request: &Request) -> Option<TokenName> {
+        let Access::Tokens { tokens, .. } = self else { return None };
+        let (offered, tokens) =
+            (offered_token(request)?, tokens.read().unwrap_or_else(PoisonError::into_inner));
+        tokens.iter().find(|token| token.name.is_some() && token.matches(&offered))?.name.clone()
+    }
+
     fn check_token(&self, offered: &str, needed: Right) -> Result<(), Problem> {
         let Access::Tokens { tokens, .. } = self else { return Ok(()) };
         let tokens = tokens.read().unwrap_or_else(PoisonError::into_inner);
-        let is_offered = |token: &str| bool::from(token.as_bytes().ct_eq(offered.as_bytes()));
         let rights: Vec<Right> =
-            tokens.iter().filter(|(_, token)| is_offered(token)).map(|(right, _)| *right).collect();
+            tokens.iter().filter(|token| token.matches(offered)).map(|token| token.right).collect();
         let name = if needed == Right::Read { "read" } else { "write" };
         let detail = || format!("send a {name} token, as `Authorization: Bearer TOKEN`");
         match rights[..] {
@@ -98,13 +121,16 @@ pub async fn guard(
     State((access, needed)): State<(Arc<Access>, Option<Right>)>,
     mut request: Request,
     next: Next,
-) -> Result<Response, Problem> {
-    access.admit(&request, needed)?;
+) -> Response {
+    let name = access.token_name(&request).map(Extension);
+    if let Err(problem) = access.admit(&request, needed) {
+        return (name, problem).into_response();
+    }
     if needed == Some(Right::Read) {
         let token = offered_token(&request).unwrap_or_default();
         request.extensions_mut().insert(ReadPermit { access, token });
     }
-    Ok(next.run(request).await)
+    (name, next.run(request).await).into_response()
 }
 
 fn admit_local(request: &Request, hosts: &[String], holds_data: bool) -> Result<(), Problem> {
@@ -159,7 +185,7 @@ fn forbidden(detail: String) -> Problem {
     Problem::new(StatusCode::FORBIDDEN, "forbidden", detail)
 }
 
-fn load(file: &Path) -> Result<Vec<(Right, String)>, StartError> {
+fn load(file: &Path) -> Result<Vec<AccessToken>, StartError> {
     let refuse = |sentence: String| StartError::Configuration(format!("{}{sentence}", file.display()));
     let text = std::fs::read_to_string(file)
         .map_err(|error| refuse(format!(": cannot read the tokens: {error}")))?;
@@ -167,22 +193,32 @@ fn load(file: &Path) -> Result<Vec<(Right, String)>, StartError> {
 }
 
 /// No error repeats a line, because the line may hold a secret.
-fn parse(text: &str) -> Result<Vec<(Right, String)>, String> {
+fn parse(text: &str) -> Result<Vec<AccessToken>, String> {
     let mut tokens = Vec::new();
     for (line, number) in text.trim_start_matches('\u{feff}').lines().zip(1..) {
         let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
-        let (right, token) = match words[..] {
+        // The prefix keeps a second token on the line from being logged as a name.
+        let name = words.get(2).and_then(|word| word.strip_prefix("name=")).filter(|name| !name.is_empty());
+        let (right, token) = match words[..words.len() - usize::from(name.is_some())] {
             [] => continue,
             [right, token] if right.eq_ignore_ascii_case("read") => (Right::Read, token),
             [right, token] if right.eq_ignore_ascii_case("write") => (Right::Write, token),
-            _ => return Err(format!(":{number}: write `read TOKEN` or `write TOKEN`")),
+            _ => {
+                return Err(format!(
+                    ":{number}: write `read TOKEN` or `write TOKEN`, and perhaps `name=NAME`"
+                ));
+            }
         };
         if token.len() < TOKEN_MIN || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(format!(
                 ":{number}: a token needs at least {TOKEN_MIN} ASCII characters; `openssl rand -hex 16` makes one"
             ));
         }
-        tokens.push((right, token.into()));
+        tokens.push(AccessToken {
+            right,
+            secret: token.into(),
+            name: name.map(|name| TokenName(name.into())),
+        });
     }
     if tokens.is_empty() {
         Err(": the file has no token; write `read TOKEN` or `write TOKEN`".into())
@@ -247,7 +283,7 @@ mod tests {
     fn a_wrong_file_of_tokens_is_refused_without_showing_a_secret() {
         for text in ["", "# none\n", READ, "read short", &format!("admin {READ}"), &format!("read {READ} x")]
         {
-            assert!(!parse(text).unwrap_err().contains(READ), "{text}");
+            assert!(parse(text).is_err_and(|error| !error.contains(READ)), "{text}");
         }
     }
 }

@@ -1,8 +1,10 @@
 //! Counts and logs the requests that fail.
 
+use crate::access::TokenName;
 use crate::limits::LOG_LINES;
 use crate::{Problem, lock};
 use axum::http::{Method, Uri};
+use axum::response::Response;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,7 +21,8 @@ pub struct FailureLog {
 
 impl FailureLog {
     /// The line leaves out the query and the problem's detail, which may hold tokens and values.
-    pub fn record(&self, peer: SocketAddr, method: &Method, uri: &Uri, problem: &Problem) {
+    pub fn record(&self, peer: SocketAddr, method: &Method, uri: &Uri, response: &Response) {
+        let Some(problem) = response.extensions().get::<Problem>() else { return };
         let (path, status) = (uri.path(), problem.status);
         if path == "/v1/ready" {
             return; // A probe has got the answer that it came for.
@@ -36,6 +39,8 @@ impl FailureLog {
             *count += 1;
             let (request, status, code) =
                 (format!("{:.10} {path:.80}", method.as_str()), status.as_u16(), problem.code);
+            let name = response.extensions().get().map(|TokenName(name)| format!(" as {name:?}"));
+            let peer = format!("{peer}{}", name.unwrap_or_default());
             log::log!(target: "paxos", level, "the gateway answered {request:?} from {peer} with {status} ({code})");
         }
     }

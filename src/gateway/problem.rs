@@ -98,6 +98,7 @@ impl Problem {
         let Problem { status, code, detail, expected } = self;
         let title = status.canonical_reason();
         let mut object = json!({ "title": title, "status": status.as_u16(), "code": code, "detail": detail });
+        object["type"] = json!(format!("/v1/openapi.json#{code}"));
         if let Some(expected) = expected {
             object["expected"] = json!(expected);
         }

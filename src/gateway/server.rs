@@ -137,7 +137,7 @@ impl Endpoint {
             let (method, uri) = (request.method().clone(), request.uri().clone());
             routes.call(request).map_ok(move |mut response| {
                 let problem = response.extensions().get::<Problem>();
-                problem.inspect(|problem| self.failures.record(peer, &method, &uri, problem));
+                self.failures.record(peer, &method, &uri, &response);
                 is_busy.store(false, Ordering::Relaxed);
                 has_refused.store(problem.is_some(), Ordering::Relaxed);
                 if self.life.phase() == ServingPhase::Draining {

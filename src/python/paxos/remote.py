@@ -365,6 +365,13 @@ class Producer:
             self._in_doubt = []
             if not request.is_in_doubt:
                 self._check_first_try(answer, len(was_in_doubt))
+            # A restarted program may have new values that equal its first ones. A retry must not hide that.
+            if answer["duplicates"] and self._may_repeat and self.sequence == 0:
+                _logger.warning(
+                    "the first values of producer %s are in the order already, and are not submitted again; "
+                    "pass sequence=None if a restarted producer has new values",
+                    self.id,
+                )
             self._sequence = self.sequence + len(batch)
             return list(answer["positions"])
 
@@ -377,12 +384,6 @@ class Producer:
                 f"was submitted; use the id {self.id} in one process only, with sequence=None"
             )
             raise Refused(409, {"code": "sequence-taken", "detail": detail})
-        if duplicates and self.sequence == 0:
-            _logger.warning(
-                "producer %s repeats the values of an earlier run, which are not submitted again; "
-                "pass sequence=None if they are new",
-                self.id,
-            )
 
 
 class _IdleConnection:
