@@ -5,6 +5,7 @@ import importlib.util
 import itertools
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -66,6 +67,11 @@ def request(port, path, body=None, headers=(), method=None):
         connection.close()
 
 
+def memory(process, field="VmRSS"):
+    fields = dict(line.split(":") for line in Path(f"/proc/{process.pid}/status").read_text().splitlines())
+    return int(fields[field].split()[0]) << 10
+
+
 def is_ready(port):
     try:
         return request(port, "/v1/ready").status == 200
@@ -74,8 +80,8 @@ def is_ready(port):
 
 
 class Cluster:
-    def __init__(self, nodes, settings="", options=()):
-        self.options = options
+    def __init__(self, nodes, settings="", options=(), program=PAXOS):
+        self.options, self.program = options, program
         self.path = Path(tempfile.mkdtemp(prefix="paxos-gateway."))
         self.first = next(ports)
         self.processes = {}
@@ -103,10 +109,10 @@ class Cluster:
 
     def start(self, id):
         address = f"127.0.0.1:{self.port(id)}"
-        self.spawn(id, PAXOS, "node", str(id), "paxos.conf", "--http", address, *self.options)
+        self.spawn(id, self.program, "node", str(id), "paxos.conf", "--http", address, *self.options)
 
     def gateway(self, id, *options, host="127.0.0.1"):
-        self.spawn(id, PAXOS, "gateway", "paxos.conf", "--http", f"{host}:{self.port(id)}", *options)
+        self.spawn(id, self.program, "gateway", "paxos.conf", "--http", f"{host}:{self.port(id)}", *options)
         return self.port(id)
 
     def nginx(self, address, ports):
@@ -130,13 +136,20 @@ class Cluster:
         finally:
             process.send_signal(signal.SIGCONT)
 
+    def drop_packets(self, name, direction):
+        """Drops what the present sockets of a process receive (`--dport`) or send (`--sport`)."""
+        sockets = subprocess.run(["ss", "-uanp"], check=True, capture_output=True, text=True).stdout
+        own = re.findall(rf":(\d+) .*pid={self.processes[name].pid},", sockets)
+        rules = "".join(f"-A INPUT -p udp {direction} {port} -j DROP\n" for port in own)
+        subprocess.run(["iptables-restore"], input=f"*filter\n{rules}COMMIT\n", check=True, text=True)
+
     def kill(self, name, how=signal.SIGKILL):
         process = self.processes.pop(name)
         process.send_signal(how)
         return process.wait(LONG)
 
     def run(self, *arguments, input=None, status=0):
-        command = [PAXOS, *arguments]
+        command = [self.program, *arguments]
         done = subprocess.run(command, cwd=self.path, input=input, capture_output=True, timeout=LONG)
         assert done.returncode == status, done.stderr.decode()
         return done

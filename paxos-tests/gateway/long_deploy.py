@@ -1,7 +1,6 @@
 """Gunicorn's workers post and Chromium reads, with the manual's nginx file and JavaScript, during deploys."""
 
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -80,11 +79,8 @@ class Deploy(unittest.TestCase):
         until("new values reach the browser", lambda: self.browser.evaluate("seen.length") > count)
 
     def cut_off(self, id):
-        sockets = subprocess.run(["ss", "-uanp"], check=True, capture_output=True, text=True).stdout
-        ports = re.findall(rf":(\d+) .*pid={self.cluster.processes[id].pid},", sockets)
         # Its clients can still submit, so their values are decided without an answer.
-        rules = "".join(f"-A INPUT -p udp --dport {port} -j DROP\n" for port in ports)
-        subprocess.run(["iptables-restore"], input=f"*filter\n{rules}COMMIT\n", check=True, text=True)
+        self.cluster.drop_packets(id, "--dport")
         begun = time.monotonic()
         self.wait_for_service()
         print(f"service returned {time.monotonic() - begun:.1f} s after the cut")
@@ -96,13 +92,24 @@ class Deploy(unittest.TestCase):
         subprocess.run(["iptables", "-F", "INPUT"], check=True)
         until("it is back", lambda: is_ready(self.cluster.port(id)))
 
+    def restart_gateways(self):
+        for id in GATEWAYS:
+            self.assertEqual(self.cluster.kill(id, signal.SIGTERM), 0)
+            self.start(id)
+            time.sleep(2)  # nginx avoids it for `fail_timeout`, which it counts in whole seconds.
+            self.wait_for_service()
+
     def disturb(self):
         cluster = self.cluster
         self.cut_off(self.gateway_of_workers())
-        for id in GATEWAYS:
-            self.assertEqual(cluster.kill(id, signal.SIGTERM), 0)
-            self.start(id)
-            self.wait_for_service()
+        with ThreadPoolExecutor(1) as pool:
+            restarts = pool.submit(self.restart_gateways)
+            while not restarts.done():  # Nobody retries these posts.
+                value = f"during a restart {len(self.acknowledged)}"
+                self.assertEqual(request(PROXY, "/v1/values", value.encode()).status, 200)
+                self.acknowledged.append(value)
+                time.sleep(0.05)
+            restarts.result()
         cluster.processes["gunicorn"].send_signal(signal.SIGHUP)
         self.wait_for_service()
         for id in GATEWAYS:
@@ -129,6 +136,7 @@ class Deploy(unittest.TestCase):
                 self.must_stop.set()
         for poster in posters:
             poster.result()
+        self.assertNotIn("tickets expire", (self.cluster.path / "gunicorn.log").read_text())
         order = self.cluster.values()[1:]
         self.assertCountEqual(order, self.acknowledged)
         until("the browser has all", lambda: self.browser.evaluate("seen.length") >= len(order))

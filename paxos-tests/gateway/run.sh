@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # run.sh TEST...: tests the gateway with real processes. A TEST is a module in this directory, or one of its tests, such as
 # test_requests.Producers. PAXOS_BIN names the program. The page's screenshots go to RESULTS, if that is set.
-# `run.sh bench` compares single posts with the puts of etcd, on the disk of TMPDIR. It needs wrk and etcd.
+# `run.sh bench [crowd | PROGRAM]` runs the benchmarks that bench.py describes, on the disk of TMPDIR.
 # ci: plain test_requests test_page
-# long: plain long_clients long_deploy long_limits
+# long: plain long_clients long_cuts long_deploy long_limits
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh

@@ -2,15 +2,17 @@
 
 import http.server
 import json
+import os
 import signal
 import socket
 import threading
 from pathlib import Path
-from urllib.request import urlopen
+from urllib.error import HTTPError
+from urllib.request import Request, urlopen
 
 import paxos
 import pytest
-from machines import LONG, Counter
+from machines import LONG, Counter, configure
 from paxos.remote import OutcomeUnknown, Refused, Remote, Unavailable
 from test_services import Locks
 
@@ -52,6 +54,24 @@ def test_a_service_has_the_page_and_the_metrics(node):
         for path, text in ("/", b"page.js"), ("/metrics", b"paxos_healthy"), ("/v1/status", b"findings"):
             with urlopen(server.url + path, timeout=LONG) as response:
                 assert text in response.read()
+
+
+def test_a_served_replica_refuses_calls_while_it_is_cut_off(program, port):
+    Path("paxos.conf").write_text(str(configure(port, suspect="200ms")))
+    node = program("node = paxos.Node(conf, 1, 'node'); time.sleep(4 * LONG)")
+    replica = paxos.Replica("paxos.conf", 2, "replica", Counter())
+    with replica, paxos.serve(replica, "127.0.0.1:0") as server:
+        remote = Remote(server.url, timeout=LONG)
+        assert remote.command(b"before") == b"1"
+        node.send_signal(signal.SIGSTOP)
+        os.waitpid(node.pid, os.WUNTRACED)
+        for headers, statuses in ({"Idempotency-Key": "in flight"}, (503, 504)), ({}, (503,)):
+            with pytest.raises(HTTPError) as raised:
+                urlopen(Request(f"{server.url}/v1/commands", b"x", headers), timeout=LONG)
+            assert raised.value.code in statuses
+        assert b"reaches no working cluster" in raised.value.read()
+        node.send_signal(signal.SIGCONT)
+        assert [remote.command(b"x", key="in flight"), remote.command(b"after")] == [b"2", b"3"]
 
 
 def test_a_state_machine_takes_bytes_and_only_loopback_is_open(node):

@@ -69,7 +69,10 @@ impl Presence {
     /// Whether the packet only shows that a guest, or the server of a quiet guest, still runs.
     pub(super) fn is_routine(&self, packet: &Packet<'_>) -> bool {
         let is_quiet = self.crowd.guest.traits & traits::QUIET != 0;
+        // A gateway's learner keeps asking for the end of the log, to notice soon if it cannot send.
+        let is_probing = self.crowd.guest.awaits_log_end && self.crowd.guest.traits & traits::PASSIVE != 0;
         match packet.body {
+            Body::Watermark(_) if is_probing => false,
             Body::Hello(..) => is_quiet || packet.sender.role.is_guest(),
             Body::Report(_) => packet.sender.role.is_guest(),
             Body::Watermark(_) | Body::JoinAnswer(..) | Body::Retention(_) | Body::Pressure(_) => is_quiet,
