@@ -1,6 +1,10 @@
-"""Single posts against the puts of etcd: three durable members each, 64 connections to the leader, 64 bytes.
+"""The benchmarks of the gateway.
 
-wrk drives both over HTTP, so etcd is reached through its JSON gateway. The runs alternate.
+`bench` compares single posts with the puts of etcd, through its JSON gateway. `bench PROGRAM` compares them
+with those of another build of `paxos`, whose path is absolute. Each side has three durable members, and wrk
+sends 64 bytes over 64 connections to the leader. The runs alternate.
+
+`bench crowd [PRODUCERS READERS]` restarts a gateway under a cap on its memory, which needs root.
 """
 
 import base64
@@ -8,7 +12,10 @@ import json
 import re
 import statistics
 import subprocess
+import sys
+from contextlib import ExitStack, closing
 
+import bench_crowd
 from cluster import Cluster, request, until
 
 RUNS, SECONDS, VALUE = 5, 3, "v" * 64
@@ -47,21 +54,25 @@ def spread(figures, digits):
     return f"{middle} ({low} to {high})"
 
 
-def main():
-    cluster = Cluster(3)
-    try:
-        put = json.dumps({"key": "a2V5", "value": base64.b64encode(VALUE.encode()).decode()})
-        systems = (
-            (cluster.port(cluster.leader()), "/v1/values", VALUE),
-            (start_etcd(cluster), "/v3/kv/put", put),
-        )
-        pairs = [[rate(cluster, *system) for system in systems] for _ in range(RUNS)]
-    finally:
-        cluster.close()
-    print(subprocess.run(["etcd", "--version"], capture_output=True, text=True).stdout.splitlines()[0])
-    print("posts/s:", spread([ours for ours, _ in pairs], 0))
-    print("puts/s: ", spread([theirs for _, theirs in pairs], 0))
-    print("ratio:  ", spread([ours / theirs for ours, theirs in pairs], 1))
+def compare(other="etcd"):
+    def posts(cluster):
+        return cluster.port(cluster.leader()), "/v1/values", VALUE
+
+    with ExitStack() as stack:
+        cluster = stack.enter_context(closing(Cluster(3)))
+        if other == "etcd":
+            put = json.dumps({"key": "a2V5", "value": base64.b64encode(VALUE.encode()).decode()})
+            rival = start_etcd(cluster), "/v3/kv/put", put
+        else:
+            rival = posts(stack.enter_context(closing(Cluster(3, program=other))))
+        pairs = [[rate(cluster, *system) for system in (posts(cluster), rival)] for _ in range(RUNS)]
+    print(subprocess.run([other, "--version"], capture_output=True, text=True).stdout.splitlines()[0])
+    print("ours/s:  ", spread([ours for ours, _ in pairs], 0))
+    print("theirs/s:", spread([theirs for _, theirs in pairs], 0))
+    print("ratio:   ", spread([ours / theirs for ours, theirs in pairs], 2))
 
 
-main()
+if sys.argv[1:2] == ["crowd"]:
+    bench_crowd.run(*map(int, sys.argv[2:]))
+else:
+    compare(*sys.argv[1:])

@@ -13,15 +13,10 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import LONG, PAXOS, Cluster, is_ready, remote, request, until
+from cluster import LONG, PAXOS, Cluster, is_ready, memory, remote, request, until
 
 MANY = {"Content-Type": "application/x-ndjson"}
 MIB = 1 << 20
-
-
-def memory(process, field="VmRSS"):
-    fields = dict(line.split(":") for line in Path(f"/proc/{process.pid}/status").read_text().splitlines())
-    return int(fields[field].split()[0]) << 10
 
 
 class Limits(unittest.TestCase):
@@ -83,6 +78,30 @@ class Limits(unittest.TestCase):
         growth = memory(self.process, "VmHWM") - before
         print(f"the gateway grew by {growth >> 20} MiB")
         self.assertLess(growth, 256 * MIB)
+
+    def test_all_limits_at_once_stay_within_the_stated_memory(self):
+        self.post(40)
+        gateway, value = remote.Remote(f"http://127.0.0.1:{self.port}", timeout=2 * LONG), "v" * 500_000
+        padding = b" HTTP/1.1\r\nA: " + b"a" * 15_000 + b"\r\n"
+        for _ in range(3050):
+            self.connect(b"GET /v1/values?last=1000" + padding + b"\r\n")
+
+        def work(id):
+            if id < 8:
+                return request(self.port, "/v1/values?from=oldest&until=now&limit=5000")
+            with contextlib.suppress(remote.RemoteError):  # The log may be trimmed before a retry.
+                return gateway.producer(id).submit(value) if id % 3 else gateway.submit(value)
+
+        with ThreadPoolExecutor(110) as pool:
+            results = [pool.submit(work, id) for id in range(110)]
+            for length in [16_000] * 800 + [MIB] * 80:  # Each stops one byte short of its end.
+                with contextlib.suppress(OSError):
+                    head = b"POST /v1/values" + padding + b"Content-Length: %d\r\n\r\n" % length
+                    self.connect(head + bytes(length - 1))
+        self.assertTrue(any(result.result() for result in results[8:]))
+        peak = memory(self.process, "VmHWM")
+        print(f"the gateway took {peak >> 20} MiB")
+        self.assertLess(peak, 512 * MIB)
 
     def test_a_thousand_stalled_readers_cost_little_and_delay_nobody(self):
         self.post(40)  # The recent values are at their limit.

@@ -196,6 +196,7 @@ impl Reader {
     /// Takes what is there now, from the recent values or else from a learner.
     async fn step(&mut self) -> Result<Vec<u8>, Problem> {
         if self.history.is_none() {
+            self.readers.feed.wait_for_turn().await;
             self.changes.mark_unchanged();
             let feed = &self.readers.feed;
             {

@@ -19,6 +19,8 @@ pub const CONNECTIONS: usize = 4096;
 pub const BUFFER: usize = 16 << 10;
 /// Bytes that a reader takes from the order at once. With [`BUFFER`] this is all that a stalled one holds.
 pub const CHUNK: usize = 8 << 10;
+/// Readers that get a chunk before the other requests have their next turn.
+pub const READER_TURNS: usize = 16;
 /// Bytes that the kernel buffers for a connection.
 pub const SOCKET_BUFFER: u32 = 128 << 10;
 /// A connection ends after this long without a whole head, or without taking a byte of a response.
