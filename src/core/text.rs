@@ -107,9 +107,13 @@ pub fn align(rows: &[Vec<String>], gap: usize, is_left: impl Fn(usize) -> bool) 
 pub fn wrap(text: &str, width: Option<usize>, indent: usize) -> String {
     let width = width.unwrap_or(usize::MAX).max(indent + 20);
     let (mut lines, mut length) = (String::new(), 0);
+    let mut rest = text;
     for (at, word) in text.split(' ').enumerate() {
         let word_length = word.chars().count();
-        if length > indent && length + 1 + word_length > width {
+        // A command that is broken into lines cannot be pasted.
+        let needed = quoted_length(rest).filter(|quoted| indent + quoted <= width).unwrap_or(word_length);
+        rest = rest.get(word.len() + 1..).unwrap_or_default();
+        if length > indent && length + 1 + needed > width {
             lines.push('\n');
             lines.extend(core::iter::repeat_n(' ', indent));
             length = indent;
@@ -123,6 +127,12 @@ pub fn wrap(text: &str, width: Option<usize>, indent: usize) -> String {
     lines
 }
 
+/// The characters of the command in backticks with which a text begins, and of the punctuation after it.
+fn quoted_length(text: &str) -> Option<usize> {
+    let (command, rest) = text.strip_prefix('`')?.split_once('`')?;
+    Some(command.chars().count() + 2 + rest.chars().take_while(|char| *char != ' ').count())
+}
+
 /// `1 process`, `2 processes`
 pub fn counted(number: u64, one: &str, many: &str) -> String {
     format!("{} {}", grouped(number), if number == 1 { one } else { many })
@@ -131,6 +141,11 @@ pub fn counted(number: u64, one: &str, many: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_command_stays_on_one_line() {
+        assert_eq!(wrap("then run `paxos node data-1`.", Some(24), 2), "then run\n  `paxos node data-1`.");
+    }
 
     #[test]
     fn numbers_read_as_a_person_writes_them() {

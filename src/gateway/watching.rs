@@ -76,7 +76,7 @@ pub fn answer_reports(
 /// A node's gateway is ready with its node. Any other needs one acceptor that works in a quorum.
 fn any_ready(cluster: &ClusterView, node: Option<u16>, now: Nanos) -> Result<(), String> {
     let check = |id: u16| {
-        readiness(cluster, id, Demand::Quorum, now)
+        readiness(cluster, id, Demand::Service, now)
             .map_err(|reason| format!("node {id} is not ready: {reason}"))
     };
     match node {

@@ -1,6 +1,6 @@
-//! `paxos status --json`: the table as one object. `docs/operate/watching.md` explains the fields.
+//! `paxos status --json`: the table as one object. `docs/reference/status.md` explains the fields.
 
-use paxos_core::health::cluster::ClusterView;
+use paxos_core::health::cluster::{ClusterView, ObservedNode};
 use paxos_core::health::finding::{self, Finding, Severity};
 use paxos_core::health::process::{ObservedProcess, ObservedPulse, ObservedReplica};
 use paxos_core::protocol::Nanos;
@@ -10,7 +10,15 @@ use wire::status::{NEVER, state};
 
 pub fn object(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Value {
     let problems = finding::problems(findings);
+    let tolerance = cluster.tolerance(now);
+    let services = tolerance.services.iter().map(|(name, spare)| {
+        json!({ "name": name.is_named().then(|| name.to_string()), "failure_tolerance": spare })
+    });
     json!({
+        "summary": cluster.summary(now),
+        "failure_tolerance": tolerance.voters,
+        "services": services.collect::<Vec<_>>(),
+        "nodes": cluster.nodes(now).iter().map(|observed| node(observed, now)).collect::<Vec<_>>(),
         "healthy": problems == 0,
         "problems": problems,
         "cluster": format!("{:08x}", cluster.conf.id),
@@ -52,6 +60,22 @@ pub fn members(cluster: &ClusterView, now: Nanos) -> Value {
         json!({ "id": id, "address": address, "live": running.is_some(), "leader": leader == Some(id) })
     });
     json!({ "members": members.collect::<Vec<_>>() })
+}
+
+fn node(node: &ObservedNode<'_>, now: Nanos) -> Value {
+    let server = node.acceptor.or(node.proposer).filter(|server| !server.is_silent(now));
+    json!({
+        "id": node.id,
+        "address": node.address,
+        "vote": node.vote,
+        "state": node.state,
+        "replica": node.replica,
+        "healthy": node.is_healthy(),
+        "version": server.map(ObservedProcess::version),
+        "lag": server.map(ObservedProcess::lag),
+        "kept_bytes": server.map(|server| server.last.status.kept_bytes.get()),
+        "free_bytes": server.map(|server| server.last.status.free.get()),
+    })
 }
 
 fn process(observed: &ObservedProcess, now: Nanos) -> Value {
@@ -154,13 +178,14 @@ mod tests {
 
     #[test]
     fn the_documentation_names_each_field() {
-        let page = include_str!("../../docs/operate/watching.md");
+        let page = include_str!("../../docs/reference/status.md");
         let page = &page[page.find("## JSON").expect("it is there")..];
         let scene = Scene::healthy();
         let object = object(&scene.cluster, &scene.findings(), scene.now);
         let fields =
             |value: &Value| value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
-        for field in [fields(&object), fields(&object["processes"][0])].concat() {
+        for field in [fields(&object), fields(&object["nodes"][0]), fields(&object["processes"][0])].concat()
+        {
             assert!(page.contains(&format!("`{field}`")), "{field}");
         }
     }

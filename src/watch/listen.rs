@@ -10,7 +10,7 @@ use crate::interrupt::{self, is_interrupted};
 use paxos_core::driver::guard::Guard;
 use paxos_core::driver::neighbours::Neighbours;
 use paxos_core::driver::roster::Roster;
-use paxos_core::health::cluster::{ClusterView, HeardPacket, ViewConf};
+use paxos_core::health::cluster::{ClusterView, HeardPacket, LocalFacts, ViewConf};
 use paxos_core::protocol::{Nanos, Outbox, To};
 use paxos_engine::clock::{self, Clock, nanos};
 use paxos_engine::conf::Conf;
@@ -211,6 +211,12 @@ impl StatusListener {
         let receiver = GroupReceiver::open(conf, clock)?;
         let mut cluster = ClusterView::new(view_conf(conf)?, receiver.clock.now());
         cluster.hosts = hosts::load();
+        cluster.local = LocalFacts {
+            nodes: conf.nodes(),
+            founders: conf.founder_ids().to_vec(),
+            home: None,
+            lacks_file: !conf.path.is_file(),
+        };
         Ok(StatusListener { receiver, cluster })
     }
 

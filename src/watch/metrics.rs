@@ -122,6 +122,7 @@ const PULSE_GAUGES: [PulseGauge; 4] = [
 pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
     let mut page = MetricsPage(String::new());
     page.cluster(cluster, findings, now);
+    page.tolerance(cluster, now);
     let all = latest(cluster);
     let each = |value: fn(&ObservedProcess, Nanos) -> f64| {
         all.iter().map(move |process| (labels(process), value(process, now))).collect::<Vec<_>>()
@@ -160,8 +161,7 @@ pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
         page.family(metric.kind, metric.name, metric.help, live.iter().filter(has_it).map(sample));
     }
     let services = live.iter().filter_map(|one| {
-        let name = one.replica.as_ref()?.service_facts().0.to_string().replace(['\\', '"'], "_");
-        Some((format!("{},service=\"{name}\"", labels(one)), 1.0))
+        Some((format!("{},{}", labels(one), service_label(one.replica.as_ref()?.service_facts().0)), 1.0))
     });
     page.gauge("paxos_replica_service_info", "Names the service of a replica.", services);
     for (name, help, value) in REPLICA_GAUGES {
@@ -225,6 +225,10 @@ fn labels(process: &ObservedProcess) -> String {
     )
 }
 
+fn service_label(name: wire::ServiceName) -> String {
+    format!("service=\"{}\"", name.to_string().replace(['\\', '"'], "_"))
+}
+
 /// The states that a role can have.
 fn states(role: Role) -> &'static [(u32, &'static str)] {
     match role {
@@ -272,6 +276,21 @@ impl MetricsPage {
         };
     }
 
+    fn tolerance(&mut self, cluster: &ClusterView, now: Nanos) {
+        let tolerance = cluster.tolerance(now);
+        let number = |spare: Option<usize>| spare.map_or(-1.0, |spare| spare as f64);
+        self.gauge(
+            "paxos_failure_tolerance",
+            "How many more nodes may fail; -1 while the cluster is down.",
+            [(String::new(), number(tolerance.voters))],
+        );
+        self.gauge(
+            "paxos_service_failure_tolerance",
+            "How many more replicas of a service may fail; -1 while none answers.",
+            tolerance.services.iter().map(|(name, spare)| (service_label(*name), number(*spare))),
+        );
+    }
+
     fn cluster(&mut self, cluster: &ClusterView, findings: &[Finding], now: Nanos) {
         let voting = cluster.live(Role::Acceptor, now).filter(|process| process.is(state::MEMBER)).count();
         for (name, help, value) in [
@@ -314,7 +333,7 @@ impl MetricsPage {
             kinds(Severity::Problem).map(|kind| (format!("code=\"{kind}\",kind=\"{kind}\""), count(kind)));
         self.gauge(
             "paxos_problem",
-            "Findings of this kind; docs/operate/watching.md explains each.",
+            "Findings of this kind; docs/reference/findings.md explains each.",
             problems,
         );
         let warnings = kinds(Severity::Warning).map(|kind| (format!("kind=\"{kind}\""), count(kind)));
@@ -422,7 +441,8 @@ mod tests {
         let page = told(&Scene::healthy());
         let typed = page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
         let there: BTreeSet<String> = typed.map(str::to_owned).collect();
-        assert_eq!(names(include_str!("../../docs/operate/watching.md")), there);
+        assert_eq!(names(include_str!("../../docs/reference/status.md")), there);
+        assert!(names(include_str!("../../docs/operate/watching.md")).is_subset(&there));
         let dashboard = include_str!("../../docs/operate/grafana-dashboard.json");
         serde_json::from_str::<serde_json::Value>(dashboard).expect("it is JSON");
         let drawn = names(dashboard);

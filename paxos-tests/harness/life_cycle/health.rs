@@ -143,6 +143,9 @@ impl Sequence {
         }
         match kind {
             "nobody" if SERVERS.iter().all(|server| is_down(down, *server)) => start.extend(SERVERS),
+            "acceptor-missing" if advice.ends_with("start its acceptor") => {
+                start.push(Acceptor(number(message.split(' ').nth(1).unwrap())));
+            }
             "no-replica" => start.extend(REPLICAS),
             "replica-failed" | "replica-stuck" => {
                 let replica = Replica(number(message.split(' ').nth(1).unwrap()));

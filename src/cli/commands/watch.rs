@@ -36,7 +36,10 @@ pub struct StatusArgs {
     /// Print one JSON object instead of a table
     #[arg(long)]
     json: bool,
-    /// List every client and learner, even if there are many
+    /// Give each role of a node its own row
+    #[arg(long)]
+    roles: bool,
+    /// Like --roles, and list every client and learner, even if there are many
     #[arg(long)]
     all: bool,
 }
@@ -71,7 +74,13 @@ pub fn status(args: &StatusArgs) -> Result<ExitCode, CommandError> {
         );
         report = format!("{object}\n");
     } else {
-        let rows = if args.all { Rows::All } else { Rows::Overview };
+        let rows = if args.all {
+            Rows::All
+        } else if args.roles {
+            Rows::Overview
+        } else {
+            Rows::Nodes
+        };
         for Verdict { cluster, findings, now } in &verdicts {
             report += if report.is_empty() { "" } else { "\n" };
             table::write(&mut report, (terminal_width(), rows), cluster, findings, *now)

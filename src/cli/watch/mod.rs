@@ -1,5 +1,7 @@
 //! Shows a cluster in a terminal: once for `paxos status`, and live for `paxos top`.
 
+mod columns;
+mod nodes;
 pub mod table;
 pub mod top;
 

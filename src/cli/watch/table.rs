@@ -1,31 +1,17 @@
-//! `paxos status`: a table of the processes, and the findings below it.
+//! `paxos status`: the failure tolerance, the nodes, the other processes, and the findings.
 
+use super::columns::{TableColumn, fit, number, words};
+use super::nodes::node_lines;
 use crate::finding::{self, Finding};
 use anstyle::{AnsiColor, Style};
 use paxos_core::health::cluster::{ClusterView, ListedProcess};
 use paxos_core::health::process::{ObservedProcess, ObservedReplica};
 use paxos_core::protocol::Nanos;
-use paxos_core::text::{abridged, align, bytes, counted, grouped, list, micros, rate, span, wrap};
+use paxos_core::text::{abridged, bytes, counted, grouped, list, micros, rate, span, wrap};
 use std::fmt::{self, Write};
 use std::time::Duration;
+use wire::Role;
 use wire::status::state;
-use wire::{Agreement, Role};
-
-struct TableColumn {
-    title: &'static str,
-    /// Words align left, numbers align right.
-    is_left: bool,
-    /// A narrow terminal leaves out the columns with the lowest rank first, but never those with 9.
-    rank: u8,
-}
-
-const fn words(title: &'static str, rank: u8) -> TableColumn {
-    TableColumn { title, is_left: true, rank }
-}
-
-const fn number(title: &'static str, rank: u8) -> TableColumn {
-    TableColumn { title, is_left: false, rank }
-}
 
 const COLUMNS: [TableColumn; 21] = [
     words("PROCESS", 9),
@@ -54,6 +40,8 @@ const COLUMNS: [TableColumn; 21] = [
 /// Which processes get a row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rows {
+    /// Like `Overview`, but the roles of a node share one row.
+    Nodes,
     /// Of a role with more than [`ROWS_MAX`] processes only replicas, and those that need attention.
     #[default]
     Overview,
@@ -73,27 +61,45 @@ pub fn write(
     findings: &[Finding],
     now: Nanos,
 ) -> fmt::Result {
+    let style = if finding::problems(findings) == 0 { AnsiColor::Green.on_default() } else { BAD }.bold();
+    writeln!(to, "{style}{}{style:#}", wrap(&cluster.summary(now), width, 4))?;
     writeln!(to, "{}\n", wrap(&headline(cluster, now), width, 4))?;
     if cluster.processes().next().is_some() {
-        let (processes, omitted) = listed(cluster, rows, now);
+        let (mut processes, omitted) = listed(cluster, rows, now);
+        if rows == Rows::Nodes {
+            let mut nodes = cluster.nodes(now);
+            nodes.retain(|node| cluster.is_node(node.id));
+            write_rows(to, &node_lines(&nodes, width, now), |at| !nodes[at].is_healthy())?;
+            processes.retain(|one| {
+                !one.observed.map_or(cluster.is_node(one.id), |one| cluster.is_part_of_node(one))
+            });
+        }
         let lines = process_lines(cluster, &processes, width, now);
-        writeln!(to, "{}", lines[0])?;
-        for (line, process) in lines[1..].iter().zip(&processes) {
-            let style = if needs_attention(cluster, process, now) { BAD } else { Style::new() };
-            writeln!(to, "{style}{line}{style:#}")?;
-        }
+        write_rows(to, &lines, |at| needs_attention(cluster, &processes[at], now))?;
         if let Some(omitted) = omitted {
-            writeln!(to, "and {omitted}, which --all lists")?;
+            writeln!(to, "and {omitted}, which --all lists\n")?;
         }
-        writeln!(to)?;
     }
     if findings.is_empty() {
         return writeln!(to, "{}", wrap(&all_well(cluster), width, 4));
     }
     match rows {
-        Rows::Overview => finding::write(to, &finding::abridge(findings), width),
+        Rows::Nodes | Rows::Overview => finding::write(to, &finding::abridge(findings), width),
         Rows::All => finding::write(to, findings, width),
     }
+}
+
+/// Writes a table unless it has only its titles.
+fn write_rows(to: &mut impl Write, lines: &[String], is_faulty: impl Fn(usize) -> bool) -> fmt::Result {
+    let Some((titles, rows)) = lines.split_first().filter(|(_, rows)| !rows.is_empty()) else {
+        return Ok(());
+    };
+    writeln!(to, "{titles}")?;
+    for (at, row) in rows.iter().enumerate() {
+        let style = if is_faulty(at) { BAD } else { Style::new() };
+        writeln!(to, "{style}{row}{style:#}")?;
+    }
+    writeln!(to)
 }
 
 /// The processes that get a row, and what is left out: `990 more clients and 12 more learners`.
@@ -175,12 +181,9 @@ fn all_well(cluster: &ClusterView) -> String {
 
 /// What a process is doing, in a word or two.
 fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> String {
-    if let Some(condition) =
-        cluster.halted(process.sender.id).filter(|_| process.sender.role == Role::Learner)
-    {
-        let has_diverged =
-            process.replica.as_ref().is_some_and(|replica| replica.agreement() == Agreement::Diverged);
-        return if has_diverged { "diverged".into() } else { condition.to_string() };
+    let replica = || cluster.replica_state(process.sender.id, Some(process), now);
+    if process.sender.role == Role::Learner && cluster.halted(process.sender.id).is_some() {
+        return replica().into();
     }
     if process.has_ended() {
         return "ended".into();
@@ -201,9 +204,9 @@ fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> Str
         Role::Acceptor if process.is(state::DURABLE) => "votes, disk",
         Role::Acceptor => "votes",
         Role::Learner if process.is_stuck() => "stuck",
-        Role::Learner if refuses_transfers(cluster, process.sender.id) => "no transfers",
         Role::Learner if process.is(state::PASSIVE) => "passive",
-        Role::Learner => process.replica.as_ref().map_or("delivers", replica_activity),
+        Role::Learner if process.replica.is_some() => replica(),
+        Role::Learner => "delivers",
         Role::Client if process.is_stuck() => "waits",
         Role::Client => "submits",
         Role::Observer => "observes",
@@ -213,16 +216,6 @@ fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> Str
 
 fn refuses_transfers(cluster: &ClusterView, replica: u16) -> bool {
     cluster.pulse(replica).is_some_and(|pulse| pulse.health.refuses_transfers == 1)
-}
-
-fn replica_activity(replica: &ObservedReplica) -> &'static str {
-    match replica.agreement() {
-        Agreement::Diverged => "diverged",
-        Agreement::Disputed => "disputed",
-        _ if replica.snapshot_error.is_some() => "unsaved",
-        _ if replica.report.is_ready == 1 => "ready",
-        _ => "not ready",
-    }
 }
 
 /// Whether somebody should look at a process now.
@@ -269,10 +262,7 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
         cluster.host(process.address.ip()),
         process.address.port().to_string(),
         process.version(),
-        match (process.key_ids(), process.last.key) {
-            (Some(ids), _) => ids.iter().map(u8::to_string).collect::<Vec<_>>().join(","),
-            (None, key) => key.map_or_else(none, |key| key.to_string()),
-        },
+        key_cell(process).unwrap_or_else(none),
         span(Duration::from_millis(status.up_ms.get())),
         activity(cluster, process, now),
         if ballot.is_zero() { none() } else { ballot.to_string() },
@@ -301,8 +291,13 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
     ]
 }
 
+pub(super) fn key_cell(process: &ObservedProcess) -> Option<String> {
+    let ids = process.key_ids().or(process.last.key.map(|id| vec![id]))?;
+    Some(ids.iter().map(u8::to_string).collect::<Vec<_>>().join(","))
+}
+
 /// Such as `orders v1 of 2` during a deploy. An unnamed service without versions has nothing to show.
-fn service_cell(report: wire::ServiceReport) -> Option<String> {
+pub(super) fn service_cell(report: wire::ServiceReport) -> Option<String> {
     let (name, active, highest) = (report.service, report.active.get(), report.highest.get());
     let version = match highest {
         ..=1 => String::new(),
@@ -320,20 +315,7 @@ pub fn process_lines(
     now: Nanos,
 ) -> Vec<String> {
     let rows: Vec<_> = processes.iter().map(|process| cells(cluster, process, now)).collect();
-    let mut shown: Vec<usize> =
-        (0..COLUMNS.len()).filter(|column| rows.iter().any(|row| row[*column] != "-")).collect();
-    loop {
-        let titles = shown.iter().map(|column| COLUMNS[*column].title.to_owned()).collect();
-        let cells = rows.iter().map(|row| shown.iter().map(|column| row[*column].clone()).collect());
-        let table: Vec<Vec<String>> = std::iter::once(titles).chain(cells).collect();
-        let lines = align(&table, 2, |at| COLUMNS[shown[at]].is_left);
-        let fits = width.is_none_or(|width| lines.iter().all(|line| line.chars().count() <= width));
-        let least = shown.iter().copied().min_by_key(|column| COLUMNS[*column].rank);
-        match least.filter(|column| !fits && COLUMNS[*column].rank < 9) {
-            Some(least) => shown.retain(|column| *column != least),
-            None => return lines,
-        }
-    }
+    fit(&COLUMNS, &rows, width)
 }
 
 #[cfg(test)]
@@ -363,7 +345,8 @@ mod tests {
         });
         scene.pass(60 * S);
         let text = told(&scene);
-        let lines: Vec<&str> = text.lines().collect();
+        assert!(text.starts_with("working, 1 more server may fail\n"), "{text}");
+        let lines: Vec<&str> = text.lines().skip(1).collect();
         assert!(
             lines[0].starts_with(
                 "cluster 000000c1 of paxos.conf: 3 acceptors of 3, 2 proposers, 2 learners and 1 client; P1 leads"

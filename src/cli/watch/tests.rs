@@ -19,7 +19,7 @@ fn the_table_the_object_and_the_metrics_show_a_replica() {
         (replicas.len(), &replicas[0]["saved"], &object["healthy"]),
         (1, &"00000010.700.0".into(), &true.into())
     );
-    let page = include_str!("../../../docs/operate/watching.md");
+    let page = include_str!("../../../docs/reference/status.md");
     assert!(replicas[0].keys().all(|field| page.contains(&format!("`{field}`"))));
     let page = metrics::text(&scene.cluster, &findings, scene.now);
     assert!(
@@ -84,4 +84,24 @@ fn two_thousand_processes_fit_a_screen_or_two() {
     scene.pass(4 * S);
     let text = told(&scene, table::Rows::Overview);
     assert!(text.lines().count() < 48 && text.contains("(and 495 more of this kind)"), "{text}");
+}
+
+#[test]
+fn a_node_has_one_row_and_the_tolerance_shows_everywhere() {
+    let mut scene = Scene::nodes(3);
+    scene.join((Role::Learner, 9, 7), |_| {});
+    scene.kill(3);
+    let (findings, mut text) = (scene.findings(), String::new());
+    table::write(&mut text, (Some(80), table::Rows::Nodes), &scene.cluster, &findings, scene.now).unwrap();
+    let text = anstream::adapter::strip_str(&text).to_string();
+    let parts: Vec<Vec<&str>> = text.split("\n\n").map(|part| part.lines().collect()).collect();
+    assert_eq!((parts[0][0], parts[1].len(), parts[2].len()), ("working, no spare", 4, 2), "{text}");
+    assert!(parts[1][1].starts_with("1     10.0.0.1:4000  leads      voter  ready"), "{text}");
+    assert!(parts[1][3].starts_with("3     10.0.0.3:4000  not heard  voter"), "{text}");
+    for (dead, number, field) in [(3, 0, Some(0)), (2, -1, None)] {
+        scene.kill(dead);
+        assert_eq!(json::object(&scene.cluster, &[], scene.now)["failure_tolerance"].as_u64(), field);
+        let page = metrics::text(&scene.cluster, &[], scene.now);
+        assert!(page.contains(&format!("\npaxos_failure_tolerance {number}\n")), "{page}");
+    }
 }

@@ -213,7 +213,7 @@ pub fn draw(
     frame.render_widget(Line::styled(keys, FAINT), foot);
 }
 
-/// The state of the cluster in two lines.
+/// The state of the cluster in three lines.
 fn summary(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Vec<Line<'static>> {
     let problems = finding::problems(findings);
     let leader = match cluster.leader(now) {
@@ -240,7 +240,9 @@ fn summary(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> Vec<Line<
         counted(live(Role::Client), "client", "clients")
     );
     let name = Span::styled(cluster.conf.path.clone(), HEAD);
+    let tolerance = if cluster.is_warm(now) { cluster.summary(now) } else { String::new() };
     vec![
+        Line::styled(format!(" {tolerance}"), HEAD),
         Line::from(vec![Span::raw(" "), verdict, Span::raw("  "), leader, Span::raw("  "), Span::raw(rates)]),
         Line::from(vec![Span::raw(counts), name]),
     ]

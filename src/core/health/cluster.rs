@@ -5,13 +5,16 @@
 //! digests of the log are compared at equal instances only.
 
 mod members;
+mod nodes;
 mod queries;
 mod recovery;
 #[cfg(test)]
 mod tests;
 mod tolerance;
 
-use super::process::{ObservedProcess, ObservedPulse, ObservedReplica, ProcessKey, StatusReport, printable};
+use super::process::{
+    ObservedProcess, ObservedPulse, ObservedReplica, ObservedSeat, ProcessKey, StatusReport, printable,
+};
 use super::strangers::{self, Stranger, StrangerReason};
 use crate::limits::{WATCH_DIGESTS, WATCH_EVENTS, WATCH_HISTORY, WATCH_PROCESSES, WATCH_VOICES};
 use crate::protocol::Nanos;
@@ -21,6 +24,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
+pub use nodes::{LocalFacts, ObservedNode, address_text};
 pub use queries::{Deafness, ListedProcess};
 use wire::status::state;
 use wire::{Body, HeldKey, Packet, ProcessId, ProcessStatus, Refusal, ReplicaCondition, Retention, Role};
@@ -72,6 +76,7 @@ pub struct ClusterView {
     pub conf: ViewConf,
     /// The names of hosts, where they are known.
     pub hosts: BTreeMap<IpAddr, String>,
+    pub local: LocalFacts,
     pub since: Nanos,
     /// The newest member list. Its voters have replaced the acceptors of `conf`.
     pub members: Option<wire::MemberList>,
@@ -112,6 +117,7 @@ impl ClusterView {
         ClusterView {
             conf,
             hosts: BTreeMap::new(),
+            local: LocalFacts::default(),
             since: now,
             members: None,
             departed: Vec::new(),
@@ -190,6 +196,12 @@ impl ClusterView {
         {
             process.key_list = Some((now, [&[list.sealing], accepted].concat()));
         }
+        if let Body::SeatReport(report, host) = packet.body
+            && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
+        {
+            let address = (!host.is_empty()).then(|| address_text(&printable(host), report.ports()[0]));
+            process.seat = Some(ObservedSeat { could_found: report.could_found == 1, address });
+        }
         if let Body::ReplicaHealth(health, reason) = packet.body
             && self.observed.contains_key(&(role, id, incarnation))
         {
@@ -248,6 +260,7 @@ impl ClusterView {
                     replica: None,
                     unready_reports: 0,
                     key_list: None,
+                    seat: None,
                 };
                 self.observed.insert(key, process);
             }

@@ -1,4 +1,4 @@
-//! The findings about a cluster: a function of what its processes report. `docs/operate/watching.md`
+//! The findings about a cluster: a function of what its processes report. `docs/reference/findings.md`
 //! explains each kind.
 //!
 //! A problem needs attention now: values are not decided, are late, or may soon not be decided.
@@ -12,6 +12,7 @@ mod moves;
 mod network;
 mod order;
 mod pulses;
+mod redundancy;
 mod replicas;
 mod settings;
 #[cfg(test)]
@@ -22,9 +23,8 @@ use super::process::{ObservedProcess, ProcessKey};
 use crate::health::finding::Severity::{self, Problem, Warning};
 use crate::health::finding::{Finding, Findings, Remedy};
 use crate::limits::WATCH_PROCESSES;
-use crate::node::are_siblings;
 use crate::protocol::Nanos;
-use crate::text::grouped;
+use crate::text::{grouped, list};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -68,6 +68,10 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("needs-recovery", Problem),
     ("keys-conflict", Problem),
     ("successor-unhealthy", Problem),
+    ("low-tolerance", Problem),
+    ("no-spare", Warning),
+    ("could-found", Warning),
+    ("address-differs", Warning),
     ("replica-missing", Warning),
     ("unwatched", Warning),
     ("acceptor-blind", Warning),
@@ -115,6 +119,7 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.clients();
         judge.disks();
         judge.filling();
+        judge.tolerance();
         judge.spares();
         judge.moved();
         judge.level();
@@ -145,31 +150,57 @@ impl ClusterJudge<'_> {
 
     /// `` `paxos acceptor 3 paxos.conf` ``
     fn command(&self, role: Role, id: u16) -> String {
-        if role == Role::Acceptor && self.is_node(id) {
-            return format!("`paxos node {id} {}` (or your program, if it runs that node)", self.conf());
-        }
         format!("`paxos {role} {id} {}`", self.conf())
     }
 
-    /// Whether a missing acceptor is likely a node's: others are, and its proposer is missing too.
-    fn is_node(&self, id: u16) -> bool {
-        self.has_nodes() && self.cluster.live(Role::Proposer, self.now).all(|one| one.sender.id != id)
+    /// How to start these members, each on its own host.
+    fn start_commands(&self, ids: &[u16]) -> String {
+        let command = |id: &u16| match self.cluster.node_words(*id) {
+            _ if !self.cluster.is_node(*id) => self.command(Role::Acceptor, *id),
+            Some(words) => format!("`paxos node {words}`"),
+            None => "`paxos node DIR` with the node's data directory".into(),
+        };
+        let mut commands: Vec<String> = ids.iter().map(command).collect();
+        commands.dedup();
+        // `paxos node` would run without the replica.
+        match (ids.iter().any(|id| self.cluster.is_node(*id)), list(&commands)) {
+            (false, commands) => commands,
+            (true, commands) if self.has_service() => {
+                format!("your program, or for a node without a replica {commands}")
+            }
+            (true, commands) => format!("{commands} (or your program, if it embeds the node)"),
+        }
     }
 
-    /// Whether an acceptor shares its process with a proposer.
-    fn has_nodes(&self) -> bool {
-        let live = |role| self.cluster.live(role, self.now).map(|process| process.sender);
-        let has_sibling = |acceptor| live(Role::Proposer).any(|proposer| are_siblings(acceptor, proposer));
-        live(Role::Acceptor).any(has_sibling)
+    /// `node` or `acceptor`
+    fn member_noun(&self) -> &'static str {
+        if self.cluster.has_only_nodes() { "node" } else { "acceptor" }
+    }
+
+    /// `node 1 at 10.0.0.1:7000`
+    fn node_name(&self, id: u16) -> String {
+        let address = self.cluster.node(id, self.now).address;
+        format!("node {id}{}", address.map(|address| format!(" at {address}")).unwrap_or_default())
+    }
+
+    /// Whether this node is not heard. One finding says so, and the others leave out its roles.
+    fn is_absent_node(&self, id: u16) -> bool {
+        self.cluster.running(Role::Acceptor, id, self.now).is_none() && self.cluster.is_node(id)
     }
 
     /// `A1 at 10.0.0.1:4000`
     fn name(&self, process: &ObservedProcess) -> String {
+        if process.sender.role != Role::Learner && self.cluster.is_part_of_node(process) {
+            return self.node_name(process.sender.id);
+        }
         format!("{} at {}", process.sender, self.cluster.place(process))
     }
 
     /// `acceptor 1 at 10.0.0.1:4000`
     fn full_name(&self, process: &ObservedProcess) -> String {
+        if process.sender.role == Role::Acceptor && self.cluster.is_part_of_node(process) {
+            return self.node_name(process.sender.id);
+        }
         format!("{} {} at {}", process.sender.role, process.sender.id, self.cluster.place(process))
     }
 
@@ -219,35 +250,6 @@ impl ClusterJudge<'_> {
                 ),
                 "it still watches all proposers and acceptors, but may overlook a client or learner",
             );
-        }
-    }
-
-    /// Roles with nobody to spare.
-    fn spares(&mut self) {
-        let mut proposers = self.cluster.live(Role::Proposer, self.now).map(|one| one.sender.id);
-        // A cluster that the order has left takes no new nodes.
-        if let (Some(id), None) = (proposers.next(), proposers.next())
-            && !self.cluster.has_moved(self.now)
-        {
-            let message = "only one proposer is running, so nobody takes over if it fails";
-            let other = if id == 1 { 2 } else { 1 };
-            let advice = if !self.has_nodes() {
-                format!("start another one on another host: {}", self.command(Role::Proposer, other))
-            } else if self.cluster.conf.acceptors.len() == 1 {
-                format!(
-                    "add two nodes on other hosts, each with `paxos member add {} HOST`; three nodes survive \
-                     the failure of one",
-                    self.conf()
-                )
-            } else {
-                "start the other nodes, or give a lost one a new host with `paxos member replace`".into()
-            };
-            self.findings.warning("no-standby", message, advice);
-        }
-        if self.cluster.live(Role::Learner, self.now).next().is_none() && !self.has_service() {
-            let message = "no learner is running, so nobody prints the decided values";
-            let advice = format!("start one where you need the values: {}", self.command(Role::Learner, 1));
-            self.findings.warning("no-learner", message, advice);
         }
     }
 }

@@ -15,6 +15,9 @@ use wire::{
     ServiceReport, level,
 };
 
+/// Instances that a learner may be behind and still keep up: twice the leader's pipeline.
+pub const LAG_MAX: u64 = 2 * crate::limits::PIPELINE;
+
 /// Identity of a process: role, id, incarnation.
 pub type ProcessKey = (Role, u16, u64);
 
@@ -48,6 +51,16 @@ pub struct ObservedProcess {
     pub unready_reports: u32,
     /// The last list of its keys, and when that came.
     pub key_list: Option<(Nanos, Vec<HeldKey>)>,
+    /// `None` below protocol level 4, and before the first member change.
+    pub seat: Option<ObservedSeat>,
+}
+
+/// What a node says about its own configuration. See [`wire::SeatReport`].
+#[derive(Clone, Debug)]
+pub struct ObservedSeat {
+    pub could_found: bool,
+    /// Where the configuration places the node, if the member list says otherwise.
+    pub address: Option<String>,
 }
 
 /// What another role of its process has said about a replica.

@@ -12,11 +12,13 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use wire::status::{HEARS_LEADER, state};
-use wire::{Agreement, Ballot, ProcessId, ReplicaCondition, Role};
+use wire::{Agreement, ReplicaCondition, Role};
 
 /// What the asker needs to know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Demand {
+    /// Like `Quorum`, but a node that is being replaced counts, because it still serves. A gateway asks this.
+    Service,
     /// The node works in a quorum. A probe asks this, because it must not fail for another node's outage.
     Quorum,
     /// A quorum also remains if any one other node stops.
@@ -38,6 +40,8 @@ pub fn readiness(cluster: &ClusterView, id: u16, demand: Demand, now: Nanos) -> 
         return Err("the order has migrated; use the configuration file of the new cluster".into());
     } else if cluster.is_joining(id) {
         return Err("it is joining, and votes once it has caught up".into());
+    } else if demand != Demand::Service && cluster.listed(id).is_some_and(|node| node.successor.is_some()) {
+        return Err("its successor has no vote yet, and gets it once it has caught up".into());
     } else if cluster.members.is_some() && !cluster.conf.acceptors.contains(&id) {
         return Err("it is not a member of the cluster; see `paxos member list`".into());
     } else if !cluster.conf.acceptors.contains(&id) {
@@ -160,35 +164,14 @@ impl Probe<'_> {
         }
     }
 
-    /// An acceptor reports a leader for `suspect` after that one's last packet, even if it was deposed meanwhile.
-    /// Other outdated promises raise no doubt, because an idle cluster may keep them for ever.
-    fn may_hear_former_leader(&self, acceptor: &ObservedProcess) -> bool {
-        let is_recent = self.now < self.cluster.leader_since + self.cluster.conf.suspect.as_nanos() as Nanos;
-        let promised = acceptor.last.status.ballot.get();
-        let is_deposed = |proposer: &ObservedProcess| {
-            let ProcessId { id, incarnation, .. } = proposer.sender;
-            !proposer.is(state::LEADING) && promised == Ballot::new(promised.round(), id, incarnation)
-        };
-        is_recent && self.fresh(Role::Proposer).any(is_deposed)
-    }
-
     fn check_spare(&self, acceptor: &ObservedProcess) -> Result<(), String> {
         let acceptors = &self.cluster.conf.acceptors;
         if acceptors.len() == self.majority() {
             return Err("this cluster needs all of its acceptors for a majority".into());
         }
-        let hubs = if self.has_proposers() { Role::Proposer } else { Role::Acceptor };
+        let quorums = self.cluster.quorums(self.now);
         for &other in acceptors.iter().filter(|other| **other != acceptor.sender.id) {
-            let stopped = self.cluster.running(Role::Acceptor, other, self.now).map(|stopped| stopped.sender);
-            let remains = |process: &&ObservedProcess| {
-                stopped
-                    .is_none_or(|stopped| stopped != process.sender && !are_siblings(stopped, process.sender))
-            };
-            let has_quorum = |hub| {
-                let voters = self.voters(hub).into_iter().filter(|voter| !self.may_hear_former_leader(voter));
-                voters.filter(remains).count() >= self.majority()
-            };
-            if !self.fresh(hubs).filter(remains).any(has_quorum) {
+            if !quorums.survives(&[other]) {
                 return Err(format!(
                     "no quorum would remain without acceptor {other}; `paxos status` says who is missing"
                 ));
@@ -202,6 +185,7 @@ impl Probe<'_> {
 mod tests {
     use super::*;
     use crate::health::scene::{S, Scene};
+    use wire::Ballot;
 
     fn verdict(scene: &Scene, demand: Demand) -> String {
         readiness(&scene.cluster, 1, demand, scene.now).err().unwrap_or_default()

@@ -5,14 +5,17 @@ use super::cluster::{ClusterView, HeardPacket, ViewConf};
 use super::judge::{KINDS, judge};
 use super::process::ProcessKey;
 use crate::health::finding::{Finding, Severity};
+use crate::members::founder;
+use crate::node::NodeTag;
 use crate::protocol::Nanos;
 use alloc::collections::BTreeMap;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::net::{Ipv4Addr, SocketAddr};
 use core::time::Duration;
-use wire::status::{NEVER, state};
+use wire::status::{HEARS_LEADER, NEVER, state};
 use wire::{Ballot, Layout, Packet, PositionField, ProcessId, ProcessStatus, ReplicaReport, Role, Stamp};
 use wire::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 use zerocopy::{FromZeros, IntoBytes};
@@ -63,6 +66,40 @@ impl Scene {
     /// The same, with a host for each id.
     pub fn healthy_hosts() -> Scene {
         Scene::full(Scene { hosts: true, ..Scene::empty() })
+    }
+
+    /// So many nodes with replicas, each on its own host. The first one leads.
+    pub fn nodes(count: u16) -> Scene {
+        let mut scene = Scene { hosts: true, ..Scene::empty() };
+        (scene.cluster.conf.acceptors, scene.cluster.conf.is_unicast) = ((1..=count).collect(), true);
+        scene.cluster.local.nodes =
+            (1..=count).map(|id| founder(id, format!("10.0.0.{id}"), [4000, 4001])).collect();
+        for id in 1..=count {
+            let mut tag = NodeTag::new(id.into());
+            let proposer = state::READY | if id == 1 { state::LEADING } else { 0 };
+            let acceptor = state::MEMBER | state::DURABLE;
+            for (role, bits) in [(Role::Acceptor, acceptor), (Role::Proposer, proposer), (Role::Learner, 0)] {
+                scene.join((role, id, tag.stamp(0)), |status| {
+                    (status.ballot, status.state) = (Ballot::new(1, 1, 11).into(), bits.into());
+                    status.heard = (((1 << count) - 1) | HEARS_LEADER).into();
+                });
+            }
+            scene.replica(id, |_| ());
+        }
+        scene.pass(9 * S);
+        scene
+    }
+
+    /// One of [`Scene::nodes`] dies, and the listener has the time to notice.
+    pub fn kill(&mut self, id: u16) {
+        self.says.retain(|key, _| key.1 != id);
+        self.pass(5 * S);
+    }
+
+    /// The listener refuses a packet from this host.
+    pub fn refuse(&mut self, host: u8, refusal: wire::Refusal) {
+        let from = SocketAddr::from(([10, 0, 0, host], 4000));
+        self.cluster.packet(HeardPacket { at: self.now, from, key: None, packet: Err(refusal) });
     }
 
     fn full(mut scene: Scene) -> Scene {
@@ -148,7 +185,7 @@ impl Scene {
         self.detail(self.key(Role::Acceptor, id), &KeyList { sealing: keys[0] }, keys[1..].as_bytes());
     }
 
-    fn detail(&mut self, (role, id, incarnation): ProcessKey, body: &impl wire::FixedBody, tail: &[u8]) {
+    pub fn detail(&mut self, (role, id, incarnation): ProcessKey, body: &impl wire::FixedBody, tail: &[u8]) {
         let (mut bytes, layout) = ([0; 1472], Layout { packet: 1472, cluster: ID, trailer: 0 });
         let length = wire::encode(
             &mut bytes,

@@ -39,7 +39,7 @@ impl StrangerReason {
 pub fn note(strangers: &mut Vec<Stranger>, now: Nanos, from: SocketAddr, reason: StrangerReason) {
     let is_same = |known: &&mut Stranger| known.from.ip() == from.ip() && known.reason.is_like(&reason);
     if let Some(known) = strangers.iter_mut().find(is_same) {
-        (known.last, known.packets) = (now, known.packets + 1);
+        (known.from, known.last, known.packets) = (from, now, known.packets + 1);
     } else if strangers.len() < WATCH_STRANGERS {
         strangers.push(Stranger { from, reason, last: now, packets: 1 });
     }

@@ -90,7 +90,13 @@ impl ClusterView {
     /// The file of this cluster, as a word of a command. A listener that has followed the order here has
     /// only the file of an earlier cluster, on which the command would then act.
     pub fn conf_word(&self) -> String {
-        if self.has_followed { "NEW".into() } else { quoted(&self.conf.path) }
+        if self.has_followed {
+            "NEW".into()
+        } else if self.local.lacks_file {
+            "CONF".into()
+        } else {
+            quoted(&self.conf.path)
+        }
     }
 
     /// The processes of a role that are not silent.

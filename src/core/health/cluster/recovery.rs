@@ -38,10 +38,39 @@ impl ClusterView {
     /// What to do then.
     pub fn recovery_advice(&self, survivor: u16) -> String {
         format!(
-            "if their disks are only not mounted, mount them and restart. Otherwise stop all processes, and run \
-             `paxos recover {survivor} {}` on the host of acceptor {survivor}. It changes nothing without --yes; \
+            "if their disks are only not mounted, mount them and restart. Otherwise stop all processes, and run {}",
+            self.recover_command(survivor, "")
+        )
+    }
+
+    /// What to do if a majority of the hosts never returns. A member change needs a majority, so it cannot help.
+    pub fn lost_hosts_advice(&self, now: Nanos) -> String {
+        let running = self.conf.acceptors.iter().filter_map(|id| self.running(Role::Acceptor, *id, now));
+        let best = running
+            .filter(|one| one.is(state::MEMBER) && one.is(state::DURABLE))
+            .max_by_key(|one| (!one.is(state::BLIND), one.last.status.decided_until.get()));
+        match best.map(|survivor| survivor.sender.id).filter(|id| self.is_node(*id)) {
+            Some(id) => format!(
+                "Only if their hosts are lost for good, stop the remaining nodes, and run {}",
+                self.recover_command(id, " --alone")
+            ),
+            None => {
+                "If their hosts are lost for good, docs/operate/recovery.md says how to recover from one \
+                     disk or a backup"
+                    .into()
+            }
+        }
+    }
+
+    fn recover_command(&self, id: u16, options: &str) -> String {
+        let (words, note) = match self.node_words(id) {
+            Some(words) => (words, ""),
+            None => ("DIR".into(), ", with its data directory as DIR"),
+        };
+        format!(
+            "`paxos recover {words}{options}` on the host of {} {id}{note}. It changes nothing without --yes; \
              docs/operate/recovery.md has the steps",
-            self.conf_word()
+            if self.is_node(id) { "node" } else { "acceptor" }
         )
     }
 }

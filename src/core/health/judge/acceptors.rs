@@ -3,7 +3,7 @@
 use super::ClusterJudge;
 use crate::health::finding::Remedy;
 use crate::health::process::ObservedProcess;
-use crate::text::{bytes, counted, list, micros, span};
+use crate::text::{bytes, list, micros, span};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -50,8 +50,9 @@ impl ClusterJudge<'_> {
         let (voters, missing) = self.voters();
         let (all, blank) = (self.cluster.conf.acceptors.len(), self.blank());
         let message = format!(
-            "{} of {all} acceptors can vote, but a majority needs {}; {}",
+            "{} of {all} {}s can vote, but a majority needs {}; {}",
             voters.len(),
+            self.member_noun(),
             all / 2 + 1,
             list(&missing.iter().map(|id| self.absence(*id)).collect::<Vec<_>>())
         );
@@ -60,14 +61,18 @@ impl ClusterJudge<'_> {
         }
         let absent: Vec<u16> = missing.into_iter().filter(|id| !blank.contains(id)).collect();
         let advice = if !absent.is_empty() {
-            let commands: Vec<String> = absent.iter().map(|id| self.command(Role::Acceptor, *id)).collect();
             let network = match self.cluster.conf.is_unicast {
                 true => {
                     "let their answers into this host: docs/operate/operations.md has a rule for its firewall"
                 }
                 false => "check the network between their hosts and this one",
             };
-            format!("start the missing ones: {}. If they run, {network}", list(&commands))
+            format!(
+                "start the missing ones: {}. If they run, {network}{}. {}",
+                self.start_commands(&absent),
+                self.key_hint(),
+                self.cluster.lost_hosts_advice(self.now)
+            )
         } else if voters.is_empty() {
             "new acceptors create a log once they all hear each other, so check the network. If they had \
              one, mount their disks and restart them. If all disks are lost, stop everything and run \
@@ -92,9 +97,13 @@ impl ClusterJudge<'_> {
 
     /// `acceptor 2 is not heard`
     fn absence(&self, id: u16) -> String {
+        if self.is_partly_heard(id) {
+            return format!("{} runs, but its acceptor is not heard", self.node_name(id));
+        }
         let starts = self.cluster.starts(Role::Acceptor, id);
         let Some(process) = starts.max_by_key(|process| process.last.at) else {
-            return format!("acceptor {id} is not responding");
+            let name = if self.cluster.is_node(id) { self.node_name(id) } else { format!("acceptor {id}") };
+            return format!("{name} is not responding");
         };
         let name = self.full_name(process);
         if process.has_ended() {
@@ -104,6 +113,16 @@ impl ClusterJudge<'_> {
         } else {
             format!("{name} has no log")
         }
+    }
+
+    /// The roles of a dying node fall silent within one period, so its proposer must have outlived that.
+    fn is_partly_heard(&self, id: u16) -> bool {
+        let proposer = self.cluster.running(Role::Proposer, id, self.now).filter(|_| self.is_absent_node(id));
+        proposer.is_some_and(|proposer| {
+            self.cluster
+                .starts(Role::Acceptor, id)
+                .all(|acceptor| acceptor.last.at + self.cluster.period() < proposer.last.at)
+        })
     }
 
     pub(super) fn acceptors(&mut self) {
@@ -129,11 +148,10 @@ impl ClusterJudge<'_> {
         if !self.has_majority() {
             return; // `no-majority` names them.
         }
-        let (voters, missing) = self.voters();
-        let spare = voters.len() - self.cluster.conf.acceptors.len() / 2 - 1;
-        let left = match spare {
-            0 => "no other acceptor may fail now".into(),
-            _ => format!("{} more may fail", counted(spare as u64, "acceptor", "acceptors")),
+        let ((_, missing), noun) = (self.voters(), self.member_noun());
+        let left = match self.cluster.tolerance(self.now).voters {
+            None | Some(0) => format!("no other {noun} may fail now"),
+            Some(spare) => format!("{spare} more may fail"),
         };
         let ended = |id: u16| {
             self.cluster.starts(Role::Acceptor, id).all(ObservedProcess::has_ended)
@@ -148,24 +166,26 @@ impl ClusterJudge<'_> {
                 "the order has left this cluster, so its members can no longer change. Restart it only if the \
                  migration has not finished, or somebody still needs the earlier values"
                     .into()
-            } else if self.cluster.members.is_some() {
+            } else if self.is_partly_heard(id) {
                 format!(
-                    "restart it. If it runs, check the network. If its host is lost for good, run `paxos member \
-                     replace {} {id} HOST`",
+                    "open both UDP ports of the node in the firewall of its host; `paxos doctor {}` on all hosts \
+                     at once tests them. If that host runs separate roles, start its acceptor",
                     self.conf()
                 )
-            } else if self.is_node(id) {
+            } else if self.cluster.is_node(id) {
                 format!(
-                    "restart it: {}. If it runs, check the network. If its host is lost for good, run `paxos \
-                     member replace {} {id} HOST`",
-                    self.command(Role::Acceptor, id),
+                    "restart it on its host: {}. If it runs, check the network{}. If its host is lost for good, run \
+                     `paxos member replace {} {id} HOST`",
+                    self.start_commands(&[id]),
+                    self.key_hint(),
                     self.conf()
                 )
             } else {
                 format!(
-                    "restart it: {}. If it runs, check the network. If its host is lost for good, start the same id on another host with an empty \
+                    "restart it: {}. If it runs, check the network{}. If its host is lost for good, start the same id on another host with an empty \
                      directory; it joins by itself",
-                    self.command(Role::Acceptor, id)
+                    self.command(Role::Acceptor, id),
+                    self.key_hint()
                 )
             };
             self.findings.problem("acceptor-missing", format!("{}; {left}", self.absence(id)), advice);

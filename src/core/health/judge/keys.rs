@@ -90,19 +90,23 @@ impl ClusterJudge<'_> {
         let foreign: BTreeSet<String> = foreign
             .map(|(host, key)| format!("{} authenticates packets with {key}", cluster.host(host)))
             .collect();
-        let servers = cluster.live(Role::Proposer, self.now).chain(cluster.live(Role::Acceptor, self.now));
-        let refusing: Vec<_> = servers.filter(|server| server.new_refusals() > 0).collect();
-        let message = if !foreign.is_empty() {
-            format!("the keys differ between hosts: {}", abridged(&Vec::from_iter(foreign)))
-        } else if !refusing.is_empty() {
-            format!(
-                "the keys may differ between hosts: acceptors are missing, and packets are refused by {}",
-                senders(refusing)
-            )
-        } else {
-            return;
-        };
-        self.findings.problem("keys-conflict", message, COPY);
+        if !foreign.is_empty() {
+            let message = format!("the keys differ between hosts: {}", abridged(&Vec::from_iter(foreign)));
+            self.findings.problem("keys-conflict", message, COPY);
+        }
+    }
+
+    /// A further sentence of advice for a missing acceptor. Servers count the packets that they refuse,
+    /// but not why, so the count proves no conflict of keys.
+    pub(super) fn key_hint(&self) -> &'static str {
+        let mut servers =
+            [Role::Proposer, Role::Acceptor].into_iter().flat_map(|role| self.cluster.live(role, self.now));
+        match !self.cluster.conf.keys.is_empty() && servers.any(|server| server.new_refusals() > 0) {
+            true => {
+                ". Some packets are refused, and the servers' logs say whether for late answers or another key"
+            }
+            false => "",
+        }
     }
 }
 
@@ -131,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_point_to_the_keys_only_while_an_acceptor_is_missing() {
+    fn only_a_packet_with_another_key_proves_a_conflict() {
         let mut scene = Scene::healthy();
         scene.cluster.conf.keys = vec![wire::HeldKey { id: 1, fingerprint: 7.into() }];
         let refuse =
@@ -141,6 +145,9 @@ mod tests {
         scene.silence(scene.key(Role::Acceptor, 3));
         scene.pass(5 * S);
         refuse(&mut scene);
+        assert_eq!(scene.problems(), ["acceptor-missing"]);
+        assert!(scene.told("acceptor-missing").1.contains("another key"));
+        scene.refuse(3, wire::Refusal::Forged { key: 1 });
         assert_eq!(scene.problems(), ["acceptor-missing", "keys-conflict"]);
     }
 }

@@ -13,7 +13,9 @@ use wire::status::state;
 impl ClusterJudge<'_> {
     pub(super) fn leaders(&mut self) {
         let live: Vec<&ObservedProcess> = self.cluster.live(Role::Proposer, self.now).collect();
-        if live.is_empty() {
+        if live.is_empty() && self.cluster.has_only_nodes() && !self.has_majority() {
+            return; // `no-majority` names the nodes.
+        } else if live.is_empty() {
             let advice =
                 format!("start one: {}. If one runs, check the network", self.command(Role::Proposer, 1));
             self.findings.problem("no-leader", "no proposer is responding", advice);

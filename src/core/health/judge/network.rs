@@ -4,7 +4,7 @@ use super::{ClusterJudge, senders};
 use crate::health::cluster::Deafness;
 use crate::health::finding::Remedy;
 use crate::health::process::ObservedProcess;
-use crate::health::strangers::StrangerReason;
+use crate::health::strangers::{Stranger, StrangerReason};
 use crate::text::{abridged, counted, span};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -50,8 +50,8 @@ impl ClusterJudge<'_> {
                 (true, _) => format!("{names} on host {host} hear {whom}, though others there do"),
             };
             let advice = if deaf.iter().any(|process| process.refuses_all()) {
-                "it refuses all packets that arrive, and its log says why: compare `key` and the release with the \
-                 others"
+                "it refuses all packets that arrive, and its log says why. If answers come too late, give the host \
+                 more processor time. Otherwise compare `key` and the release with the others"
                     .into()
             } else {
                 format!(
@@ -74,6 +74,7 @@ impl ClusterJudge<'_> {
                 && process.is_silent(self.now)
                 && !process.has_ended()
                 && !process.is_transient()
+                && !(self.is_absent_node(process.sender.id) && cluster.is_part_of_node(process))
                 && (process.sender.role != Role::Learner || cluster.halted(process.sender.id).is_none())
                 && !cluster.other_starts(process).any(|other| !other.is_silent(self.now))
         };
@@ -158,6 +159,13 @@ impl ClusterJudge<'_> {
         }
     }
 
+    /// A busy process misses a challenge now and then. That is over once it reports again, or has ended.
+    fn was_only_late(&self, stranger: &Stranger) -> bool {
+        let is_sender =
+            |process: &ObservedProcess| process.address == stranger.from && !process.is_silent(self.now);
+        self.now > stranger.last + 3 * self.cluster.period() || self.cluster.processes().any(is_sender)
+    }
+
     pub(super) fn strangers(&mut self) {
         for stranger in &self.cluster.strangers {
             let (from, packets) = (stranger.from, counted(stranger.packets, "packet", "packets"));
@@ -183,14 +191,16 @@ impl ClusterJudge<'_> {
                     ),
                     "run the same release on all hosts: different packet formats are incompatible",
                 ),
+                StrangerReason::Refused(Refusal::Unanswered { .. } | Refusal::Replayed { .. })
+                    if self.was_only_late(stranger) => {}
                 StrangerReason::Refused(Refusal::Unanswered { .. } | Refusal::Replayed { .. }) => self.findings.warning(
                     "unanswered",
                     format!(
                         "{packets} from {from} were ignored: their sender does not answer a liveness \
-                         check, so they may be a replay"
+                         check in time"
                     ),
-                    "if a process of the cluster runs there, it does not hear this host: run `paxos \
-                     doctor` on both",
+                    "if a process of the cluster runs there, it is starved of processor time, or does not hear \
+                     this host: run `paxos doctor` on both. Otherwise the packets may be a replay",
                 ),
                 StrangerReason::Refused(refusal @ (Refusal::Sealed { .. } | Refusal::Forged { .. } | Refusal::Unsealed)) => self.findings.warning(
                     "unreadable",

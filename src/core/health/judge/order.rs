@@ -2,7 +2,7 @@
 
 use super::ClusterJudge;
 use crate::health::finding::Remedy;
-use crate::health::process::ObservedProcess;
+use crate::health::process::{LAG_MAX, ObservedProcess};
 use crate::text::{abridged, counted, grouped, list, rate, span};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -11,9 +11,6 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use wire::Role;
 use wire::status::state;
-
-/// Instances that a learner may be behind and still keep up: twice the leader's pipeline.
-const LAG_MAX: u64 = 2 * crate::limits::PIPELINE;
 
 impl ClusterJudge<'_> {
     /// Whether all follow one log, and found the same in it.

@@ -59,6 +59,16 @@ impl ClusterJudge<'_> {
         self.cluster.retention(self.now).map_or(0, |retention| retention.replicas.get().into())
     }
 
+    /// Whether so many unheard replicas can be those of absent nodes, which have their own findings.
+    fn accounts_for(&self, unheard: usize) -> bool {
+        let nodes = self.cluster.nodes(self.now);
+        let (absent, present): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| self.is_absent_node(node.id));
+        let mut replicas = self.cluster.of_role(Role::Learner).filter(|learner| learner.replica.is_some());
+        replicas.all(|replica| self.cluster.is_part_of_node(replica))
+            && present.iter().all(|node| node.replica.is_some())
+            && unheard <= absent.len()
+    }
+
     /// Compares the replicas that answer with those that the log knows.
     pub(super) fn service(&mut self) {
         let cluster = self.cluster;
@@ -86,7 +96,7 @@ impl ClusterJudge<'_> {
                 ),
             );
             self.findings.suggest([Remedy::StartReplicas, Remedy::RepairNetwork]);
-        } else if heard < recorded {
+        } else if heard < recorded && !self.accounts_for(recorded - heard) {
             self.findings.warning(
                 "replica-missing",
                 format!("{} saved in this log, but only {heard} can be reached", counted(recorded as u64, "replica has", "replicas have")),

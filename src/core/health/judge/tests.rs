@@ -1,4 +1,5 @@
 mod deaf;
+mod nodes;
 
 use super::*;
 use crate::health::scene::{ID, S, Scene};
@@ -14,7 +15,7 @@ fn contains(text: &str, parts: &[&str]) {
 
 #[test]
 fn the_documentation_explains_each_kind_where_it_belongs() {
-    let page = include_str!("../../../../docs/operate/watching.md");
+    let page = include_str!("../../../../docs/reference/findings.md");
     let (problems, warnings) = page.split_once("Warnings do not change").expect("both are there");
     for &(kind, severity) in KINDS {
         let row = format!("\n| `{kind}` |");
@@ -119,17 +120,9 @@ fn no_advice_changes_the_members_with_the_file_from_before_a_move() {
 
 #[test]
 fn a_lone_node_is_told_how_to_get_a_standby() {
-    for (acceptors, advice) in
-        [(&[1][..], "`paxos member add 'my conf' HOST`"), (&[1, 2, 3], "`paxos member replace`")]
-    {
-        let mut scene = Scene::empty();
-        (scene.cluster.conf.acceptors, scene.cluster.conf.path) = (acceptors.into(), "my conf".into());
-        let mut tag = crate::node::NodeTag::new(1);
-        scene.join((Role::Acceptor, 1, tag.stamp(0)), |status| status.state = state::MEMBER.into());
-        scene.join((Role::Proposer, 1, tag.stamp(0)), |_| {});
-        scene.pass(5 * S);
-        contains(&scene.told("no-standby").1, &[advice]);
-    }
+    let mut scene = Scene::nodes(1);
+    scene.cluster.conf.path = "my conf".into();
+    contains(&scene.told("no-standby").1, &["`paxos member add 'my conf' HOST`"]);
 }
 
 #[test]

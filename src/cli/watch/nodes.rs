@@ -1,0 +1,49 @@
+//! The table of `paxos status` that has one row for each node.
+
+use super::columns::{TableColumn, fit, number, words};
+use super::table::{key_cell, service_cell};
+use paxos_core::health::cluster::ObservedNode;
+use paxos_core::protocol::Nanos;
+use paxos_core::text::{bytes, grouped, span};
+use std::time::Duration;
+
+const COLUMNS: [TableColumn; 13] = [
+    words("NODE", 9),
+    words("ADDRESS", 9),
+    words("STATE", 9),
+    words("VOTE", 9),
+    words("REPLICA", 9),
+    words("SERVICE", 7),
+    number("DECIDED", 6),
+    number("LAG", 8),
+    number("KEEPS", 4),
+    number("FREE", 3),
+    number("UP", 5),
+    number("VERSION", 2),
+    number("KEY", 1),
+];
+
+pub fn node_lines(nodes: &[ObservedNode<'_>], width: Option<usize>, now: Nanos) -> Vec<String> {
+    fit(&COLUMNS, &nodes.iter().map(|node| cells(node, now)).collect::<Vec<_>>(), width)
+}
+
+fn cells(node: &ObservedNode<'_>, now: Nanos) -> [String; COLUMNS.len()] {
+    let acceptor = node.acceptor.filter(|acceptor| !acceptor.is_silent(now));
+    let status = acceptor.map(|acceptor| &acceptor.last.status);
+    let cells = [
+        Some(node.id.to_string()),
+        node.address.clone(),
+        Some(node.state.into()),
+        Some(node.vote.into()),
+        node.replica.map(String::from),
+        node.learner.and_then(|learner| service_cell(learner.replica.as_ref()?.service?)),
+        status.map(|status| grouped(status.decided_until.get())),
+        acceptor.map(|acceptor| grouped(acceptor.lag())),
+        status.map(|status| bytes(status.kept_bytes.get())),
+        status.map(|status| bytes(status.free.get())),
+        status.map(|status| span(Duration::from_millis(status.up_ms.get()))),
+        acceptor.map(|acceptor| acceptor.version()),
+        acceptor.and_then(key_cell),
+    ];
+    cells.map(|cell| cell.unwrap_or_else(|| "-".into()))
+}

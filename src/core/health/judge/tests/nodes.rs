@@ -1,0 +1,127 @@
+use super::*;
+use crate::health::readiness::{Demand, readiness};
+use wire::{MemberList, Refusal, Retention, Seat, SeatReport};
+
+/// The first line of the status, and the kinds of all findings.
+fn verdict(scene: &Scene) -> String {
+    let kinds = [scene.problems(), scene.warnings()].concat();
+    format!("{} {kinds:?}", scene.cluster.summary(scene.now)).replace('"', "")
+}
+
+fn record_replicas(scene: &mut Scene, count: u16) {
+    let (role, id, incarnation) = scene.key(Role::Proposer, 1);
+    let retention = Retention { replicas: count.into(), level: 2, ..Retention::new_zeroed() };
+    scene.packet(ProcessId { role, id, incarnation }, ID, crate::health::scene::LOG, &retention);
+    for key in scene.cluster.processes().map(ObservedProcess::key).collect::<Vec<_>>() {
+        scene.say(key, |status| status.version_minor = 3.into());
+    }
+}
+
+fn list_members(scene: &mut Scene) -> &mut MemberList {
+    let nodes = scene.cluster.local.nodes.clone();
+    scene.cluster.members.insert(MemberList { nodes, ..MemberList::default() })
+}
+
+#[test]
+fn a_dead_node_is_one_finding_and_so_is_an_outage() {
+    let mut scene = Scene::nodes(3);
+    record_replicas(&mut scene, 3);
+    assert_eq!(verdict(&scene), "working, 1 more node may fail []");
+    scene.kill(3);
+    assert_eq!(verdict(&scene), "working, no spare [acceptor-missing]");
+    contains(&scene.told("acceptor-missing").0, &["node 3 at 10.0.0.3:4000 has been silent"]);
+    scene.kill(2);
+    assert_eq!(verdict(&scene), "down [no-majority]");
+    let advice = scene.told("no-majority").1;
+    contains(&advice, &["your program", "`paxos node 2 paxos.conf`", "`paxos recover 1 paxos.conf --alone`"]);
+    assert!(!advice.contains("paxos member"), "{advice}");
+    scene.kill(1);
+    assert_eq!(verdict(&scene), "down [no-majority]");
+}
+
+#[test]
+fn advice_never_starts_a_node_with_the_directory_of_another() {
+    let mut scene = Scene::nodes(3);
+    scene.kill(3);
+    for (own, command) in [(3, "`paxos node 'my data'`"), (1, "`paxos node DIR`")] {
+        scene.cluster.local.home = Some((own, "my data".into()));
+        contains(&scene.told("acceptor-missing").1, &[command]);
+    }
+}
+
+#[test]
+fn a_closed_port_is_told_from_a_dead_node() {
+    let mut scene = Scene::nodes(3);
+    scene.silence(scene.key(Role::Acceptor, 3));
+    scene.pass(5 * S);
+    assert_eq!(verdict(&scene), "working, no spare [acceptor-missing]");
+    contains(&scene.told("acceptor-missing").1, &["open both UDP ports"]);
+}
+
+#[test]
+fn followers_that_hear_only_the_leader_are_no_spare() {
+    let mut scene = Scene::nodes(3);
+    for (id, heard) in [(2, 0b011), (3, 0b101)] {
+        scene.change(scene.key(Role::Proposer, id), |status| status.heard = heard.into());
+    }
+    scene.pass(2 * S);
+    assert_eq!(verdict(&scene), "working, no spare [low-tolerance]");
+    contains(&scene.told("low-tolerance").0, &["node 2 does not hear node 3"]);
+    assert!(readiness(&scene.cluster, 2, Demand::Spare, scene.now).is_err());
+}
+
+#[test]
+fn a_newcomer_that_never_starts_is_a_problem_if_its_vote_is_needed() {
+    assert_eq!(verdict(&Scene::nodes(2)), "working, no spare [no-spare]");
+    for (voters, expected) in
+        [(2, "working, no spare [low-tolerance, joining]"), (3, "working, 1 more node may fail [joining]")]
+    {
+        let mut scene = Scene::nodes(voters);
+        let node = crate::members::founder(9, "typo".into(), [4000, 4001]);
+        list_members(&mut scene).nodes.push(wire::ListedNode { seat: Seat::Joining, ..node });
+        assert_eq!(verdict(&scene), expected);
+        contains(&scene.told("joining").1, &["`paxos node 9 --join 10.0.0.1:4000`"]);
+    }
+}
+
+#[test]
+fn a_node_that_is_being_replaced_serves_but_is_not_ready() {
+    let mut scene = Scene::nodes(3);
+    let next = wire::NextHost { host: "db4".into(), ports: [4000, 4001], since: 2 };
+    list_members(&mut scene).nodes[1].successor = Some(next);
+    assert_eq!(verdict(&scene), "working, 1 more node may fail [joining]");
+    let is_ready = |demand| readiness(&scene.cluster, 2, demand, scene.now).is_ok();
+    assert_eq!([Demand::Service, Demand::Quorum].map(is_ready), [true, false]);
+}
+
+#[test]
+fn an_outdated_configuration_is_named_until_it_is_corrected() {
+    let mut scene = Scene::nodes(3);
+    list_members(&mut scene);
+    scene.cluster.local.founders = vec![1];
+    let key = scene.key(Role::Acceptor, 1);
+    scene.detail(key, &SeatReport { could_found: 1, ..SeatReport::new_zeroed() }, b"db9");
+    contains(&scene.told("could-found").1, &["`founders 1`"]);
+    contains(&scene.told("address-differs").0, &["at db9", "has 10.0.0.1:4000"]);
+    scene.detail(key, &SeatReport::new_zeroed(), b"");
+    assert_eq!(scene.findings(), []);
+}
+
+#[test]
+fn a_dead_node_hides_no_other_missing_replica() {
+    let mut scene = Scene::nodes(3);
+    record_replicas(&mut scene, 4);
+    scene.kill(3);
+    assert_eq!(scene.warnings(), ["replica-missing"]);
+}
+
+#[test]
+fn a_late_answer_is_no_replay() {
+    let mut scene = Scene::nodes(3);
+    scene.refuse(2, Refusal::Unanswered { questions: 9 });
+    assert_eq!(scene.findings(), []);
+    scene.refuse(7, Refusal::Unanswered { questions: 9 });
+    assert_eq!(scene.warnings(), ["unanswered"]);
+    scene.pass(4 * S);
+    assert_eq!(scene.findings(), []);
+}
