@@ -9,7 +9,7 @@ import sys
 import time
 import unittest
 
-from cluster import LONG, PAXOS, ROOT, Cluster, is_ready, until
+from cluster import LONG, PAXOS, ROOT, Cluster, is_ready, request, until
 
 PROXY = "10.77.1.1"
 URL = f"http://{PROXY}:8080"
@@ -126,3 +126,28 @@ class Clients(unittest.TestCase):
         until("the browser has all", lambda: browser.evaluate("seen.length") >= len(lines), LONG)
         self.assertEqual(browser.evaluate("seen"), lines)
         print(f"{len(lines)} values, {counts}")
+
+    def test_ten_windows_show_the_page_once_their_token_is_right(self):
+        cluster = Cluster(1)
+        self.addCleanup(cluster.close)
+        (cluster.path / "tokens").write_text(f"read {'r' * 16}")
+        port = cluster.gateway(2, "--tokens=tokens")
+        until("the gateway is ready", lambda: is_ready(port))
+        browser = cluster.browser("127.0.0.1")
+        self.addCleanup(browser.end)
+
+        def shows(text):
+            until(text, lambda: text in browser.evaluate("document.body?.innerText ?? ''"))
+
+        windows = []
+        for token in "w" + "r" * 10:
+            browser.session = None
+            browser.attach()
+            browser.ask("Emulation.setFocusEmulationEnabled", enabled=True)  # It stays visible.
+            browser.ask("Page.navigate", url=f"http://127.0.0.1:{port}/#token={token * 16}")
+            shows("working, no spare" if token == "r" else "does not know this token")
+            windows.append(browser.session)
+        request(cluster.port(1), "/v1/values", b"for all windows")
+        for window in windows[1:]:
+            browser.session = window
+            shows("for all windows")

@@ -33,6 +33,7 @@ class Page(unittest.TestCase):
         watched = cluster.urls()[leader % 3]
         browser.ask("Page.navigate", url=watched)
         shows_the_leader()
+        shows("verdict", "working, 1 more node may fail")
         gateways = remote.Remote([cluster.urls()[leader - 1], watched], timeout=LONG)
         producer, reader = gateways.producer(7), gateways.values()
         positions = producer.submit(MARKUP)
@@ -48,13 +49,20 @@ class Page(unittest.TestCase):
         shows("values", "0xff00")
         shows("members", "not heard")
         shows("findings", "Remedy: ")
+        shows("verdict", "working, no spare")
+        shows("readers", "127.0.0.1:")
         shows_the_leader()
+        until("one node is one finding", lambda: content("findings").count("problem: ") == 1)
+        browser.evaluate("document.querySelector('code').click(); document.querySelector('summary').click()")
+        before = content("findings").partition("Remedy")[0]
+        until("the page has refreshed", lambda: before not in content("findings"))
+        self.assertEqual(browser.evaluate("String(getSelection())"), f"paxos node {leader} paxos.conf")
 
         for scheme, width in ("light", 1200), ("dark", 1200), ("light", 360):
             browser.ask(
                 "Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}]
             )
-            size = {"width": width, "height": 900, "deviceScaleFactor": 1, "mobile": width < 500}
+            size = {"width": width, "height": 1000, "deviceScaleFactor": 1, "mobile": width < 500}
             browser.ask("Emulation.setDeviceMetricsOverride", **size)
             browser.picture(cluster.path / f"{scheme}-{width}.png")
             self.assertLessEqual(browser.evaluate("document.documentElement.scrollWidth"), width)

@@ -3,31 +3,60 @@
 
 const SECONDS = 120; // the span of the charts
 const ROWS = 12; // of readers, and of values
-const FLOOD = 300; // with more values in a second, the page only samples them
+const QUIET = 500; // milliseconds without a further value, after which the order has no more
+const SHOWN = 20000; // characters of an expanded value
 
 const byId = (id) => document.getElementById(id);
 const whole = (number) => Math.round(number).toLocaleString("en");
 const milliseconds = (seconds) => `${Number((seconds * 1000).toPrecision(2))} ms`;
 
+function size(bytes) {
+  const power = Math.min(4, Math.floor(Math.log2(bytes || 1) / 10));
+  return `${Number((bytes / 1024 ** power).toPrecision(3))} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
 // A token in the fragment of the address never reaches a server's log.
 let token = new URLSearchParams(location.hash.slice(1)).get("token") ?? sessionStorage.getItem("token");
 const samples = [];
 let counters = null;
-let source = null;
-let values = [];
-let received = 0;
+let decided = null;
+let valueReads = 0; // how many more refreshes read the newest values
 
-function element(tag, text, className = "") {
-  return Object.assign(document.createElement(tag), { textContent: text, className });
+// The content is a text, an element, or a list of both.
+function element(tag, content, className = "") {
+  const made = Object.assign(document.createElement(tag), { className });
+  made.append(...[content].flat());
+  return made;
 }
 
-// A cell is its text, or its text and its class.
+// Changes only what differs, so that a refresh keeps the selection and the focus.
+function patch(parent, children) {
+  children.forEach((child, at) => {
+    const old = parent.childNodes[at];
+    if (!old) parent.append(child);
+    else if (old.nodeName !== child.nodeName || old.className !== child.className) old.replaceWith(child);
+    else if (old.nodeType === Node.ELEMENT_NODE) patch(old, [...child.childNodes]);
+    else if (old.data !== child.data) old.data = child.data;
+  });
+  while (parent.childNodes.length > children.length) parent.lastChild.remove();
+}
+
+// A cell is its content, or its content and its class.
 function fill(id, rows) {
-  byId(id).replaceChildren(...rows.map((cells) => {
-    const row = document.createElement("tr");
-    row.append(...cells.map((cell) => element("td", ...[cell].flat())));
-    return row;
-  }));
+  patch(byId(id), rows.map((cells) => element("tr", cells.map((cell) => element("td", ...[cell].flat())))));
+}
+
+function withCommands(text) {
+  const command = (part) => Object.assign(element("code", part), { title: "Copy", tabIndex: 0, role: "button" });
+  return text.split("`").map((part, at) => (at % 2 ? command(part) : part));
+}
+
+function copyCommand({ target, key }) {
+  if (target.nodeName !== "CODE" || (key && key !== "Enter")) return;
+  getSelection().selectAllChildren(target);
+  // A page without TLS has no `navigator.clipboard`.
+  target.toggleAttribute("data-copied", document.execCommand("copy"));
+  setTimeout(() => target.removeAttribute("data-copied"), 1500);
 }
 
 function showVerdict(text, className) {
@@ -35,53 +64,50 @@ function showVerdict(text, className) {
   document.title = `paxos: ${text}`;
 }
 
-async function get(path) {
+async function request(path) {
   const headers = token ? { Authorization: `Bearer ${token}` } : {};
-  const response = await fetch(path, { headers, signal: AbortSignal.timeout(5000) });
-  const body = await response.json();
-  if (!response.ok) throw Object.assign(new Error(body.detail), { status: response.status });
-  return body;
+  // With a cache, the browser would let only one tab at a time ask for a path.
+  const response = await fetch(path, { headers, cache: "no-store", signal: AbortSignal.timeout(10000) });
+  if (!response.ok) throw Object.assign(new Error((await response.json()).detail), { status: response.status });
+  return response;
 }
 
 function showFindings(status) {
-  const problems = `${status.problems} problem${status.problems === 1 ? "" : "s"}`;
-  showVerdict(status.healthy ? "healthy" : problems, status.healthy ? "good" : "problem");
+  const isDown = [status, ...status.services].some((one) => one.failure_tolerance === null);
+  showVerdict(status.summary, isDown ? "problem" : status.healthy ? "good" : "warning");
   byId("findings-card").hidden = status.findings.length === 0;
-  byId("findings").replaceChildren(...status.findings.map((finding) => {
-    const item = document.createElement("li");
-    item.append(element("b", `${finding.severity}: `, finding.severity), finding.message);
-    item.append(element("p", `Remedy: ${finding.advice}`, "advice"));
-    return item;
-  }));
+  patch(byId("findings"), status.findings.map((finding) => element("li", [
+    element("b", `${finding.severity}: `, finding.severity),
+    finding.message,
+    element("p", withCommands(`Remedy: ${finding.advice}`), "advice"),
+  ])));
 }
 
-function showMembers(status, members) {
-  const heard = (role, id) => status.processes.find((one) => one.role === role && one.id === id && !one.silent);
-  const proposers = status.processes.filter((one) => one.role === "proposer" && !one.silent);
-  const ids = new Set([...members.map((one) => one.id), ...proposers.map((one) => one.id)]);
-  fill("members", [...ids].sort((a, b) => a - b).map((id) => {
-    const member = members.find((one) => one.id === id);
-    const [acceptor, proposer] = [heard("acceptor", id), heard("proposer", id)];
-    let state = [proposer ? "follower" : "acceptor"];
-    if (member && !acceptor) state = ["not heard", "problem"];
-    else if (status.leader === `P${id}`) state = ["leader", "good"];
-    else if (acceptor && !acceptor.state.includes("member")) state = ["joining", "warning"];
-    const process = acceptor ?? proposer;
-    return [id, member?.address ?? process?.address ?? "", state, [process ? whole(process.decided_until) : "", "number"]];
-  }));
+function showNodes(status) {
+  const colours = { leads: "good", follows: "", ready: "", "–": "", "catches up": "warning", stopped: "warning" };
+  const word = (text) => [text, colours[text] ?? "problem"];
+  const figure = (number, format) => [number === null ? "–" : format(number), "number extra"];
+  fill("members", status.nodes.map((node) => [
+    node.id, node.address ?? "–", word(node.state), node.vote, word(node.replica ?? "–"), [node.version ?? "–", "extra"],
+    figure(node.lag, whole), figure(node.kept_bytes, size), figure(node.free_bytes, size),
+  ]));
 }
 
 function showReaders(status, gateway) {
-  const readers = status.processes.filter((one) => one.role === "learner");
+  const isOfNode = (learner) => status.nodes.some((node) => node.replica && node.id === learner.id);
+  const readers = status.processes.filter((one) => one.role === "learner" && !isOfNode(one));
   readers.sort((a, b) => b.lag - a.lag || a.id - b.id);
+  byId("readers-card").hidden = readers.length === 0;
   fill("readers", readers.slice(0, ROWS).map((one) => {
-    let state = [one.replica ? "replica" : "learner"];
-    if (one.silent) state = ["not heard", "problem"];
-    else if (one.replica && !one.replica.ready) state = ["replica, not ready", "warning"];
-    return [one.id, state, [whole(one.decided_per_s ?? 0), "number"], [whole(one.lag), "number"]];
+    let kind = `${one.replica ? "replica" : "learner"} ${one.id}`;
+    if (one.state.includes("passive")) kind = "gateway or passive learner";
+    if (one.silent) kind = [`${kind}, not heard`, "problem"];
+    else if (one.replica && !one.replica.ready) kind = [`${kind}, not ready`, "warning"];
+    return [one.address, kind, [one.version, "extra"], [whole(one.decided_per_s ?? 0), "number extra"], [whole(one.lag), "number"]];
   }));
   const hidden = readers.length > ROWS ? `${whole(readers.length - ROWS)} more lag no further. ` : "";
-  byId("more-readers").textContent = `${hidden}Lag counts instances. HTTP readers of this gateway: ${whole(gateway.readers)}.`;
+  const here = "readers" in gateway ? ` HTTP readers of this gateway: ${whole(gateway.readers)}.` : "";
+  byId("more-readers").textContent = `${hidden}Lag counts instances.${here}`;
 }
 
 // Draws one line for each field. A second without a figure leaves a gap.
@@ -111,51 +137,69 @@ function addSample(rate, post, sync) {
   draw("latency", ["post", "sync"], milliseconds, 0.001);
 }
 
-function showValues() {
-  byId("no-values").hidden = values.length > 0;
-  fill("values", values.map((one) => [one.position, one.client, one.text]).reverse());
+// A browser has six connections to a host for all its tabs, so the page keeps no stream open.
+async function readNewestValues() {
+  const response = await request(`v1/values?last=${ROWS}&limit=${ROWS}`);
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let text = "";
+  for (let piece = ""; piece !== undefined; ) {
+    text += piece;
+    const timer = (!text || text.endsWith("\n")) && setTimeout(() => reader.cancel().catch(() => {}), QUIET);
+    piece = (await reader.read()).value;
+    clearTimeout(timer);
+  }
+  return text.split("\n").filter(Boolean).map((line) => JSON.parse(line));
 }
 
-function followValues() {
-  const query = new URLSearchParams({ last: ROWS, ...(token && { access_token: token }) });
-  source = new EventSource(`v1/values?${query}`);
-  let fresh = [];
-  source.onmessage = (event) => {
-    const { position, client, command, value = command, bytes } = JSON.parse(event.data);
-    const text = value === undefined ? `0x${bytes.slice(0, 200)}` : JSON.stringify(value.slice(0, 200)).slice(1, -1);
-    values = fresh = [...fresh, { position, client, text: text.replaceAll('\\"', '"') }].slice(-ROWS);
-    if (++received > FLOOD) source.close();
-  };
+async function showValues(status) {
+  const isPaused = () => byId("pause").checked || byId("values").querySelector("[open]");
+  const acceptors = status.processes.filter((one) => one.role === "acceptor");
+  const now = acceptors.map((one) => one.decided_until).join();
+  // The gateway may be a little behind the acceptors, so a change is followed by a second read.
+  if (now !== decided) [decided, valueReads] = [now, 2];
+  if (valueReads === 0 || document.hidden || isPaused() || status.failure_tolerance === null) return;
+  const values = await readNewestValues();
+  if (isPaused()) return;
+  valueReads -= 1;
+  byId("values-note").textContent = values.length > 0 ? "The list pauses while a value is expanded." : "There is no value yet.";
+  fill("values", values.reverse().map(({ position, client, command, bytes, value = command ?? `0x${bytes}` }) => {
+    const line = JSON.stringify(value.slice(0, 200)).slice(1, -1).replaceAll('\\"', '"');
+    const text = value.length > SHOWN ? `${value.slice(0, SHOWN)}…` : value;
+    return [position, [client, "extra"], element("details", [element("summary", line), element("pre", text)])];
+  }));
 }
 
 async function refresh() {
   try {
-    const [status, { members }, gateway] = await Promise.all(["v1/status", "v1/members", "v1/gateway"].map(get));
+    const get = async (path) => (await request(path)).json();
+    const [status, gateway] = await Promise.all(["v1/status", "v1/gateway"].map(get));
     document.querySelector("main").className = "";
     byId("login").hidden = true;
     byId("cluster").textContent = status.cluster;
     const leader = status.leader ? `node ${status.leader.slice(1)} leads` : "nobody leads";
     byId("summary").textContent = status.level ? `${leader} · protocol level ${status.level}` : leader;
     showFindings(status);
-    showMembers(status, members);
+    showNodes(status);
     showReaders(status, gateway);
     const posts = counters ? gateway.posts_total - counters.posts_total : 0;
     const syncs = status.processes.filter((one) => !one.silent && one.syncs > 0).map((one) => one.sync_p99_s);
     const post = posts > 0 ? (gateway.post_seconds_total - counters.post_seconds_total) / posts : null;
     addSample(status.values_per_s, post, syncs.length > 0 ? Math.max(...syncs) : null);
     counters = gateway;
-    received = 0;
-    if (!source || source.readyState === EventSource.CLOSED) followValues();
+    const hasValues = "posts_total" in gateway; // A service's gateway has none.
+    byId("values-card").hidden = byId("post-legend").hidden = !hasValues;
+    if (hasValues) await showValues(status).catch((error) => (byId("values-note").textContent = error.message));
   } catch (error) {
     // What the page shows is old now, and must not pass for the present.
     const needsToken = error.status === 401 || (error.status === 403 && token !== null);
     document.querySelector("main").className = "stale";
     byId("login").hidden = !needsToken;
+    const refusal = error.status === 403 ? "This token may not read." : "The gateway does not know this token.";
+    byId("login-error").textContent = token ? refusal : "";
     showVerdict(needsToken ? "needs a token" : "no answer from the gateway", "warning");
     byId("summary").textContent = error.status && !needsToken ? error.message : "";
     addSample(null, null, null);
   }
-  showValues();
   setTimeout(refresh, 1000);
 }
 
@@ -164,4 +208,5 @@ byId("login").onsubmit = (event) => {
   token = byId("token").value.trim();
   sessionStorage.setItem("token", token);
 };
+byId("findings").onclick = byId("findings").onkeydown = copyCommand;
 refresh();
