@@ -21,7 +21,8 @@ impl ClusterView {
             }
         }
         let has_proposer = self.live(Role::Proposer, now).next().is_some();
-        Tolerance { voters: self.quorums(now).tolerance().filter(|_| has_proposer), services }
+        let voters = self.quorums(now).tolerance().filter(|_| has_proposer);
+        Tolerance { voters: voters.or(self.has_working_leader(now).then_some(0)), services }
     }
 
     /// Who could lead with whom. Separate acceptors may start before any proposer, and then only have to hear
@@ -49,6 +50,19 @@ impl ClusterView {
             }
         }
         quorums
+    }
+
+    /// A voter that lags is no spare, but its votes count. So a cluster that depends on it is not down.
+    fn has_working_leader(&self, now: Nanos) -> bool {
+        self.leader(now).is_some_and(|leader| {
+            let votes = self.conf.acceptors.iter().enumerate().filter(|(at, id)| {
+                leader.last.status.heard.get() & 1 << at != 0
+                    && self.running(Role::Acceptor, **id, now).is_some_and(|voter| {
+                        voter.is(state::MEMBER) && !voter.is(state::FULL) && !voter.misses_leader()
+                    })
+            });
+            2 * votes.count() > self.conf.acceptors.len()
+        })
     }
 
     fn service_tolerance(&self, name: ServiceName, now: Nanos) -> Option<usize> {

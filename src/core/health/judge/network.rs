@@ -78,7 +78,7 @@ impl ClusterJudge<'_> {
                 && (process.sender.role != Role::Learner || cluster.halted(process.sender.id).is_none())
                 && !cluster.other_starts(process).any(|other| !other.is_silent(self.now))
         };
-        for process in cluster.processes().filter(is_missed) {
+        for process in cluster.processes().filter(is_missed).collect::<Vec<_>>() {
             let silence = span(process.silence(self.now));
             self.findings.problem(
                 "silent",

@@ -125,3 +125,11 @@ fn a_late_answer_is_no_replay() {
     scene.pass(4 * S);
     assert_eq!(scene.findings(), []);
 }
+
+#[test]
+fn a_cluster_that_needs_a_lagging_voter_is_not_down() {
+    let mut scene = Scene::nodes(3);
+    scene.change(scene.key(Role::Acceptor, 2), |status| status.decided_until = 900.into());
+    scene.kill(3);
+    assert_eq!(verdict(&scene), "working, no spare [acceptor-missing]");
+}
