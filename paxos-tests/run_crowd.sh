@@ -41,7 +41,7 @@ shown=$(sed -E 's/([0-9])([0-9]{3})$/\1,\2/' <<<"$n")
 begun=${EPOCHREALTIME/./}
 "$paxos" status paxos.conf >status.txt 2>>logs/status.log || problem "status finds a problem: $(tail -n 2 status.txt)"
 say "status took $(milliseconds_since "$begun") ms for $(wc -l <status.txt) lines"
-grep -q " $shown learners" status.txt || problem "status does not count $shown learners: $(head -n 1 status.txt)"
+grep -q " $shown learners" status.txt || problem "status does not count $shown learners: $(head -n 2 status.txt)"
 (($(wc -l <status.txt) <= 50)) || problem "status lists too much"
 
 launch exporter "$paxos" exporter paxos.conf --listen 127.0.0.1:9464

@@ -29,6 +29,15 @@ CURL_READER = f"""
             grep --line-buffered '"instance":[0-9]*}}$' >>curl.values
         sleep 0.1
     done"""
+# An EventSource gives up after a proxy's 502 or 503, which a slow election causes at all gateways at once.
+BROWSER = """
+seen = [];
+(function follow() {
+    const after = seen.length ? JSON.parse(seen.at(-1)).position : "start";
+    const source = new EventSource(`v1/values?after=${after}`);
+    source.onmessage = (event) => seen.push(event.data);
+    source.onerror = () => source.readyState === EventSource.CLOSED && setTimeout(follow, 500);
+})()"""
 PYTHON = f"""
 import os, threading
 from cluster import remote
@@ -81,9 +90,7 @@ class Clients(unittest.TestCase):
         browser.attach()
         browser.ask("Page.navigate", url=URL)
         until("the page is there", lambda: browser.evaluate("document.title").startswith("paxos"))
-        browser.evaluate(
-            "seen = []; new EventSource('v1/values').onmessage = (event) => seen.push(event.data); 0"
-        )
+        browser.evaluate(BROWSER)
 
         here = ROOT / "paxos-tests/gateway"
         cluster.spawn("curl-producer", *outside, "bash", "-c", CURL_PRODUCER)

@@ -63,7 +63,7 @@ pub fn write(
 ) -> fmt::Result {
     let style = if finding::problems(findings) == 0 { AnsiColor::Green.on_default() } else { BAD }.bold();
     writeln!(to, "{style}{}{style:#}", wrap(&cluster.summary(now), width, 4))?;
-    writeln!(to, "{}\n", wrap(&headline(cluster, now), width, 4))?;
+    writeln!(to, "{}", wrap(&headline(cluster, now), width, 4))?;
     if cluster.processes().next().is_some() {
         let (mut processes, omitted) = listed(cluster, rows, now);
         if rows == Rows::Nodes {
@@ -77,9 +77,10 @@ pub fn write(
         let lines = process_lines(cluster, &processes, width, now);
         write_rows(to, &lines, |at| needs_attention(cluster, &processes[at], now))?;
         if let Some(omitted) = omitted {
-            writeln!(to, "and {omitted}, which --all lists\n")?;
+            writeln!(to, "and {omitted}, which --all lists")?;
         }
     }
+    writeln!(to)?;
     if findings.is_empty() {
         return writeln!(to, "{}", wrap(&all_well(cluster), width, 4));
     }
@@ -94,12 +95,12 @@ fn write_rows(to: &mut impl Write, lines: &[String], is_faulty: impl Fn(usize) -
     let Some((titles, rows)) = lines.split_first().filter(|(_, rows)| !rows.is_empty()) else {
         return Ok(());
     };
-    writeln!(to, "{titles}")?;
+    writeln!(to, "\n{titles}")?;
     for (at, row) in rows.iter().enumerate() {
         let style = if is_faulty(at) { BAD } else { Style::new() };
         writeln!(to, "{style}{row}{style:#}")?;
     }
-    writeln!(to)
+    Ok(())
 }
 
 /// The processes that get a row, and what is left out: `990 more clients and 12 more learners`.

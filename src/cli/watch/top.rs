@@ -361,10 +361,11 @@ mod tests {
         let mut scene = Scene::healthy();
         let lines = screen(&mut scene, &mut Dashboard::default(), (80, 24));
         let text = lines.join("\n");
-        assert!(lines[0].starts_with(" all is well  P1 leads in ballot 1.P1  "), "{text}");
-        assert!(lines[0].contains("0 values/s  0 instances/s"), "{text}");
+        assert_eq!(lines[0], " working, 1 more server may fail");
+        assert!(lines[1].starts_with(" all is well  P1 leads in ballot 1.P1  "), "{text}");
+        assert!(lines[1].contains("0 values/s  0 instances/s"), "{text}");
         assert!(
-            lines[1].contains("3 of 3 acceptors, 2 proposers, 2 learners, 1 client  paxos.conf"),
+            lines[2].contains("3 of 3 acceptors, 2 proposers, 2 learners, 1 client  paxos.conf"),
             "{text}"
         );
         for name in ["C1", "P1", "P2", "A1", "A2", "A3", "L1", "L2"] {

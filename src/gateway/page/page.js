@@ -4,6 +4,7 @@
 const SECONDS = 120; // the span of the charts
 const ROWS = 12; // of readers, and of values
 const QUIET = 500; // milliseconds without a further value, after which the order has no more
+const ENVELOPE = "ff7061786f730a"; // how the timer ticks and recorded shapes of services begin
 const SHOWN = 20000; // characters of an expanded value
 
 const byId = (id) => document.getElementById(id);
@@ -163,7 +164,8 @@ async function showValues(status) {
   valueReads -= 1;
   byId("values-note").textContent = values.length > 0 ? "The list pauses while a value is expanded." : "There is no value yet.";
   fill("values", values.reverse().map(({ position, client, command, bytes, value = command ?? `0x${bytes}` }) => {
-    const line = JSON.stringify(value.slice(0, 200)).slice(1, -1).replaceAll('\\"', '"');
+    const label = command === undefined && bytes?.startsWith(ENVELOPE) ? "(a record of a replica) " : "";
+    const line = label + JSON.stringify(value.slice(0, 200)).slice(1, -1).replaceAll('\\"', '"');
     const text = value.length > SHOWN ? `${value.slice(0, SHOWN)}…` : value;
     return [position, [client, "extra"], element("details", [element("summary", line), element("pre", text)])];
   }));
