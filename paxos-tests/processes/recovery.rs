@@ -21,7 +21,7 @@ fn start(cluster: &Cluster) -> [Proc; 2] {
     ["acceptor", "proposer"].map(|role| cluster.role(role, 1, &[]))
 }
 
-fn path(cluster: &Cluster, name: &str) -> String {
+pub fn path(cluster: &Cluster, name: &str) -> String {
     cluster.conf().with_file_name(name).to_str().expect("a path of ours").into()
 }
 
@@ -56,7 +56,7 @@ fn prints(ended: Ended, text: &str) {
 }
 
 #[track_caller]
-fn refuses(ended: Ended, status: i32, words: &str) {
+pub fn refuses(ended: Ended, status: i32, words: &str) {
     assert!(ended.code == Some(status) && ended.stderr.contains(words), "{:?}: {}", ended.code, ended.stderr);
 }
 
@@ -207,7 +207,7 @@ fn a_backup_goes_to_stdout_or_comes_from_a_directory_and_replaces_only_its_own_k
 }
 
 /// Counts commands.
-struct Counter(u64);
+pub struct Counter(pub u64);
 
 impl StateMachine for Counter {
     fn apply(&mut self, _: &Value<'_>, _: &mut Vec<u8>) {
@@ -249,7 +249,8 @@ fn a_backup_of_a_trimmed_log_brings_back_the_state_and_the_sessions() {
     drop(servers);
 
     old.run(&["backup", "--verify"], file.as_ref(), &[], Stdio::null()).succeeds();
-    refuses(new.role("restore", 1, &[&file]).ends(), 78, "--state");
+    new.role("restore", 1, &[&file, "--data", &path(&new, "node")]).succeeds();
+    assert!(fs::exists(path(&new, "node/replica/snapshot")).unwrap());
     std::os::unix::fs::symlink(".", path(&new, "link")).unwrap();
     for data in ["d1", "link/d1", "state/../d1"] {
         refuses(new.role("restore", 1, &[&file, "--state", &path(&new, data)]).ends(), 78, "d1/replica");

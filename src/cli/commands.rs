@@ -13,6 +13,7 @@ mod manual;
 mod member;
 mod migrate;
 mod node;
+mod node_name;
 mod ready;
 mod recover;
 mod restore;
@@ -104,9 +105,9 @@ enum PaxosCommand {
     Backup(backup::BackupArgs),
     /// Start a new cluster from a backup, after all disks are lost
     ///
-    /// Run it for one acceptor only. If it fails or is killed, run it again.
+    /// Run it for one node or acceptor only. If it fails or is killed, run it again.
     Restore(restore::RestoreArgs),
-    /// Recover a cluster from the log of one acceptor, after a majority lost their data for good
+    /// Recover a cluster from one node or acceptor, after a majority lost their data for good
     ///
     /// The command reports what is kept, what is doubtful and what is lost. It changes nothing without --yes.
     Recover(recover::RecoverArgs),

@@ -396,6 +396,13 @@ impl<M> Node<M> {
         if let HostedRole::Proposer(proposer) = self.role(Role::Proposer)? { Some(proposer) } else { None }
     }
 
+    /// See [`Acceptor::expect_list`](crate::protocol::acceptor::Acceptor::expect_list).
+    pub fn expect_list(&mut self) {
+        if let Some(acceptor) = self.slot_mut(Role::Acceptor).and_then(|slot| slot.role.acceptor_mut()) {
+            acceptor.expect_list();
+        }
+    }
+
     /// The protocol level of the log, as far as this node knows. The acceptor counts too, because
     /// it hears the level even while the proposer cannot catch up.
     pub fn log_level(&self) -> u8 {

@@ -12,12 +12,14 @@
 //! `file` turns bytes into text, `parse` takes it apart, and `value` turns a word into a value. `key`
 //! has the table of the keys, and `diagnostics` collects the errors.
 
+pub mod description;
 mod diagnostics;
 mod file;
 mod group;
 mod key;
 pub mod members;
 mod parse;
+mod rewrite;
 mod successor;
 #[cfg(test)]
 mod tests;
@@ -48,6 +50,8 @@ pub const HEARTBEAT_DEFAULT: Duration = Duration::from_secs(2);
 pub const SUSPECT_DEFAULT: Duration = Duration::from_secs(5);
 /// The default of `buffer`, in bytes.
 pub const BUFFER_DEFAULT: usize = 4 * 1024 * 1024;
+/// The data directory of `paxos node` without a `data` line.
+pub const DATA_DEFAULT: &str = "data-%i";
 /// Unless `keep` says otherwise.
 const KEEP_DEFAULT: u64 = 1 << 30;
 
@@ -62,6 +66,12 @@ pub struct Conf {
     pub path: PathBuf,
     /// The working directory from which the key file is found. `None`: the present one.
     origin: Option<PathBuf>,
+    /// The node whose data directory this file describes: see [`Conf::home`].
+    node: Option<u16>,
+    /// Where relative key paths start, if not beside the file.
+    key_base: Option<PathBuf>,
+    /// The addresses in the cluster's member list when the file last followed it: see [`Conf::following`].
+    listed: Vec<Member>,
     /// The groups that clients, proposers, acceptors and learners listen to, in the order of
     /// [`Role::GROUPS`]. No two of them have the same address.
     pub groups: [Group; 4],
@@ -115,17 +125,19 @@ pub struct Conf {
 }
 
 impl Conf {
-    /// Reads the file at `path`.
+    /// Reads the file at `path`, or the [`description`] in a node's data directory.
     ///
     /// # Errors
-    /// When the file is missing, unreadable, a directory, over 64 KiB, or not UTF-8; and as for
+    /// When the file is missing, unreadable, over 64 KiB, or not UTF-8; and as for
     /// [`Conf::parse`].
     pub fn load(path: &Path) -> Result<Conf, Diagnostics> {
+        let described = Some(path.join(description::FILE)).filter(|file| file.exists());
+        let path = described.as_deref().unwrap_or(path);
         let text = file::read_text(path)?;
         let conf = Conf::parse(&text, &path.to_string_lossy())?;
         // Keep the original path, because the one in messages has replacements for bytes that are
         // not UTF-8.
-        Ok(Conf { path: path.to_path_buf(), ..conf })
+        Ok(Conf { path: path.to_path_buf(), ..conf }.described_by(&text, described.is_some()))
     }
 
     /// Reads a configuration from `text`. Diagnostics call it `path`.
@@ -136,7 +148,7 @@ impl Conf {
     /// Everything that is wrong with the text, in the order of its lines. Never panics, whatever
     /// the text.
     pub fn parse(text: &str, path: &str) -> Result<Conf, Diagnostics> {
-        parse::parse(text, path)
+        Ok(Conf { listed: rewrite::read_note(text), ..parse::parse(text, path)? })
     }
 
     /// The defaults of all keys. The groups have none, and no file has those that stand here.
@@ -144,6 +156,9 @@ impl Conf {
         Conf {
             path: path.into(),
             origin: None,
+            node: None,
+            key_base: None,
+            listed: Vec::new(),
             groups: [const { Group::Unicast(UnicastGroup { port: 0, members: Vec::new() }) }; 4],
             acceptor_ids: vec![1, 2, 3],
             interface: InterfaceSelector::Loopback,
@@ -195,14 +210,31 @@ impl Conf {
 
     /// The directory of acceptor `id`'s journal. A relative one lies beside the configuration.
     pub fn data_of(&self, id: u16) -> Option<PathBuf> {
+        if let Some((_, home)) = self.home().filter(|(own, _)| *own == id) {
+            return Some(home.into());
+        }
         let directory = data_directory(self.data.as_ref()?, id);
         Some(self.path.parent().unwrap_or(Path::new("")).join(directory))
     }
 
+    /// The same for `paxos node`, which is durable unless the file says otherwise.
+    pub fn data_of_node(&self, id: u16) -> Option<PathBuf> {
+        let default = || self.path.with_file_name(data_directory(DATA_DEFAULT, id));
+        self.data_of(id).or_else(|| (!self.has_line("data")).then(default))
+    }
+
     /// The file with the keys. A relative one lies beside the configuration.
     pub fn key_file(&self) -> Option<PathBuf> {
-        let path = self.path.parent().unwrap_or(Path::new("")).join(self.key.as_ref()?);
-        Some(self.origin.as_deref().unwrap_or(Path::new("")).join(path))
+        Some(self.key_directory().join(self.key.as_ref()?))
+    }
+
+    fn key_directory(&self) -> PathBuf {
+        self.key_base.clone().unwrap_or_else(|| self.file().parent().unwrap_or(Path::new("")).into())
+    }
+
+    /// [`Conf::path`], also after the program has changed its working directory.
+    pub fn file(&self) -> PathBuf {
+        self.origin.as_deref().unwrap_or(Path::new("")).join(&self.path)
     }
 
     /// A copy that finds its key file even after the program has changed its working directory.

@@ -4,6 +4,7 @@ pub mod acceptor_start;
 pub mod conversion;
 pub(crate) mod direct_file;
 pub mod files;
+pub mod founded;
 pub mod history;
 pub mod markers;
 pub mod segment_allocator;

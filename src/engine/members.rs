@@ -95,9 +95,17 @@ fn follow(
         if begun.elapsed() >= timeout {
             let cause = match learner.members() {
                 _ if learner.log_id() == 0 => "no node answers; check that the file lists one that runs",
-                _ if !learner.has_read_to_end() => "no leader answers; `paxos status` says why",
-                Some(list) if list.nodes.iter().any(|node| !node.seat.votes()) && list.ends.is_none() => {
-                    "a new node has not caught up; check that it runs, and run this again"
+                _ if learner.told_end().is_none() => {
+                    "no leader answers; `paxos status` says why. Members change only while a majority runs. If that \
+                     is lost for good, stop a surviving node, and run `paxos recover DIR --alone` on its data directory"
+                }
+                _ if !learner.has_read_to_end() => {
+                    "the command is still reading the log; give it a longer timeout"
+                }
+                Some(list)
+                    if list.planned().nodes.iter().any(|node| !node.seat.votes()) && list.ends.is_none() =>
+                {
+                    "a new node has not caught up; check that it runs and reaches every node, and run this again"
                 }
                 _ => {
                     "the change is not complete, and may still happen; see `paxos status`, and run this again"
@@ -110,11 +118,22 @@ fn follow(
 
 /// Where a new node asks for the configuration: the value of `--join`.
 pub fn seed(conf: &Conf, outcome: &MemberOutcome) -> String {
-    let voters = outcome.list.voters();
+    let voters = outcome.list.voters().chain(&outcome.predecessors);
     let node = voters.clone().find(|node| Some(node.id) == outcome.leader).or(voters.clone().next());
     match (conf.group(Role::Acceptor).multicast(), node) {
         (Some(group), _) => format!("{group}@{}", conf.interface),
         (None, node) => node.map(address).unwrap_or_default(),
+    }
+}
+
+/// The same with the other voters, so that the new node depends on none of them.
+pub fn seeds(conf: &Conf, outcome: &MemberOutcome) -> String {
+    let others = outcome.list.voters().filter(|node| Some(node.id) != outcome.id);
+    match Vec::from_iter(others.map(address)) {
+        others if others.is_empty() || conf.group(Role::Acceptor).multicast().is_some() => {
+            seed(conf, outcome)
+        }
+        others => others.join(","),
     }
 }
 
@@ -137,6 +156,7 @@ pub fn to_json(conf: &Conf, outcome: &MemberOutcome) -> Value {
         "leader": outcome.leader,
         "preferred_leader": preferred,
         "members": nodes.iter().map(member).collect::<Value>(),
+        "predecessors": outcome.predecessors.iter().map(member).collect::<Value>(),
         "id": outcome.id,
         "changed": outcome.has_changed,
         "join": seed(conf, outcome),

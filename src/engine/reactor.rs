@@ -11,6 +11,7 @@
 mod auto;
 mod cluster;
 mod command;
+mod describing;
 mod earlier;
 mod end;
 mod growth;
@@ -56,6 +57,7 @@ pub struct Reactor {
     /// When the node tries again to join a cluster.
     next_attempt: Option<Nanos>,
     earlier: earlier::EarlierLogs,
+    describer: describing::Describer,
     departures: Vec<Departure>,
     /// The counts of each role when it last ended, in the order of [`Role::GROUPS`].
     final_stats: [Option<RoleStats>; 4],
@@ -93,6 +95,7 @@ impl Reactor {
             preparation: None,
             next_attempt: None,
             earlier: earlier::EarlierLogs::default(),
+            describer: describing::Describer::default(),
             departures: Vec::new(),
             final_stats: [None; 4],
             urgency: Urgency::default(),
@@ -108,8 +111,13 @@ impl Reactor {
         let mut cluster = self.new_proposer(&start.conf)?;
         cluster.add_acceptor(&self.event_loop, start)?;
         cluster.recall_successor();
+        cluster.offer_settings();
+        let is_first = self.clusters.is_empty();
         self.clusters.push(cluster);
         self.start_earlier();
+        if is_first {
+            self.describe_now();
+        }
         Ok(())
     }
 
@@ -226,6 +234,7 @@ impl Reactor {
         self.review_ids();
         self.review_guests(now);
         self.review_earlier(now);
+        self.review_description(now);
         self.clusters.iter_mut().try_for_each(|cluster| cluster.end_chores(now, self.urgency))?;
         self.tell_supervisor(now);
         Ok(None)
@@ -241,6 +250,7 @@ impl Reactor {
         if let Some(supervisor) = &mut self.event_loop.supervisor {
             supervisor.stopping();
         }
+        self.describe_now();
         while let Some(last) = self.clusters.len().checked_sub(1) {
             self.close_cluster(last, || Ok(End::Command));
         }

@@ -26,7 +26,8 @@ pub struct AcceptorArgs {
 
 pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
     let RoleArgs { id, conf: ref path, .. } = args.role;
-    let conf = load_for_acceptor(path, id)?;
+    let conf = load(path)?;
+    check_acceptor(&conf, id)?;
     let start = AcceptorStart::recover(&conf, id, data_of(args.data.as_deref(), id, &conf)?.as_deref())?;
     warn_of_shortages(&start.conf, start.directory());
     let mut reactor = Reactor::open(id, ReactorOwner::Program)?;
@@ -34,10 +35,9 @@ pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
     roles::exit_code(roles::run(&args.role, Role::Acceptor, &mut reactor, |_, _| NextTurn::Whenever)?)
 }
 
-/// Reads a configuration that must list this acceptor.
-pub fn load_for_acceptor(path: &Path, id: u16) -> Result<Conf, CommandError> {
-    let conf = load(path)?;
-    if conf.is_acceptor(id) { Ok(conf) } else { Err(CommandError::configuration(not_an_acceptor(id, &conf))) }
+/// Refuses an id that the configuration does not list.
+pub fn check_acceptor(conf: &Conf, id: u16) -> Result<(), CommandError> {
+    if conf.is_acceptor(id) { Ok(()) } else { Err(CommandError::configuration(not_an_acceptor(id, conf))) }
 }
 
 /// Only warns: an acceptor that is short of space must start, so that it can trim.

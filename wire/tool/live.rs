@@ -61,6 +61,9 @@ impl Live {
     /// # Errors
     /// A sentence for the user.
     pub fn open(conf: &Path, ended: Arc<AtomicBool>) -> Result<Live, String> {
+        // A node's data directory holds its configuration.
+        let described = conf.join("cluster.conf");
+        let conf = if described.exists() { &described } else { conf };
         let named = |what: String| format!("{}: {what}", conf.display());
         let text = fs::read_to_string(conf).map_err(|error| match error.kind() {
             io::ErrorKind::InvalidData => named("not a configuration: it is not text".into()),

@@ -33,7 +33,8 @@ impl Config {
         &self.0
     }
 
-    /// Reads a file. Relative paths in it start at its directory.
+    /// Reads a file. Relative paths in it start at its directory. `path` may also be the data directory of
+    /// a node that has run, which holds its current configuration.
     ///
     /// # Errors
     /// [`Error::Configuration`] with a line for each problem.

@@ -78,7 +78,7 @@ impl Members {
         self.change(MemberChange::Add { id: None, site }, timeout)
     }
 
-    /// Gives the id of a node to a new host. The old one ends, now or when it returns.
+    /// Gives the id of a node to a new host. If the old one runs, it votes until the new one can. Then it ends.
     ///
     /// # Errors
     /// See [`Members`].
@@ -103,11 +103,19 @@ impl Members {
         self.change(MemberChange::Lead { id }, timeout)
     }
 
+    /// Ends the preference of [`Members::lead`].
+    ///
+    /// # Errors
+    /// See [`Members`].
+    pub fn lead_any(&self, timeout: Duration) -> Result<MemberList, Error> {
+        self.change(MemberChange::LeadAny, timeout)
+    }
+
     fn change(&self, change: MemberChange, timeout: Duration) -> Result<MemberList, Error> {
         let Config(conf) = self.config();
         let outcome = members::change(&conf, change, false, timeout).map_err(error_of)?;
         if outcome.list.version > 0 {
-            *lock(&self.0) = conf.with_members(&outcome.list);
+            *lock(&self.0) = conf.following(&outcome.list);
         }
         let nodes = outcome.list.nodes.iter();
         let nodes = nodes.map(|node| Member {
@@ -124,8 +132,8 @@ impl Config {
     /// Gets the configuration of a new node from its cluster, as `paxos node --join` does. Pass it to
     /// [`Node::open`](super::Node::open) with the same id and directory.
     ///
-    /// `seed` is the host of a running node, or [`MemberList::seed`]. The directory keeps the result, so
-    /// later starts do not need that host.
+    /// `seed` is the host of a running node, several hosts with commas, or [`MemberList::seed`]. The
+    /// directory keeps the result, so later starts do not need that host.
     ///
     /// # Errors
     /// [`Error::Configuration`] with the reason, also when the cluster has not listed the node in time.

@@ -42,7 +42,8 @@ pub struct Node {
 
 impl Node {
     /// Starts the acceptor and the proposer with this id. The acceptor keeps its log in `directory`,
-    /// as `paxos acceptor --data` does, unless the configuration says `data none`.
+    /// as `paxos acceptor --data` does, unless the configuration says `data none`. The node also keeps its
+    /// configuration there, so commands such as `paxos status` take the directory in place of a file.
     ///
     /// # Errors
     /// [`Error::Configuration`] when the configuration lists no such acceptor, or the directory belongs
@@ -127,6 +128,14 @@ impl Node {
     /// Within a [non-blocking](StateMachine::is_nonblocking) `apply` it may say false.
     pub fn is_leader(&self) -> bool {
         self.hub().is_ok_and(|hub| hub.lock().reactor.as_ref().is_ok_and(|reactor| reactor.is_leader()))
+    }
+
+    /// Whether the cluster has grown beyond this node's configuration, which could therefore begin a second
+    /// log after the loss of the node's volume. The node also logs a warning then. Add the ids of the first
+    /// nodes to the configuration, as in `.set("founders", "1")`.
+    pub fn could_found_again(&self) -> bool {
+        self.hub()
+            .is_ok_and(|hub| hub.lock().reactor.as_ref().is_ok_and(|reactor| reactor.could_found_again()))
     }
 
     /// Why the node has ended, if it has. Its handles end with it.

@@ -36,7 +36,7 @@ const TURN_MAX: Duration = Duration::from_millis(200);
 #[derive(Args, Debug)]
 #[command(override_usage = "paxos backup [OPTIONS] <CONF> <FILE>\n       paxos backup --verify <FILE>")]
 pub struct BackupArgs {
-    /// Configuration file of the cluster
+    /// Configuration file of the cluster, or a node's data directory
     #[arg(required_unless_present = "verify")]
     conf: Option<PathBuf>,
     /// File to write, or - for stdout; an existing backup is replaced only by a complete one
@@ -85,7 +85,7 @@ pub fn file_error(path: &Path) -> impl Fn(io::Error) -> CommandError {
 pub fn describe(contents: &Contents) -> String {
     let Contents { log_id, level, instances, sessions, .. } = contents;
     let mut lines = Vec::new();
-    if let Some(Origin { cluster, unix_seconds }) = &contents.origin {
+    if let Some(Origin { cluster, unix_seconds, .. }) = &contents.origin {
         let format = format_description!("[year]-[month]-[day]T[hour]:[minute]:[second]Z");
         let time = OffsetDateTime::from_unix_timestamp(*unix_seconds as i64).ok();
         let time = time.and_then(|time| time.format(format).ok()).unwrap_or_else(|| "unknown".into());
@@ -122,7 +122,11 @@ fn take(args: &BackupArgs, conf: &Conf, path: &Path) -> Result<(), CommandError>
     let (mut output, replaces) = Output::open(path, args.force).map_err(file_error(path))?;
     let cluster = conf.cluster.clone().unwrap_or_else(|| format!("{:08x}", conf.layout().cluster));
     let options = BackupOptions {
-        origin: Origin { cluster, unix_seconds: UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() },
+        origin: Origin {
+            cluster,
+            unix_seconds: UNIX_EPOCH.elapsed().unwrap_or_default().as_secs(),
+            settings: conf.shared_settings(),
+        },
         log_only: args.log_only,
         replaces,
         continues: conf.continues,
@@ -135,7 +139,13 @@ fn take(args: &BackupArgs, conf: &Conf, path: &Path) -> Result<(), CommandError>
         Some(data) => {
             let acceptor = StoppedAcceptor::owning(conf, data)?;
             let (mut log, snapshots) = (acceptor.look()?, acceptor.snapshots(&args.state)?);
-            let survey = log.survey().map_err(|error| acceptor.explain(error))?;
+            let mut survey = log.survey().map_err(|error| acceptor.explain(error))?;
+            if !args.log_only
+                && let Some(state) = survey.only_start(&acceptor.states(&args.state)?.1)
+            {
+                log::warn!(target: "paxos", "the log does not reach the saved state, so the backup holds only that state");
+                survey.begin_at(state, acceptor.batch_room());
+            }
             let backup = log.back_up(&survey, snapshots, (&options, &mut output)).map_err(refused)?;
             backup.warnings.iter().for_each(|warning| log::warn!(target: "paxos", "{warning}"));
             backup.contents

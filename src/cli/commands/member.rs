@@ -24,7 +24,7 @@ pub enum MemberCommand {
         #[arg(long)]
         id: Option<u16>,
     },
-    /// Give the id of a node to a new host; the old host stops, now or when it returns
+    /// Give the id of a node to a new host; a running old host votes until the new one can
     Replace {
         #[command(flatten)]
         cluster: ClusterArgs,
@@ -44,14 +44,15 @@ pub enum MemberCommand {
     Lead {
         #[command(flatten)]
         cluster: ClusterArgs,
-        /// Id of the node
-        id: u16,
+        /// Id of the node, or `any` to prefer none
+        #[arg(value_name = "ID", value_parser = read_leader)]
+        change: MemberChange,
     },
 }
 
 #[derive(Args, Debug)]
 pub struct ClusterArgs {
-    /// Configuration file of the cluster; a change also updates the members in it
+    /// A node's data directory, or a configuration file; a change also updates the members in that file
     conf: PathBuf,
     /// Print the result as one JSON object
     #[arg(long)]
@@ -88,7 +89,7 @@ pub fn run(command: &MemberCommand) -> Result<ExitCode, CommandError> {
             (MemberChange::Replace { id, site: site(newcomer)? }, newcomer.wait)
         }
         Remove { id, .. } => (MemberChange::Remove { id }, false),
-        Lead { id, .. } => (MemberChange::Lead { id }, false),
+        Lead { ref change, .. } => (change.clone(), false),
     };
     let mut outcome = members::change(&conf, change.clone(), false, cluster.timeout)?;
     if !matches!(command, List(_)) {
@@ -99,8 +100,8 @@ pub fn run(command: &MemberCommand) -> Result<ExitCode, CommandError> {
         && outcome.has_changed
     {
         complain(&format!(
-            "If node {founder} starts with another copy of {}, give it this one. With the former file and an empty \
-             disk it would begin a new log alone.",
+            "If node {founder} starts with another configuration than {}, add the setting `founders {founder}` there. \
+             It keeps the node from beginning a second log after the loss of its volume.",
             conf.path.display()
         ));
     }
@@ -109,7 +110,7 @@ pub fn run(command: &MemberCommand) -> Result<ExitCode, CommandError> {
     }
     if waits && outcome.id.is_some_and(|id| !outcome.list.votes(id)) {
         let has_changed = outcome.has_changed;
-        let current = conf.with_members(&outcome.list);
+        let current = conf.following(&outcome.list);
         outcome = MemberOutcome { has_changed, ..members::change(&current, change, true, cluster.timeout)? };
         complain("The new node votes now.");
     }
@@ -119,9 +120,21 @@ pub fn run(command: &MemberCommand) -> Result<ExitCode, CommandError> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The file works as long as one of its hosts runs, so a failure here is only a warning.
+fn read_leader(word: &str) -> Result<MemberChange, &'static str> {
+    match word {
+        "any" => Ok(MemberChange::LeadAny),
+        _ => word
+            .parse()
+            .map(|id| MemberChange::Lead { id })
+            .map_err(|_| "write a number from 0 to 65535, or `any`"),
+    }
+}
+
+/// The file works as long as one of its hosts runs, so a failure here is only a warning. A node
+/// updates its own directory.
 fn update_file(conf: &Conf, outcome: &MemberOutcome) {
     if outcome.list.version > 0
+        && conf.home().is_none()
         && let Err(error) = conf.save_members(&outcome.list)
     {
         complain(&format!(
@@ -136,6 +149,9 @@ fn describe(command: &MemberCommand, conf: &Conf, outcome: &MemberOutcome) -> St
     let node = outcome.list.node(id);
     match command {
         MemberCommand::List(_) => table(outcome),
+        MemberCommand::Lead { change: MemberChange::LeadAny, .. } => {
+            "No node is preferred as the leader.\n".into()
+        }
         MemberCommand::Lead { .. } => format!("Node {id} leads.\n"),
         MemberCommand::Remove { .. } if !outcome.has_changed => format!("The cluster has no node {id}.\n"),
         MemberCommand::Remove { .. } if voters.is_multiple_of(2) => {
@@ -145,6 +161,9 @@ fn describe(command: &MemberCommand, conf: &Conf, outcome: &MemberOutcome) -> St
             )
         }
         MemberCommand::Remove { .. } => format!("Removed node {id}.\n"),
+        MemberCommand::Replace { .. } if outcome.has_changed && outcome.list.votes(id) => {
+            format!("Node {id} votes at {}.\n", node.map(members::address).unwrap_or_default())
+        }
         _ if outcome.list.votes(id) => {
             let address = node.map(members::address).unwrap_or_default();
             format!(
@@ -155,24 +174,32 @@ fn describe(command: &MemberCommand, conf: &Conf, outcome: &MemberOutcome) -> St
             let key = conf
                 .key_file()
                 .and_then(|path| Some(format!(" --key {}", quoted(path.file_name()?.display()))));
-            let (host, seed) = (node.map_or("", |node| &node.host), members::seed(conf, outcome));
+            let (host, seed) = (node.map_or("", |node| &node.host), members::seeds(conf, outcome));
+            let data = conf.data.as_ref().filter(|data| *data != conf::DATA_DEFAULT);
+            let data =
+                data.map(|data| format!(" --data {}", quoted(conf::data_directory(data, id).display())));
             let needs = if key.is_some() { ", with a copy of the key" } else { "" };
             format!(
-                "Node {id} votes once it has caught up. Start it on {host}{needs}:\n\n    \
-                 paxos node {id} --join {}{}\n",
+                "Node {id} votes once it has caught up. If your program embeds its nodes, start that program, and pass\n\
+                 the values below to `Config::join` in Rust or `Node.join` in Python. For a node without a replica,\n\
+                 run this on {host}{needs}:\n\n    paxos node {id} --join {}{}{}\n",
                 quoted(seed),
-                key.unwrap_or_default()
+                key.unwrap_or_default(),
+                data.unwrap_or_default()
             )
         }
     }
 }
 
 fn table(outcome: &MemberOutcome) -> String {
-    let width = outcome.list.nodes.iter().map(|node| members::address(node).len()).fold(7, usize::max);
-    let rows = outcome.list.nodes.iter().map(|node| {
-        let leads = if outcome.leader == Some(node.id) { ", leads" } else { "" };
+    let mut nodes = Vec::from_iter(outcome.predecessors.iter().chain(&outcome.list.nodes));
+    nodes.sort_by_key(|node| node.id);
+    let width = nodes.iter().map(|node| members::address(node).len()).fold(7, usize::max);
+    let rows = nodes.iter().map(|node| {
+        let state = if node.successor.is_some() { "votes until it is replaced" } else { node.seat.name() };
+        let leads = if outcome.leader == Some(node.id) && node.seat.votes() { ", leads" } else { "" };
         let preferred = if outcome.list.leader == Some(node.id) { ", preferred leader" } else { "" };
-        format!("{:<5} {:<width$}  {}{leads}{preferred}\n", node.id, members::address(node), node.seat.name())
+        format!("{:<5} {:<width$}  {state}{leads}{preferred}\n", node.id, members::address(node))
     });
     let note =
         if outcome.leader.is_none() { "No leader answers, so the list may be outdated.\n" } else { "" };

@@ -1,40 +1,49 @@
 //! `paxos node`
 
-use super::acceptor::{load_for_acceptor, option_directory, warn_of_shortages};
+use super::acceptor::{check_acceptor, option_directory, warn_of_shortages};
 use super::error::CommandError;
 use super::gateway::{GuardArgs, parse_address};
+use super::node_name::{demand_id, load_node, refuse_usage};
 use super::roles::{self, RecordArgs};
 use clap::Args;
-use paxos_engine::conf::{Conf, data_directory};
+use paxos_engine::conf::{Conf, DATA_DEFAULT, data_directory};
 use paxos_engine::members::{JoinRequest, join};
 use paxos_engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
+use paxos_engine::signals::hold_during;
+use signal_hook::consts::{SIGINT, SIGTERM};
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use wire::Role;
 
-/// A node is durable unless the user says otherwise.
-const DATA_DEFAULT: &str = "data-%i";
 /// How long a new node waits for the cluster to list it.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
+#[command(
+    override_usage = "paxos node [OPTIONS] <ID> <CONF>\n       paxos node [OPTIONS] [ID] --join <HOST>\n       \
+                            paxos node [OPTIONS] <DIR>"
+)]
 pub struct NodeArgs {
-    /// Id of this node, 0 to 65535; with --join by default the one that the cluster expects on this host
-    #[arg(required_unless_present = "join")]
-    id: Option<u16>,
-    /// Configuration file, the same for all processes
-    #[arg(required_unless_present = "join", conflicts_with = "join")]
-    conf: Option<PathBuf>,
-    /// Get the configuration from the node at HOST or HOST:PORT, after `paxos member add`
+    /// Id of this node, 0 to 65535, or the data directory of a node that has run before
     ///
-    /// With multicast, name the acceptors' group as ADDRESS:PORT@INTERFACE. The node keeps the
-    /// configuration as cluster.conf in its data directory, so later starts do not need that host.
+    /// With --join the default is the id that the cluster expects on this host.
+    #[arg(required_unless_present = "join", value_name = "ID|DIR")]
+    node: Option<PathBuf>,
+    /// Configuration file, the same for all processes
+    #[arg(conflicts_with = "join")]
+    conf: Option<PathBuf>,
+    /// Get the configuration from a node at HOST or HOST:PORT, after `paxos member add`
+    ///
+    /// Name several hosts with commas, or repeat the option. With multicast, name the acceptors' group as
+    /// ADDRESS:PORT@INTERFACE. Later starts need none of these hosts.
     #[arg(long, value_name = "HOST")]
-    join: Option<String>,
-    /// The cluster's key file, for --join
-    #[arg(long, value_name = "FILE", requires = "join", conflicts_with = "conf")]
+    join: Vec<String>,
+    /// The cluster's key file, for --join, or for a directory whose key file has moved
+    #[arg(long, value_name = "FILE", conflicts_with = "conf")]
     key: Option<PathBuf>,
     #[command(flatten)]
     records: RecordArgs,
@@ -52,32 +61,17 @@ pub struct NodeArgs {
 }
 
 pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
-    let pattern = args.data.clone().or(args.join.as_ref().map(|_| DATA_DEFAULT.into()));
-    let (id, conf) = match (&args.join, args.id.zip(args.conf.as_ref()), &pattern) {
-        (Some(seed), _, Some(pattern)) => {
-            let durable = option_directory(pattern, 0)?;
-            durable.ok_or_else(|| {
-                CommandError::configuration("a node that joins needs a data directory".into())
-            })?;
-            let directory = &|id| data_directory(&pattern.to_string_lossy(), id);
-            join(&JoinRequest {
-                seed,
-                id: args.id,
-                key: args.key.as_deref(),
-                directory,
-                timeout: JOIN_TIMEOUT,
-            })?
-        }
-        (_, Some((id, path)), _) => (id, load_for_acceptor(path, id)?),
-        _ => unreachable!("the command line has one of the two"),
-    };
-    let option = pattern.as_deref().map(|option| option_directory(option, id)).transpose()?;
-    let data = move |conf: &Conf| match &option {
-        None if !conf.has_line("data") => Some(conf.path.with_file_name(data_directory(DATA_DEFAULT, id))),
-        None => conf.data_of(id),
-        Some(directory) => directory.clone(),
-    };
+    // Process 1 of a container gets only the signals that it catches, and a join may wait long.
+    let is_waiting = Arc::new(AtomicBool::new(true));
+    for signal in [SIGTERM, SIGINT] {
+        hold_during(|| signal_hook::flag::register_conditional_shutdown(signal, 0, Arc::clone(&is_waiting)))
+            .map_err(|error| format!("cannot catch signals: {error}"))?;
+    }
+    let (id, conf) = if args.join.is_empty() { load_own(args)? } else { join_cluster(args)? };
+    let option = args.data.as_deref().map(|option| option_directory(option, id)).transpose()?;
+    let data = move |conf: &Conf| option.clone().unwrap_or_else(|| conf.data_of_node(id));
     let mut node = Reactor::open(id, ReactorOwner::Program)?;
+    is_waiting.store(false, Ordering::SeqCst); // the reactor catches the signals now
     let start = node.recover(&conf, Box::new(data))?;
     warn_of_shortages(&start.conf, start.directory());
     let gateway = args.guards.start_beside(id, &start.conf, args.http)?;
@@ -93,4 +87,36 @@ pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
     let stats = serde_json::json!({ "role": "node", "id": id, "acceptor": acceptor, "proposer": proposer });
     args.records.write_stats(&stats, &node)?;
     roles::exit_code(end?)
+}
+
+fn load_own(args: &NodeArgs) -> Result<(u16, Conf), CommandError> {
+    let (id, mut conf) = load_node(args.node.as_ref().expect("clap demands it"), args.conf.as_deref())?;
+    if args.conf.is_none() && args.data.is_some() {
+        refuse_usage("--data cannot be used with a data directory");
+    }
+    check_acceptor(&conf, id)?;
+    if let Some((owner, home)) = conf.home().filter(|(owner, _)| *owner != id && args.data.is_none())
+        && conf.data_of_node(id).is_none_or(|data| !data.exists())
+    {
+        return Err(CommandError::configuration(format!(
+            "{} belongs to node {owner}; name the directory of node {id} instead, or add --data",
+            home.display()
+        )));
+    }
+    args.key.iter().for_each(|key| conf.use_key(key));
+    Ok((id, conf))
+}
+
+fn join_cluster(args: &NodeArgs) -> Result<(u16, Conf), CommandError> {
+    let pattern = args.data.as_deref().unwrap_or(Path::new(DATA_DEFAULT));
+    option_directory(pattern, 0)?
+        .ok_or_else(|| CommandError::configuration("a node that joins needs a data directory".into()))?;
+    let joined = join(&JoinRequest {
+        seed: &args.join.join(","),
+        id: args.node.as_deref().map(demand_id),
+        key: args.key.as_deref(),
+        directory: &|id| data_directory(&pattern.to_string_lossy(), id),
+        timeout: JOIN_TIMEOUT,
+    });
+    Ok(joined?)
 }

@@ -1,100 +1,251 @@
 //! `paxos recover`: restarts a cluster after a majority of the acceptors lost their memory for
 //! good.
 
+pub mod new_cluster;
+mod report;
 pub mod stopped;
 
+use super::node_name::load_node;
 use super::restore::owner::{FileOwner, hand_over};
-use super::{CommandError, load, print};
-use clap::Args;
-use paxos_core::journal::{OpenError, format2, scan};
+use super::{CommandError, complain, print};
+use clap::{Args, ValueEnum};
+use new_cluster::{alone, names, next_steps, with_voters};
+use paxos_core::journal::{Journal, Medium, OpenError, format2, scan};
 use paxos_core::procedures::recover::{RecoverError, Survey};
 use paxos_core::procedures::stopped::StoppedLog;
-use paxos_core::protocol::safety::lineage::Place;
 use paxos_core::protocol::safety::memory::{Memory, Remains};
-use paxos_core::protocol::safety::recovery::NoRecovery;
-use paxos_engine::members::address;
+use paxos_core::protocol::safety::recovery::{NoRecovery, Recovery};
+use paxos_engine::conf::{ACCEPTORS_MAX, Conf};
+use paxos_engine::disk::files::Segments;
 use paxos_engine::text::grouped;
-use std::fmt::Write as _;
+use report::{MOVED, describe_choice, describe_log, describe_start, describe_states};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use stopped::{StoppedAcceptor, next_steps};
-use wire::ListedNode;
+use stopped::StoppedAcceptor;
+use wire::{ListedNode, MemberList};
 
-const NEXT: &str = "Nothing was changed. Run this for every acceptor that still has its data, and choose the one \
+const NEXT: &str = "Nothing was changed. Run this for every node that still has its data, and choose the one \
      with\nthe longest log. Stop all processes of the cluster. Then run the same command with --yes.\n";
 
 #[derive(Args, Debug)]
+#[command(override_usage = "paxos recover [OPTIONS] <DIR>\n       paxos recover [OPTIONS] <ID> <CONF>")]
 pub struct RecoverArgs {
-    /// Id of the acceptor whose log the cluster will continue with; it must be stopped
-    id: u16,
-    /// Configuration file
-    conf: PathBuf,
-    /// Its data directory, as in `paxos acceptor --data`
-    #[arg(long, value_name = "DIR")]
+    /// Data directory of the node that the cluster will continue from, or an id; the node must be stopped
+    #[arg(value_name = "DIR|ID")]
+    node: PathBuf,
+    /// After an id: the configuration file
+    conf: Option<PathBuf>,
+    /// After an id: its data directory, as in `paxos acceptor --data`
+    #[arg(long, value_name = "DIR", requires = "conf")]
     data: Option<PathBuf>,
     /// Perform the recovery; without this option the command only reports what would be lost
     #[arg(long)]
     yes: bool,
-    /// Recover although the file lists other nodes than the acceptor remembers; those of the file count
+    /// Make this node a cluster of one, which serves at once and grows with `paxos member add`
     #[arg(long)]
+    alone: bool,
+    /// Recover although the file lists other nodes than the acceptor remembers; those of the file count
+    #[arg(long, conflicts_with = "alone")]
     accept_members: bool,
+    /// What to keep if the log does not continue the newest state [default: the log, if a service can use it]
+    #[arg(long, value_enum, value_name = "WHAT")]
+    from: Option<RecoverySource>,
+    /// A snapshot directory to look at, beside DIR/replica; may be repeated
+    #[arg(long, value_name = "DIR")]
+    state: Vec<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum RecoverySource {
+    Log,
+    State,
+}
+
+/// What `--yes` does.
+struct RecoveryPlan {
+    survey: Survey,
+    /// With the nodes of the new log.
+    conf: Conf,
+    /// The ids of the nodes of the old one.
+    former: Vec<u16>,
+    report: String,
+    /// What the operator must decide first, because afterwards a warning would come too late.
+    objection: Option<String>,
+    /// An earlier run has done all this.
+    is_done: bool,
 }
 
 pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
-    let conf = load(&args.conf)?;
-    let (id, acceptor) = (args.id, StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?);
-    let mut memory = Memory::default();
-    let (survey, journal) = match StoppedLog::open(acceptor.segments()?, acceptor.owner()) {
+    let (id, file) = load_node(&args.node, args.conf.as_deref())?;
+    let conf = with_identity(&StoppedAcceptor::find(&file, id, args.data.as_deref())?);
+    let acceptor = StoppedAcceptor::find(&conf, id, args.data.as_deref())?;
+    let text = match StoppedLog::open(acceptor.segments()?, acceptor.owner()) {
         Err(RecoverError::Open(OpenError::Version { found: format2::FORMAT })) if !args.yes => {
-            print(format!("{}\n{NEXT}", describe(id, &remains_of_release_0_1(&acceptor)?)).as_bytes())?;
-            return Ok(ExitCode::SUCCESS);
+            format!("{}\n{NEXT}", describe_log(id, &remains_of_release_0_1(&acceptor)?))
         }
-        Ok(mut log) if !args.yes => (log.survey(), None),
+        Ok(mut log) if !args.yes => match plan(args, &acceptor, &log.memory, &mut log.journal)? {
+            plan if plan.is_done => describe_done(&acceptor.with_conf(&plan.conf), &plan.survey),
+            RecoveryPlan { report, objection: Some(objection), .. } => {
+                format!("{report}\nWarning: {objection}.\n\n{NEXT}")
+            }
+            RecoveryPlan { report, .. } => format!("{report}\n{NEXT}"),
+        },
         looked @ (Ok(_) | Err(RecoverError::Open(OpenError::Version { found: format2::FORMAT }))) => {
             drop(looked); // with its lock
-            let mut journal = acceptor.open(&mut memory)?;
-            (Survey::of(&memory, &mut journal), Some(journal))
+            let done = perform(args, &acceptor, &file);
+            for directory in [&acceptor.directory, &acceptor.data] {
+                hand_over(directory, FileOwner::of(directory))
+                    .map_err(|error| format!("{}: {error}", directory.display()))?;
+            }
+            done?
         }
         Err(error) => return Err(acceptor.explain(error)),
     };
-    let hand_back = || {
-        let handed = hand_over(&acceptor.directory, FileOwner::of(&acceptor.directory));
-        handed.map_err(|error| format!("{}: {error}", acceptor.directory.display()))
-    };
-    // A recovery cannot be repeated with another file, so afterwards a warning would come too late.
-    if args.yes
-        && !args.accept_members
-        && let Some(difference) = survey.as_ref().ok().and_then(|survey| compare_members(&acceptor, survey))
-    {
-        drop(journal);
-        hand_back()?;
-        let sentence = format!("{}: nothing was recovered, because {difference}", conf.path.display());
-        return Err(CommandError::configuration(sentence));
-    }
-    let text = match (survey, journal) {
-        (Err(RecoverError::Nothing(NoRecovery::Done { log_id, until })), _) => format!(
-            "Acceptor {id} is recovered already, and holds the order up to instance {}. Nothing was changed.\n\n{}",
-            grouped(until),
-            next_steps(id, log_id, false)
-        ),
-        (Err(error), _) => return Err(acceptor.explain(error)),
-        (Ok(survey), None) => format!("{}\n{NEXT}", report(&acceptor, &survey)?),
-        (Ok(survey), Some(mut journal)) => {
-            let (report, founding) = (report(&acceptor, &survey)?, acceptor.founding());
-            let failed = |error| format!("{}: {error}", acceptor.directory.display());
-            survey.commit(&mut journal, founding.clone()).map_err(failed)?;
-            format!(
-                "{report}\nDone. {}Below instance {} the order is what it was, and positions stay valid.\n",
-                next_steps(id, founding.log_id, false),
-                grouped(survey.recovery.shared_until())
-            )
-        }
-    };
-    if args.yes {
-        hand_back()?;
-    }
     print(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// `file` is the configuration as the operator has written it.
+fn perform(args: &RecoverArgs, acceptor: &StoppedAcceptor<'_>, file: &Conf) -> Result<String, CommandError> {
+    let mut memory = Memory::default();
+    let mut journal = acceptor.open(&mut memory)?;
+    let RecoveryPlan { survey, conf, former, report, objection, is_done } =
+        plan(args, acceptor, &memory, &mut journal)?;
+    let acceptor = acceptor.with_conf(&conf);
+    let text = if is_done {
+        describe_done(&acceptor, &survey)
+    } else if let Some(objection) = objection {
+        let sentence = format!("{}: nothing was recovered, because {objection}", conf.path.display());
+        return Err(CommandError::configuration(sentence));
+    } else {
+        let founding = acceptor.founding(&former);
+        survey
+            .commit(&mut journal, founding.clone())
+            .map_err(|error| format!("{}: {error}", acceptor.directory.display()))?;
+        let kept = match survey.start {
+            Some(last) => format!("The order continues after position {last}"),
+            None => format!(
+                "Below instance {} the order is what it was, and positions stay valid",
+                grouped(survey.recovery.shared_until())
+            ),
+        };
+        format!("{report}\nDone. {kept}.\n{}", next_steps(&acceptor, founding.log_id))
+    };
+    // The directory describes the cluster to which the order has moved.
+    if !survey.has_moved()
+        && let Err(error) = acceptor.describe()
+    {
+        complain(&format!(
+            "warning: {}: {error}. Start the node with its configuration file",
+            acceptor.data.display()
+        ));
+    }
+    if conf != *file
+        && conf.home().is_none()
+        && let Err(error) = conf.save_nodes()
+    {
+        complain(&format!(
+            "warning: cannot write the new members into {}: {error}. Start the node with its directory",
+            conf.path.display()
+        ));
+    }
+    Ok(text)
+}
+
+fn plan<M: Medium>(
+    args: &RecoverArgs,
+    acceptor: &StoppedAcceptor<'_>,
+    memory: &Memory,
+    journal: &mut Journal<M>,
+) -> Result<RecoveryPlan, CommandError> {
+    let (recovery, is_repeated) = match Recovery::plan(memory, journal) {
+        Err(NoRecovery::Done { log_id, .. }) => (Recovery::of_log(log_id, memory, journal), true),
+        planned => (planned.map_err(|nothing| acceptor.explain(RecoverError::Nothing(nothing)))?, false),
+    };
+    let mut survey = Survey::of_plan(recovery, memory, journal).map_err(|error| acceptor.explain(error))?;
+    let (file, id, list) = (acceptor.conf, acceptor.id, survey.recovery.members.as_ref());
+    let remembered = list.map_or_else(|| founders(file), |list| list.nodes.clone());
+    let (conf, mut objection) = match list {
+        _ if args.alone => (alone(file, id, None)?, None),
+        _ if args.accept_members => (file.clone(), None),
+        Some(list) if file.is_from(&acceptor.data) || is_repeated => {
+            (with_voters(file, Some(id), list), None)
+        }
+        _ => (file.clone(), other_members(&remembered, &file.nodes())),
+    };
+    let (paths, states) = acceptor.states(&args.state)?;
+    let start = match args.from {
+        Some(RecoverySource::Log) => None,
+        Some(RecoverySource::State) if states.is_empty() => {
+            let sentence = format!(
+                "{}: there is no intact snapshot; name its directory with --state",
+                acceptor.data.display()
+            );
+            return Err(CommandError::configuration(sentence));
+        }
+        Some(RecoverySource::State) => survey.detached_state(&states),
+        None => survey.only_start(&states),
+    };
+    let remains = &survey.recovery.remains;
+    let mut report =
+        start.map_or_else(|| describe_log(id, remains), |state| describe_start(id, remains, state));
+    start.into_iter().for_each(|state| survey.begin_at(state, acceptor.batch_room()));
+    report += &format!("{}nodes     {}\n", describe_states(&survey, &paths, &states), names(&conf.nodes()));
+    report.extend(survey.has_moved().then_some(MOVED));
+    if let Some(state) = survey.detached_state(&states).filter(|_| args.from.is_none()) {
+        // An empty peer rebuilds the state from a whole log, and hands it on.
+        let has_help = conf.acceptor_ids.len() > 1 && survey.log.as_ref().is_some_and(|log| log.is_whole());
+        match survey.stranded_state(&states) {
+            Some(_) if !has_help && objection.is_none() => {
+                objection = Some(describe_choice(state) + ".\nChoose one of the two")
+            }
+            _ if args.yes => {}
+            _ => report += &format!("\nThe recovery keeps the log, but {}.\n", describe_choice(state)),
+        }
+    }
+    let has_other_nodes = (args.alone || args.accept_members) && names(&remembered) != names(&conf.nodes());
+    let is_done = is_repeated && start.is_none() && !has_other_nodes;
+    Ok(RecoveryPlan {
+        survey,
+        conf,
+        former: remembered.iter().map(|node| node.id).collect(),
+        report,
+        objection,
+        is_done,
+    })
+}
+
+fn describe_done(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> String {
+    let Remains { log, until, .. } = survey.recovery.remains;
+    format!(
+        "Acceptor {} is recovered already, and holds the order up to instance {}. Nothing was changed.\n\n{}",
+        acceptor.id,
+        grouped(until),
+        next_steps(acceptor, log)
+    )
+}
+
+/// The ids of the first nodes are part of a cluster's id. If the operator has deleted lost nodes from the file,
+/// the disk tells the founders. A directory without a description has only the id, which the usual numberings
+/// are tried against.
+fn with_identity(acceptor: &StoppedAcceptor<'_>) -> Conf {
+    let (conf, owner) = (acceptor.conf, Segments::of(&acceptor.directory).owner());
+    let described = Conf::load(&acceptor.data).ok().map(|described| described.founder_ids().to_vec());
+    let usual = (0..=ACCEPTORS_MAX as u16).flat_map(|last| [0, 1].map(|first| Vec::from_iter(first..=last)));
+    let candidates = described.into_iter().chain(usual).map(|founders| {
+        let mut candidate = conf.with_members(&MemberList { nodes: conf.nodes(), ..MemberList::default() });
+        (candidate.founders, candidate.groups) = (founders, conf.groups.clone());
+        candidate
+    });
+    let is_owner = |conf: &Conf| owner.is_some_and(|owner| owner.cluster == conf.layout().cluster);
+    [conf.clone()].into_iter().chain(candidates).find(is_owner).unwrap_or_else(|| conf.clone())
+}
+
+/// The first nodes of a cluster, with the addresses that the file has for them.
+fn founders(conf: &Conf) -> Vec<ListedNode> {
+    let mut first = conf.clone();
+    first.acceptor_ids = conf.founder_ids().to_vec();
+    first.nodes()
 }
 
 /// Such a log opens only after its conversion, which a dry run must not begin.
@@ -107,84 +258,18 @@ fn remains_of_release_0_1(acceptor: &StoppedAcceptor<'_>) -> Result<Remains, Com
     scanned.map(|_| memory.remains()).map_err(|error| acceptor.explain(error.into()))
 }
 
-/// What becomes of the log, and of the node's snapshots.
-fn report(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> Result<String, CommandError> {
-    let mut text = describe(acceptor.id, &survey.recovery.remains);
-    for snapshot in acceptor.snapshots(&[])? {
-        let verdict = match survey.place(snapshot.reader.position) {
-            Some(Place::Here(_)) => "fits",
-            Some(Place::Trimmed | Place::Earlier) => "is older than the kept log",
-            Some(Place::Future | Place::Lost { .. }) => "is ahead of what is known to be decided",
-            Some(Place::Foreign) => "belongs to another order",
-            None => continue,
-        };
-        let _ = writeln!(
-            text,
-            "state     {}, up to position {}, {verdict}",
-            snapshot.path, snapshot.reader.position
-        );
-    }
-    if let Some(difference) = compare_members(acceptor, survey) {
-        let _ = writeln!(text, "\nWarning: {difference}.");
-    }
-    if survey.has_moved() {
-        text.push_str(
-            "\nThe order has moved from this log to another cluster. This log holds only the values before the move,\n\
-             and sends clients on. To recover the order itself, use the configuration file of that cluster.\n",
-        );
-    }
-    Ok(text)
-}
-
-fn compare_members(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> Option<String> {
-    other_members(&survey.recovery.members.as_ref()?.nodes, &acceptor.founding().nodes)
-}
-
 /// Says so if the file lists other nodes than the log. An outdated file would bring removed nodes back.
 fn other_members(remembered: &[ListedNode], listed: &[ListedNode]) -> Option<String> {
-    // With multicast a host is only a label.
-    let name = |node: &ListedNode| match node.ports[0] {
-        0 => node.id.to_string(),
-        _ => format!("{}={}", node.id, address(node)),
-    };
-    let names = |nodes: &[ListedNode]| nodes.iter().map(name).collect::<Vec<_>>().join(" ");
     let (remembered, listed) = (names(remembered), names(listed));
     (remembered != listed).then(|| {
         format!(
             "the acceptor remembers other members than this file lists.\n\
              acceptor  {remembered}\n\
              file      {listed}\n\
-             The recovered cluster has the nodes of the file. If that is outdated, use the current one.\n\
+             The recovered cluster has the nodes of the file. If that is outdated, name the node's directory instead.\n\
              If you want these nodes, --yes also needs --accept-members"
         )
     })
-}
-
-/// What is kept, what is doubtful and what is lost.
-fn describe(id: u16, remains: &Remains) -> String {
-    let Remains { log, decided_until, until, ref missing, .. } = *remains;
-    let doubtful = until - decided_until - missing.iter().filter(|at| **at >= decided_until).count() as u64;
-    let mut text = format!(
-        "Acceptor {id} holds log {log:08x} up to instance {}.\n\
-         kept      {} instances that it knows to be decided\n\
-         doubtful  {} instances that it accepted; from now on they count as decided, whether they were or not\n\
-         lost      {} instances in between",
-        grouped(until),
-        grouped(decided_until),
-        grouped(doubtful),
-        grouped(missing.len() as u64),
-    );
-    if let Some(first) = missing.first() {
-        let _ = write!(
-            text,
-            ", the first of them {first}, and what their clients submitted after them in the same session"
-        );
-    }
-    text.push_str(
-        "\nlost      everything decided after that which only other acceptors accepted. Clients may have been told\n\
-         \x20         that such values are decided, and learners may have printed them.\n",
-    );
-    text
 }
 
 #[cfg(test)]

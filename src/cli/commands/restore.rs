@@ -1,22 +1,28 @@
 //! `paxos restore`: starts a new cluster from a backup.
 
 pub mod owner;
+mod settings;
 
 use super::backup::source::BackupFile;
 use super::backup::{describe, file_error};
-use super::recover::stopped::{StoppedAcceptor, next_steps};
-use super::{CommandError, load, print};
+use super::node_name::{load_node, read_id, refuse_usage};
+use super::recover::new_cluster::next_steps;
+use super::recover::stopped::StoppedAcceptor;
+use super::{CommandError, print};
 use clap::Args;
 use owner::{FileOwner, hand_over, make_directory};
 use paxos_broadcast::embed::state::SnapshotDirectory;
 use paxos_core::journal::Journal;
-use paxos_core::procedures::restore::{RestoreError, RestoreOptions, RestoreTarget, read_contents, restore};
+use paxos_core::procedures::restore::{
+    RestoreError, RestoreOptions, RestoreTarget, restore_verified, verify,
+};
 use paxos_core::protocol::safety::memory::Memory;
-use paxos_engine::conf::Conf;
+use paxos_engine::conf::{Conf, description};
 use paxos_engine::disk::files::{Files, create_private};
 use paxos_engine::disk::markers::UNFINISHED_RESTORE;
 use paxos_engine::stdio::output_file::sync_parent;
 use rustix::fs::{FlockOperation, flock};
+use settings::{SettingsArgs, former_cluster};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{self, Component, Path, PathBuf};
@@ -24,17 +30,27 @@ use std::process::ExitCode;
 use wire::ServiceName;
 
 #[derive(Args, Debug)]
+#[command(
+    override_usage = "paxos restore [OPTIONS] <DIR> <FILE>\n       paxos restore [OPTIONS] <ID> <CONF> <FILE>"
+)]
 pub struct RestoreArgs {
-    /// Id of the one acceptor that gets the log; the others start empty and copy it
-    id: u16,
-    /// Configuration file of the new cluster
-    conf: PathBuf,
+    /// Empty data directory of the one node that gets the log, or its id; the others start empty and copy it
+    #[arg(value_name = "DIR|ID")]
+    node: PathBuf,
+    /// After a directory: the backup. After an id: the configuration file of the new cluster
+    #[arg(value_name = "FILE|CONF")]
+    second: PathBuf,
     /// File that `paxos backup` wrote, or - for stdin
-    file: PathBuf,
-    /// The acceptor's data directory, as in `paxos acceptor --data`; it must be empty or missing
-    #[arg(long, value_name = "DIR")]
+    file: Option<PathBuf>,
+    #[command(flatten)]
+    settings: SettingsArgs,
+    /// Make this node a cluster of one, which serves at once and grows with `paxos member add`
+    #[arg(long, conflicts_with = "file")]
+    alone: bool,
+    /// After an id: the data directory, as in `paxos acceptor --data`; it must be empty or missing
+    #[arg(long, value_name = "DIR", requires = "file")]
     data: Option<PathBuf>,
-    /// Put the replica's state into this empty snapshot directory, for a node DATA/replica; may be repeated
+    /// Put the replica's state into this empty snapshot directory; may be repeated [default: DIR/replica]
     ///
     /// If the backup has the states of several services, write NAME=DIR for each one that has a name.
     #[arg(long, value_name = "[NAME=]DIR")]
@@ -57,35 +73,58 @@ struct Target<'a> {
 }
 
 pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
-    let conf = load(&args.conf)?;
-    let acceptor = StoppedAcceptor::find(&conf, args.id, args.data.as_deref())?;
-    let directory = path::absolute(&acceptor.directory).map_err(file_error(&acceptor.directory))?;
+    let named = args.file.as_ref().map(|_| load_node(&args.node, Some(&args.second))).transpose()?;
+    let (path, data) = match (&args.file, &named) {
+        (Some(file), Some((id, conf))) => {
+            (file, StoppedAcceptor::find(conf, *id, args.data.as_deref())?.data)
+        }
+        _ if read_id(&args.node).is_some() => refuse_usage(
+            "an id needs <CONF> and <FILE> after it; write a directory with such a name as ./NAME",
+        ),
+        _ => (&args.second, args.node.clone()),
+    };
+    let directory = path::absolute(&data).map_err(file_error(&data))?;
     let spool = directory.ancestors().find(|path| path.is_dir()).unwrap_or(&directory);
-    let mut file = BackupFile::open(&args.file, spool).map_err(file_error(&args.file))?;
+    let mut file = BackupFile::open(path, spool).map_err(file_error(path))?;
+    let verified = verify(&mut file).map_err(file_error(path))?;
+    let former = former_cluster(&verified, path);
+    let former_ids = former.as_ref().map(|conf| conf.acceptor_ids.clone()).unwrap_or_default();
+    let (id, conf) = named.map_or_else(|| args.settings.apply(former?, &data, args.alone), Ok)?;
+    let acceptor = StoppedAcceptor::find(&conf, id, Some(&data))?;
     let (mut services, mut states): (Vec<_>, Vec<_>) =
         args.state.iter().map(|state| split_service(state)).unzip();
     // A `=` is part of the path if no service has a name, as in all backups of earlier releases.
     if services.iter().any(Option::is_some)
-        && read_contents(&mut file)
-            .is_ok_and(|contents| contents.states.iter().all(|state| !state.name.is_named()))
+        && verified.contents.states.iter().all(|state| !state.name.is_named())
     {
         (services, states) = (vec![None; services.len()], args.state.clone());
     }
+    if states.is_empty() && !args.log_only && verified.contents.states.len() == 1 {
+        (services, states) = (vec![None], vec![data.join("replica")]);
+    }
     check_state_directories(&states, &conf, &acceptor.directory)?;
-    let (batch_room, founding) = (conf.layout().batch_room(), acceptor.founding());
+    let (batch_room, founding) = (conf.layout().batch_room(), acceptor.founding(&former_ids));
     let options =
         RestoreOptions { states: services, log_only: args.log_only, batch_room, founding: founding.clone() };
     let owner = args.owner.or_else(|| FileOwner::guess(&directory, &conf));
     let mut target = Target { acceptor, states, owner, marker: None };
-    let backup =
-        restore(&mut file, &mut target, &options).map_err(|error| target.explain(error, &args.file))?;
+    let backup = restore_verified(verified, &mut file, &mut target, &options)
+        .map_err(|error| target.explain(error, path))?;
     let mut text = describe(&backup.contents);
     if backup.log.ending.is_some() {
         text += "\nThe order had migrated from this log to another cluster. The restored copy is separate, and \
              does not\nredirect clients there.\n";
     }
-    let has_state = !backup.contents.states.is_empty() && !args.state.is_empty();
-    print(format!("{text}\nDone. {}", next_steps(args.id, founding.log_id, has_state)).as_bytes())?;
+    for state in target.states.iter().filter(|_| !backup.contents.states.is_empty()) {
+        text += &format!("restored   a state into {}\n", state.display());
+    }
+    if args.file.is_none() && conf.uses_interface() {
+        text += &format!(
+            "\nNothing leaves this host until you add an `interface` line to {}.\n",
+            conf.path.display()
+        );
+    }
+    print(format!("{text}\nDone. {}", next_steps(&target.acceptor, founding.log_id)).as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -139,7 +178,7 @@ impl Target<'_> {
             entries => entries?,
         };
         let paths = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
-        Ok(paths.into_iter().filter(|path| !path.is_dir()).collect())
+        Ok(paths.into_iter().filter(|path| !path.is_dir() && !path.ends_with(description::FILE)).collect())
     }
 
     fn explain(&self, error: RestoreError, backup: &Path) -> CommandError {
@@ -192,6 +231,8 @@ impl RestoreTarget for Target<'_> {
         for (index, state) in self.states.iter().enumerate().filter(|(_, state)| state.exists()) {
             hand_over(state, self.owner_of_state(index))?;
         }
+        self.acceptor.describe()?;
+        hand_over(&self.acceptor.data, self.owner)?;
         hand_over(&self.acceptor.directory, self.owner)?;
         fs::remove_file(self.marker_path())?;
         sync_parent(&self.marker_path())

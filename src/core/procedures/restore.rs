@@ -105,7 +105,16 @@ pub fn restore(
     target: &mut impl RestoreTarget,
     options: &RestoreOptions,
 ) -> Result<VerifiedBackup, RestoreError> {
-    let mut backup = verify(source).map_err(RestoreError::Backup)?;
+    restore_verified(verify(source).map_err(RestoreError::Backup)?, source, target, options)
+}
+
+/// The same, after [`verify`] has read this source.
+pub fn restore_verified(
+    mut backup: VerifiedBackup,
+    source: &mut impl BackupSource,
+    target: &mut impl RestoreTarget,
+    options: &RestoreOptions,
+) -> Result<VerifiedBackup, RestoreError> {
     let states = options.assign(&backup.contents).map_err(RestoreError::Misfit)?;
     if target.is_in_use().map_err(RestoreError::Data)? {
         return Err(RestoreError::NotEmpty);
@@ -154,7 +163,7 @@ impl VerifiedBackup {
             contents.instances.start..ending.map_or(contents.instances.end, |end| end.instance + 1);
         let reader = source.open("restoring the log").and_then(BackupReader::new);
         let mut reader = reader.map_err(RestoreError::Backup)?;
-        let mut restoration = Restoration::new(instances.clone(), founding);
+        let mut restoration = Restoration::new(instances.clone(), founding.clone());
         for instance in instances.clone() {
             let batch = reader.next_batch(contents).map_err(RestoreError::Backup)?;
             let batch = match ending.filter(|end| end.instance == instance) {
@@ -170,7 +179,9 @@ impl VerifiedBackup {
             state.and_then(|state| self.first_needed(state)).unwrap_or(instances.start)
         };
         let fork = Fork::new(contents.log_id, contents.decided_until.min(instances.end));
-        restoration.finish(journal, fork, &lowered(&self.log.sessions, needs)).map_err(RestoreError::Data)
+        restoration
+            .finish(journal, fork, &lowered(&self.log.sessions, &founding.retired, needs))
+            .map_err(RestoreError::Data)
     }
 }
 

@@ -20,11 +20,19 @@ pub fn is_registered(log: &Sessions, service: ServiceName) -> bool {
 ///
 /// A fork inherits the positions of snapshots that were destroyed with their hosts. Its acceptors would
 /// trust them, and trim the log that the remaining states need.
-pub fn lowered(log: &Sessions, needs: impl Fn(ServiceName) -> u64) -> Vec<Control> {
-    let entries = log.saved.services().flat_map(|service| {
+/// The entries also forget the replicas of `retired` nodes, unless their service has no other.
+pub fn lowered(log: &Sessions, retired: &[u16], needs: impl Fn(ServiceName) -> u64) -> Vec<Control> {
+    let mut entries = Vec::new();
+    for service in log.saved.services() {
         let until = needs(service);
-        let ahead = log.saved.of(service).filter(move |(_, saved)| *saved > until);
-        ahead.map(move |(replica, _)| Control::saved(service, replica, until))
-    });
-    entries.filter(|entry| log.is_changed_by(*entry)).collect()
+        let lower = |(replica, saved): (u16, u64)| Control::saved(service, replica, saved.min(until));
+        let (gone, kept): (Vec<_>, Vec<_>) = log.saved.of(service).partition(|(id, _)| retired.contains(id));
+        if gone.is_empty() || kept.is_empty() {
+            entries.extend(log.saved.of(service).map(lower).filter(|entry| log.is_changed_by(*entry)));
+        } else {
+            entries.push(Control::release(service, log.instance + 1));
+            entries.extend(kept.into_iter().map(lower));
+        }
+    }
+    entries
 }

@@ -95,10 +95,13 @@ impl<S: SegmentReader> StoppedLog<S> {
 impl Survey {
     /// Where the recovered log continues a state that ends with this command. `None`: the log is damaged.
     pub fn place(&self, last: Position) -> Option<Place> {
+        if self.start.is_some_and(|start| start.log_id == last.log_id && start.offset() < last.offset()) {
+            return Some(Place::Future);
+        }
         Some(self.log.as_ref()?.place(last, self.recovery.remains.log, self.recovery.shared_until()))
     }
 
-    fn continues(&self, last: Position) -> Option<Position> {
+    pub(super) fn continues(&self, last: Position) -> Option<Position> {
         if let Place::Here(from) = self.place(last)? { Some(from) } else { None }
     }
 }

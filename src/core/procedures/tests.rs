@@ -72,7 +72,7 @@ fn write(
             .iter()
             .for_each(|state| writer.state(state.stream, &[instance as u8 ^ state.stream as u8]).unwrap());
     }
-    let origin = Some(Origin { cluster: "name".into(), unix_seconds: 99 });
+    let origin = Some(Origin { cluster: "name".into(), unix_seconds: 99, settings: "mtu 9000\n".into() });
     Contents { origin, log_id: LOG, decided_until: instances.end, states, ..writer.contents.clone() }
 }
 

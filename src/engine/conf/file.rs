@@ -28,7 +28,11 @@ pub(super) fn why_unreadable(error: &io::Error) -> String {
         ErrorKind::PermissionDenied => {
             "you may not read this file; allow it with chmod, or run as its owner".to_string()
         }
-        ErrorKind::IsADirectory => "this is a directory; name the file in it".to_string(),
+        ErrorKind::IsADirectory => {
+            "this is a directory without a cluster.conf; name the cluster's paxos.conf, or the data \
+            directory of a node that has run with this release"
+                .to_string()
+        }
         _ => format!("the file cannot be read: {error}"),
     }
 }

@@ -1,17 +1,15 @@
 //! The configuration of a cluster whose members have changed.
 
 use super::{Conf, Group, Member, UnicastGroup};
+use paxos_core::limits::STORE_MAX;
 use paxos_core::members::{Site, founder};
-use std::fs;
-use std::io::{self, Write};
 use std::net::{IpAddr, Ipv6Addr};
-use std::path::Path;
 use wire::{ListedNode, MemberList, Role};
 
 /// The roles of a node, in the order of [`ListedNode::ports`].
 const NODE: [Role; 2] = [Role::Acceptor, Role::Proposer];
 /// The keys that say who the members are.
-const MEMBER_KEYS: [&str; 3] = ["proposers", "acceptors", "founders"];
+pub(super) const MEMBER_KEYS: [&str; 3] = ["proposers", "acceptors", "founders"];
 /// The keys that a new node does not get from the cluster. It does get `keep`, or the history would
 /// silently shrink as hosts are replaced.
 const HOST_KEYS: [&str; 7] = ["interface", "buffer", "rate", "reserve", "cache", "data", "continues"];
@@ -121,9 +119,7 @@ impl Conf {
     /// What `paxos node --join` gets from node `own`: no more than `most` bytes, if that can be.
     pub fn shared_text(&self, list: &MemberList, own: u16, most: usize) -> String {
         let text = |list: &MemberList| {
-            let all = self.with_members(list).text();
-            let lines = all.lines().filter(|line| !HOST_KEYS.contains(&key_of(line)));
-            let shared: String = lines.flat_map(|line| [line, "\n"]).collect();
+            let shared = self.with_members(list).shared_settings();
             let joining =
                 list.nodes.iter().filter(|node| !node.seat.votes()).map(|node| format!(" {}", node.id));
             format!("{shared}{JOINING_NOTE}{}\n", joining.collect::<String>())
@@ -133,27 +129,12 @@ impl Conf {
         Some(text(list)).filter(|whole| whole.len() <= most).unwrap_or_else(|| text(&short))
     }
 
-    /// Writes the members into the file of this configuration. All its other lines stay as they are.
-    /// Returns whether that has changed the file.
-    pub fn save_members(&self, list: &MemberList) -> io::Result<bool> {
-        let path = fs::canonicalize(&self.path)?;
-        let (old, new) = (fs::read_to_string(&path)?, self.with_members(list));
-        if new == *self {
-            return Ok(false);
-        }
-        let new = new.text();
-        let line_of = |key: &str| new.lines().find(|line| key_of(line) == key).unwrap_or_default();
-        let mut text = String::new();
-        for line in old.lines() {
-            let is_replaced = MEMBER_KEYS.contains(&key_of(line));
-            text += if is_replaced { line_of(key_of(line)) } else { line };
-            text += "\n";
-        }
-        if !self.has_line("founders") {
-            text += &format!("{}\n", line_of("founders"));
-        }
-        Conf::parse(&text, "").map_err(|problems| io::Error::other(problems.to_string()))?;
-        replace_file(&path, &text).map(|()| true)
+    /// The settings that all hosts share. The `key` line only names a file.
+    pub fn shared_settings(&self) -> String {
+        // Such a `keep` is valid only beside a `data` line.
+        let needs_data = (STORE_MAX as u64 / 2 + 1..u64::MAX).contains(&self.keep);
+        let is_shared = |key: &str| !HOST_KEYS.contains(&key) || key == "data" && needs_data;
+        self.text().lines().filter(|line| is_shared(key_of(line))).flat_map(|line| [line, "\n"]).collect()
     }
 }
 
@@ -169,24 +150,7 @@ pub fn read_host(word: &str) -> Result<(Member, bool), String> {
     Ok((member.map_err(|problem| format!("{}; write HOST or HOST:PORT", cause(problem)))?, has_port))
 }
 
-/// Leaves the old file or the whole new one, with the old one's permissions and owner.
-pub fn replace_file(path: &Path, text: &str) -> io::Result<()> {
-    use std::os::unix::fs::MetadataExt;
-    let draft = path.with_extension(format!("{}.new", std::process::id()));
-    let write = || {
-        let mut file = fs::File::create(&draft)?;
-        if let Ok(old) = fs::metadata(path) {
-            file.set_permissions(old.permissions())?;
-            std::os::unix::fs::fchown(&file, Some(old.uid()), Some(old.gid()))?;
-        }
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&draft, path)
-    };
-    write().inspect_err(|_| drop(fs::remove_file(&draft)))
-}
-
-fn key_of(line: &str) -> &str {
+pub(super) fn key_of(line: &str) -> &str {
     line.trim_start_matches('\u{feff}').split_whitespace().next().unwrap_or_default()
 }
 
@@ -210,19 +174,6 @@ mod tests {
     }
 
     #[test]
-    fn a_file_keeps_its_cluster_id_and_its_other_lines_when_the_members_change() {
-        let path = std::env::temp_dir().join(format!("paxos-members-{}.conf", std::process::id()));
-        fs::write(&path, FILE).unwrap();
-        let old = Conf::load(&path).unwrap();
-        assert!(old.save_members(&moved_to_db2()).unwrap());
-        let (new, text) = (Conf::load(&path).unwrap(), fs::read_to_string(&path).unwrap());
-        assert!(!new.save_members(&moved_to_db2()).unwrap());
-        fs::remove_file(&path).unwrap();
-        assert_eq!((new.layout(), new.nodes()), (old.layout(), moved_to_db2().nodes));
-        assert!(text.starts_with("# ours\n") && text.ends_with("keep all\nfounders 1\n"), "{text}");
-    }
-
-    #[test]
     fn a_change_of_members_keeps_the_cluster_and_an_edited_address_does_not() {
         let first = Conf::parse(FILE, "").unwrap();
         let changed = first.with_members(&moved_to_db2());
@@ -236,6 +187,8 @@ mod tests {
         let conf = Conf::parse(FILE, "paxos.conf").unwrap();
         let told = Conf::parse(&conf.shared_text(&moved_to_db2(), 2, 1000), "").unwrap();
         assert_eq!((told.layout(), told.keep, &told.data), (conf.layout(), u64::MAX, &None));
+        let large = Conf::parse(&FILE.replace("keep all", "keep 100GiB"), "").unwrap();
+        assert_eq!(Conf::parse(&large.shared_settings(), "").unwrap().keep, 100 << 30);
     }
 
     #[test]

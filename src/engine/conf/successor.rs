@@ -12,9 +12,13 @@ const LOCAL_NOTE: &str = "#local";
 impl Conf {
     /// The text that tells the processes of the cluster `old` how to reach this one.
     pub fn successor_text(&self, old: &Conf) -> String {
+        // A data directory has its own way to name the key file and itself.
+        let key_file = |conf: &Conf| conf.key_file().and_then(|file| file.canonicalize().ok());
+        let has_same_key = key_file(old).is_some_and(|file| Some(file) == key_file(self));
+        let is_kept = |key: &str| old.node.is_some() && (key == "data" || key == "key" && has_same_key);
         let (text, old) = (self.text(), old.text());
         let unchanged: Vec<_> =
-            HOST_KEYS.into_iter().filter(|key| line(&text, key) == line(&old, key)).collect();
+            HOST_KEYS.into_iter().filter(|key| is_kept(key) || line(&text, key) == line(&old, key)).collect();
         let noted = format!("{text}{LOCAL_NOTE} {}\n", unchanged.join(" "));
         if noted.len() <= SUCCESSOR_MAX { noted } else { text }
     }
@@ -38,7 +42,7 @@ impl Conf {
         let mut conf = Conf::parse(&lines.join("\n"), &self.path.to_string_lossy())?;
         conf.path.clone_from(&self.path);
         conf.origin.clone_from(&self.origin);
-        Ok(conf)
+        Ok(Conf { node: self.node, key_base: self.key_base.clone(), ..conf })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::files::Files;
 use super::files::Segments;
+use super::founded::FoundingMarkers;
 use super::storage::{self, Unopened};
 use super::{history, markers};
 use crate::conf::{Conf, size_text};
@@ -12,12 +13,15 @@ use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::safety::memory::Memory;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
+use wire::Ballot;
 
 /// An acceptor's memory and its journal, ready to start.
 pub struct AcceptorStart {
     /// With the `keep` that applies to this log.
     pub conf: Conf,
     pub journal: Option<Journal<Files>>,
+    /// The cluster has a log, although the configuration does not say so.
+    pub is_founded: bool,
     memory: Memory,
 }
 
@@ -58,7 +62,27 @@ impl AcceptorStart {
             let ms = start.elapsed().as_millis();
             log::info!(target: "paxos", "reserved {} of memory in {ms} ms", size_text(conf.reserve));
         }
-        Ok(AcceptorStart { conf, journal, memory })
+        Ok(AcceptorStart { conf, journal, is_founded: false, memory })
+    }
+
+    /// Keeps a node from beginning a second log, if anything beside its journal tells of the first.
+    pub fn heed_markers(&mut self, id: u16, data: &Path) {
+        let has_grown =
+            |described: &Conf| !described.founders.is_empty() && described.agreed() == self.conf.agreed();
+        let described = Conf::load(data).ok().filter(has_grown).map(|described| described.path);
+        let witness = FoundingMarkers::of(&self.conf, id, data).found().next().cloned().or(described);
+        self.is_founded = witness.is_some();
+        if let Some(witness) =
+            witness.filter(|_| self.memory.life() == 0 && self.memory.promised() == Ballot::ZERO)
+            && self.conf.founders.is_empty()
+        {
+            log::warn!(
+                target: "paxos",
+                "node {id} has no log, and waits for the other nodes, because {} shows that its cluster has grown. \
+                 If no node has its data, restore a backup, or delete that file to begin an empty log",
+                witness.display()
+            );
+        }
     }
 
     pub fn directory(&self) -> Option<&Path> {
@@ -70,6 +94,8 @@ impl AcceptorStart {
         let mut acceptor = Acceptor::remembering(setup, self.memory);
         if !self.conf.founders.is_empty() {
             acceptor.expect_list();
+        } else if self.is_founded {
+            acceptor.forbid_founding();
         }
         acceptor
     }

@@ -2,22 +2,21 @@
 
 use super::MemberError;
 use crate::clock::{self, Clock};
-use crate::conf::members::{JOINING_NOTE, read_host, replace_file};
+use crate::conf::description::{FILE, node_of};
+use crate::conf::members::{JOINING_NOTE, read_host};
 use crate::conf::{BUFFER_DEFAULT, Conf, duration_text};
+use crate::disk::markers;
 use crate::net::interface::{self, IpVersion};
 use crate::net::key_file::KeyFile;
 use crate::net::{placement, sockets};
 use paxos_core::members::SettingsQuery;
-use std::fs;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 use wire::{Keys, MemberList, PACKET_MAX, Role};
 
-/// The configuration in a node's data directory, and how its first line begins.
-const FILE: &str = "cluster.conf";
-const HEAD: &str = "# The cluster gave this file to node ";
 /// In the file of a node that has asked for the id of a voter. Either that voter has lost its disk, or the
 /// node was started before `paxos member replace`, and the file has the address of its predecessor.
 const VOTER_NOTE: &str = "# This id had a vote then, so each start asks whether it has a new address.\n";
@@ -27,7 +26,7 @@ const REPEAT: Duration = Duration::from_millis(50);
 
 /// What `paxos node --join` knows.
 pub struct JoinRequest<'a> {
-    /// `HOST`, `HOST:PORT`, or with multicast `GROUP:PORT@INTERFACE`.
+    /// `HOST` or `HOST:PORT`, several of them with commas, or with multicast `GROUP:PORT@INTERFACE`.
     pub seed: &'a str,
     /// `None`: that of the node which the cluster expects on this host.
     pub id: Option<u16>,
@@ -40,8 +39,6 @@ pub struct JoinRequest<'a> {
 /// What the cluster has said about this node.
 struct Answer {
     id: u16,
-    /// The configuration for this host.
-    text: String,
     conf: Conf,
     is_joining: bool,
 }
@@ -53,7 +50,7 @@ struct Answer {
 /// See [`MemberError`].
 pub fn join(request: &JoinRequest<'_>) -> Result<(u16, Conf), MemberError> {
     let key = request.key.map(std::path::absolute).transpose().map_err(MemberError::system)?;
-    let named = request.id.filter(|id| stored_id(&(request.directory)(*id)) == Some(*id));
+    let named = request.id.filter(|id| node_of(&(request.directory)(*id)) == Some(*id));
     let id = match named.or_else(|| only_stored_id(request)) {
         Some(id) => {
             refresh(request, id, key.as_deref())?;
@@ -61,28 +58,28 @@ pub fn join(request: &JoinRequest<'_>) -> Result<(u16, Conf), MemberError> {
         }
         None => {
             let answer = fetch(request, key.as_deref())?;
-            store(&(request.directory)(answer.id), &answer)?;
-            answer.id
+            let id = answer.id;
+            store(&(request.directory)(id), answer, key.as_deref())?;
+            id
         }
     };
-    let path = (request.directory)(id).join(FILE);
-    let mut conf = Conf::load(&path).map_err(|problems| MemberError::Configuration(problems.to_string()))?;
-    if let Some(key) = key.filter(|_| conf.key.is_some()) {
-        conf.key = Some(key.to_string_lossy().into());
+    let directory = (request.directory)(id);
+    let mut conf =
+        Conf::load(&directory).map_err(|problems| MemberError::Configuration(problems.to_string()))?;
+    // A migration may have brought another key than the command line still names.
+    let has_later_key =
+        markers::successor(&directory).is_some() && conf.key_file().is_some_and(|file| file.exists());
+    if let Some(key) = key.filter(|_| !has_later_key) {
+        conf.use_key(&key);
     }
     Ok((id, conf))
-}
-
-fn stored_id(directory: &Path) -> Option<u16> {
-    let text = fs::read_to_string(directory.join(FILE)).ok()?;
-    text.strip_prefix(HEAD)?.split('.').next()?.parse().ok()
 }
 
 /// Without an id: that of the only node that has joined with these directories before.
 fn only_stored_id(request: &JoinRequest<'_>) -> Option<u16> {
     let any = std::path::absolute((request.directory)(0)).ok().filter(|_| request.id.is_none())?;
-    let beside = fs::read_dir(any.parent()?).ok()?.flatten().filter_map(|entry| stored_id(&entry.path()));
-    let mut ids: Vec<u16> = beside.filter(|id| stored_id(&(request.directory)(*id)) == Some(*id)).collect();
+    let beside = fs::read_dir(any.parent()?).ok()?.flatten().filter_map(|entry| node_of(&entry.path()));
+    let mut ids: Vec<u16> = beside.filter(|id| node_of(&(request.directory)(*id)) == Some(*id)).collect();
     ids.dedup();
     if let [id] = ids[..] { Some(id) } else { None }
 }
@@ -97,7 +94,9 @@ fn refresh(request: &JoinRequest<'_>, id: u16, key: Option<&Path>) -> Result<(),
         && answer.is_joining
         && answer.conf.layout().cluster == stored.layout().cluster
     {
-        let saved = stored.save_members(&MemberList { nodes: answer.conf.nodes(), ..MemberList::default() });
+        let saved = stored
+            .with_members(&MemberList { nodes: answer.conf.nodes(), ..MemberList::default() })
+            .save_nodes();
         saved.map_err(|error| MemberError::System(format!("{}: {error}", path.display())))?;
     }
     Ok(())
@@ -108,28 +107,33 @@ fn fetch(request: &JoinRequest<'_>, key: Option<&Path>) -> Result<Answer, Member
     let configuration = |problem: String| MemberError::Configuration(problem);
     let opened = key.map(|path| KeyFile::open(path.into(), false)).transpose();
     let keys = opened.map_err(|error| configuration(error.to_string()))?.map(|(_, keys)| keys);
-    let (seed, interface) = request.seed.split_once('@').map_or((request.seed, None), |(a, b)| (a, Some(b)));
-    let (host, _) = read_host(seed).or_else(|problem| group(seed).ok_or(problem)).map_err(configuration)?;
-    let mut problem = format!(
-        "{seed} does not answer. Check that a node runs there, that `paxos member add` has run, that the firewall \
-         lets UDP through, and that --key names the cluster's key"
-    );
-    log::info!(target: "paxos", "asking {seed} for the configuration of the cluster");
-    let begun = Instant::now();
+    let (seeds, interface) = request.seed.split_once('@').map_or((request.seed, None), |(a, b)| (a, Some(b)));
+    let read =
+        |seed| read_host(seed).or_else(|problem| group(seed).ok_or(problem)).map(|(host, _)| (seed, host));
+    let hosts: Vec<_> = seeds.split(',').map(read).collect::<Result<_, _>>().map_err(configuration)?;
+    log::info!(target: "paxos", "asking {seeds} for the configuration of the cluster");
+    let (begun, mut refusal, mut failure) = (Instant::now(), None, String::new());
     while begun.elapsed() < request.timeout {
-        let addresses = (&*host.host, host.port).to_socket_addrs();
-        let addresses = addresses.map_err(|error| problem = format!("{seed}: {error}"));
-        for to in addresses.into_iter().flatten() {
-            let Some(told) = ask(to, interface, keys.clone())? else { continue };
-            let text = local_text(&told, key, interface);
-            let conf = Conf::parse(&text, seed).map_err(|problems| configuration(problems.to_string()))?;
-            match own_id(&conf, &told, request.id) {
-                Ok(id) => return Ok(Answer { id, text, conf, is_joining: joining(&told).contains(&id) }),
-                Err(reason) => problem = reason,
+        for (seed, host) in &hosts {
+            let mut note = |error: io::Error| failure = format!(" ({seed}: {error})");
+            let addresses = (&*host.host, host.port).to_socket_addrs().map_err(&mut note);
+            for to in addresses.into_iter().flatten() {
+                let Some(told) = ask(to, interface, keys.clone(), &mut note)? else { continue };
+                let text = interface.map_or(told.clone(), |name| format!("{told}interface {name}\n"));
+                let conf =
+                    Conf::parse(&text, seed).map_err(|problems| configuration(problems.to_string()))?;
+                match own_id(&conf, &told, request.id, begun.elapsed() > request.timeout / 2) {
+                    Ok(id) => return Ok(Answer { id, conf, is_joining: joining(&told).contains(&id) }),
+                    Err(reason) => refusal = Some(reason),
+                }
             }
         }
         std::thread::sleep(REPEAT);
     }
+    let problem = refusal.unwrap_or(format!(
+        "{seeds} does not answer{failure}. Check that a node runs there, that `paxos member add` has run, that the \
+         firewall lets UDP through, and that --key names the cluster's key"
+    ));
     Err(MemberError::Timeout(format!("cannot join within {}: {problem}", duration_text(request.timeout))))
 }
 
@@ -139,8 +143,13 @@ fn group(seed: &str) -> Option<(crate::conf::Member, bool)> {
     Some((crate::conf::Member { id: 0, host: group.ip().to_string(), port: group.port() }, true))
 }
 
-/// `None`: no answer came.
-fn ask(to: SocketAddr, interface: Option<&str>, keys: Option<Keys>) -> Result<Option<String>, MemberError> {
+/// `None`: no answer came. `note` gets the errors that count as lost packets.
+fn ask(
+    to: SocketAddr,
+    interface: Option<&str>,
+    keys: Option<Keys>,
+    note: &mut impl FnMut(io::Error),
+) -> Result<Option<String>, MemberError> {
     let socket = if to.ip().is_multicast() {
         let selector =
             crate::conf::interface(interface.unwrap_or("loopback")).map_err(MemberError::Configuration)?;
@@ -149,7 +158,7 @@ fn ask(to: SocketAddr, interface: Option<&str>, keys: Option<Keys>) -> Result<Op
     } else {
         let any = if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
         let socket = UdpSocket::bind(SocketAddr::new(any, 0)).map_err(MemberError::system)?;
-        if socket.connect(to).is_err() {
+        if socket.connect(to).map_err(&mut *note).is_err() {
             return Ok(None); // the network may not be up yet
         }
         socket
@@ -159,8 +168,12 @@ fn ask(to: SocketAddr, interface: Option<&str>, keys: Option<Keys>) -> Result<Op
     let mut query = SettingsQuery::new(clock::incarnation(), clock::random(), (address, to), keys);
     let (clock, mut bytes) = (Clock::start(), vec![0; PACKET_MAX]);
     while clock.now() < clock::nanos(ATTEMPT) {
-        // Errors are lost packets.
-        query.send(clock.now(), |to, packet| _ = socket.send_to(packet, to));
+        // macOS refuses an address for a connected socket.
+        query.send(clock.now(), |peer, packet| {
+            let sent =
+                if to.ip().is_multicast() { socket.send_to(packet, peer) } else { socket.send(packet) };
+            sent.map_or_else(&mut *note, drop);
+        });
         match socket.recv_from(&mut bytes) {
             Ok((length, from)) => match query.receive(from, &mut bytes[..length]) {
                 Some(text) => return Ok(Some(text)),
@@ -172,25 +185,15 @@ fn ask(to: SocketAddr, interface: Option<&str>, keys: Option<Keys>) -> Result<Op
     Ok(None)
 }
 
-/// The shared settings, with this host's key file and interface.
-fn local_text(told: &str, key: Option<&Path>, interface: Option<&str>) -> String {
-    let own_key = key.and_then(Path::to_str).filter(|path| !path.contains([' ', '\t', '#']));
-    let line = |line: &str| match own_key {
-        Some(path) if line.starts_with("key ") => format!("key {path}\n"),
-        _ => format!("{line}\n"),
-    };
-    let shared = told.lines().filter(|line| !line.starts_with(JOINING_NOTE)).map(line);
-    shared.chain(interface.map(|name| format!("interface {name}\n"))).collect()
-}
-
 /// The node that this host is to run. An error says why the cluster lists none.
-fn own_id(conf: &Conf, told: &str, wanted: Option<u16>) -> Result<u16, String> {
+fn own_id(conf: &Conf, told: &str, wanted: Option<u16>, has_waited: bool) -> Result<u16, String> {
     let is_here = |id: &u16| placement::is_here(conf, Role::Acceptor, *id).unwrap_or(false);
     if let Some(id) = wanted {
-        // A name may stand for an address that is translated on the way here.
+        // A name may stand for an address that is translated on the way here. But if the id has a vote,
+        // `paxos member replace` is more likely still to come.
         let is_named = conf.members().any(|(_, member)| member.id == id && member.ip().is_none());
         return match conf.is_acceptor(id) {
-            true if is_named || is_here(&id) => Ok(id),
+            true if is_named && (has_waited || joining(told).contains(&id)) || is_here(&id) => Ok(id),
             true => {
                 Err(format!("the cluster has node {id} on another host; run `paxos member replace` first"))
             }
@@ -215,17 +218,22 @@ fn joining(told: &str) -> Vec<u16> {
     note.split_whitespace().filter_map(|id| id.parse().ok()).collect()
 }
 
-fn store(directory: &Path, Answer { id, text, is_joining, .. }: &Answer) -> Result<(), MemberError> {
-    if let Some(other) = stored_id(directory) {
+fn store(
+    directory: &Path,
+    Answer { id, mut conf, is_joining }: Answer,
+    key: Option<&Path>,
+) -> Result<(), MemberError> {
+    if let Some(other) = node_of(directory) {
         let path = directory.display();
         return Err(MemberError::Configuration(format!(
             "{path} belongs to node {other}; choose another directory"
         )));
     }
-    let note = if *is_joining { "" } else { VOTER_NOTE };
-    let text = format!("{HEAD}{id}. Settings of this host, such as `cache`, may follow.\n{note}{text}");
+    conf.path = directory.join(FILE);
+    key.into_iter().for_each(|key| conf.use_key(key));
     let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(directory);
-    let stored = made.and_then(|()| replace_file(&directory.join(FILE), &text));
+    let stored =
+        made.and_then(|()| conf.describe((id, directory), None, if is_joining { "" } else { VOTER_NOTE }));
     stored.map_err(|error| MemberError::System(format!("{}: {error}", directory.display())))
 }
 
@@ -238,7 +246,8 @@ mod tests {
     fn join_with(directory: &Path, port: Option<u16>, joining: &str) -> Conf {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         socket.set_read_timeout(Some(REPEAT)).unwrap();
-        let seed = socket.local_addr().unwrap().to_string();
+        let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let seed = format!("{},{}", silent.local_addr().unwrap(), socket.local_addr().unwrap());
         let node = || {
             let (directory, timeout) = (&|_: u16| directory.to_path_buf(), Duration::from_secs(60));
             join(&JoinRequest { seed: &seed, id: Some(2), key: None, directory, timeout }).unwrap().1

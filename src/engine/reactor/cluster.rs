@@ -126,6 +126,19 @@ impl ClusterRuntime {
         Ok(())
     }
 
+    /// Lets a founder that has lost its disk use `--join`, although no member list exists yet. With multicast
+    /// nothing would tell that founder from a newcomer that was started too early.
+    pub fn offer_settings(&mut self) {
+        if self.conf.is_unicast()
+            && self.conf.member_problem().is_none()
+            && let Some(driver) = self.node.driver_mut(Role::Acceptor)
+        {
+            let founders = wire::MemberList { nodes: self.conf.nodes(), ..Default::default() };
+            driver.host_mut().settings =
+                self.conf.shared_text(&founders, self.id, paxos_core::members::SETTINGS_MAX);
+        }
+    }
+
     /// Opens the sockets of a role, and starts what `make` returns.
     pub fn add(
         &mut self,

@@ -74,7 +74,8 @@ impl Reactor {
         }
         // The journal refuses the file, and says why.
         let directory = history::edited(&data, &conf).unwrap_or(directory);
-        let start = AcceptorStart::recover(&conf, self.id, Some(&directory))?;
+        let mut start = AcceptorStart::recover(&conf, self.id, Some(&directory))?;
+        start.heed_markers(self.id, &data);
         let earlier = history::earlier(&data, conf.layout().cluster);
         for directory in &earlier[earlier.len().saturating_sub(EARLIER_MAX)..] {
             match self.recover_earlier(&conf, directory) {
@@ -197,7 +198,7 @@ impl Reactor {
 }
 
 impl ClusterRuntime {
-    fn acceptor(&self) -> Option<&Acceptor> {
+    pub(super) fn acceptor(&self) -> Option<&Acceptor> {
         if let HostedRole::Acceptor(acceptor) = self.node.role(Role::Acceptor)? {
             Some(acceptor)
         } else {

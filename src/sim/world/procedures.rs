@@ -195,6 +195,7 @@ impl World {
             log_id: self.chance.draw() as u32 | 1,
             nodes: super::members::nodes(&self.acceptors),
             have_changed: self.founders() != self.acceptors,
+            retired: Vec::new(),
         }
     }
 

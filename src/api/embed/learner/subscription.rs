@@ -185,7 +185,7 @@ impl Subscription {
 
     /// The same with the newest members that the learner has heard of.
     pub fn current_config(&self) -> Config {
-        let update = |role: &Learner| role.members().map(|list| Config(self.config.0.with_members(list)));
+        let update = |role: &Learner| role.members().map(|list| Config(self.config.0.following(list)));
         let updated = match &self.role {
             Some(role) => update(role),
             None if self.hub.refuse_reentry().is_err() => None,

@@ -3,7 +3,7 @@
 use crate::commands::acceptor::option_directory;
 use crate::commands::error::CommandError;
 use paxos_core::journal::{Journal, OpenError, Owner};
-use paxos_core::procedures::recover::RecoverError;
+use paxos_core::procedures::recover::{RecoverError, SavedState};
 use paxos_core::procedures::stopped::{StoppedLog, StoredSnapshot};
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::recovery::{Founding, NoRecovery};
@@ -17,15 +17,15 @@ use paxos_engine::disk::markers::check_restored;
 use paxos_engine::disk::stopped::StoppedSegments;
 use paxos_engine::disk::storage;
 use std::fs::File;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use wire::syntax::shell::quoted;
 
 pub struct StoppedAcceptor<'a> {
-    conf: &'a Conf,
+    pub conf: &'a Conf,
     pub id: u16,
     /// Holds the folder `replica`, and the log or a folder with it.
-    data: PathBuf,
+    pub data: PathBuf,
     /// Holds the log.
     pub directory: PathBuf,
 }
@@ -34,7 +34,10 @@ impl<'a> StoppedAcceptor<'a> {
     /// `data` is the value of `--data`.
     pub fn find(conf: &'a Conf, id: u16, data: Option<&Path>) -> Result<StoppedAcceptor<'a>, CommandError> {
         Err(CommandError::configuration(
-            match data.map_or(Ok(conf.data_of(id)), |data| option_directory(data, id))? {
+            match data.map_or(
+                Ok(conf.data_of(id).or_else(|| conf.data_of_node(id).filter(|data| data.exists()))),
+                |data| option_directory(data, id),
+            )? {
                 _ if !conf.is_acceptor(id) => {
                     format!("{}: acceptor {id} is not one of the acceptors", conf.path.display())
                 }
@@ -54,6 +57,11 @@ impl<'a> StoppedAcceptor<'a> {
         let directory = log_directory(data, conf, owner(data).unwrap_or_default());
         let id = owner(&directory).ok_or_else(|| format!("{}: there is no log here", directory.display()))?;
         Ok(StoppedAcceptor { conf, id, data: data.into(), directory })
+    }
+
+    /// The same directories, for a configuration with other nodes.
+    pub fn with_conf<'b>(&self, conf: &'b Conf) -> StoppedAcceptor<'b> {
+        StoppedAcceptor { conf, id: self.id, data: self.data.clone(), directory: self.directory.clone() }
     }
 
     /// Locks the log against its acceptor, without changing anything.
@@ -91,12 +99,35 @@ impl<'a> StoppedAcceptor<'a> {
         Ok(snapshots)
     }
 
-    /// Draws the id of the new log.
-    pub fn founding(&self) -> Founding {
+    /// The paths and the states of those snapshots that are intact.
+    pub fn states(&self, more: &[PathBuf]) -> Result<(Vec<String>, Vec<SavedState>), CommandError> {
+        let verify = |StoredSnapshot { path, reader }| {
+            let warn = |error: &_| log::warn!(target: "paxos", "{path} is unusable: {error}");
+            SavedState::verify(reader).inspect_err(warn).ok().map(|state| (path, state))
+        };
+        Ok(self.snapshots(more)?.into_iter().filter_map(verify).unzip())
+    }
+
+    /// Bytes of a new batch.
+    pub fn batch_room(&self) -> usize {
+        self.conf.layout().batch_room() - self.conf.headroom()
+    }
+
+    /// Lets the directory describe its node, as a member of the new log.
+    pub fn describe(&self) -> io::Result<()> {
+        match self.conf.is_from(&self.data) {
+            true => self.conf.save_nodes().map(drop),
+            false => self.conf.describe((self.id, &self.data), None, ""),
+        }
+    }
+
+    /// Draws the id of the new log. `former` has the ids of the nodes of the old one.
+    pub fn founding(&self, former: &[u16]) -> Founding {
         Founding {
             log_id: random() as u32 | 1,
             nodes: self.conf.nodes(),
             have_changed: !self.conf.founders.is_empty(),
+            retired: former.iter().copied().filter(|id| !self.conf.is_acceptor(*id)).collect(),
         }
     }
 
@@ -127,19 +158,4 @@ impl<'a> StoppedAcceptor<'a> {
         };
         format!("{directory}: {reason}").into()
     }
-}
-
-/// How to start the cluster whose log this acceptor holds. `has_state`: a replica's state came with it.
-pub fn next_steps(id: u16, log_id: u32, has_state: bool) -> String {
-    let replicas = if has_state {
-        "Empty replicas fetch the restored state."
-    } else {
-        "A node's folder `replica` may hold the last copy of the state: copy it into the new directory. Each\n\
-         replica continues from its newest snapshot that fits this log, or else from a peer's state."
-    };
-    format!(
-        "Now start acceptor {id}, and every other acceptor with an empty data directory. Do not repeat this\n\
-         command for them. If they have old directories, move those aside and keep them. Together they begin\n\
-         log {log_id:08x} with the kept values. Then start proposers, learners, replicas and clients.\n{replicas}\n"
-    )
 }

@@ -40,6 +40,8 @@ pub struct Contents {
 pub struct Origin {
     pub cluster: String,
     pub unix_seconds: u64,
+    /// The lines of the configuration that all hosts share. Empty before release 0.5.
+    pub settings: String,
 }
 
 /// The state of one service in a backup.
@@ -68,7 +70,8 @@ struct Manifest {
     state_bytes: U64,
 }
 
-/// The name of the cluster follows it, and then a [`ServiceRecord`] for each state.
+/// The name of the cluster follows it, and then a [`ServiceRecord`] for each state. Last come the settings
+/// after their length, which release 0.4 ignores.
 #[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
 #[repr(C)]
 struct Details {
@@ -129,6 +132,8 @@ impl Contents {
             };
             bytes.extend_from_slice(record.as_bytes());
         }
+        bytes.extend_from_slice(&(origin.settings.len() as u32).to_be_bytes());
+        bytes.extend_from_slice(origin.settings.as_bytes());
         bytes
     }
 
@@ -157,7 +162,6 @@ impl Contents {
         };
         let (details, mut rest) = Details::ref_from_prefix(details).ok()?;
         let cluster = str::from_utf8(rest.split_off(..details.name_length.get() as usize)?).ok()?.into();
-        contents.origin = Some(Origin { cluster, unix_seconds: details.unix_seconds.get() });
         (contents.decided_until, contents.restarts) = (details.decided_until.get(), details.restarts.get());
         for _ in 0..details.services.get() {
             let record;
@@ -169,6 +173,11 @@ impl Contents {
                 stream: record.stream.get(),
             });
         }
+        let settings = match U32::ref_from_prefix(rest) {
+            Ok((length, text)) => str::from_utf8(text.get(..length.get() as usize)?).ok()?.into(),
+            Err(_) => String::new(),
+        };
+        contents.origin = Some(Origin { cluster, unix_seconds: details.unix_seconds.get(), settings });
         Some(contents)
     }
 }

@@ -74,6 +74,11 @@ impl Digest {
         DigestRecord { until: self.until.into(), value: self.value.into(), kept: self.kept.map(U64::new) }
     }
 
+    /// The digest of a log that begins at this instance, because the earlier ones are lost.
+    pub fn beginning_at(until: u64) -> Digest {
+        Digest { until, ..Digest::default() }
+    }
+
     /// Goes on from the digest of a checkpoint.
     pub fn resume(&mut self, record: &DigestRecord) {
         (self.until, self.value, self.kept) =

@@ -49,7 +49,9 @@ pub fn place(position: Position, state: &Sessions, extent: Extent) -> Place {
         let Some(ancestors) = state.lineage.since(position.log_id) else { return Place::Foreign };
         for (at, ancestor) in ancestors.iter().enumerate() {
             match ancestor.shared_until {
-                Some(until) if position.offset() > (until, 0) => return Place::Lost { kept_until: until },
+                Some(until) if position.offset() > shared_end(until) => {
+                    return Place::Lost { kept_until: shared_end(until).0 };
+                }
                 Some(_) => {}
                 None if state.origin.is_some_and(|end| precedes(position, end, &ancestors[at..])) => {
                     return Place::Earlier;
@@ -66,6 +68,11 @@ pub fn place(position: Position, state: &Sessions, extent: Extent) -> Place {
         offset if offset > (extent.until, 0) => Place::Future,
         _ => Place::Here(here),
     }
+}
+
+/// The offset up to which a fork shares the values of its predecessor. See [`Lineage::cut`].
+fn shared_end(shared_until: u64) -> (u64, u32) {
+    (shared_until % (1 << INSTANCE_BITS), (shared_until >> INSTANCE_BITS) as u32)
 }
 
 /// Whether a position in the first of these logs lies before `end`.
@@ -88,6 +95,8 @@ pub struct Ancestor {
 pub const WORDS: usize = 16;
 /// Bits of an instance that one word holds.
 const DIGIT: u32 = 31;
+/// The bits of [`Ancestor::shared_until`] above these count the shared values of that instance.
+const INSTANCE_BITS: u32 = 48;
 
 /// The latest ancestors of a log, the oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -100,6 +109,14 @@ impl Lineage {
             self.0.remove(0);
         }
         self.0.push(ancestor).expect("each ancestor takes a word");
+    }
+
+    /// Adds a predecessor whose values are shared up to `end`, which may lie within an instance. Releases
+    /// up to 0.4 know only whole instances, so they heed the first of the two records.
+    pub fn cut(&mut self, log_id: u32, end: Position) {
+        for until in [end.instance + 1, u64::from(end.index) << INSTANCE_BITS | end.instance] {
+            self.push(Ancestor { log_id, shared_until: Some(until) });
+        }
     }
 
     pub fn is_empty(&self) -> bool {

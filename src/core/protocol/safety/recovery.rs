@@ -28,6 +28,8 @@ pub struct Founding {
     pub nodes: Vec<ListedNode>,
     /// The configuration says that they are not the founders of the cluster.
     pub have_changed: bool,
+    /// The former nodes that are not among them. Their replicas no longer hold the log.
+    pub retired: Vec<u16>,
 }
 
 /// What one acceptor can bring back after a majority has lost its memory.
@@ -42,6 +44,8 @@ pub struct Recovery {
     pub members: Option<MemberList>,
     /// Undecided pieces of checkpoints that describe instances which are lost.
     void_pieces: Vec<u64>,
+    /// The pieces of a checkpoint that takes the place of all that the acceptor holds. Usually empty.
+    substitute: Vec<Vec<u8>>,
 }
 
 /// Why there is nothing to recover.
@@ -56,17 +60,29 @@ pub enum NoRecovery {
 impl Recovery {
     /// Examines an acceptor's journal, from which `memory` was recalled. Changes nothing.
     pub fn plan<M: Medium>(memory: &Memory, journal: &mut Journal<M>) -> Result<Recovery, NoRecovery> {
-        let mut remains = memory.remains();
+        let remains = memory.remains();
         match memory.summary.membership.as_ref().map_or(0, |membership| membership.founds) {
-            0 if remains.log == 0 => return Err(NoRecovery::NoLog),
-            0 => {}
-            log_id => return Err(NoRecovery::Done { log_id, until: remains.until }),
+            0 if remains.log == 0 => Err(NoRecovery::NoLog),
+            0 => Ok(Recovery::of_log(remains.log, memory, journal)),
+            log_id => Err(NoRecovery::Done { log_id, until: remains.until }),
         }
+    }
+
+    /// The same for the log with this id. That of [`NoRecovery::Done`] can be forked again before it has begun.
+    pub fn of_log<M: Medium>(log: u32, memory: &Memory, journal: &mut Journal<M>) -> Recovery {
+        let mut remains = Remains { log, ..memory.remains() };
         remains.missing.splice(0..0, journal.missing(memory.only_on_disk()));
         let blind_until = memory.summary.membership.as_ref().map_or(0, |membership| membership.blind_until);
         let members = memory.summary.membership.as_ref().and_then(|membership| membership.members.clone());
         let first = memory.only_on_disk().first;
-        let mut recovery = Recovery { remains, first, blind_until, members, void_pieces: Vec::new() };
+        let mut recovery = Recovery {
+            remains,
+            first,
+            blind_until,
+            members,
+            void_pieces: Vec::new(),
+            substitute: Vec::new(),
+        };
         let shared_until = recovery.shared_until();
         let is_void = |instance: &u64| {
             let held = memory.store.get(*instance).filter(|held| !held.decided);
@@ -74,7 +90,20 @@ impl Recovery {
         };
         let doubtful = recovery.remains.decided_until..recovery.remains.until;
         recovery.void_pieces = doubtful.filter(is_void).collect();
-        Ok(recovery)
+        recovery
+    }
+
+    /// Drops all instances, and begins the log at `at` with the pieces of a checkpoint. Its lineage must say
+    /// how much of the former log it stands for.
+    pub fn substitute(&mut self, at: u64, pieces: Vec<Vec<u8>>) {
+        assert!(at >= self.remains.until, "a decided instance is never written again");
+        let until = at + pieces.len() as u64;
+        self.remains = Remains { decided_until: until, until, missing: Vec::new(), ..self.remains };
+        (self.first, self.blind_until, self.void_pieces, self.substitute) = (at, 0, Vec::new(), pieces);
+    }
+
+    fn substitute_batches(&self) -> impl Iterator<Item = (u64, Batch<'_>)> {
+        (self.first..).zip(self.substitute.iter().map(|piece| Batch::parse(piece).expect("it is one entry")))
     }
 
     /// Below this instance the recovered log is certain to equal the former one.
@@ -89,6 +118,9 @@ impl Recovery {
         journal: &mut Journal<M>,
         mut each: impl FnMut(u64, Batch<'_>) -> io::Result<()>,
     ) -> io::Result<()> {
+        if !self.substitute.is_empty() {
+            return self.substitute_batches().try_for_each(|(instance, batch)| each(instance, batch));
+        }
         let on_disk = memory.only_on_disk();
         for instance in self.first..self.remains.until {
             if on_disk.contains(instance) && (instance - self.first).is_multiple_of(READ_INSTANCES) {
@@ -119,6 +151,14 @@ impl Recovery {
         let mut frame = Frame::default();
         for instance in self.remains.missing.iter().chain(&self.void_pieces) {
             frame.accepted(*instance, ballot, true, Batch::NOOP);
+        }
+        if !self.substitute.is_empty() {
+            let (at, until, volume) = (self.first, self.remains.until, journal.volume());
+            frame.promised(ballot);
+            frame.trimmed(at);
+            self.substitute_batches()
+                .for_each(|(instance, batch)| frame.accepted(instance, ballot, true, batch));
+            frame.checkpoint(&LogCheckpoint { at, first: at, until, volume, trims: true });
         }
         let fork = Fork::new(self.remains.log, self.shared_until());
         founding.append(&mut frame, (controls, fork), self.remains.until, ballot);
@@ -227,7 +267,7 @@ mod tests {
 
     fn founding() -> Founding {
         let nodes = (1..=3).map(|id| crate::members::founder(id, "db".into(), [0; 2])).collect();
-        Founding { log_id: 9, nodes, have_changed: false }
+        Founding { log_id: 9, nodes, have_changed: false, retired: Vec::new() }
     }
 
     fn open(disk: MemoryDisk) -> (Memory, Journal<MemoryDisk>) {

@@ -25,7 +25,11 @@ fn a_file_that_is_not_there_is_refused_by_path() {
 #[test]
 fn a_directory_is_refused_by_path() {
     let path = std::env::temp_dir();
-    let expected = format!("{}: this is a directory; name the file in it", path.display());
+    let expected = format!(
+        "{}: this is a directory without a cluster.conf; name the cluster's paxos.conf, or the data \
+         directory of a node that has run with this release",
+        path.display()
+    );
     assert_eq!(load_says(&path), expected);
 }
 

@@ -1,0 +1,74 @@
+//! The nodes of a cluster after `paxos recover` or `paxos restore`, and how to start them.
+
+use super::stopped::StoppedAcceptor;
+use crate::commands::error::CommandError;
+use paxos_engine::conf::Conf;
+use paxos_engine::members::{self, MemberOutcome, address};
+use wire::syntax::shell::quoted;
+use wire::{ListedNode, MemberList};
+
+/// The same cluster with only this node. `host` is its new `HOST` or `HOST:PORT`.
+pub fn alone(conf: &Conf, id: u16, host: Option<&str>) -> Result<Conf, CommandError> {
+    let mut nodes = conf.nodes();
+    nodes.retain(|node| node.id == id);
+    if let Some((host, node)) = host.zip(nodes.first_mut()) {
+        // No other node is left that the host would have to reach.
+        let site =
+            conf.with_members(&MemberList::default()).site(host).map_err(CommandError::configuration)?;
+        (node.host, node.ports) = (site.host, site.ports.unwrap_or(node.ports));
+    }
+    let single = conf.with_members(&MemberList { nodes, ..MemberList::default() });
+    if !single.is_acceptor(id) || Conf::parse(&single.text(), "").is_err() {
+        let path = conf.path.display();
+        return Err(CommandError::configuration(format!(
+            "{path}: {id} cannot run alone, because it is not listed as both an acceptor and a proposer"
+        )));
+    }
+    Ok(single)
+}
+
+/// The same cluster with this node and the voters of a list. The others may never have run.
+pub fn with_voters(conf: &Conf, id: Option<u16>, list: &MemberList) -> Conf {
+    let mut list = list.clone();
+    list.nodes.retain(|node| node.seat.votes() || Some(node.id) == id);
+    conf.following(&list)
+}
+
+/// `1=db1:7000 2=db2:7000`. With multicast a host is only a label, and is left out.
+pub fn names(nodes: &[ListedNode]) -> String {
+    let name = |node: &ListedNode| match node.ports[0] {
+        0 => node.id.to_string(),
+        _ => format!("{}={}", node.id, address(node)),
+    };
+    nodes.iter().map(name).collect::<Vec<_>>().join(" ")
+}
+
+/// How to start the cluster whose log this acceptor holds.
+pub fn next_steps(acceptor: &StoppedAcceptor<'_>, log_id: u32) -> String {
+    let (conf, id, data) = (acceptor.conf, acceptor.id, quoted(acceptor.data.display()));
+    let start = format!(
+        "Now start node {id}, which begins log {log_id:08x}:\n\n    paxos node {data}\n\n\
+         If your program embeds the node, or the roles run separately, start those as usual instead.\n"
+    );
+    let (own, others): (Vec<_>, Vec<_>) = conf.nodes().into_iter().partition(|node| node.id == id);
+    if others.is_empty() {
+        return format!(
+            "{start}The node serves alone. Never start a former node with its old directory. Add each further node with:\n\n    \
+             paxos member add {data} HOST\n"
+        );
+    }
+    let list = MemberList { nodes: own, ..MemberList::default() };
+    let seed = members::seed(conf, &MemberOutcome::of(&list));
+    let key = if conf.key.is_some() { " --key FILE" } else { "" };
+    let join = match conf.founders[..] {
+        [] => String::new(),
+        _ => format!("A host without the configuration runs `paxos node ID --join {}{key}`.\n", quoted(seed)),
+    };
+    format!(
+        "{start}It waits for a majority, so start the other nodes with empty data directories: {}\n\
+         Do not repeat this command for them. If they have old directories, move those aside and keep them,\n\
+         because a folder `replica` may hold the last copy of a state. Empty replicas fetch the state.\n\
+         {join}If those hosts are gone, stop node {id} and run:\n\n    paxos recover {data} --alone --yes\n",
+        names(&others)
+    )
+}

@@ -1,0 +1,75 @@
+//! What `paxos recover` tells the operator about the log and the states.
+
+use paxos_core::procedures::recover::{SavedState, Survey};
+use paxos_core::protocol::safety::lineage::Place;
+use paxos_core::protocol::safety::memory::Remains;
+use paxos_engine::text::grouped;
+use std::fmt::Write as _;
+
+pub const MOVED: &str = "\nThe order has moved from this log to another cluster. This log holds only the values before the move,\n\
+    and sends clients on. To recover the order itself, use the configuration file of that cluster.\n";
+
+/// What is kept, what is doubtful and what is lost.
+pub fn describe_log(id: u16, remains: &Remains) -> String {
+    let Remains { log, decided_until, until, ref missing, .. } = *remains;
+    let doubtful = until - decided_until - missing.iter().filter(|at| **at >= decided_until).count() as u64;
+    let mut text = format!(
+        "Acceptor {id} holds log {log:08x} up to instance {}.\n\
+         kept      {} instances that it knows to be decided\n\
+         doubtful  {} instances that it accepted; from now on they count as decided, whether they were or not\n\
+         lost      {} instances in between",
+        grouped(until),
+        grouped(decided_until),
+        grouped(doubtful),
+        grouped(missing.len() as u64),
+    );
+    if let Some(first) = missing.first() {
+        let _ = write!(
+            text,
+            ", the first of them {first}, and what their clients submitted after them in the same session"
+        );
+    }
+    text.push_str(
+        "\nlost      everything decided after that which only other acceptors accepted. Clients may have been told\n\
+         \x20         that such values are decided, and learners may have printed them.\n",
+    );
+    text
+}
+
+/// The same if the new log begins at this state.
+pub fn describe_start(id: u16, remains: &Remains, state: SavedState) -> String {
+    format!(
+        "Acceptor {id} holds log {:08x} up to instance {}, and that does not continue the saved state.\n\
+         kept      the state up to position {}, where the new log begins\n\
+         dropped   the acceptor's log. If learners or other services need it, copy the directory first.\n\
+         lost      every command after that state. Clients may have been told that such commands are decided.\n",
+        remains.log,
+        grouped(remains.until),
+        state.last
+    )
+}
+
+/// One line for each snapshot.
+pub fn describe_states(survey: &Survey, paths: &[String], states: &[SavedState]) -> String {
+    let line = |(path, state): (&String, &SavedState)| {
+        let verdict = match survey.place(state.last)? {
+            Place::Here(_) => "fits",
+            Place::Trimmed | Place::Earlier => "is older than the kept log",
+            Place::Future | Place::Lost { .. } => "is ahead of what is known to be decided",
+            Place::Foreign => "belongs to another order",
+        };
+        Some(format!("state     {path}, up to position {}, {verdict}\n", state.last))
+    };
+    paths.iter().zip(states).filter_map(line).collect()
+}
+
+/// The two ways forward with a state that the log does not continue.
+pub fn describe_choice(state: SavedState) -> String {
+    format!(
+        "the log does not continue the state up to position {}.\n\
+         --from state  keeps that state, and drops the log, which learners and other services may need.\n\
+         --from log    keeps the log. The replica then needs a snapshot that fits, or a peer's state. If the log\n\
+         \x20             was never trimmed, it can also start again with its folder moved aside",
+        state.last
+    )
+}
