@@ -7,6 +7,8 @@
 # long: plain run --layout nodes --seconds 90x --seed 4 --workload calls --faults acceptors network
 # long: plain members 2x
 # long: plain members 2x --kills
+# long: plain members 20 --faults --pace 500 --jobs 4
+# long: plain members 2 --upgrade --short
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/build.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/build.sh"

@@ -4,6 +4,8 @@
 //! throughout must show the final members. Nobody gets a new file: only the operator's own copy changes.
 
 mod load;
+mod troubles;
+mod upgrade;
 
 use crate::disk::Disk;
 use crate::network::{Network, address};
@@ -19,24 +21,27 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// The operator's host, five hosts for the growth, and three replacements.
-const HOSTS: usize = 9;
+/// The operator's host, five hosts for the growth, and five replacements.
+const HOSTS: usize = 11;
 /// The exit status of a node that was removed or replaced.
 const REMOVED: i32 = 78;
 
 #[derive(clap::Args, Clone)]
 pub struct Scenario {
-    /// Runs, each with the next seed; odd seeds use multicast
+    /// Runs, each with the next seed; odd seeds use multicast, and every other even one host names
     count: u32,
     #[arg(default_value = "0")]
     seed: u32,
     /// Kill the command, the newcomer or the leader during each change
     #[arg(long)]
     kills: bool,
+    /// Replace every host while one node is faulty, and let the retired hosts return
+    #[arg(long, conflicts_with_all = ["kills", "short", "pause"])]
+    faults: bool,
     /// Only grow to three nodes, and replace the first one
     #[arg(long)]
     short: bool,
-    /// Begin with the release in OLD_PAXOS_BIN, and upgrade it under load
+    /// Grow to three nodes with the release in OLD_PAXOS_BIN, and upgrade them under load
     #[arg(long)]
     upgrade: bool,
     /// Fail if a change pauses calls for longer
@@ -58,7 +63,15 @@ impl Scenario {
             network.namespaces[0].within(|| Operator::start(self, &network).run());
             return true;
         }
-        let flags = [(self.kills, " --kills"), (self.short, " --short"), (self.upgrade, " --upgrade")];
+        if self.upgrade && std::env::var_os("OLD_PAXOS_BIN").is_none() {
+            sandbox::skip("OLD_PAXOS_BIN does not name the previous release");
+        }
+        let flags = [
+            (self.faults, " --faults"),
+            (self.kills, " --kills"),
+            (self.short, " --short"),
+            (self.upgrade, " --upgrade"),
+        ];
         let mut options: String = flags.iter().filter(|flag| flag.0).map(|flag| flag.1).collect();
         options.extend(self.pause.map(|limit| format!(" --pause {limit}")));
         let results = sandbox::prepare("results");
@@ -74,6 +87,11 @@ impl Scenario {
         failures.iter().for_each(|(directory, reason)| eprintln!("See {}. {reason}", directory.display()));
         println!("{} runs, {} have failed", self.count, failures.len());
         failures.is_empty()
+    }
+
+    /// What the operator calls a host.
+    fn host(&self, host: usize) -> String {
+        if self.seed % 4 == 2 { format!("db{host}") } else { address(host, false).to_string() }
     }
 }
 
@@ -98,7 +116,10 @@ struct Operator<'a> {
 impl<'a> Operator<'a> {
     fn start(scenario: &'a Scenario, network: &'a Network) -> Operator<'a> {
         let program = if scenario.upgrade { "old-paxos" } else { "paxos" };
-        run(&format!("{program} init {}", address(1, false)));
+        let names = (0..HOSTS).map(|host| format!("{} db{host}\n", address(host, false)));
+        fs::write("hosts", String::from_iter(names)).unwrap();
+        output("mount --bind hosts /etc/hosts"); // only within the sandbox
+        run(&format!("{program} init {}", scenario.host(1)));
         let mut text = fs::read_to_string("paxos.conf").unwrap();
         if scenario.seed % 2 == 1 {
             let kept = text.lines().filter(|line| !line.contains(" unicast")).flat_map(|line| [line, "\n"]);
@@ -131,19 +152,22 @@ impl<'a> Operator<'a> {
     fn run(mut self) {
         self.await_calls();
         if self.scenario.upgrade {
-            self.nodes.clear();
-            let line = format!("harness serve node 1 first.conf {}", data(1));
-            self.nodes.insert(1, Node::start(self.network, 1, line));
-            self.await_calls();
-            self.repeat("paxos upgrade paxos.conf");
+            self.grow_and_upgrade();
         }
-        let voters = if self.scenario.short { self.replace_founder() } else { self.exchange_hosts() };
+        match self.scenario {
+            Scenario { faults: true, .. } => self.exchange_hosts_in_trouble(),
+            Scenario { short: true, .. } => self.replace_founder(),
+            _ => self.exchange_hosts(),
+        }
+        let voters = Vec::from_iter(self.nodes.keys().copied());
         wait_for("the exporter to show the final members", || {
             let page = metrics()?;
             let members = page.lines().filter(|line| line.starts_with("paxos_member{"));
-            let wanted = voters.map(|id| format!("paxos_member{{id=\"{id}\"}} 1"));
-            (members.eq(wanted) && page.contains("\npaxos_acceptors_voting 3\n")).then_some(())
+            let wanted = voters.iter().map(|id| format!("paxos_member{{id=\"{id}\"}} 1"));
+            (members.eq(wanted) && page.contains(&format!("\npaxos_acceptors_voting {}\n", voters.len())))
+                .then_some(())
         });
+        self.check_directories();
         let operations = self.load.check(&voters);
         let longest = self.longest_pause.as_millis();
         assert!(
@@ -153,29 +177,27 @@ impl<'a> Operator<'a> {
         say(&format!("{operations} operations are linearizable; the longest pause was {longest} ms"));
     }
 
-    /// Grows to three nodes, and moves the first one to another host. Returns the final voters.
-    fn replace_founder(&mut self) -> [u16; 3] {
+    /// Grows to three nodes, and moves the first one to another host.
+    fn replace_founder(&mut self) {
         self.grow_to(3);
-        self.change(&format!("replace paxos.conf 1 {}", address(4, false)), 1, Some(4));
-        [1, 2, 3]
+        self.change(&format!("replace paxos.conf 1 {}", self.scenario.host(4)), 1, Some(4));
     }
 
-    /// Grows to five nodes, shrinks to three, and replaces these. Returns the final voters.
-    fn exchange_hosts(&mut self) -> [u16; 3] {
+    /// Grows to five nodes, shrinks to three, and replaces these.
+    fn exchange_hosts(&mut self) {
         self.grow_to(5);
         // The first node leads, and is the only one that the bystanders' file names.
         self.change("remove paxos.conf 1", 1, None);
         self.change("lead paxos.conf 4", 4, None);
         self.change("remove paxos.conf 2", 2, None);
         for (id, host) in (3..=5).zip(6..) {
-            self.change(&format!("replace paxos.conf {id} {}", address(host, false)), id, Some(host));
+            self.change(&format!("replace paxos.conf {id} {}", self.scenario.host(host)), id, Some(host));
         }
-        [3, 4, 5]
     }
 
     fn grow_to(&mut self, nodes: u16) {
-        for id in 2..=nodes {
-            self.change(&format!("add paxos.conf {}", address(id.into(), false)), id, Some(id.into()));
+        for id in self.nodes.len() as u16 + 1..=nodes {
+            self.change(&format!("add paxos.conf {}", self.scenario.host(id.into())), id, Some(id.into()));
         }
     }
 
@@ -222,17 +244,26 @@ impl<'a> Operator<'a> {
     }
 
     /// A former member that returns with its disk must stop, while it can find a present one.
-    fn check_fence(&mut self, id: u16, Node { host, line, process }: Node) {
+    fn check_fence(&mut self, id: u16, Node { host, process, .. }: Node) {
         drop(process);
-        let conf = if line.ends_with("--join") {
-            format!("{}/cluster.conf", data(host))
-        } else {
-            "first.conf".into()
-        };
-        let line = format!("paxos node {id} {conf} --data {}", data(host));
+        let line = format!("paxos node {}", data(host));
         let mut process = Node::start(self.network, host, line).process;
         let status = process.wait().code();
         assert_eq!(status, Some(REMOVED), "the former node {id} has ended so: {}", process.messages());
+    }
+
+    /// Each node's directory lists the present members, and leads a command to the cluster.
+    fn check_directories(&mut self) {
+        let listed = |conf: &str| {
+            let text = paxos::Config::load(conf).unwrap().to_string();
+            text.lines().find(|line| line.starts_with("acceptors")).map(String::from)
+        };
+        for directory in Vec::from_iter(self.nodes.values().map(|node| data(node.host))) {
+            wait_for(&format!("{directory} to list the members"), || {
+                (listed(&directory) == listed("paxos.conf")).then_some(())
+            });
+            self.repeat(&format!("paxos member list {directory}"));
+        }
     }
 
     /// Repeats a command until it succeeds, and returns what it prints.
