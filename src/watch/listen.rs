@@ -214,8 +214,8 @@ impl StatusListener {
         cluster.local = LocalFacts {
             nodes: conf.nodes(),
             founders: conf.founder_ids().to_vec(),
-            home: None,
-            lacks_file: !conf.path.is_file(),
+            home: conf.home().map(|(id, directory)| (id, directory.display().to_string())),
+            lacks_file: !conf.file().is_file(),
         };
         Ok(StatusListener { receiver, cluster })
     }

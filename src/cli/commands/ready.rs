@@ -1,6 +1,7 @@
 //! `paxos ready`: the readiness probe of an acceptor or a node.
 
-use super::{CommandError, load};
+use super::CommandError;
+use super::node_name::load_node;
 use crate::watch::watcher::Watcher;
 use clap::Args;
 use paxos_core::health::readiness::{Demand, readiness};
@@ -11,10 +12,11 @@ use std::time::{Duration, Instant};
 
 #[derive(Args, Debug)]
 pub struct ReadyArgs {
-    /// Id of the acceptor or node
-    id: u16,
-    /// Configuration file of the cluster
-    conf: PathBuf,
+    /// Id of the acceptor or node, or the data directory of a node
+    #[arg(value_name = "ID|DIR")]
+    node: PathBuf,
+    /// Configuration file of the cluster, after an id
+    conf: Option<PathBuf>,
     /// How long to wait at most, as in `60s`; by default about four periods of `status` in the
     /// configuration
     #[arg(long, value_name = "DURATION", value_parser = conf::wait)]
@@ -27,8 +29,8 @@ pub struct ReadyArgs {
 /// How often to judge the reports. They also age while none comes.
 const PAUSE: Duration = Duration::from_millis(50);
 
-pub fn run(&ReadyArgs { id, ref conf, wait, spare }: &ReadyArgs) -> Result<ExitCode, CommandError> {
-    let conf = load(conf)?;
+pub fn run(&ReadyArgs { ref node, ref conf, wait, spare }: &ReadyArgs) -> Result<ExitCode, CommandError> {
+    let (id, conf) = load_node(node, conf.as_deref())?;
     let is_in_file = conf.is_acceptor(id);
     let unknown = format!("{}: acceptor {id} is not one of the acceptors", conf.path.display());
     // The node may have been added since this file was written. Only the cluster can tell.
