@@ -2,12 +2,12 @@
 
 use super::{run, sweep};
 
-const NETWORKS: [&str; 2] = ["", "there is no multicast; the cluster has a name;"];
-const QUICK: &str = "within what is claimed; suspicion after 400ms; leaders propose 16 instances ahead;";
-const THREE: &str = "nodes 1 2 3; 3 durable acceptors; expect acceptors whole within 9s; start learner 20; \
+pub const NETWORKS: [&str; 2] = ["", "there is no multicast; the cluster has a name;"];
+pub const QUICK: &str = "within what is claimed; suspicion after 400ms; leaders propose 16 instances ahead;";
+pub const THREE: &str = "nodes 1 2 3; 3 durable acceptors; expect acceptors whole within 9s; start learner 20; \
                      client 30 submits 5 values; expect all delivered within 5s;";
 
-fn add(id: u16, voters: u16) -> String {
+pub fn add(id: u16, voters: u16) -> String {
     format!(
         "node {id} is added; expect the members changed within 2s; node {id} joins; expect {voters} voters within 2s;"
     )
@@ -42,11 +42,11 @@ fn a_replaced_node_ends_when_it_returns() {
 }
 
 #[test]
-fn a_replaced_node_that_runs_has_ended_when_the_command_returns() {
+fn at_level_3_a_replaced_node_that_runs_has_ended_when_the_command_returns() {
     for network in NETWORKS {
         run(&format!(
-            "{network} within what is claimed; leaders propose 16 instances ahead; {THREE} node 2 is replaced; \
-             expect the members changed within 9s; wait 5ms; expect acceptor 2 ended"
+            "{network} within what is claimed; programs have level 3; leaders propose 16 instances ahead; {THREE} \
+             node 2 is replaced; expect the members changed within 9s; wait 5ms; expect acceptor 2 ended"
         ));
     }
 }
@@ -93,10 +93,10 @@ fn the_node_with_the_only_state_stays() {
 fn acceptors_do_not_trim_up_to_the_save_of_a_node_that_has_left_and_restarts() {
     for change in ["replaced", "removed"] {
         run(&format!(
-            "{QUICK} checkpoints every 4 instances; acceptors keep 30 KiB; nodes 1 2; 2 durable acceptors; 2 replicas; \
+            "{QUICK} checkpoints every 4 instances; acceptors keep 30 KiB; nodes 1 2 3; 3 durable acceptors; 2 replicas; \
              expect acceptors whole within 9s; client 30 submits 40 values of 700 bytes; expect clients done within 5s; \
              replicas save; wait 1s; end replica 1; client 31 submits 20 values of 700 bytes; \
-             expect clients done within 5s; replicas save; wait 1s; node 2 is {change}; \
+             expect clients done within 5s; replicas save; wait 1s; crash acceptor 2; node 2 is {change}; \
              expect the members changed within 2s; wait 2s; revive acceptor 2; wait 1s; \
              client 32 submits 200 values of 1400 bytes; wait 2s; revive learner 1; expect clients done within 9s"
         ));

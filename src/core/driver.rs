@@ -198,9 +198,14 @@ impl Driver {
 
     /// Step 1 of a turn.
     #[inline]
-    pub fn begin_turn<R: Process + ?Sized>(&self, journal: Option<&mut Journal<impl Medium>>, role: &mut R) {
+    pub fn begin_turn<R: Process + ?Sized>(
+        &mut self,
+        journal: Option<&mut Journal<impl Medium>>,
+        role: &mut R,
+    ) {
         if let Some(journal) = journal {
             role.journal_space(journal.room(), journal.volume());
+            self.host_mut().is_disk_full = journal.medium.is_full();
         }
     }
 

@@ -6,9 +6,11 @@
 
 mod query;
 mod refusal;
+mod whereabouts;
 
 pub use query::{SETTINGS_MAX, SettingsQuery};
 pub use refusal::ChangeRefusal;
+pub use whereabouts::{Location, SeatClaim, Whereabouts};
 
 use crate::protocol::safety::sessions::Sessions;
 use crate::protocol::safety::succession::LogPhase;
@@ -26,7 +28,7 @@ pub enum MemberChange {
         id: Option<u16>,
         site: Site,
     },
-    /// A new node in place of the one with this id.
+    /// A new node in place of the one with this id. From level 4 on, a node that runs votes until the new one can.
     Replace {
         id: u16,
         site: Site,
@@ -85,6 +87,8 @@ pub struct MemberCommand {
     pub awaits_vote: bool,
     /// The version that it asks for; 0 before its first request.
     asked: u32,
+    /// The highest id that it chose for a new node, and that a client or learner had.
+    occupied: u16,
     result: Option<Result<MemberOutcome, ChangeRefusal>>,
 }
 
@@ -106,7 +110,7 @@ impl MemberOutcome {
 
 impl MemberCommand {
     pub fn new(change: MemberChange, founders: Vec<ListedNode>) -> MemberCommand {
-        MemberCommand { change, founders, awaits_vote: false, asked: 0, result: None }
+        MemberCommand { change, founders, awaits_vote: false, asked: 0, occupied: 0, result: None }
     }
 
     /// `None` while it runs.
@@ -117,7 +121,10 @@ impl MemberCommand {
     /// A leader may refuse the list that was asked for.
     pub fn hears(&mut self, body: &Members) {
         if self.result.is_none() && self.asked != 0 && body.declined.get() == self.asked {
-            self.result = ChangeRefusal::from_wire(body.cause, body.culprit.get()).map(Err);
+            match ChangeRefusal::from_wire(body.cause, body.culprit.get()) {
+                Some(ChangeRefusal::IdTaken { id }) => self.occupied = self.occupied.max(id),
+                refusal => self.result = refusal.map(Err),
+            }
         }
     }
 
@@ -167,8 +174,10 @@ impl MemberCommand {
             _ => return Err(ChangeRefusal::Level),
         }
         next.version = list.version + 1;
-        let seals = next.nodes.iter().any(|node| node.seat.votes() != node.seat.will_vote());
-        next.ends = seals.then_some(u64::MAX); // the leader knows where
+        if view.sessions.level < level::SEATS {
+            next.last_id = 0;
+        }
+        next.ends = next.needs_seal().then_some(u64::MAX); // the leader knows where
         let batch = next.to_batch().ok_or(ChangeRefusal::TooMany)?;
         self.asked = next.version;
         // Acceptors report only once there is a list, and the leader judges a change by their reports.
@@ -186,10 +195,14 @@ impl MemberCommand {
             MemberChange::None => return Ok(Step::Done(None)),
             MemberChange::Add { id, ref site } => {
                 let is_meant = |node: &&ListedNode| site.has(node) && id.is_none_or(|id| id == node.id);
-                if let Some(node) = list.nodes.iter().rfind(is_meant) {
+                if let Some(node) = list.planned().nodes.iter().rfind(is_meant) {
                     return Ok(arrived(node));
                 }
-                let after = list.nodes.last().and_then(|last| last.id.checked_add(1));
+                let used =
+                    list.nodes.iter().map(|node| node.id).fold(list.last_id.max(self.occupied), u16::max);
+                let after = used.checked_add(1);
+                // This tells the leader that the operator has not named the id, so that another one would do.
+                next.last_id = after.filter(|_| id.is_none()).unwrap_or(list.last_id);
                 let id = id.or(after).filter(|id| *id != wire::MIGRATION).ok_or(ChangeRefusal::TooMany)?;
                 if place(id).is_some() {
                     return Err(ChangeRefusal::IdTaken { id });
@@ -199,16 +212,25 @@ impl MemberCommand {
             }
             MemberChange::Replace { id, ref site } => {
                 let node = &mut next.nodes[place(id).ok_or(ChangeRefusal::Unknown { id })?];
-                let newcomer = site.newcomer(id, list);
-                *node = match node.seat {
-                    _ if site.has(node) => return Ok(arrived(node)),
-                    Seat::Joining => newcomer?,
-                    _ => ListedNode { seat: Seat::Replaced, since: node.since, life: node.life, ..newcomer? },
+                let (newcomer, successor) = (site.newcomer(id, list), node.next_node());
+                let ListedNode { since, life, moved, address, .. } = *node;
+                let is_recorded = address.is_some() && site.host.parse().ok() == address;
+                *node = match successor {
+                    Some(successor) if site.has(&successor) => return Ok(arrived(&successor)),
+                    Some(_) if site.has(node) || is_recorded => {
+                        ListedNode { successor: None, ..node.clone() }
+                    }
+                    None if site.has(node) => return Ok(arrived(node)),
+                    _ if node.seat == Seat::Joining => ListedNode { address, ..newcomer? },
+                    // The leader makes a successor of it if the node still runs.
+                    _ => ListedNode { seat: Seat::Replaced, since, life, moved, address, ..newcomer? },
                 };
             }
             MemberChange::Remove { id } => match place(id) {
                 None => return Ok(Step::Done(Some(id))),
-                Some(at) if list.votes(id) => next.nodes[at].seat = Seat::Leaving,
+                Some(at) if list.votes(id) => {
+                    (next.nodes[at].seat, next.nodes[at].successor) = (Seat::Leaving, None)
+                }
                 Some(at) => _ = next.nodes.remove(at),
             },
             MemberChange::Lead { id } if !list.votes(id) => {
@@ -227,7 +249,11 @@ impl MemberCommand {
         if self.awaits_vote {
             return Err(ChangeRefusal::Overtaken); // to ask again would undo what another command has done
         }
-        if next.next_voters().next().is_none() { Err(ChangeRefusal::LastVoter) } else { Ok(Step::Ask(next)) }
+        if next.next_voters().all(|node| node.successor.is_some()) {
+            Err(ChangeRefusal::LastVoter)
+        } else {
+            Ok(Step::Ask(next))
+        }
     }
 }
 
@@ -244,7 +270,7 @@ impl Site {
                 && node.host == self.host
                 && ports.iter().any(|port| *port != 0 && node.ports.contains(port))
         };
-        if let Some(node) = list.nodes.iter().find(collides) {
+        if let Some(node) = list.nodes.iter().chain(&list.planned().nodes).find(collides) {
             return Err(ChangeRefusal::PortTaken { id: node.id });
         }
         let (since, host) = (list.version + 1, self.host.clone());
@@ -286,6 +312,36 @@ mod tests {
         assert_eq!(plan(2, MemberChange::Replace { id: 2, site: site("db2") }).unwrap(), "Done(Some(2))");
         assert_eq!(plan(2, MemberChange::Remove { id: 1 }).unwrap(), "1(leaving) 2");
         assert_eq!(plan(2, MemberChange::Remove { id: 7 }).unwrap(), "Done(Some(7))");
+    }
+
+    #[test]
+    fn a_new_node_gets_neither_a_former_id_nor_that_of_a_client() {
+        let nodes = alloc::vec![founder(1, "db1".into(), [7000, 7001])];
+        let list = MemberList { version: 5, last_id: 3, nodes, ..MemberList::default() };
+        let mut command = MemberCommand::new(MemberChange::Add { id: None, site: site("db9") }, Vec::new());
+        for id in [4, 5] {
+            let Ok(Step::Ask(next)) = command.plan(&list, Ballot::ZERO) else {
+                panic!("it asks for nothing")
+            };
+            assert_eq!((next.nodes[1].id, next.last_id), (id, id));
+            command.asked = 6;
+            command.hears(&ChangeRefusal::IdTaken { id }.to_packet(6));
+        }
+        assert_eq!(command.result(), None);
+    }
+
+    #[test]
+    fn naming_the_old_host_takes_a_replacement_back() {
+        let nodes = (1..=2).map(|id| founder(id, format!("db{id}"), [7000, 7001])).collect();
+        let before = MemberList { version: 3, nodes, ..MemberList::default() };
+        let mut list = before.clone();
+        list.nodes[1].successor = Some(wire::NextHost { since: 2, host: "db9".into(), ports: [7000, 7001] });
+        let plan = |id, host| {
+            MemberCommand::new(MemberChange::Replace { id, site: site(host) }, Vec::new())
+                .plan(&list, Ballot::ZERO)
+        };
+        assert_eq!((plan(2, "db9"), plan(2, "db2")), (Ok(Step::Done(Some(2))), Ok(Step::Ask(before))));
+        assert_eq!(plan(1, "db8"), Err(ChangeRefusal::LastVoter));
     }
 
     #[test]

@@ -20,6 +20,7 @@ mod kinship;
 mod lines;
 mod one_log;
 mod routing;
+mod seat;
 mod slot;
 
 pub use disk::DiskJob;
@@ -29,6 +30,7 @@ pub use slot::HostedRole;
 use crate::driver::roster::is_from;
 use crate::driver::{Arrival, Driver, Outgoing, Receipt, ReceiveBuffers, Transmit};
 use crate::journal::{Journal, Medium};
+use crate::protocol::acceptor::Tenancy;
 use crate::protocol::client::Client;
 use crate::protocol::learner::Learner;
 use crate::protocol::outbox::timers_of;
@@ -61,6 +63,8 @@ pub struct Node<M> {
     disk: Disk<M>,
     /// The learner fed a replica in its last turn.
     has_replica: bool,
+    /// What the other roles were last told of the acceptor.
+    tenancy: Tenancy,
     /// Holds packets for siblings while they are decrypted, or sealed for a trace.
     scratch: Vec<u8>,
     reassembly: Reassembly,
@@ -110,6 +114,7 @@ impl<M: Medium> Default for Node<M> {
             wheel: Box::default(),
             disk: Disk::None,
             has_replica: false,
+            tenancy: Tenancy::default(),
             scratch: Vec::new(),
             reassembly: Reassembly::default(),
         }
@@ -134,6 +139,7 @@ impl<M: Medium> Node<M> {
         self.reassembly = Reassembly::new(driver.pipeline);
         let mut slot = RoleSlot::new(role, driver, address, buffers, self.role_count() > 0);
         slot.start(now);
+        self.seat(now, &mut slot);
         self.slots[at] = Some(Box::new(slot));
         self.introduce_siblings();
     }
@@ -175,6 +181,9 @@ impl<M: Medium> Node<M> {
         let _ = self.release(now, &mut slot, Ok(()), env); // there is nothing to persist
         self.wheel.cancel(timers_of(role));
         self.departed[index(role)] = Some(slot.driver.me());
+        if role == Role::Acceptor {
+            self.share_tenancy(now, Tenancy::default(), None);
+        }
         self.introduce_siblings();
         Some(slot.role)
     }
@@ -286,7 +295,7 @@ impl<M: Medium> Node<M> {
         let Some(mut slot) = self.slots[index(Role::Acceptor)].take() else { return Ok(()) };
         let result = match self.disk.finish(job, &mut slot) {
             Some(written) => {
-                self.release(now, &mut slot, written, env).map(|()| self.end_turn(&mut slot, env))
+                self.release(now, &mut slot, written, env).map(|()| self.end_turn(now, &mut slot, env))
             }
             None => Ok(()),
         };
@@ -335,11 +344,12 @@ impl<M: Medium> Node<M> {
             return env.start_job(job);
         }
         let _ = self.release(now, slot, Ok(()), env); // there is nothing to persist
-        self.end_turn(slot, env);
+        self.end_turn(now, slot, env);
     }
 
     #[inline]
-    fn end_turn(&mut self, slot: &mut RoleSlot, env: &mut impl Environment<M>) {
+    fn end_turn(&mut self, now: Nanos, slot: &mut RoleSlot, env: &mut impl Environment<M>) {
+        self.follow_acceptor(now, slot);
         slot.wants_turn |= slot.driver.out.take_again();
         slot.driver.end_turn(&mut self.wheel);
         if let Some(job) = self.disk.start_read(slot) {

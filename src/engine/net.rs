@@ -6,6 +6,7 @@ mod error;
 pub mod interface;
 pub(crate) mod key_file;
 pub mod lookup;
+pub mod own_host;
 pub mod placement;
 pub mod probe_sockets;
 pub(crate) mod read_policy;

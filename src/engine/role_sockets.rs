@@ -13,6 +13,7 @@ use crate::event_loop::watch;
 use crate::net::batch::BatchSender;
 use crate::net::endpoints::Endpoints;
 use crate::net::key_file::{KeyFile, KeyFileError};
+use crate::net::own_host::OwnHost;
 use crate::net::read_policy::{ReadBatchSize, SocketLoad};
 use crate::net::refusals::Refusals;
 use crate::net::sockets;
@@ -48,6 +49,8 @@ pub struct RoleSockets {
     first_key: usize,
     /// The sockets of the groups that this role reads, most important first, and last its own.
     endpoints: Endpoints,
+    /// Only an acceptor has it.
+    own_host: Option<OwnHost>,
     /// The groups that have a socket of their own, in the order of these.
     groups: Vec<Role>,
     /// Those whose packets come to the role's own socket.
@@ -111,17 +114,20 @@ impl RoleSockets {
         }
         if let Some(list) = driver.out.take_new_members() {
             self.endpoints.follow_members(&list, driver.roster_mut());
-            if self.me.role == Role::Acceptor {
+            if let Some(own_host) = &mut self.own_host {
+                own_host.follow(&list, &self.endpoints.interface);
                 driver.host_mut().settings =
-                    self.conf.shared_text(&list, self.me.id, paxos_core::members::SETTINGS_MAX);
+                    self.conf.shared_text(&list.planned(), self.me.id, paxos_core::members::SETTINGS_MAX);
             }
         }
+        self.locate(now, driver);
         self.endpoints.resolve(now, driver.roster_mut());
         if !self.endpoints.are_outdated(now) {
             return Ok(None);
         }
         self.unwatch_sockets();
         self.endpoints.reopen(now);
+        self.own_host.iter_mut().for_each(|own_host| own_host.has_news = true);
         self.watch_sockets()?;
         self.states.fill(SocketState::default());
         self.space = space(self.endpoints.sockets());
@@ -129,9 +135,20 @@ impl RoleSockets {
         Ok(self.address())
     }
 
+    /// Tells an acceptor where it runs.
+    fn locate(&mut self, now: Nanos, driver: &mut Driver) {
+        let known = &mut driver.host_mut().whereabouts;
+        if let Some(own_host) = &mut self.own_host
+            && let Some(news) = own_host.turn(now, &self.endpoints.interface, known.as_ref())
+        {
+            *known = Some(news);
+        }
+    }
+
     /// When [`RoleSockets::refresh`] is due at the latest.
     pub fn refresh_due(&self) -> Option<Nanos> {
-        self.endpoints.look_at.into_iter().chain(self.endpoints.lookup.next).min()
+        let own_host = self.own_host.as_ref().and_then(|own_host| own_host.lookup.next);
+        [self.endpoints.look_at, self.endpoints.lookup.next, own_host].into_iter().flatten().min()
     }
 
     /// Mutes the sockets whose packets may wait, so that they do not wake the process. `delay` tells how

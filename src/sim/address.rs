@@ -21,6 +21,20 @@ pub fn listed(role: Role, id: u16) -> Option<usize> {
     LISTED.contains(&id).then_some(at * usize::from(LISTED.end) + usize::from(id))
 }
 
+/// The name of a host. The first host of a node has that node's id as its number. A later one has the number of
+/// its acceptor's address, and its proposer gets the next.
+pub fn host_name(number: usize) -> String {
+    format!("host{number}")
+}
+
+/// The number of the address that a role has on the host with this name.
+pub fn on_host(name: &str, role: Role) -> Option<usize> {
+    match name.strip_prefix("host")?.parse().ok().filter(|_| !role.is_guest())? {
+        id if LISTED.contains(&id) => listed(role, id),
+        number => Some(usize::from(number) + usize::from(role == Role::Proposer)),
+    }
+}
+
 /// The number of an address.
 pub fn number(address: SocketAddr) -> usize {
     usize::from(address.port().wrapping_sub(PORT))

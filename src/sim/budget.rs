@@ -18,6 +18,8 @@ pub struct Budget {
     exceeded: bool,
     /// The members change, so the set is not the one that counts. The adversary keeps a budget of its own.
     pub is_paused: bool,
+    /// A recovered or restored log begins on one disk. The budget holds once all acceptors have it.
+    is_spreading: bool,
     /// How often one that was lost is so no more.
     pub regained: u64,
 }
@@ -26,6 +28,12 @@ impl Budget {
     /// For so many acceptors, which are all new.
     pub fn new(acceptors: usize, promised: bool) -> Budget {
         Budget { lost: vec![true; acceptors], promised, ..Budget::default() }
+    }
+
+    /// A tool has written a new log, and all other disks are empty.
+    pub fn fork(&mut self) {
+        self.lost.fill(true);
+        self.is_spreading = true;
     }
 
     /// Whether at any time more memories were lost at once than the engine claims to survive.
@@ -61,7 +69,8 @@ impl Budget {
         self.regained += u64::from(self.begun && self.lost[acceptor] && !lost);
         self.lost[acceptor] = lost;
         let count = self.lost.iter().filter(|lost| **lost).count();
-        self.exceeded |= self.begun && !self.is_paused && 2 * count >= self.lost.len();
+        self.is_spreading &= count > 0;
+        self.exceeded |= self.begun && !self.is_paused && !self.is_spreading && 2 * count >= self.lost.len();
         if self.promised && self.exceeded {
             let all = self.lost.len();
             return Err(Failure::Script(format!("{count} of {all} acceptors are lost at once")));

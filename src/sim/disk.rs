@@ -252,6 +252,10 @@ impl SegmentSource for Disk {
 }
 
 impl Medium for Disk {
+    fn is_full(&self) -> bool {
+        self.full
+    }
+
     fn segment_len(&self) -> u64 {
         self.segment_len
     }

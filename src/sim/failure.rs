@@ -40,6 +40,10 @@ pub enum Rule {
     Procedures = 16,
     /// No quorum mixes two sets of acceptors.
     Epochs = 21,
+    /// A removed or replaced host never votes again.
+    Seats = 24,
+    /// An accepted member change never stops a serving cluster, and the failure tolerance is true.
+    Tolerance = 25,
 }
 
 impl Rule {
@@ -57,6 +61,8 @@ impl Rule {
             Rule::Bytes => "bytes parse or are refused",
             Rule::Procedures => "backups restore",
             Rule::Epochs => "no quorum mixes two sets",
+            Rule::Seats => "a seat belongs to one host",
+            Rule::Tolerance => "the failure tolerance is kept and true",
             Rule::Health => "health is observed",
             Rule::Retention => "the log is kept as promised",
             Rule::ConstantCost => "a reader or writer costs a constant",

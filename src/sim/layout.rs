@@ -34,12 +34,12 @@ pub struct Scope {
 
 /// Each layout, with its share of the seeds in percent.
 const SHARES: [(Layout, u64); 6] = [
-    (Layout { hosts: Hosts::Roles, has_replicas: false }, 32),
-    (Layout { hosts: Hosts::Nodes, has_replicas: false }, 6),
-    (Layout { hosts: Hosts::Mixed, has_replicas: false }, 5),
-    (Layout { hosts: Hosts::Roles, has_replicas: true }, 5),
-    (Layout { hosts: Hosts::Nodes, has_replicas: true }, 38),
-    (Layout { hosts: Hosts::Mixed, has_replicas: true }, 14),
+    (Layout { hosts: Hosts::Roles, has_replicas: false }, 26),
+    (Layout { hosts: Hosts::Nodes, has_replicas: false }, 10),
+    (Layout { hosts: Hosts::Mixed, has_replicas: false }, 4),
+    (Layout { hosts: Hosts::Roles, has_replicas: true }, 4),
+    (Layout { hosts: Hosts::Nodes, has_replicas: true }, 48),
+    (Layout { hosts: Hosts::Mixed, has_replicas: true }, 8),
 ];
 
 impl Layout {

@@ -239,6 +239,9 @@ impl World {
             Expectation::MembersChanged { within } => {
                 self.until(now + within, |world| !world.is_changing_members())?
             }
+            Expectation::OtherHostEnded { id, within } => {
+                self.until(now + within, |world| world.other_process(id).is_none())?
+            }
             Expectation::ChangeRefused { within } => {
                 self.until(now + within, |world| world.members.refusal.is_some())?
             }

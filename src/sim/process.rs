@@ -11,7 +11,7 @@ use super::network::Who;
 use super::packets::{PacketId, Packets};
 use super::script::Crash;
 use super::stream::Feed;
-use super::world::ReplicaHost;
+use super::world::{Host, ReplicaHost};
 use core::net::SocketAddr;
 use core::ops::Deref;
 use core::time::Duration;
@@ -65,6 +65,8 @@ pub struct ProcessIo {
     pub is_muted: bool,
     /// The first violation in this turn.
     pub verdict: Checked,
+    /// Where it runs, with the file as it was at its start.
+    pub host: Host,
 }
 
 /// A write or read that the journal thread has.
@@ -249,13 +251,11 @@ impl Process {
     }
 }
 
-impl Default for ProcessIo {
-    fn default() -> ProcessIo {
-        ProcessIo { roles: Default::default(), job: None, doom: None, is_muted: false, verdict: Ok(()) }
-    }
-}
-
 impl ProcessIo {
+    pub fn on(host: Host) -> ProcessIo {
+        ProcessIo { roles: Default::default(), job: None, doom: None, is_muted: false, verdict: Ok(()), host }
+    }
+
     pub fn role(&self, role: Role) -> Option<&RoleState> {
         self.roles[role as usize - 1].as_deref()
     }
@@ -263,6 +263,11 @@ impl ProcessIo {
     /// The state of a role that the process has.
     pub fn state(&mut self, role: Role) -> &mut RoleState {
         self.roles[role as usize - 1].as_deref_mut().expect("the process has this role")
+    }
+
+    /// The same, with the host.
+    pub fn sender(&mut self, role: Role) -> (&Host, &mut RoleState) {
+        (&self.host, self.roles[role as usize - 1].as_deref_mut().expect("the process has this role"))
     }
 
     pub fn open(&mut self, state: RoleState) {

@@ -75,6 +75,9 @@
 //! expect node 2 ready           expect node 2 not ready      replica 2 fails
 //! node 4 is added               node 2 is replaced           node 1 is removed     node 3 takes the lead
 //! node 4 joins                  the member command is killed  (it starts again)    the member command gives up
+//! node 2 is renumbered          any node takes the lead      expect the other host of node 2 ended within 5s
+//! the other host of node 2 starts   (its successor, or its retired host; also: stops, loses its disk, loses its volume)
+//! probe the cluster             judge the change             judge the tolerance
 //! expect the members changed within 9s                       expect the change refused within 9s
 //! expect 5 voters within 9s     the cluster has a name       (without multicast, before anybody starts)
 //! heal                          calm
@@ -238,11 +241,25 @@ pub enum MemberStep {
     Add(u16),
     Replace(u16),
     Remove(u16),
-    Lead(u16),
+    Lead(Option<u16>),
+    /// It restarts with its disk at a new address.
+    Renumber(u16),
+    OtherHost(u16, HostStep),
     /// A new host starts with this id.
     Join(u16),
     Interrupt,
     GiveUp,
+}
+
+/// What happens to the successor of a node, or to its retired host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HostStep {
+    Start,
+    Stop,
+    /// It restarts with an empty data directory.
+    LoseDisk,
+    /// The same, and its founding marker is gone too.
+    LoseVolume,
 }
 
 /// What a script can set a bound on.
@@ -313,6 +330,10 @@ pub enum Expectation {
     Moved {
         within: Nanos,
     },
+    OtherHostEnded {
+        id: u16,
+        within: Nanos,
+    },
     /// The command has succeeded.
     MembersChanged {
         within: Nanos,
@@ -338,6 +359,12 @@ pub enum Expectation {
 /// What a script does with `paxos status` and `paxos ready`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Examination {
+    /// As many nodes stop as `paxos status` says may fail.
+    Tolerance,
+    /// Notes whether the cluster serves, and how many nodes may fail.
+    Probe,
+    /// A change of members has kept both.
+    Change,
     Verdicts,
     Advice,
     /// A finding of this kind. `None`: no problem.

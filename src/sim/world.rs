@@ -7,6 +7,7 @@ mod environment;
 mod evolution;
 mod habits;
 mod health;
+mod hosts;
 mod judge;
 mod lives;
 mod members;
@@ -22,6 +23,7 @@ mod time;
 mod tool_disks;
 mod turn;
 
+pub use hosts::Host;
 pub(crate) use programs::save;
 pub use replica::ReplicaHost;
 
@@ -175,6 +177,7 @@ pub struct World {
     health: HealthState,
     pub(super) backups: Backups,
     pub(super) members: members::Reshuffle,
+    hosts: hosts::Hosts,
     /// Who crashes in the course of its next turn that does something.
     pub(super) doomed: Vec<Crash>,
     /// The order is on its way to another cluster.
@@ -254,6 +257,7 @@ impl World {
             health: HealthState::default(),
             backups: Backups::default(),
             members: Default::default(),
+            hosts: Default::default(),
             doomed: Vec::new(),
             migration: None,
             newcomers: Vec::new(),
@@ -355,8 +359,12 @@ impl World {
         &self.tally
     }
 
-    /// The processes that run, with their numbers.
+    /// The processes that run, with their numbers. Scripts reach the other host of a node only by that name.
     fn running(&self) -> impl Iterator<Item = (usize, &Process)> {
+        self.running_anywhere().filter(|(_, process)| !process.io.host.is_other)
+    }
+
+    fn running_anywhere(&self) -> impl Iterator<Item = (usize, &Process)> {
         self.processes.iter().enumerate().filter_map(|(start, process)| Some((start, process.as_deref()?)))
     }
 

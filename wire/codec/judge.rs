@@ -34,7 +34,7 @@ pub mod starts;
 pub use place::Place;
 pub use rule::{Count, Rule};
 
-use crate::{AckRecord, Ballot, Body, Packet, Role, SessionStatus, flags};
+use crate::{AckRecord, Ballot, Batch, Body, Packet, Role, SessionStatus, flags};
 use instances::Alarm;
 use log::Log;
 use sessions::Verdict;
@@ -129,6 +129,17 @@ impl Judge {
     /// Instances of a log below this one are chosen.
     pub fn frontier(&self, log: u32) -> u64 {
         self.logs.iter().find(|known| known.id == log).map_or(0, |log| log.frontier)
+    }
+
+    /// A recovered or restored log, named by its cluster and its id, takes over this batch as its next instance.
+    pub fn inherit(&mut self, (cluster, id): (u32, u32), ballot: Ballot, batch: Batch<'_>, place: Place) {
+        let Some(log) = self.log(cluster, id, 0) else { return };
+        let instance = log.frontier;
+        log.proposed((instance, ballot), Some(batch), true, place, &mut Vec::new());
+        if let Some(slot) = log.instances.hold(instance, &mut |_, _| {}) {
+            slot.chosen = Some(ballot);
+        }
+        log.advance();
     }
 
     /// The lowest ballot in which a majority accepted a value for this instance.

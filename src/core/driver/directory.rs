@@ -13,6 +13,7 @@ pub const ADDRESSES_MAX: usize = 8;
 pub struct Directory {
     /// The address of each group, in the order of [`Role::GROUPS`]. `None`: it is a unicast group.
     pub multicast: [Option<SocketAddr>; 4],
+    /// A member may come a second time, with the addresses that this host's own file has for it.
     pub members: Vec<ListedMember>,
     /// Whether the cluster has a name, which is part of its id.
     pub is_named: bool,

@@ -348,6 +348,12 @@ impl Roster {
                 }
             }
             Body::Hello(hello, ..) if hello.ends(sender) => return self.leaves(sender),
+            // A successor or an empty stranger asks for what it needs. The copies are for the host that has its seat.
+            Body::Members(..)
+                if packet.has(flags::WAITING) || packet.has(flags::ASK) && packet.header.log == 0 =>
+            {
+                return self.leaves(sender);
+            }
             _ if Beats::is_activity(packet.kind) => self.beats.active = now,
             _ => {}
         }
@@ -408,8 +414,8 @@ impl Roster {
     }
 
     fn is_listed_at(&self, sender: ProcessId, address: SocketAddr) -> bool {
-        let is_it = |member: &ListedMember| (member.role, member.id) == (sender.role, sender.id);
-        self.listed.iter().any(|member| is_it(member) && member.addresses.contains(&address))
+        let is_it = |member: &&ListedMember| (member.role, member.id) == (sender.role, sender.id);
+        self.listed.iter().find(is_it).is_some_and(|member| member.addresses.contains(&address))
     }
 
     /// The leader decides between two starts of a guest. Meanwhile both get copies, if both run.

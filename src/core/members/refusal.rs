@@ -1,13 +1,15 @@
 //! Why the members do not change.
 
 use core::fmt;
+use wire::Members;
+use zerocopy::FromZeros;
 
 /// Why a command or the leader refuses a change. The members are as before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeRefusal {
     Level,
     Moved,
-    /// Too few of the remaining voters answer. This is one of the others.
+    /// Too few of the remaining voters could go on. This is one of the others.
     NoMajority {
         silent: u16,
     },
@@ -40,8 +42,14 @@ pub enum ChangeRefusal {
 }
 
 impl ChangeRefusal {
-    /// The cause and the culprit of a [`wire::Members`]. Only a leader's refusals have a cause.
-    pub(crate) fn to_wire(self) -> (u8, u16) {
+    /// How a leader refuses the list with this version.
+    pub(crate) fn to_packet(self, version: u32) -> Members {
+        let (cause, culprit) = self.to_wire();
+        Members { declined: version.into(), cause, culprit: culprit.into(), ..Members::new_zeroed() }
+    }
+
+    /// The cause and the culprit. Only a leader's refusals have a cause.
+    fn to_wire(self) -> (u8, u16) {
         match self {
             ChangeRefusal::Level => (1, 0),
             ChangeRefusal::Moved => (2, 0),
@@ -49,13 +57,24 @@ impl ChangeRefusal {
             ChangeRefusal::LastState { id } => (4, id),
             ChangeRefusal::NoNode { id } => (5, id),
             ChangeRefusal::Silent { id } => (6, id),
+            ChangeRefusal::IdTaken { id } => (7, id),
+            ChangeRefusal::TooMany => (8, 0),
             _ => (0, 0),
         }
     }
 
     pub(super) fn from_wire(cause: u8, id: u16) -> Option<ChangeRefusal> {
-        use ChangeRefusal::{LastState, Level, Moved, NoMajority, NoNode, Silent};
-        let all = [Level, Moved, NoMajority { silent: id }, LastState { id }, NoNode { id }, Silent { id }];
+        use ChangeRefusal::{IdTaken, LastState, Level, Moved, NoMajority, NoNode, Silent, TooMany};
+        let all = [
+            Level,
+            Moved,
+            NoMajority { silent: id },
+            LastState { id },
+            NoNode { id },
+            Silent { id },
+            IdTaken { id },
+            TooMany,
+        ];
         all.into_iter().find(|refusal| refusal.to_wire().0 == cause)
     }
 }
@@ -73,13 +92,13 @@ impl fmt::Display for ChangeRefusal {
             ),
             ChangeRefusal::NoMajority { silent } => write!(
                 f,
-                "no majority of the remaining nodes would run, because node {silent} does not answer or has no log \
-                 on a disk; start it, or remove or replace it first"
+                "no majority of the remaining nodes would run, because node {silent} does not answer, lags \
+                 behind, or has no space on a disk; repair it, or remove or replace it first"
             ),
             ChangeRefusal::LastState { id } => write!(
                 f,
-                "node {id} has the only recent state of a service; start a replica on another node and let it save, \
-                 or run `paxos release` if the service is retired"
+                "node {id} has the only recent state of a service; start your program with a replica on another \
+                 node and let it save, or run `paxos release` if the service is retired"
             ),
             ChangeRefusal::NoNode { id } => write!(
                 f,
@@ -89,7 +108,7 @@ impl fmt::Display for ChangeRefusal {
             ChangeRefusal::Silent { id } => write!(f, "node {id} does not answer; start it first"),
             ChangeRefusal::Unknown { id } => write!(f, "there is no node {id}; `paxos member list` shows the ids"),
             ChangeRefusal::NoVoter { id } => write!(f, "node {id} is still joining, and cannot lead before it votes"),
-            ChangeRefusal::LastVoter => f.write_str("that is the only node that votes; add another one first"),
+            ChangeRefusal::LastVoter => f.write_str("that is the only node that votes and is not being replaced; add another one first"),
             ChangeRefusal::IdTaken { id } => {
                 write!(f, "node {id} runs on another host; choose another id, or use `paxos member replace`")
             }

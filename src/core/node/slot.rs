@@ -62,6 +62,8 @@ pub struct RoleSlot {
     pub driver: Driver,
     pub address: SocketAddr,
     pub awaits_disk: bool,
+    /// Its id may belong to another host. It takes no turn, and its packets are dropped.
+    pub awaits_seat: bool,
     pub wants_turn: bool,
     inbox: Inbox,
     /// How many receive buffers the inbox stands for.
@@ -88,6 +90,7 @@ impl RoleSlot {
             driver,
             address,
             awaits_disk: false,
+            awaits_seat: false,
             wants_turn: true,
             inbox: Inbox::new(depth * buffers.space),
             depth,
@@ -113,6 +116,7 @@ impl RoleSlot {
     pub fn is_busy(&self) -> bool {
         let has_values = |learner: &Learner| learner.values().0.has_next(&ValueCursor::default());
         self.awaits_disk
+            || self.awaits_seat
             || matches!(&self.role, HostedRole::Learner(learner) if learner.as_deref().is_none_or(has_values))
     }
 
@@ -124,7 +128,7 @@ impl RoleSlot {
     /// Whether no packet waits for the role.
     #[inline]
     pub fn has_taken_all(&self) -> bool {
-        self.inbox.is_empty()
+        self.inbox.is_empty() && !self.awaits_seat
     }
 
     /// Hands the role a run now, or else in a later turn.
@@ -146,6 +150,9 @@ impl RoleSlot {
             };
             self.wants_turn =
                 self.wants_turn || !(is_routine && self.driver.out.is_untouched()) || process.needs_turn();
+            return;
+        }
+        if self.awaits_seat {
             return;
         }
         let drops = self.inbox.drops;

@@ -7,12 +7,16 @@
 //! - [`contacts`]: whom it hears.
 //! - [`history`]: how fast it sends old instances to those who ask for them.
 //! - [`promise_budget`]: how long it promises on a full disk.
+//! - [`tenancy`]: what it does while another host may have its seat.
 
 mod contacts;
 mod history;
 mod members;
 mod promise_budget;
+mod tenancy;
 mod vote_timing;
+
+pub use tenancy::Tenancy;
 
 use super::catch_up::CatchUpTimer;
 use super::notice::{Notice, Stop};
@@ -34,6 +38,7 @@ use core::net::SocketAddr;
 use history::History;
 use members::MemberReports;
 use promise_budget::PromiseBudget;
+use tenancy::SeatWatch;
 use vote_timing::VoteTiming;
 use wire::status::state;
 use wire::{Ballot, Body, CatchUp, Packet, ProcessStatus, Range, Role, flags, level};
@@ -97,6 +102,7 @@ pub struct Acceptor {
     stays_full: bool,
     promise_budget: PromiseBudget,
     reports: MemberReports,
+    seat: SeatWatch,
     /// It was not blind when it was last looked at.
     sees: bool,
     /// The highest protocol level that a proposer has announced for the log.
@@ -114,10 +120,7 @@ impl Acceptor {
         let unread = memory.only_on_disk();
         let promise_budget = PromiseBudget::new(memory.segment_len);
         let state = AcceptorState::new(&setup, memory);
-        let mut identity = IdentityCheck::remembering(&setup, state.promised());
-        // Without a memory it is no replaced node, and must give way before it asks for help.
-        identity.listed_since =
-            if state.membership().is_member() { state.membership().listing().since } else { u32::MAX };
+        let identity = IdentityCheck::remembering(&setup, state.promised());
         Acceptor {
             completed: state.complete_until(),
             unread,
@@ -138,6 +141,7 @@ impl Acceptor {
             stays_full: false,
             promise_budget,
             reports: MemberReports::default(),
+            seat: SeatWatch::default(),
             sees: true,
             log_level: level::BASE,
             setup,
@@ -226,6 +230,10 @@ impl Acceptor {
         }
     }
 
+    fn is_full(&self) -> bool {
+        self.refused.is_some() || self.stays_full
+    }
+
     /// Whether there is space for a batch of this many bytes.
     #[inline]
     fn has_room(&mut self, batch: usize, out: &mut Outbox) -> bool {
@@ -249,7 +257,7 @@ impl Acceptor {
     #[inline]
     fn changed(&mut self, now: Nanos, change: MembershipChange, out: &mut Outbox) {
         match change {
-            MembershipChange::None => {}
+            MembershipChange::None => return,
             MembershipChange::Blank => {
                 self.history.clear();
                 self.vote_timing.stop();
@@ -263,6 +271,7 @@ impl Acceptor {
                 self.announce_due = true;
             }
         }
+        self.update_identity();
     }
 
     /// Says it once when all that was forgotten is known again.
@@ -333,6 +342,7 @@ impl Acceptor {
 
 impl Process for Acceptor {
     fn start(&mut self, now: Nanos, out: &mut Outbox) {
+        self.update_identity();
         self.identity.hello(0, out);
         out.arm(SETTLE, now + SETTLE_TIME);
         out.arm(HEARTBEAT, self.setup.next_heartbeat(now));
@@ -346,12 +356,15 @@ impl Process for Acceptor {
         if !self.identity.admit(now, from, packet, out) || !self.settled {
             return;
         }
-        if packet.sender.role == Role::Acceptor {
-            self.contacts.hears_acceptor(now, packet.sender.id, &self.setup);
-        }
         self.state.set_time(now);
         if let Body::Members(..) = packet.body {
             return self.hears_members(now, from, packet, out);
+        }
+        if self.ignores(packet) {
+            return;
+        }
+        if packet.sender.role == Role::Acceptor {
+            self.contacts.hears_acceptor(now, packet.sender.id, self.state.membership().voters());
         }
         let (passes, change) = self.state.admit(now, from, packet, out);
         self.changed(now, change, out);
@@ -454,6 +467,7 @@ impl Process for Acceptor {
                 (self.vote_timing.due, self.announce_due) = (true, true);
                 self.asked_how_far = false;
                 self.repeat_report();
+                self.ask_for_move(now, out);
                 if self.has_log() {
                     self.state.review_space(self.stays_full, out);
                 }
@@ -482,7 +496,12 @@ impl Process for Acceptor {
         if !self.settled {
             return;
         }
+        self.poll_members(now, out);
         if !self.has_log() {
+            // To ask for help would end the life of the acceptor that has the seat.
+            if self.identity.is_outsider || self.identity.is_contested(now) {
+                return;
+            }
             let change = self.state.seek_membership(now, out);
             self.changed(now, change, out);
             if change != MembershipChange::Member {
@@ -496,7 +515,9 @@ impl Process for Acceptor {
         if core::mem::take(&mut self.announce_due) {
             self.state.announce(out);
         }
-        self.state.tell_pressure(out);
+        if !self.identity.is_outsider {
+            self.state.tell_pressure(out);
+        }
         self.notice_sight(out);
         self.notice_lost(out);
         self.ask_for_missing(now, out);
@@ -531,12 +552,16 @@ impl Process for Acceptor {
     fn status(&self, now: Nanos, status: &mut ProcessStatus) {
         self.state.status(now, status);
         status.ballot = self.promised().into();
-        status.heard = self.contacts.heard_lately(now, &self.setup).into();
+        status.heard = self.contacts.heard_lately(now, &self.setup, self.state.membership().voters()).into();
         status.decided_until = self.complete_until().into();
         status.known_until = self.state.known_until().max(self.complete_until()).into();
         status.mark(state::MEMBER, self.is_member());
         status.mark(state::BLIND, self.blind_until() > 0);
-        status.mark(state::FULL, self.refused.is_some() || self.stays_full);
+        status.mark(state::FULL, self.is_full());
+    }
+
+    fn is_outsider(&self) -> bool {
+        self.identity.is_outsider
     }
 
     fn send_details(&self, out: &mut Outbox) {
@@ -584,6 +609,7 @@ impl Hash for Acceptor {
             stays_full: _,
             promise_budget: _,
             reports: _,
+            seat: _,
             sees: _,
             log_level: _,
         } = self;

@@ -12,7 +12,7 @@
 use super::Nanos;
 use super::notice::Notice;
 use super::outbox::Outbox;
-use crate::limits::PEERS_MAX;
+use crate::limits::{ACCEPTORS_MAX, PEERS_MAX};
 use wire::{Ballot, Body, MemberList, Packet, ProcessId, flags};
 
 /// A time to wait that doubles with every failure, and starts over after a long time without one.
@@ -63,6 +63,8 @@ pub struct Election {
     id: u16,
     /// The id that counts as the lowest, by the member list.
     preferred: Option<u16>,
+    /// The id and the [`wire::ListedNode::since`] of each voter. Empty without a list: any proposer may lead.
+    voters: heapless::Vec<(u16, u32), ACCEPTORS_MAX>,
     suspect: Nanos,
     peers: heapless::Vec<Peer, PEERS_MAX>,
     /// When this process started.
@@ -91,6 +93,7 @@ impl Election {
         Election {
             id,
             preferred: None,
+            voters: heapless::Vec::new(),
             suspect,
             peers: heapless::Vec::new(),
             born: 0,
@@ -202,7 +205,7 @@ impl Election {
             self.fails(now, id);
         }
         // A proposer that knows only a lower ballot does not hear this one.
-        better && trusted && own.is_some_and(|own| ballot >= own)
+        better && trusted && self.votes(id) && own.is_some_and(|own| ballot >= own)
     }
 
     /// Another proposer was seen to lead this ballot. `sequence`: of its packet that shows it, or 0 if
@@ -271,11 +274,29 @@ impl Election {
     /// Only the voters of this list lead, and its leader goes first.
     pub fn follow_members(&mut self, list: &MemberList) {
         self.preferred = list.leader;
-        self.peers.iter_mut().filter(|peer| !list.votes(peer.id)).for_each(|peer| peer.unfit = true);
-        self.peers.iter_mut().for_each(|peer| peer.removed = list.node(peer.id).is_none());
-        if !list.votes(self.leader.proposer()) {
+        let former =
+            core::mem::replace(&mut self.voters, list.voters().map(|node| (node.id, node.since)).collect());
+        // A host that has handed its seat over falls silent at once, unless it is the successor that leads by now.
+        let has_left = |id: u16| {
+            let is_new = |(voter, since): &(u16, u32)| *voter == id && !self.voters.contains(&(id, *since));
+            list.votes(id) && former.iter().any(is_new) && self.leader.epoch() < list.epoch
+        };
+        for peer in &mut self.peers {
+            peer.removed = list.node(peer.id).is_none();
+            peer.gone |= has_left(peer.id);
+        }
+        if !list.votes(self.leader.proposer()) || has_left(self.leader.proposer()) {
             (self.led_until, self.may_lead) = (None, false);
         }
+    }
+
+    fn votes(&self, id: u16) -> bool {
+        self.voters.is_empty() || self.voters.iter().any(|(voter, _)| *voter == id)
+    }
+
+    /// The other proposers that run and may lead. Nobody waits for a node without a vote.
+    fn rivals(&self) -> impl Iterator<Item = &Peer> {
+        self.peers.iter().filter(|peer| !peer.gone && self.votes(peer.id))
     }
 
     /// Whether the proposer with this id runs.
@@ -328,7 +349,7 @@ impl Election {
     /// A better proposer than this process had its chance to take the lead.
     fn pass_over(&mut self, now: Nanos, out: &mut Outbox) {
         let rank = |peer: &&Peer| self.rank(now, peer);
-        if let Some(id) = self.peers.iter().filter(|peer| !peer.gone).min_by_key(rank).map(|peer| peer.id) {
+        if let Some(id) = self.rivals().min_by_key(rank).map(|peer| peer.id) {
             self.fails(now, id);
             out.notice(Notice::PassedOver { proposer: id });
         }
@@ -360,7 +381,7 @@ impl Election {
     pub fn should_lead(&self, now: Nanos, unfit: bool, ready: bool) -> bool {
         let own =
             (unfit, now.saturating_sub(self.born) < self.suspect, !ready, order(self.preferred, self.id));
-        let mut others = self.peers.iter().filter(|peer| !peer.gone);
+        let mut others = self.rivals();
         // Catching up takes a while, so two candidates that must both do so would only depose each other.
         let goes_first = |peer: &Peer| {
             !ready
@@ -373,7 +394,7 @@ impl Election {
 
     /// Whether no other proposer is known that may do better than this one, which has failed.
     pub fn all_unfit(&self, now: Nanos) -> bool {
-        self.peers.iter().all(|peer| peer.gone || peer.unfit || peer.distrust.waits(now))
+        self.rivals().all(|peer| peer.unfit || peer.distrust.waits(now))
     }
 
     /// Whether no other proposer is known to live.

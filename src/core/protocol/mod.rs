@@ -128,6 +128,11 @@ pub trait Process {
     /// Goes on under the id in this setup, as a new start.
     fn change_id(&mut self, _setup: Setup) {}
 
+    /// Whether another process speaks for its id, so that watchers must get no status from this one.
+    fn is_outsider(&self) -> bool {
+        false
+    }
+
     /// Fills in what the role knows about itself.
     fn status(&self, _now: Nanos, _status: &mut ProcessStatus) {}
     /// Sends watchers what the status has no field for.

@@ -119,6 +119,10 @@ pub enum Notice {
     EarlierValues { log_id: u32 },
     /// The member list has no node with the id of this acceptor, which has no log.
     Unlisted,
+    /// The member list has this empty node's id on another host.
+    ListedElsewhere,
+    /// This acceptor copies the log, and then takes the seat of the voter with its id.
+    Succeeds,
     /// The acceptors have replaced a log that had moved to another cluster by an empty one.
     MoveForgotten,
 }
@@ -159,6 +163,7 @@ impl Notice {
             | Notice::AwaitsSave
             | Notice::MoveForgotten
             | Notice::Unlisted
+            | Notice::ListedElsewhere
             | Notice::EarlierValues { .. }
             | Notice::StillBlank { .. } => true,
             // The others remember what its disk does not. The disk may not be mounted.
@@ -461,6 +466,14 @@ impl fmt::Display for Notice {
             ),
             Notice::Unlisted => f.write_str(
                 "the cluster has no node with this id; this node waits until you run `paxos member add`",
+            ),
+            Notice::ListedElsewhere => f.write_str(
+                "this node is empty, and the host that the cluster lists for its id does not lead here; check \
+                 that name in `paxos member list`, or run `paxos member replace` with this host's address",
+            ),
+            Notice::Succeeds => f.write_str(
+                "this node copies the log while the host that it replaces still votes; its other roles start \
+                 when it has the seat",
             ),
             Notice::MoveForgotten => f.write_str(
                 "the acceptors have lost the record of the migration to another cluster, but this proposer \

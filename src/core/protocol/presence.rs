@@ -34,8 +34,8 @@ use core::net::SocketAddr;
 use crowd::CrowdControl;
 use wire::{Body, Hello, Packet, ProcessId, Refusal, Role, flags};
 
-/// A number is asked for this long, and its answer counts at most twice as long.
-const NUMBER_TIME: Nanos = 500 * MS;
+/// The least [`Presence::number_time`].
+const NUMBER_TIME_MIN: Nanos = 500 * MS;
 /// A question without an answer is asked again after this time, and then after twice the time before, up to
 /// eight times this.
 const AGAIN: Nanos = 20 * MS;
@@ -63,6 +63,9 @@ pub struct Presence {
     secret: u64,
     /// A sender is asked again when its answer is as old as this. It then has as long to answer.
     patience: Nanos,
+    /// A number is asked for this long, and its answer counts at most twice as long. A host that pauses for less
+    /// than the suspicion time must still be able to answer.
+    number_time: Nanos,
     /// The first pause before a question is repeated. Guests differ in it, so that they fall out of step.
     again: Nanos,
     is_unicast: bool,
@@ -152,6 +155,7 @@ impl Presence {
             me,
             secret,
             patience: if me.role == Role::Learner { 2 * suspect } else { suspect / 2 },
+            number_time: suspect.max(NUMBER_TIME_MIN),
             again: AGAIN + if me.role.is_guest() { secret % (AGAIN / 4) } else { 0 },
             is_unicast: false,
             crowd: CrowdControl::default(),
@@ -272,7 +276,7 @@ impl Presence {
             && sequence < first
         {
             // Sockets are read one after the other, so the last packets before the answer may come behind it.
-            let is_late = now.saturating_sub(since) >= NUMBER_TIME;
+            let is_late = now.saturating_sub(since) >= self.number_time;
             return Err(if is_late {
                 Refusal::Replayed { sequence }
             } else {
@@ -305,7 +309,7 @@ impl Presence {
         let brings = |is_first| {
             let number =
                 |age| self.number(now.saturating_sub(age), packet.sender, hello.wants_group(), is_first);
-            !asks && [0, NUMBER_TIME].into_iter().any(|age| number(age) == hello.answered.get())
+            !asks && [0, self.number_time].into_iter().any(|age| number(age) == hello.answered.get())
         };
         let is_timely = brings(true);
         let is_detour = asks && hello.wants_group() && hello.asked() == Some((self.me.role, self.me.id));
@@ -426,7 +430,7 @@ impl Presence {
     /// The number that this start is asked for at this time.
     fn number(&self, now: Nanos, sender: ProcessId, through_group: bool, is_first: bool) -> u64 {
         let mut hasher = DefaultHasher::new();
-        (self.secret, is_first, now / NUMBER_TIME, sender.role as u8, sender.id, sender.incarnation)
+        (self.secret, is_first, now / self.number_time, sender.role as u8, sender.id, sender.incarnation)
             .hash(&mut hasher);
         Hello::question(sender.role, sender.id, hasher.finish(), through_group).answered.get()
     }

@@ -9,6 +9,7 @@
 //! - [`controls`], [`levels`], [`retention`]: raise the level, and record what replicas have saved.
 //! - [`forwarding`]: sends clients on after a migration.
 //! - `guests`: gives each id to one client or learner.
+//! - `members`: changes the member list. `survey` collects how the nodes stand, and `guards` judges by that.
 //! - `sibling`: shares work with the learner of its node.
 //! - `long_entries`: asks for entries that span several packets.
 //! - [`fitness`]: judges whether this proposer had better leave the lead to another one. `heartbeat` tells it.
@@ -22,6 +23,7 @@ mod controls;
 mod fitness;
 mod follower;
 mod forwarding;
+mod guards;
 mod guests;
 mod heartbeat;
 mod leader;
@@ -33,12 +35,14 @@ mod resend;
 mod retention;
 mod sendings;
 mod sibling;
+mod survey;
 
 use super::catch_up::CatchUpTimer;
 use super::election::Election;
 use super::notice::{Notice, Stop};
 use super::outbox::{Outbox, To};
 use super::safety::ballots::Stage;
+use super::safety::epochs::Listing;
 use super::safety::identity::IdentityCheck;
 use super::safety::log_follower::{LogFollower, PacketAdmission};
 use super::safety::proposals::Proposals;
@@ -60,6 +64,7 @@ use levels::PeerLevels;
 use members::MemberWatch;
 use repair::Repairs;
 use retention::Pressures;
+use survey::NodeSurvey;
 use wire::status::state;
 use wire::{
     Ballot, Body, CONTROL, CatchUp, Fetch, MIGRATION, Packet, ProcessStatus, RANGES_MAX, RangeRecord, Role,
@@ -101,6 +106,9 @@ pub struct Proposer {
     guests: GuestList,
     pressures: Pressures,
     members: MemberWatch,
+    survey: NodeSurvey,
+    /// How the acceptor of its node knows that node, if it does.
+    pub listing: Option<Listing>,
     /// The cluster exists to continue another one, so no client may be the first to use its log.
     pub continues: bool,
     /// Its node runs a replica, whose client has the id of this proposer.
@@ -138,6 +146,8 @@ impl Proposer {
             guests: GuestList::new(&setup),
             pressures: Pressures::default(),
             members: MemberWatch::default(),
+            survey: NodeSurvey::default(),
+            listing: None,
             continues: false,
             has_replica: false,
             moved: None,
@@ -237,6 +247,7 @@ impl Proposer {
         let (space, drops, moved) = (self.space, self.drops, self.take_moved_log(out));
         *self = Proposer {
             continues: self.continues,
+            listing: self.listing,
             ..Proposer::with(self.log.clone(), proposals, self.setup.clone())
         };
         (self.fitness.progress, self.candidate.starts_at, self.moved) = (now, now, moved);
@@ -528,7 +539,7 @@ impl Process for Proposer {
             LOOK => {
                 self.judge_others(now, out);
                 self.judge_self(now, out);
-                self.look_after_newcomers(out);
+                self.look_after_members(now, out);
                 if self.leads() && self.proposals.holds_clients {
                     self.tell_retention(Role::Learner, out); // replicas may not hear the acceptors
                 }
@@ -630,6 +641,7 @@ impl Process for Proposer {
     fn send_details(&self, out: &mut Outbox) {
         self.tell_retention(Role::Proposer, out);
         self.tell_members(To::Group(Role::Proposer), 0, out);
+        self.report_links(self.survey.looked, To::Group(Role::Proposer), out);
     }
 
     fn address_changed(&mut self, address: SocketAddr) {

@@ -11,7 +11,7 @@ use super::interface::{self, Interface};
 use super::lookup::Lookup;
 use super::placement::{Placement, mtu_problem};
 use super::sockets::{self, Port};
-use crate::conf::Conf;
+use crate::conf::{Conf, Group, Member};
 use crate::system::udp;
 use paxos_core::driver::roster::{PROPOSALS, Roster};
 use paxos_core::limits::MS;
@@ -34,7 +34,9 @@ const NAMES_GRACE: Duration = Duration::from_millis(100);
 
 /// The sockets of a process and what is needed to open them again.
 pub struct Endpoints {
+    /// With the members of the newest list, and after them those that the file spells otherwise.
     conf: Conf,
+    file: Conf,
     me: (Role, u16),
     pub lookup: Lookup,
     /// The addresses of the listed members, until the roster has got them.
@@ -141,6 +143,7 @@ impl Endpoints {
             lookup,
             me,
             conf: conf.clone(),
+            file: conf.clone(),
             groups,
             own,
             buffer: conf.buffer,
@@ -183,10 +186,19 @@ impl Endpoints {
         }
     }
 
-    /// Looks for the nodes of this list from now on. [`Endpoints::resolve`] brings their addresses.
+    /// Looks for the nodes of this list from now on, there and where the file has them: it may be newer than the
+    /// list, or have the only names that resolve here. [`Endpoints::resolve`] brings their addresses.
     pub fn follow_members(&mut self, list: &wire::MemberList, roster: &mut Roster) {
-        self.conf = self.conf.with_members_around(list, self.me);
-        self.lookup.follow(&self.conf);
+        self.conf = self.file.with_members_around(list, self.me);
+        for (role, group) in Role::GROUPS.into_iter().zip(&mut self.conf.groups) {
+            let Group::Unicast(group) = group else { continue };
+            let differs =
+                |member: &&Member| list.node(member.id).is_some() && !group.members.contains(member);
+            let seeds: Vec<Member> =
+                self.file.group(role).members().iter().filter(differs).cloned().collect();
+            group.members.extend(seeds);
+        }
+        self.lookup.follow(self.conf.members().map(|(_, member)| &*member.host));
         roster.relist(self.conf.directory().members);
         self.members.clear();
         let _ = self.place(); // without an interface the addresses come when it is back

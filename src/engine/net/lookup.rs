@@ -32,6 +32,8 @@ type Answer = io::Result<Vec<IpAddr>>;
 pub struct Lookup {
     hosts: Vec<Host>,
     heartbeat: Nanos,
+    /// A name without an address is not worth a warning.
+    is_quiet: bool,
     /// When [`Lookup::turn`] is due. `None`: there are no names.
     pub next: Option<Nanos>,
 }
@@ -62,13 +64,19 @@ impl Lookup {
         Lookup::with_resolver(conf, grace, resolve).map_err(|error| NetError::System("start a thread", error))
     }
 
-    /// Resolves the names of this configuration from now on. It keeps the answers that it has.
-    pub fn follow(&mut self, conf: &Conf) {
-        self.hosts.retain(|host| conf.members().any(|(_, member)| member.host == host.name));
-        for (_, member) in conf.members() {
-            if member.ip().is_none() && self.hosts.iter().all(|host| host.name != member.host) {
-                let failed = |error| log::error!(target: "paxos", "cannot look up {}: {error}", member.host);
-                self.hosts.extend(Host::start(&member.host, resolve).map_err(failed));
+    /// Has no names yet, and logs no failures.
+    pub fn quiet(conf: &Conf) -> Lookup {
+        Lookup { hosts: Vec::new(), heartbeat: nanos(conf.heartbeat), is_quiet: true, next: None }
+    }
+
+    /// Resolves these names from now on. It keeps the answers that it has.
+    pub fn follow<'a>(&mut self, names: impl Iterator<Item = &'a str>) {
+        let names: Vec<&str> = names.filter(|name| name.parse::<IpAddr>().is_err()).collect();
+        self.hosts.retain(|host| names.contains(&&*host.name));
+        for name in names {
+            if self.hosts.iter().all(|host| host.name != name) {
+                let failed = |error| log::error!(target: "paxos", "cannot look up {name}: {error}");
+                self.hosts.extend(Host::start(name, resolve).map_err(failed));
             }
         }
         self.next = (!self.hosts.is_empty()).then_some(0);
@@ -87,13 +95,19 @@ impl Lookup {
                 host.take(answer);
             }
         }
-        Ok(Lookup { next: (!hosts.is_empty()).then_some(0), hosts, heartbeat: nanos(conf.heartbeat) })
+        Ok(Lookup { next: (!hosts.is_empty()).then_some(0), hosts, is_quiet: false, ..Lookup::quiet(conf) })
     }
 
     /// What is known of a member's addresses.
     pub fn addresses(&self, member: &Member) -> Vec<IpAddr> {
         let host = self.hosts.iter().find(|host| host.name == member.host);
         host.map_or_else(|| member.ip().into_iter().collect(), |host| host.addresses.clone())
+    }
+
+    /// The addresses of a name. `None` until the resolver has answered or failed once.
+    pub fn answer(&self, name: &str) -> Option<&[IpAddr]> {
+        let host = self.hosts.iter().find(|host| host.name == name)?;
+        (!host.addresses.is_empty() || host.error.is_some()).then_some(&host.addresses)
     }
 
     /// Whether half of the names or more still wait for their first answer.
@@ -109,7 +123,7 @@ impl Lookup {
     }
 
     /// Takes the answers, and resolves the names of silent hosts again. Never blocks. Returns whether
-    /// an address has changed.
+    /// an answer has changed.
     pub fn turn(&mut self, now: Nanos, is_silent: impl Fn(&str) -> bool) -> bool {
         if self.next.is_none_or(|next| now < next) {
             return false;
@@ -131,7 +145,7 @@ impl Lookup {
                     (host.asked, host.is_pending) = (now, host.questions.try_send(()).is_ok());
                 }
             }
-            let waits = host.is_pending || host.error.is_some();
+            let waits = !self.is_quiet && (host.is_pending || host.error.is_some());
             if waits && now >= *host.waiting.get_or_insert(now) + COMPLAIN && !host.has_complained {
                 host.has_complained = true;
                 log::warn!(target: "paxos", "{}; trying again", host.failure());
@@ -174,10 +188,13 @@ impl Host {
         })
     }
 
-    /// Returns whether the addresses have changed.
+    /// Returns whether the addresses have changed, or lookups have begun to fail.
     fn take(&mut self, answer: Answer) -> bool {
         self.is_pending = false;
-        let Ok(mut addresses) = answer.map_err(|error| self.error = Some(error)) else { return false };
+        let mut addresses = match answer {
+            Ok(addresses) => addresses,
+            Err(error) => return self.error.replace(error).is_none(),
+        };
         // Name servers rotate their answers.
         addresses.sort_unstable();
         addresses.dedup();

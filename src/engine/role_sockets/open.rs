@@ -7,6 +7,7 @@ use crate::event_loop::{EventLoop, ReactorOwner, watch};
 use crate::net::batch::BatchSender;
 use crate::net::endpoints::Endpoints;
 use crate::net::key_file::KeyFile;
+use crate::net::own_host::OwnHost;
 use crate::net::refusals::Refusals;
 use crate::notices::NoticeLog;
 use crate::reactor::StartError;
@@ -74,6 +75,7 @@ impl RoleSockets {
             space: space(endpoints.sockets()),
             sender: BatchSender::new(own),
             endpoints,
+            own_host: (role == Role::Acceptor).then(|| OwnHost::new(conf, id)),
             stats: Stats::default(),
             overflowed: 0,
             refusals: Refusals::default(),
@@ -102,6 +104,7 @@ impl RoleSockets {
         let setup = sockets.setup();
         let mut driver = Driver::new(&setup, Roster::new(&conf.directory(), me), options);
         driver.set_loopback(sockets.is_loopback());
+        sockets.locate(event_loop.clock.now(), &mut driver);
         Ok((sockets, driver, setup))
     }
 

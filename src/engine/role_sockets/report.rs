@@ -41,6 +41,9 @@ impl RoleSockets {
             return;
         }
         let mut status = self.reporter.report(now, &self.stats(None));
+        if role.is_outsider() {
+            return;
+        }
         status.space = u32::try_from(self.buffer()).unwrap_or(u32::MAX).into();
         self.hearing.report(now, &mut status);
         role.status(now, &mut status);

@@ -42,6 +42,7 @@ pub(super) struct ClusterShape {
     pub is_long: bool,
     /// The cluster has a key.
     pub is_sealed: bool,
+    pub is_named: bool,
     /// Clients outside nodes make long entries too.
     pub has_long_entries: bool,
     /// Processes of an older release take part, and the log has their level.
@@ -90,6 +91,7 @@ impl ClusterShape {
             trims: chance.percent(if focus == Some(Area::CatchUp) { 70 } else { 45 }),
             is_sealed: chance.percent(if storms { 5 } else { 25 }),
             has_long_entries: storms && chance.percent(35),
+            is_named: false,
             is_mixed: false,
             learners_save: false,
             service: "",
@@ -110,12 +112,21 @@ impl ClusterShape {
     /// The same, among the clusters that a sweep is about.
     pub fn within(scope: Scope, chance: &mut Chance, focus: Option<Area>, layout: Layout) -> ClusterShape {
         loop {
-            let shape = ClusterShape::new(chance, focus, layout);
-            let may_change =
-                layout.hosts == Hosts::Nodes && shape.durable && !shape.beyond && !shape.is_mixed;
-            let changes_members = may_change && (scope.changes_members || chance.percent(15));
+            let mut shape = ClusterShape::new(chance, focus, layout);
+            let has_durable_nodes = layout.hosts == Hosts::Nodes && shape.durable;
+            // So half of all clusters are what `paxos init` writes.
+            if has_durable_nodes && chance.percent(if scope.changes_members { 50 } else { 87 }) {
+                (shape.unicast, shape.is_sealed, shape.is_named) = (true, true, true);
+            }
+            // Learners that only imitate saves never report as replicas, so no node with one could leave.
+            let may_change = has_durable_nodes && !shape.beyond && !shape.is_mixed && !shape.learners_save;
+            let changes_members = may_change && (scope.changes_members || chance.percent(25));
             if changes_members || !scope.changes_members {
-                return ClusterShape { changes_members, ..shape };
+                return ClusterShape {
+                    changes_members,
+                    is_named: shape.is_named || changes_members,
+                    ..shape
+                };
             }
         }
     }
@@ -172,6 +183,11 @@ impl ClusterShape {
         self.clients = self.first_client() - 1;
     }
 
+    /// The cluster has so many nodes from now on.
+    pub fn resize(&mut self, nodes: u64) {
+        (self.acceptors, self.proposers, self.nodes) = (nodes, nodes, (1..=nodes).collect());
+    }
+
     /// Lower ids belong to nodes and replicas.
     pub fn first_client(&self) -> u64 {
         if self.layout == Layout::PLAIN { 1 } else { 11 }
@@ -194,7 +210,7 @@ impl Adversary {
         self.say(if beyond { "beyond what is claimed" } else { "within what is claimed" });
         if self.cluster.unicast {
             self.say("there is no multicast");
-            if self.cluster.changes_members {
+            if self.cluster.is_named {
                 self.say("the cluster has a name");
             }
         }

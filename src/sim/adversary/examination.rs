@@ -25,6 +25,7 @@ impl Adversary {
             }
         }
         self.say("judge the verdicts");
+        self.say("judge the tolerance");
         self.say("follow the advice");
     }
 }

@@ -399,7 +399,12 @@ impl Adversary {
 
     pub(super) fn cluster_moves(&mut self, world: &World) {
         // Where too many memories are lost, nobody may ever answer.
-        if !self.cluster.beyond && !self.cluster.is_mixed && !world.is_reshuffling() {
+        if !self.cluster.beyond
+            && !self.cluster.is_mixed
+            && !self.cluster.is_forked
+            && !world.is_reshuffling()
+            && !self.episodes.iter().any(|episode| matches!(episode, super::Episode::Reshuffle(_)))
+        {
             self.submit();
             self.pause();
             self.say("the cluster moves");

@@ -29,6 +29,9 @@ impl Adversary {
                 _ => episodes.extend(backup_and_restore(chance)),
             }
             episodes.push(Episode::Storm(chance.below(4)));
+            if adversary.cluster.changes_members && chance.percent(50) {
+                episodes.push(Episode::Reshuffle(Reshuffle::Begin));
+            }
         }
         episodes.push(Episode::LastPowerCut);
         adversary.episodes = episodes.into_iter().rev().collect();
@@ -119,11 +122,9 @@ impl Adversary {
         self.next_client(if spans { SPANNING_LOAD } else { "120 values of 1200 bytes at 100/s" });
     }
 
-    /// The acceptors come up first, and trim what they may. From now on only the faults happen that the
-    /// model of the service can judge.
+    /// The acceptors come up first, and trim what they may.
     fn fork(&mut self) {
         self.cluster.is_forked = true;
-        self.keep_service_faults();
         self.revive("acceptor", 1..=self.cluster.acceptors);
         self.revive("proposer", 1..=self.cluster.proposers);
         self.all_remember();

@@ -222,7 +222,8 @@ impl Adversary {
             }
             episodes.push(Episode::Storm(chance.pick(&[1, 2, 3, 4, 8, 16, 30])));
             if cluster.changes_members && chance.percent(70) {
-                episodes.extend([Episode::Reshuffle(members::Reshuffle::Begin), Episode::Recovery]);
+                let before = Episode::Storm(chance.pick(&[0, 1, 3]));
+                episodes.extend([Episode::Reshuffle(members::Reshuffle::Begin), before]);
             }
         }
         let coverage = SweepCoverage::of(cluster.layout);

@@ -99,9 +99,8 @@ impl Adversary {
             self.say("crash proposers"); // otherwise a twin may yet end a node
         }
         self.revive_all();
-        let added = self.cluster.acceptors + 1;
-        if world.is_node(added as u16) {
-            self.say(format!("revive acceptor {added}"));
+        for id in (1..=self.cluster.acceptors).filter(|id| world.has_successor(*id as u16)) {
+            self.say(format!("the other host of node {id} starts"));
         }
         if (1..=self.cluster.acceptors).any(|id| world.is_in_doubt(id as u16)) || world.has_twins() {
             self.wait_out(3_000); // until the others have told it, and the wrong twin has ended

@@ -22,8 +22,6 @@ pub struct VotingRecord {
     life: u64,
     /// It has forgotten nothing since this life began.
     remembers_since: u64,
-    /// It has said that it trimmed the instances below.
-    pub kept_from: u64,
 }
 
 impl VotingRecord {
@@ -60,10 +58,6 @@ impl VotingRecord {
                 evidence.allows_resuming(who, life)?;
                 hold!(former >= self.life, Memory, "{who} trusts its memory, but was a member without it");
             }
-            // The clock of a new host may lag behind that of the former one. Lives compare only within an epoch.
-            MembershipOrigin::Seated { votes: true, .. } if life < self.life => {
-                *self = VotingRecord::default()
-            }
             MembershipOrigin::Founded
             | MembershipOrigin::Remembered { .. }
             | MembershipOrigin::Seated { .. } => {}
@@ -76,10 +70,15 @@ impl VotingRecord {
     }
 }
 
+/// Tells a node from the others that have had its id.
+pub(super) fn node_of(who: ProcessId, acceptor: &Acceptor) -> (u16, u32) {
+    (who.id, acceptor.state().membership().listing().since)
+}
+
 impl CheckedLog {
     /// How many acceptors have ever said that they trimmed this instance.
     pub fn trimmed(&self, instance: u64) -> usize {
-        self.records.values().filter(|record| record.kept_from > instance).count()
+        self.kept_from.values().filter(|kept_from| **kept_from > instance).count()
     }
 
     /// Checks instances that an acceptor says it has complete.
@@ -120,7 +119,8 @@ impl CheckedLog {
     }
 
     fn audit_votes(&self, who: ProcessId, acceptor: &Acceptor) -> Checked {
-        let record = self.records.get(&who.id).filter(|record| record.life <= acceptor.life());
+        let record =
+            self.records.get(&node_of(who, acceptor)).filter(|record| record.life <= acceptor.life());
         let Some(record) = record else { return Ok(()) };
         let (store, highest) = (acceptor.store(), record.highest);
         hold!(

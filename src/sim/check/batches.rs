@@ -44,6 +44,14 @@ impl Batches {
         self.get(self.chosen.len() as u64 - 1, ballot).expect("what is chosen was proposed")
     }
 
+    /// Notes that the next instance was taken over from another log.
+    pub fn inherit(&mut self, ballot: Ballot, bytes: &[u8]) {
+        let batch = self.bytes.len()..self.bytes.len() + bytes.len();
+        self.bytes.extend_from_slice(bytes);
+        self.proposals.push(vec![CheckedBatch { ballot, batch, sends: Pace::default() }]);
+        self.chosen.push(ballot);
+    }
+
     /// The ballot that chose an instance, if all instances before it are chosen, too.
     pub fn chosen_in(&self, instance: u64) -> Option<Ballot> {
         self.chosen.get(instance as usize).copied()

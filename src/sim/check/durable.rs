@@ -30,6 +30,8 @@ pub struct Shadow {
     lives: Vec<u64>,
     /// By acceptor: the latest life that began without memory and that it helped.
     helped: Vec<u64>,
+    /// The epoch of the voters whose lives these are.
+    voters_epoch: u16,
 }
 
 impl Shadow {
@@ -63,6 +65,7 @@ impl Shadow {
                 self.life = standing.life;
                 self.lives = standing.lives.to_vec();
                 self.helped = standing.helped.to_vec();
+                self.voters_epoch = standing.members.as_ref().map_or(0, |list| list.epoch);
             }
             LogRecord::Trimmed { until, .. } => {
                 self.kept_from = until;
@@ -78,7 +81,7 @@ impl Shadow {
 
     /// Whether it knows of a later life of the `at`-th acceptor than the one on that one's own disk.
     pub fn doubts(&self, at: usize, own: &Shadow) -> bool {
-        self.lives.get(at).is_some_and(|life| *life > own.life)
+        self.voters_epoch == own.voters_epoch && self.lives.get(at).is_some_and(|life| *life > own.life)
     }
 
     /// Whether it never helped a later life of the `at`-th acceptor than the one on that one's own

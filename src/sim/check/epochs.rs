@@ -4,7 +4,7 @@ use super::Checked;
 use crate::failure::hold;
 use paxos_core::protocol::acceptor::Acceptor;
 use std::collections::{BTreeMap, BTreeSet};
-use wire::{Batch, Body, MemberList, Packet, ProcessId, Role};
+use wire::{Batch, Body, MemberList, Packet, ProcessId, flags};
 
 /// The member lists of one log.
 #[derive(Default)]
@@ -71,18 +71,19 @@ impl Epochs {
             Body::Members(body, bytes) if packet.header.log.get() != 0 => {
                 let Some(list) = MemberList::parse(bytes) else { return Ok(()) };
                 hold!(self.lists.contains(&list), Epochs, "{packet}: the log has not chosen that list");
-                let held = self.lists.iter().filter(|list| list.begins <= body.holds_until.get());
-                if packet.sender.role == Role::Acceptor {
-                    self.holders.extend(held.map(|list| (list.epoch, packet.sender.id)));
-                }
                 let (id, life) = (packet.sender.id, body.life.get());
                 if let Some(node) = list.node(id).filter(|_| life != 0) {
-                    let since = *self.nodes.entry((id, life)).or_insert(node.since);
-                    hold!(since == node.since, Epochs, "{packet}: it takes the place of its successor");
+                    let successor = node.successor.as_ref().filter(|_| packet.has(flags::WAITING));
+                    let since = successor.map_or(node.since, |next| next.since);
+                    let first = *self.nodes.entry((id, life)).or_insert(since);
+                    hold!(first == since, Seats, "{packet}: it takes the place of its successor");
+                    let is_own = |list: &&MemberList| list.node(id).is_some_and(|node| node.since == since);
+                    let held = self.lists.iter().filter(|list| list.begins <= body.holds_until.get());
+                    self.holders.extend(held.filter(is_own).map(|list| (list.epoch, id)));
                 }
                 let holders =
                     list.voters().filter(|node| self.holders.contains(&(list.epoch, node.id))).count();
-                let is_held = list.epoch == 0 || 2 * holders > list.voters().count();
+                let is_held = list.begins == 0 || 2 * holders > list.voters().count();
                 hold!(is_held, Epochs, "{packet}: only {holders} of its voters hold the epoch before");
                 Ok(())
             }

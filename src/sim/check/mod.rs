@@ -21,6 +21,8 @@
 //! | 12 the log is kept as promised | [`retention`] |
 //! | 18 a client or learner costs a constant | [`contacts`] |
 //! | 21 no quorum mixes two sets | [`epochs`] |
+//! | 24 a seat belongs to one host | [`epochs`], and the hosts of the world |
+//! | 25 the failure tolerance | the probes of the world |
 
 pub mod acceptors;
 pub mod batches;
@@ -31,6 +33,7 @@ pub mod delivery;
 pub mod durable;
 pub mod epochs;
 pub mod evidence;
+pub mod forks;
 mod json;
 pub mod logs;
 pub mod promises;
@@ -66,8 +69,15 @@ pub struct CheckedLog {
     pub delivery: Delivery,
     controls: ChosenControls,
     pub epochs: epochs::Epochs,
-    /// By acceptor.
-    records: BTreeMap<u16, VotingRecord>,
+    /// By the id and the [`wire::ListedNode::since`] of a node.
+    records: BTreeMap<(u16, u32), VotingRecord>,
+    /// By acceptor: it has said that it trimmed the instances below.
+    kept_from: BTreeMap<u16, u64>,
+    /// The lives that have founded it with recovered instances. They need no help.
+    founders: Vec<u64>,
+    cluster: u32,
+    /// A recovered or restored log has taken its place.
+    is_abandoned: bool,
 }
 
 /// All that is known of a run, and what must be true of it.
@@ -139,7 +149,7 @@ impl Checker {
 
     /// Values that came out of all logs.
     pub fn lines(&self) -> u64 {
-        self.logs.iter().map(|log| log.delivery.lines()).sum()
+        self.logs.iter().filter(|log| !log.is_abandoned).map(|log| log.delivery.lines()).sum()
     }
 
     fn place(&mut self, id: u32) -> usize {
@@ -174,7 +184,10 @@ impl Checker {
         if let MembershipOrigin::Seated { .. } = how {
             self.logs[at].epochs.seated(role.me, acceptor)?;
         }
-        let record = self.logs[at].records.entry(role.me.id).or_default();
+        let is_founder = matches!(how, MembershipOrigin::Joined { .. })
+            && self.logs[at].founders.contains(&acceptor.life());
+        let how = if is_founder { MembershipOrigin::Founded } else { how };
+        let record = self.logs[at].records.entry(acceptors::node_of(role.me, acceptor)).or_default();
         record.admit(role.me, acceptor, (how, role.life), role.evidence.of(acceptor.promised().epoch()))?;
         self.audit(role)
     }
@@ -217,7 +230,12 @@ impl Checker {
         }
         let id = packet.header.log.get();
         let at = self.place(id);
-        let CheckedLog { batches, delivery, records, controls, epochs, .. } = &mut self.logs[at];
+        self.logs[at].cluster = packet.header.cluster.get();
+        // A retired founder with its first file may begin a second log, which does not replace the cluster's.
+        let is_second =
+            self.current().cluster == self.logs[at].cluster && self.current().epochs.last().is_some();
+        let CheckedLog { batches, delivery, records, kept_from, founders, controls, epochs, .. } =
+            &mut self.logs[at];
         controls.sent(packet)?;
         epochs.sent(packet)?;
         if let Body::Phase2a(body, batch) = packet.body {
@@ -238,11 +256,16 @@ impl Checker {
                 batches.check_watermark(packet, body.ballot.get(), body.decided_until.get())?
             }
             Body::Checkpoint(body) => {
-                let record = records.entry(packet.sender.id).or_default();
-                record.kept_from = record.kept_from.max(body.kept_from.get());
+                let kept_from = kept_from.entry(packet.sender.id).or_default();
+                *kept_from = body.kept_from.get().max(*kept_from);
             }
             Body::Phase2b(body, _, ranges) => {
-                records.entry(packet.sender.id).or_default().note_votes(body, ranges)
+                let node = epochs.of(body.ballot.get().epoch()).and_then(|list| list.node(packet.sender.id));
+                let node = (packet.sender.id, node.map_or(0, |node| node.since));
+                records.entry(node).or_default().note_votes(body, ranges)
+            }
+            Body::NewLog(body, members) if body.recovered_until.get() > 0 => {
+                founders.extend(members.iter().map(|member| member.life.get()))
             }
             _ => {}
         }
@@ -254,7 +277,9 @@ impl Checker {
             controls.choose(instance, batch);
             epochs.choose(batch)?;
             delivery.deliver(batch, streams, &mut self.legacy)?;
-            self.current = at;
+            if !is_second {
+                self.current = at;
+            }
         }
         Ok(())
     }

@@ -29,7 +29,11 @@ impl Promises {
     /// # Errors
     /// When it promised more before, in this life.
     pub fn promised(&mut self, who: ProcessId, life: u64, ballot: Ballot) -> Checked {
-        let Some(at) = self.acceptors.iter().position(|known| *known == who.id) else { return Ok(()) };
+        let at = self.acceptors.iter().position(|known| *known == who.id).unwrap_or_else(|| {
+            self.acceptors.push(who.id);
+            self.promises.push(Promise { life, ballot });
+            self.promises.len() - 1
+        });
         let before = self.promises[at];
         hold!(
             before.life != life || ballot >= before.ballot,

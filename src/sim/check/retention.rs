@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use wire::{Batch, Body, Control, Packet, ProcessId, ServiceName, level};
 
 /// What the chosen control entries of one log demand.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct ChosenControls {
     /// The level of the last raise, or 0.
     raised_to: u8,
@@ -15,7 +15,7 @@ pub struct ChosenControls {
 }
 
 /// How one service holds the log.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Hold {
     /// The first instance that recorded a saved position. Acceptors were free to trim before it.
     held_since: Option<u64>,
@@ -37,6 +37,17 @@ impl ChosenControls {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Takes a batch of a recovered or restored log. The tool records the positions of the states that it found.
+    pub fn inherit(&mut self, instance: u64, batch: Batch<'_>) {
+        self.choose(instance, batch.as_bytes());
+        if let Some(control @ (Control::Saved { until, .. } | Control::ServiceSaved { until, .. })) =
+            batch.control()
+        {
+            let hold = self.holds.entry(control.service()).or_default();
+            hold.saved_until = hold.saved_until.max(until);
         }
     }
 

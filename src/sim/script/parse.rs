@@ -1,8 +1,8 @@
 //! From words to meaning.
 
 use super::{
-    Counter, Crash, DiskFate, DiskTrouble, Evolve, Examination, Expectation, Fault, Habit, Input, MemberStep,
-    Moment, One, Requests, Sentence, ServiceKind, Turn,
+    Counter, Crash, DiskFate, DiskTrouble, Evolve, Examination, Expectation, Fault, Habit, HostStep, Input,
+    MemberStep, Moment, One, Requests, Sentence, ServiceKind, Turn,
 };
 use crate::network::{Cut, Who};
 use crate::stream::Shape;
@@ -97,7 +97,22 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         ["node", node, "is", "added"] => Sentence::Members(MemberStep::Add(id(node)?)),
         ["node", node, "is", "replaced"] => Sentence::Members(MemberStep::Replace(id(node)?)),
         ["node", node, "is", "removed"] => Sentence::Members(MemberStep::Remove(id(node)?)),
-        ["node", node, "takes", "the", "lead"] => Sentence::Members(MemberStep::Lead(id(node)?)),
+        ["node", node, "takes", "the", "lead"] => Sentence::Members(MemberStep::Lead(Some(id(node)?))),
+        ["any", "node", "takes", "the", "lead"] => Sentence::Members(MemberStep::Lead(None)),
+        ["node", node, "is", "renumbered"] => Sentence::Members(MemberStep::Renumber(id(node)?)),
+        ["the", "other", "host", "of", "node", node, what @ ..] => {
+            let step = match what {
+                ["starts"] => HostStep::Start,
+                ["stops"] => HostStep::Stop,
+                ["loses", "its", "disk"] => HostStep::LoseDisk,
+                ["loses", "its", "volume"] => HostStep::LoseVolume,
+                _ => return Err("a host starts, stops, loses its disk, or loses its volume".into()),
+            };
+            Sentence::Members(MemberStep::OtherHost(id(node)?, step))
+        }
+        ["probe", "the", "cluster"] => Sentence::Examine(Examination::Probe),
+        ["judge", "the", "change"] => Sentence::Examine(Examination::Change),
+        ["judge", "the", "tolerance"] => Sentence::Examine(Examination::Tolerance),
         ["node", node, "joins"] => Sentence::Members(MemberStep::Join(id(node)?)),
         ["the", "member", "command", "is", "killed"] => Sentence::Members(MemberStep::Interrupt),
         ["the", "member", "command", "gives", "up"] => Sentence::Members(MemberStep::GiveUp),
@@ -362,6 +377,9 @@ fn expectation(words: &[&str]) -> Understood<Expectation> {
         ["replicas", "rest", "within", time] => Expectation::ReplicasRest { within: duration(time)? },
         ["the", "members", "changed", "within", time] => {
             Expectation::MembersChanged { within: duration(time)? }
+        }
+        ["the", "other", "host", "of", "node", node, "ended", "within", time] => {
+            Expectation::OtherHostEnded { id: id(node)?, within: duration(time)? }
         }
         ["the", "change", "refused", "within", time] => {
             Expectation::ChangeRefused { within: duration(time)? }

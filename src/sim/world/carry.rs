@@ -1,7 +1,7 @@
 //! The network: from a sender to all who listen.
 
-use super::World;
 use super::starts::keys;
+use super::{Host, World};
 use crate::address;
 use crate::chance::mix;
 use crate::check::contacts;
@@ -57,7 +57,8 @@ impl World {
     /// A role of this process sends one packet of a run. Unless it `leaves`, only siblings get it.
     pub(super) fn send(
         &mut self,
-        (start, sender): (usize, &mut RoleState),
+        start: usize,
+        (host, sender): (&Host, &mut RoleState),
         run: &Transmit<'_>,
         sealed: &[u8],
         leaves: bool,
@@ -88,11 +89,11 @@ impl World {
             sender.campaign = body.ballot.get();
         }
         if !packet.kind.is_fragment() {
-            self.check_sent(sender, &packet)?;
+            self.check_sent(host, sender, &packet)?;
         } else if let Some(whole) = self.reassembly.complete(origin.address, &packet) {
             let whole = Packet::parse_opened(&whole);
             hold!(whole.is_ok(), Bytes, "{me} sends fragments of what nobody reads: {packet}");
-            whole.map_or(Ok(()), |whole| self.check_sent(sender, &whole))?;
+            whole.map_or(Ok(()), |whole| self.check_sent(host, sender, &whole))?;
             self.count(match packet.kind {
                 Kind::Phase2aFragment => "long batch proposed",
                 Kind::RepairFragment => "long batch repaired",
@@ -128,11 +129,15 @@ impl World {
         Ok(())
     }
 
-    fn check_sent(&mut self, sender: &RoleState, packet: &Packet<'_>) -> Result<(), Failure> {
-        let durable = self.storage.shadows.get(&sender.me.id).filter(|_| sender.me.role == Role::Acceptor);
+    fn check_sent(&mut self, host: &Host, sender: &RoleState, packet: &Packet<'_>) -> Result<(), Failure> {
+        if host.is_copy {
+            return self.found(self.check_seat(host, packet));
+        }
+        let durable =
+            self.storage.shadows.get(&host.disk(sender.me.id)).filter(|_| sender.me.role == Role::Acceptor);
         let justified = self.checker.is_justified(packet, &sender.evidence);
         let checked = self.checker.sent(self.now, packet, durable, &self.streams).and(justified);
-        self.found(checked)
+        self.found(self.check_seat(host, packet).and(checked))
     }
 
     /// Holds a packet of a plain client or learner against invariant 18.

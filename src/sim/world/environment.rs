@@ -23,7 +23,7 @@ pub(super) struct Surroundings<'a> {
 impl Surroundings<'_> {
     fn emit(&mut self, role: Role, run: &Transmit<'_>, bytes: &[u8], leaves: bool) {
         if !self.io.is_muted && self.io.verdict.is_ok() {
-            self.io.verdict = self.world.send((self.start, self.io.state(role)), run, bytes, leaves);
+            self.io.verdict = self.world.send(self.start, self.io.sender(role), run, bytes, leaves);
         }
     }
 

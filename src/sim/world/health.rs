@@ -5,6 +5,7 @@
 
 mod listening;
 mod remedies;
+mod tolerance;
 
 use super::World;
 use super::lives::Farewell;
@@ -35,12 +36,17 @@ pub(super) struct HealthState {
     probes: u16,
     /// The nodes whose replicas have failed, by start.
     failed: BTreeSet<usize>,
+    /// How many nodes could fail when the cluster was last probed. `None`: it did not serve.
+    probed: Option<usize>,
 }
 
 impl World {
     pub(crate) fn examine(&mut self, examination: &Examination) -> Checked {
         let (expectation, is_met, said) = match examination {
             Examination::Verdicts => return self.judge_verdicts(),
+            Examination::Tolerance => return self.judge_tolerance(),
+            Examination::Probe => return self.probe(),
+            Examination::Change => return self.judge_change(),
             Examination::Advice => return self.follow_advice(),
             Examination::ReplicaFails(id) => return self.fail_replica(*id),
             Examination::Finds(kind) => {
@@ -227,7 +233,7 @@ impl World {
     }
 
     /// The state machine raises an error. A node runs on without its replica.
-    fn fail_replica(&mut self, id: u16) -> Checked {
+    pub(super) fn fail_replica(&mut self, id: u16) -> Checked {
         for start in self.replica_hosts(Who { role: Role::Learner, id: Some(id) }) {
             if self.node_with(id).is_none_or(|(node, _)| node != start) {
                 self.bury(start, false)?;

@@ -109,11 +109,8 @@ impl World {
             _ => None,
         });
         let log = logs.next();
-        // Whoever loses its memory during a seal counts as lost until it has joined the next epoch.
         if let Some(subject) = self.members.subject {
-            return !self.members.has_lost
-                && acceptor != subject
-                && self.acceptors.iter().filter(|id| **id != subject).count() > 2;
+            return self.survives_loss_in_change(acceptor, subject);
         }
         // A fault that is planned now may hit the next cluster, whose acceptors have no memory yet.
         let will_move = matches!(self.migration, Some(Migration::Ending | Migration::Ended { .. }));

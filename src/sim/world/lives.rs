@@ -127,7 +127,7 @@ impl World {
             Some(mut pending) => {
                 // A process that died within its turn may have begun the job after its death.
                 if !process.io.is_muted {
-                    self.interrupt(me.id, &mut pending);
+                    self.interrupt(process.io.host.disk(me.id), &mut pending);
                 }
                 Some(pending.job.into_journal())
             }
@@ -135,7 +135,7 @@ impl World {
         };
         match journal {
             // What it remembers, it will remember.
-            Some(journal) => self.shelve(me, journal.into_medium(), power),
+            Some(journal) => self.shelve(process.io.host.disk(me.id), journal.into_medium(), power),
             None => self.budget.set(self.acceptor_at(me).expect("it was started as one"), true)?,
         }
         Ok(())
@@ -209,7 +209,8 @@ impl World {
                     self.leaves(start, name)?;
                     continue;
                 }
-                Program::Plain => self.judge_stop(who, log, stop)?,
+                Program::Plain if self.may_give_way(start, stop) => {}
+                Program::Plain => self.judge_stop((start, who), log, stop)?,
                 Program::Replica => {
                     hold!(false, Acknowledged, "the client of replica {} ends: {stop:?}", who.id)
                 }
@@ -227,7 +228,7 @@ impl World {
     }
 
     /// Checks that a role had reason to stop.
-    fn judge_stop(&mut self, who: ProcessId, log: u32, stop: Stop) -> Checked {
+    fn judge_stop(&mut self, (start, who): (usize, ProcessId), log: u32, stop: Stop) -> Checked {
         let of = |stream: &&Stream| stream.client == who.id;
         let own = self.streams.iter().position(|stream| of(&stream) && stream.incarnation == who.incarnation);
         match stop {
@@ -243,7 +244,7 @@ impl World {
                 hold!(later, TotalOrder, "nobody took the place of {who}");
             }
             Stop::Ended if self.checker.log(log).is_some_and(|log| log.delivery.has_expired(who.id)) => {}
-            Stop::Removed => self.judge_removal(who)?,
+            Stop::Removed => self.judge_removal(start, who)?,
             Stop::SameId { .. } => {
                 hold!(self.conditions.doubles, TotalOrder, "{who} ends, and it is the only one of its id");
             }
@@ -282,7 +283,7 @@ impl World {
             self.with_process(start, |world, process| {
                 let state = process.io.state(who.role);
                 if !(world.conditions.unicast && address::listed(who.role, state.me.id).is_some()) {
-                    state.address = world.new_address(who.role, state.me.id, start);
+                    state.address = world.new_address(None, start);
                     process.node.set_address(who.role, state.address);
                 }
                 Ok(())

@@ -1,21 +1,19 @@
 //! `paxos member`: the production command runs in a learner, and starts again whenever it dies or is refused.
 
 use super::World;
-use crate::address;
 use crate::check::Checked;
 use crate::failure::{Failure, hold};
 use crate::network::Who;
-use crate::process::{Actor, Process, Program, READ_ORDER};
-use crate::script::{DiskFate, MemberStep};
-use paxos_core::driver::ListedMember;
+use crate::process::{Actor, Program};
+use crate::script::MemberStep;
 use paxos_core::limits::MS;
-use paxos_core::members::{ChangeRefusal, MemberChange, MemberCommand, Site, founder};
+use paxos_core::members::{ChangeRefusal, MemberChange, MemberCommand, Site};
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::value_list::HEAD;
-use wire::{ListedNode, MemberList, ProcessId, Role};
+use wire::{MemberList, Role};
 
 /// The learner that carries the command.
 const OPERATOR: Who = Who { role: Role::Learner, id: Some(61) };
@@ -29,8 +27,8 @@ pub(crate) struct Reshuffle {
     pub refusal: Option<ChangeRefusal>,
     /// The operator pauses after a refusal.
     retries_at: Nanos,
-    /// How many new hosts there were.
-    hosts: u16,
+    /// The last step of the operator that had a subject.
+    pub step: Option<MemberStep>,
     /// The node that comes or goes, until a script expects all voters. Until then the budget rests.
     pub subject: Option<u16>,
     /// An acceptor has lost its memory since that began.
@@ -39,15 +37,13 @@ pub(crate) struct Reshuffle {
 
 impl World {
     pub(crate) fn change_members(&mut self, step: MemberStep) -> Checked {
-        let mut new_site = || {
-            self.members.hosts += 1;
-            Site { host: format!("new{}", self.members.hosts), ports: None }
-        };
-        let (change, subject) = match step {
-            MemberStep::Add(id) => (MemberChange::Add { id: Some(id), site: new_site() }, Some(id)),
-            MemberStep::Replace(id) => (MemberChange::Replace { id, site: new_site() }, Some(id)),
-            MemberStep::Remove(id) => (MemberChange::Remove { id }, Some(id)),
-            MemberStep::Lead(id) => (MemberChange::Lead { id }, None),
+        let subject = match step {
+            MemberStep::Add(id)
+            | MemberStep::Replace(id)
+            | MemberStep::Remove(id)
+            | MemberStep::Renumber(id) => Some(id),
+            MemberStep::Lead(_) => None,
+            MemberStep::OtherHost(id, step) => return self.act_on_other_host(id, step),
             MemberStep::Join(id) => return self.join(id),
             MemberStep::Interrupt => return self.crash(OPERATOR, false),
             MemberStep::GiveUp => {
@@ -63,12 +59,49 @@ impl World {
                 "members change one at a time, in a cluster of durable nodes".into(),
             ));
         }
-        self.members.founders = Some((self.cluster, self.founders().to_vec()));
-        (self.members.change, self.members.refusal) = (Some(change), None);
-        if subject.is_some() {
-            (self.members.subject, self.budget.is_paused) = (subject, true);
+        if !self.have_members_changed() {
+            self.hand_out_files();
+            self.leave_markers();
+            self.members.founders = Some((self.cluster, self.acceptors.clone()));
         }
+        if subject.is_some() {
+            self.members.has_lost |=
+                !self.is_reshuffling() && self.acceptors.iter().any(|id| !self.is_dependable(*id));
+            (self.members.subject, self.members.step, self.budget.is_paused) = (subject, Some(step), true);
+        }
+        let mut site = |id| Site { host: self.plan_host(id), ports: None };
+        let change = match step {
+            MemberStep::Add(id) => MemberChange::Add { id: Some(id), site: site(id) },
+            MemberStep::Replace(id) => MemberChange::Replace { id, site: site(id) },
+            MemberStep::Remove(id) => MemberChange::Remove { id },
+            MemberStep::Lead(id) => id.map_or(MemberChange::LeadAny, |id| MemberChange::Lead { id }),
+            _ => return subject.map_or(Ok(()), |id| self.renumber(id)),
+        };
+        (self.members.change, self.members.refusal) = (Some(change), None);
         Ok(())
+    }
+
+    /// Whether a command has run in this cluster.
+    pub(crate) fn have_members_changed(&self) -> bool {
+        self.members.founders.as_ref().is_some_and(|(cluster, _)| *cluster == self.cluster)
+    }
+
+    /// Whether each set of voters that this change may lead through survives the loss of this memory. Whoever loses it
+    /// during a seal counts as lost until it has joined the next epoch.
+    pub(super) fn survives_loss_in_change(&self, acceptor: u16, subject: u16) -> bool {
+        let keeps_seat = match self.members.step {
+            // An empty node cannot tell the cluster its new address.
+            Some(MemberStep::Renumber(_)) if acceptor == subject => return false,
+            Some(MemberStep::Renumber(_)) => true,
+            Some(MemberStep::Replace(_)) => {
+                !self.is_changing_members()
+                    && self.member_list().is_some_and(|list| list.voters().count() == list.nodes.len())
+                    && self.checker.current().epochs.last() == self.member_list()
+            }
+            _ => false,
+        };
+        let others = self.acceptors.iter().filter(|id| **id != subject).count();
+        !self.members.has_lost && others + usize::from(keeps_seat || acceptor == subject) > 2
     }
 
     /// The acceptors of the first epoch.
@@ -92,8 +125,6 @@ impl World {
 
     /// A new host starts with this id, and empty disks.
     fn join(&mut self, id: u16) -> Checked {
-        let me = ProcessId { role: Role::Acceptor, id, incarnation: 0 };
-        self.crash(Who { role: me.role, id: Some(id) }, false)?;
         if !self.acceptors.contains(&id) {
             if self.acceptors.last() > Some(&id) {
                 return Err(Failure::Script(format!("{id} is below the id of another node")));
@@ -102,13 +133,7 @@ impl World {
             self.conditions.nodes.push(id);
             self.budget.resize(self.acceptors.len());
         }
-        self.storage.forget(id);
-        if self.is_replica(id) {
-            // The replica of the former host may still be saving its state.
-            self.crash(Who { role: Role::Learner, id: Some(id) }, false)?;
-            self.spoil_replica_disk(id, DiskFate::Empty)?;
-        }
-        self.start(me.role, id, None)
+        self.start_new_host(id)
     }
 
     /// Starts the command if it does not run, and takes its result.
@@ -140,7 +165,7 @@ impl World {
     fn start_operator(&mut self, change: MemberChange) -> Checked {
         let id = OPERATOR.id.expect("it is one process");
         let (start, command) =
-            (self.spawn(id, &[Role::Learner])?, MemberCommand::new(change, nodes(self.founders())));
+            (self.spawn(id, &[Role::Learner])?, MemberCommand::new(change, self.current_file()));
         self.with_process(start, |world, process| {
             let learner = |setup| {
                 let mut learner = Box::new(Learner::new(setup, ValueFormat::Value, Some(HEAD)));
@@ -161,8 +186,13 @@ impl World {
             let list = world.member_list()?;
             let is_seated = |actor: Actor<'_>| matches!(actor, Actor::Acceptor(one) if one.is_member() && one.blind_until() == 0 && one.promised().epoch() == list.epoch);
             let acceptors = || world.alive().filter(|role| role.me.role == Role::Acceptor);
-            let is_complete =
-                list.nodes.len() == count && list.voters().count() == count && list.ends.is_none();
+            let is_complete = list.nodes.len() == count
+                && list.voters().count() == count
+                && list.ends.is_none()
+                && list
+                    .nodes
+                    .iter()
+                    .all(|node| node.successor.is_none() && node.host == world.host_name(node.id));
             // The budget hears of a newcomer only once its write is done.
             let is_counted = |me| world.acceptor_at(me).is_some_and(|at| !world.budget.is_lost(at));
             (is_complete
@@ -175,7 +205,7 @@ impl World {
         let founders = self.founders().to_vec();
         while let Some(id) = self.acceptors.pop_if(|id| !list.votes(*id) && !founders.contains(id)) {
             self.conditions.nodes.retain(|node| *node != id);
-            self.storage.forget(id);
+            self.discard_hosts(id)?;
         }
         self.budget.resize(self.acceptors.len());
         if self.acceptors.len() == count {
@@ -185,39 +215,9 @@ impl World {
     }
 
     /// The newest list that an acceptor has.
-    fn member_list(&self) -> Option<&MemberList> {
-        let lists = self.alive().filter_map(|role| role.member()?.state().membership().list());
+    pub(super) fn member_list(&self) -> Option<&MemberList> {
+        let roles = self.running_anywhere().filter_map(|(_, process)| process.role(Role::Acceptor));
+        let lists = roles.filter_map(|role| role.member()?.state().membership().list());
         lists.max_by_key(|list| list.version)
     }
-
-    /// An acceptor may end as removed only if its node has left, or another one has its id.
-    pub(super) fn judge_removal(&self, who: ProcessId) -> Checked {
-        let role = self.alive().find(|role| role.me == who);
-        let Some(Actor::Acceptor(acceptor)) = role.map(|role| role.actor) else { return Ok(()) };
-        let since = |list: &MemberList| list.node(who.id).map(|node| node.since);
-        let own = acceptor.state().membership().list().map_or(Some(0), since);
-        let has_left = self.checker.current().epochs.last().is_some_and(|list| since(list) != own);
-        hold!(has_left || self.checker.is_suspended(), Epochs, "{who} ends as removed, and is a member");
-        Ok(())
-    }
-
-    /// Without multicast, each role finds the others by the newest list that it knows.
-    pub(super) fn follow_members(&self, process: &mut Process) {
-        for role in READ_ORDER.into_iter().filter(|_| self.conditions.unicast) {
-            let Some(driver) = process.node.driver_mut(role) else { continue };
-            let Some(list) = driver.out.take_new_members() else { continue };
-            let listed = |role| {
-                list.nodes.iter().map(move |node| {
-                    ListedMember::new(role, node.id, address::listed(role, node.id).map(address::numbered))
-                })
-            };
-            let members = listed(Role::Proposer).chain(listed(Role::Acceptor)).collect();
-            driver.roster_mut().relist(members);
-        }
-    }
-}
-
-/// These nodes, as a configuration lists them.
-pub(super) fn nodes(ids: &[u16]) -> Vec<ListedNode> {
-    ids.iter().map(|id| founder(*id, format!("host{id}"), [7000, 7001])).collect()
 }

@@ -129,6 +129,7 @@ impl World {
         (0..self.processes.len()).try_for_each(|start| self.keep_leavers(start))?;
         self.cluster += 1;
         self.storage.replace();
+        self.hand_out_files();
         self.budget = budget;
         self.checker.leave();
         if exceeded {

@@ -1,12 +1,9 @@
 //! `paxos recover` and `paxos restore`. Both are killed at random steps, and then run again.
-//!
-//! A recovered or restored log begins with instances that nobody has proposed in it, so packets cannot
-//! show what it has chosen. From then on only the model of the service judges the run.
 
 use super::World;
 use super::tool_disks::{Inspected, SharedDisk};
-use crate::budget::Budget;
 use crate::check::Checked;
+use crate::check::forks::ForkedLog;
 use crate::disk::Disk;
 use crate::failure::{Failure, hold};
 use crate::service::directory::SimulatedDirectory;
@@ -19,7 +16,7 @@ use paxos_core::procedures::restore::{
 };
 use paxos_core::procedures::stopped::StoppedLog;
 use paxos_core::protocol::safety::memory::Memory;
-use paxos_core::protocol::safety::recovery::{Founding, NoRecovery};
+use paxos_core::protocol::safety::recovery::{Founding, NoRecovery, Recovery};
 use paxos_core::replica::store::{Directory, SnapshotStore};
 use std::io::{self, Cursor};
 use wire::{Layout, ServiceName, TRAILER_LEN};
@@ -84,7 +81,7 @@ impl World {
             disk.kill(&mut self.chance);
         }
         let gone = self.service.model.count_before(self.cluster, recovery.first);
-        self.fork("recovered", (survivor, disk), recovery.shared_until());
+        self.fork("recovered", (survivor, disk), recovery.shared_until())?;
         for ids in self.services() {
             let host = if ids.contains(&survivor) { survivor } else { ids[0] };
             if self.fitting_state(host, gone).is_some() && !self.chance.once_in(3) {
@@ -148,7 +145,7 @@ impl World {
             self.service.disk(id).promised = state.count;
         }
         let verified = verify(&mut backup).expect("it did before");
-        self.fork("restored", (id, target.disk), verified.contents.decided_until);
+        self.fork("restored", (id, target.disk), verified.contents.decided_until)?;
         if !self.chance.once_in(3) {
             firsts.into_iter().for_each(|id| self.lose_other_states(id));
         }
@@ -193,21 +190,43 @@ impl World {
     fn founding(&mut self) -> Founding {
         Founding {
             log_id: self.chance.draw() as u32 | 1,
-            nodes: super::members::nodes(&self.acceptors),
-            have_changed: self.founders() != self.acceptors,
+            nodes: self.current_file(),
+            have_changed: self.have_members_changed(),
             retired: Vec::new(),
         }
     }
 
     /// A new log takes over the instances below `shared_until`. Only this acceptor has it so far.
-    fn fork(&mut self, event: &'static str, (id, disk): (u16, SharedDisk), shared_until: u64) {
+    fn fork(&mut self, event: &'static str, (id, disk): (u16, SharedDisk), shared_until: u64) -> Checked {
         let kept = self.service.model.count_before(self.cluster, shared_until);
         self.note(event, format_args!("{kept} commands, below instance {shared_until}"));
         self.service.model.fork(kept);
         self.service.trimmed = (self.cluster, 0);
         self.storage.keep_only(id, disk.0.borrow().clone());
-        self.budget = Budget::new(self.acceptors.len(), false);
-        self.checker.suspend();
+        self.budget.fork();
+        self.hand_out_files();
+        let forked = self.read_fork(id, disk.0.borrow().clone());
+        let checked = self.checker.fork(forked, &self.streams);
+        self.found(checked)
+    }
+
+    fn read_fork(&self, acceptor: u16, mut disk: Disk) -> ForkedLog {
+        disk.fails_after = None;
+        let (mut memory, cluster) = (Memory::default(), self.cluster);
+        let opened = Journal::open(disk, Owner { cluster, acceptor }, 0, &mut memory);
+        let (mut journal, _) = opened.expect("the tool has just written it");
+        let Err(NoRecovery::Done { log_id: id, until }) = Recovery::plan(&memory, &mut journal) else {
+            panic!("the tool has succeeded, and the disk holds no new log");
+        };
+        let on_disk = memory.only_on_disk();
+        let read = |instance| {
+            let held = match on_disk.contains(instance) {
+                true => journal.read(wire::Range::new(instance, instance + 1)).get(instance),
+                false => memory.held(instance),
+            };
+            held.map(|(ballot, bytes)| (ballot, bytes.to_vec())).expect("a new log has no gaps")
+        };
+        ForkedLog { cluster, id, first: on_disk.first, batches: (on_disk.first..until).map(read).collect() }
     }
 }
 

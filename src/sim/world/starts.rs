@@ -1,8 +1,8 @@
 //! Starts processes, and decides which roles share one.
 
-use super::World;
 use super::programs::save;
 use super::service::CONSUMER;
+use super::{Host, World};
 use crate::address;
 use crate::budget::Budget;
 use crate::chance::Chance;
@@ -158,7 +158,7 @@ impl World {
         let inherited = guests.map(|(_, process)| process.clock);
         let process = Process {
             node: Node::default(),
-            io: ProcessIo::default(),
+            io: ProcessIo::on(self.host_for(id, is_node)),
             replica: None,
             // A tag stamps later times than its own.
             tag: NodeTag::new(self.incarnation() - (1 << RANDOM_BITS)),
@@ -182,7 +182,7 @@ impl World {
         Ok(self.processes.len() - 1)
     }
 
-    fn start_in(
+    pub(super) fn start_in(
         &mut self,
         start: usize,
         process: &mut Process,
@@ -207,11 +207,21 @@ impl World {
             (Role::Client, _) => self.start_client(start, process, one.1, feed.expect("a client has input")),
             (Role::Acceptor, id) => {
                 let me = ProcessId { role: Role::Acceptor, id, incarnation: 0 };
-                let opened = self.storage.durable.then(|| self.open(me, self.cluster)).transpose()?;
+                let opened =
+                    self.storage.durable.then(|| self.open(me, process.io.host.disk(id))).transpose()?;
                 let (journal, memory): (_, Option<Memory>) = opened.unzip();
                 let memory = memory.unwrap_or_default();
                 let life = memory.life();
-                let acceptor = |setup| HostedRole::Acceptor(Box::new(Acceptor::remembering(setup, memory)));
+                let Host { names_founders, has_marker, .. } = process.io.host;
+                let acceptor = |setup| {
+                    let mut acceptor = Box::new(Acceptor::remembering(setup, memory));
+                    if names_founders {
+                        acceptor.expect_list();
+                    } else if has_marker {
+                        acceptor.forbid_founding();
+                    }
+                    HostedRole::Acceptor(acceptor)
+                };
                 self.add_role(start, process, one, acceptor).life = life;
                 journal.into_iter().for_each(|journal| process.node.set_journal(journal));
             }
@@ -241,7 +251,7 @@ impl World {
         make: impl FnOnce(Setup) -> HostedRole,
     ) -> &'a mut RoleState {
         let incarnation = process.tag.stamp(self.incarnation());
-        let address = self.new_address(role, id, start);
+        let address = self.new_address(process.io.host.address(role, id), start);
         let setup = self.setup(ProcessId { role, id, incarnation }, address);
         self.tell(format_args!("--- {} starts", setup.me));
         let groups = if self.conditions.unicast { &[] } else { listens_to(role) };
@@ -253,7 +263,8 @@ impl World {
             is_durable: self.storage.durable && role == Role::Acceptor,
             secret: setup.seed,
         };
-        let mut driver = Driver::new(&setup, self.roster(setup.me), options);
+        let mut driver = Driver::new(&setup, self.roster(setup.me, &process.io.host), options);
+        driver.host_mut().whereabouts = Some(self.whereabouts(&process.io.host, None));
         driver.set_loopback(!self.conditions.unicast);
         // Release 0.2 does not report what a replica has saved, and a replica's hello must say that it does.
         driver.host_mut().level = if role == Role::Learner && self.is_replica(id) {
@@ -304,12 +315,11 @@ impl World {
     }
 
     /// What a role knows of the others when it starts.
-    fn roster(&self, me: ProcessId) -> Roster {
+    fn roster(&self, me: ProcessId, host: &Host) -> Roster {
         let (unicast, suspect) = (self.conditions.unicast, self.conditions.suspect);
         let proposers = address::LISTED.map(|id| (Role::Proposer, id));
-        let all = proposers.chain(self.acceptors.iter().map(|id| (Role::Acceptor, *id)));
-        let listed =
-            |(role, id)| ListedMember::new(role, id, address::listed(role, id).map(address::numbered));
+        let all = proposers.chain(host.file.iter().map(|node| (Role::Acceptor, node.id)));
+        let listed = |(role, id)| ListedMember::new(role, id, host.address(role, id).map(address::numbered));
         let directory = Directory {
             is_named: self.conditions.is_named,
             multicast: Role::GROUPS.map(|role| (!unicast).then(|| ([239, 0, 0, 1], role as u16).into())),
@@ -353,10 +363,10 @@ impl World {
     }
 
     /// The address that is listed for this role, if nobody has it, or one that nobody had before.
-    pub(super) fn new_address(&mut self, role: Role, id: u16, start: usize) -> SocketAddr {
+    pub(super) fn new_address(&mut self, listed: Option<usize>, start: usize) -> SocketAddr {
         self.homes.push(start);
         if self.conditions.unicast
-            && let Some(at) = address::listed(role, id)
+            && let Some(at) = listed
             && self.alive().all(|other| other.address != address::numbered(at))
         {
             self.homes[at] = start;

@@ -16,7 +16,7 @@ use paxos_core::protocol::safety::quorum::Acceptors;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::{ProcessId, Role};
 
-/// All disks.
+/// All disks. That of the other host of a node has the key [`super::hosts::other_disk`].
 pub(crate) struct Storage {
     /// Whether acceptors keep logs on disks.
     pub durable: bool,
@@ -70,9 +70,32 @@ impl Storage {
 
     /// Only one acceptor keeps a disk, which a tool has rewritten.
     pub fn keep_only(&mut self, id: u16, disk: Disk) {
+        let (shadow, damaged) = (self.shadows.remove_entry(&id), self.damaged.remove_entry(&id));
         self.replace();
         self.disks.insert(id, disk);
-        self.damaged.insert(id, false); // no shadow has seen it
+        self.shadows.extend(shadow);
+        self.damaged.extend(damaged);
+    }
+
+    /// The disks of two hosts change places.
+    pub fn swap(&mut self, keys: [u16; 2]) {
+        fn swap<T>(map: &mut BTreeMap<u16, T>, [one, other]: [u16; 2]) {
+            let taken = [(other, map.remove(&one)), (one, map.remove(&other))];
+            map.extend(taken.into_iter().filter_map(|(key, value)| Some((key, value?))));
+        }
+        swap(&mut self.disks, keys);
+        swap(&mut self.older, keys);
+        swap(&mut self.aside, keys);
+        swap(&mut self.damaged, keys);
+        swap(&mut self.shadows, keys);
+        self.intact.retain(|key| !keys.contains(key));
+    }
+
+    /// Copies the disk of an acceptor that is down.
+    pub fn copy(&mut self, from: u16, to: u16) {
+        self.disks.extend(self.disks.get(&from).map(|disk| (to, disk.clone())));
+        self.shadows.extend(self.shadows.get(&from).map(|shadow| (to, shadow.clone())));
+        self.damaged.extend(self.damaged.get(&from).map(|is_fresh| (to, *is_fresh)));
     }
 }
 
@@ -107,10 +130,10 @@ impl Default for Storage {
 
 impl World {
     /// Opens an acceptor's log, as its process does when it starts.
-    pub(super) fn open(&mut self, me: ProcessId, cluster: u32) -> Result<(Journal<Disk>, Memory), Failure> {
-        let owner = Owner { cluster, acceptor: me.id };
+    pub(super) fn open(&mut self, me: ProcessId, key: u16) -> Result<(Journal<Disk>, Memory), Failure> {
+        let owner = Owner { cluster: self.cluster, acceptor: me.id };
         let storage = &mut self.storage;
-        let mut disk = match storage.disks.remove(&me.id) {
+        let mut disk = match storage.disks.remove(&key) {
             Some(disk) => disk,
             None => Disk::new(storage.segment_len),
         };
@@ -127,11 +150,11 @@ impl World {
             }
         };
         let storage = &mut self.storage;
-        let shadow = storage.shadows.entry(me.id).or_default();
+        let shadow = storage.shadows.entry(key).or_default();
         shadow.open(journal.epoch);
         journal.medium.take_synced(|_, bytes| shadow.synced(bytes));
         journal.medium.take_time(); // a process that starts is not late
-        let damaged = storage.damaged.get_mut(&me.id).map(core::mem::take);
+        let damaged = storage.damaged.get_mut(&key).map(core::mem::take);
         // Damage costs values, but what was promised and accepted is known, or all counts as lost.
         if damaged.is_none() || !report.lost() && !self.checker.is_suspended() {
             shadow.recalled(me, &memory)?;
@@ -150,7 +173,7 @@ impl World {
             report.damage
         );
         if storage.remembers {
-            storage.older.insert(me.id, journal.medium.clone());
+            storage.older.insert(key, journal.medium.clone());
         }
         for finding in &report.damage {
             self.story.tell(self.now, format_args!("    {me}: {finding}"));
@@ -167,13 +190,13 @@ impl World {
     }
 
     /// Takes back the disk of an acceptor that ended.
-    pub(super) fn shelve(&mut self, me: ProcessId, mut disk: Disk, power_lost: bool) {
+    pub(super) fn shelve(&mut self, key: u16, mut disk: Disk, power_lost: bool) {
         disk.interrupt_deletion(&mut self.chance);
         disk.forget_failed();
         if power_lost {
             disk.lose_power(&mut self.chance);
         }
-        self.storage.disks.insert(me.id, disk);
+        self.storage.disks.insert(key, disk);
     }
 
     /// What becomes of the disk of an acceptor that does not run.
@@ -235,7 +258,7 @@ impl World {
     }
 
     /// Whether a disk of this acceptor was ever damaged.
-    pub(super) fn was_damaged(&self, id: u16) -> bool {
+    pub(crate) fn was_damaged(&self, id: u16) -> bool {
         self.storage.damaged.contains_key(&id)
     }
 
@@ -261,7 +284,7 @@ impl World {
     /// Each of these must have enough witnesses that are in doubt, too.
     pub(crate) fn may_doubt(&self, id: u16) -> bool {
         if self.members.subject.is_some() {
-            return false; // the lives on the disks belong to different sets
+            return self.may_lose(id); // a seal may name the life that it has without its disk
         }
         let shadows = &self.storage.shadows;
         let in_doubt = |id: &u16| self.is_in_doubt(*id);

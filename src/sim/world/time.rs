@@ -36,6 +36,7 @@ impl World {
                 self.advance_backup()?;
                 self.advance_migration()?;
                 self.advance_member_change()?;
+                self.advance_hosts()?;
                 if enough(self) {
                     return Ok(true);
                 }
@@ -58,11 +59,11 @@ impl World {
     /// Looks into every role, except an acceptor that is ahead of its disk.
     pub(crate) fn audit(&mut self) -> Checked {
         let mut checked = Ok(());
-        for process in self.processes.iter_mut().flatten() {
+        for process in self.processes.iter_mut().flatten().filter(|process| !process.io.host.is_copy) {
             let is_ahead = process.is_acceptor_ahead();
             for role in process.roles().filter(|role| role.me.role != Role::Acceptor || !is_ahead) {
                 if let (Actor::Acceptor(acceptor), Some(shadow)) =
-                    (role.actor, self.storage.shadows.get(&role.me.id))
+                    (role.actor, self.storage.shadows.get(&process.io.host.disk(role.me.id)))
                     && !self.checker.is_suspended()
                 {
                     checked = checked.and(shadow.check_membership(role.me, acceptor.state().membership()));

@@ -189,7 +189,7 @@ impl World {
             if pending.due <= now && !core::mem::replace(&mut pending.has_run, true) {
                 pending.due += pending.return_time;
                 pending.job.medium().dies_before_sync = moment == Some(Moment::BeforeSyncing);
-                let took = self.run_job(me.id, &mut pending.job);
+                let took = self.run_job(process.io.host.disk(me.id), &mut pending.job);
                 process.busy_until += if process.is_node { 0 } else { took };
             }
             let Some(PendingJob { job, .. }) = process.io.job.take_if(|pending| pending.due <= now) else {
@@ -216,10 +216,15 @@ impl World {
         self.note_submissions(process);
         for role in READ_ORDER {
             let is_writing = role == Role::Acceptor && process.is_acceptor_ahead();
-            if process.io.role(role).is_some_and(|state| state.is_unchecked) && !is_writing {
+            if process.io.role(role).is_some_and(|state| state.is_unchecked)
+                && !is_writing
+                && !process.io.host.is_copy
+            {
                 let checked = self.check_role(process, role);
                 self.found(checked)?;
-                if let Some(acceptor) = process.role(role).filter(|_| role == Role::Acceptor) {
+                if let Some(acceptor) =
+                    process.role(role).filter(|_| role == Role::Acceptor && !process.io.host.is_other)
+                {
                     self.account(acceptor)?;
                     self.check_trimming(acceptor)?;
                 }

@@ -36,7 +36,7 @@ body! {
         /// The id of the node that the refusal is about.
         pub culprit: U16,
         /// Why it refuses: 1 the level is too low, 2 the log has moved, 3 no majority would be left, 4 the
-        /// node has the last copy of a state, 5 it is no node, 6 it does not answer, 7 a client or learner has its id.
+        /// node has the last copy of a state, 5 it is no node, 6 it does not answer, 7 a client or learner has its id, 8 the list is too long.
         pub cause: u8,
         /// Zero.
         pub reserved: u8 as Zero,

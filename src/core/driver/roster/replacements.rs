@@ -23,7 +23,11 @@ pub struct Replacements {
 impl Replacements {
     /// A member list has come.
     pub fn note(&mut self, before: &[ListedMember], after: &[ListedMember]) {
-        let is_kept = |address: &SocketAddr| after.iter().any(|member| member.addresses.contains(address));
+        // A second entry of a member comes from the file, which may still have the replaced host.
+        let first = |like: &ListedMember| after.iter().find(|one| (one.role, one.id) == (like.role, like.id));
+        let is_kept = |address: &SocketAddr| {
+            after.iter().filter_map(first).any(|member| member.addresses.contains(address))
+        };
         for address in before.iter().flat_map(|member| &member.addresses) {
             if !is_kept(address) && !self.retired.contains(address) {
                 self.retired.write(*address);

@@ -2,21 +2,22 @@
 
 use super::super::{Nanos, Setup};
 use crate::limits::ACCEPTORS_MAX;
+use crate::tolerance::mask;
 use wire::Ballot;
 use wire::status::HEARS_LEADER;
 
 #[derive(Default)]
 pub struct Contacts {
-    /// When each acceptor was last heard, in the order of the configuration.
-    acceptors: [Option<Nanos>; ACCEPTORS_MAX],
+    /// Each voter's id and when it was last heard, at its place among the voters.
+    acceptors: [Option<(u16, Nanos)>; ACCEPTORS_MAX],
     /// When a leader was whose proposals the acceptor would take.
     leader: Option<Nanos>,
 }
 
 impl Contacts {
-    pub fn hears_acceptor(&mut self, now: Nanos, id: u16, setup: &Setup) {
-        if let Some(at) = setup.acceptors.iter().position(|known| *known == id) {
-            self.acceptors[at] = Some(now);
+    pub fn hears_acceptor(&mut self, now: Nanos, id: u16, voters: &[u16]) {
+        if let Some(at) = voters.iter().position(|known| *known == id) {
+            self.acceptors[at] = Some((id, now));
         }
     }
 
@@ -27,10 +28,11 @@ impl Contacts {
     }
 
     /// See [`wire::ProcessStatus::heard`].
-    pub fn heard_lately(&self, now: Nanos, setup: &Setup) -> u16 {
+    pub fn heard_lately(&self, now: Nanos, setup: &Setup, voters: &[u16]) -> u16 {
         let is_recent = |heard: Option<Nanos>| heard.is_some_and(|at| now.saturating_sub(at) < setup.suspect);
-        let each = setup.acceptors.iter().zip(self.acceptors).enumerate();
-        let bits = each.map(|(at, (id, heard))| u16::from(*id == setup.me.id || is_recent(heard)) << at);
-        bits.sum::<u16>() | if is_recent(self.leader) { HEARS_LEADER } else { 0 }
+        let hears =
+            |id| self.acceptors.iter().flatten().any(|(known, at)| *known == id && is_recent(Some(*at)));
+        mask(voters.iter().map(|id| *id == setup.me.id || hears(*id)))
+            | if is_recent(self.leader) { HEARS_LEADER } else { 0 }
     }
 }

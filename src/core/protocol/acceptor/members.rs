@@ -1,34 +1,22 @@
 //! When an acceptor tells the member list, and how much of the log it holds.
 
-use super::super::notice::Notice;
 use super::super::outbox::{Outbox, To};
 use super::{Acceptor, Nanos};
+use crate::limits::PIPELINE;
 use core::net::SocketAddr;
-use wire::{Body, Packet, Role, SeatReport, flags, level};
-use zerocopy::FromZeros;
+use wire::{Body, Packet, Role, flags};
+
+/// Bytes that the no-ops of a seal may take, with a sector of 4 KiB for each. The next epoch needs them on disk.
+const SEAL_ROOM: u64 = PIPELINE * 4096;
 
 #[derive(Default)]
 pub(super) struct MemberReports {
     pub is_due: bool,
     /// The version in the last report, and whether the acceptor held the whole of a sealed epoch then.
     told: (u32, bool),
-    has_warned: bool,
-    /// The configuration names the founders, so it never lets this node found a log.
-    names_founders: bool,
 }
 
 impl Acceptor {
-    /// The configuration lists other nodes than the founders. So a start without memory must not found a log.
-    pub fn expect_list(&mut self) {
-        self.reports.names_founders = true;
-        self.forbid_founding();
-    }
-
-    /// The same, but only this host knows it. So watchers still hear that the configuration could found a log.
-    pub fn forbid_founding(&mut self) {
-        self.state.expect_list();
-    }
-
     pub(super) fn hears_members(
         &mut self,
         now: Nanos,
@@ -37,18 +25,22 @@ impl Acceptor {
         out: &mut Outbox,
     ) {
         match self.state.hears_members(now, &self.setup, packet, out) {
-            Some(change) => self.changed(now, change, out),
-            None if self.state.store().top() == 0
-                && !core::mem::replace(&mut self.reports.has_warned, true) =>
-            {
-                out.notice(Notice::Unlisted);
-            }
-            None => {}
+            Ok(change) => self.changed(now, change, out),
+            Err(claim) => self.lacks_seat(now, claim, packet, out),
         }
+        self.update_identity();
         self.vote_timing.set_ballot(self.state.promised());
-        if packet.has(flags::ASK) {
-            self.state.tell_members(To::Peer(from), out);
+        if packet.has(flags::ASK) && !self.identity.is_outsider {
+            // A newcomer gets its vote only once the other nodes hear it too.
+            let is_voter = self.state.membership().is_voter();
+            self.tell_members(if is_voter { To::Peer(from) } else { To::Group(Role::Acceptor) }, 0, out);
         }
+    }
+
+    pub(super) fn tell_members(&self, to: To, ask: u8, out: &mut Outbox) {
+        let has_space =
+            out.is_durable() && !self.is_full() && (self.frame_room >= SEAL_ROOM || !out.host().is_disk_full);
+        self.state.tell_members(to, ask | if has_space { flags::DURABLE } else { 0 }, out);
     }
 
     /// With each heartbeat. Proposers pass a list on, so an acceptor repeats it only while something is under way.
@@ -56,23 +48,6 @@ impl Acceptor {
         let list = self.state.membership().list();
         self.reports.is_due |= !self.has_log()
             || list.is_some_and(|list| list.ends.is_some() || list.voters().count() < list.nodes.len());
-    }
-
-    /// Tells watchers and the leader where its configuration and the list differ.
-    pub(super) fn report_seat(&self, out: &mut Outbox) {
-        let Some(list) = self.state.membership().list().filter(|_| self.log_level >= level::SEATS) else {
-            return;
-        };
-        // A new log takes all founders. If they are a majority of the voters, the log is lost with their disks anyway.
-        let founders =
-            list.voters().filter(|node| node.since == 0 && self.setup.acceptors.contains(&node.id));
-        let could_found = !self.reports.names_founders && 2 * founders.count() <= list.voters().count();
-        let report = SeatReport {
-            list_version: list.version.into(),
-            could_found: could_found.into(),
-            ..SeatReport::new_zeroed()
-        };
-        out.send(To::Group(Role::Proposer), &report, &[]);
     }
 
     /// Answers `paxos node --join`, which does not know the cluster's id yet.
@@ -110,7 +85,7 @@ impl Acceptor {
         if core::mem::take(&mut self.reports.is_due)
             | (core::mem::replace(&mut self.reports.told, news) != news)
         {
-            self.state.tell_members(To::Group(Role::Acceptor), out);
+            self.tell_members(To::Group(Role::Acceptor), 0, out);
         }
     }
 }

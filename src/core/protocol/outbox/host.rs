@@ -3,6 +3,7 @@
 use super::Outbox;
 use crate::driver::Driver;
 use crate::limits::MS;
+use crate::members::Whereabouts;
 use crate::protocol::Nanos;
 use crate::protocol::rto::RoundTrips;
 use alloc::string::String;
@@ -17,6 +18,12 @@ pub struct HostFacts {
     pub epoch: Nanos,
     /// What an acceptor tells a new node of the configuration.
     pub settings: String,
+    /// Where an acceptor runs. `None`: it passes for any host.
+    pub whereabouts: Option<Whereabouts>,
+    /// The log in whose member list the node's acceptor has a place; 0 for none. No other log counts here.
+    pub home_log: u32,
+    /// The acceptor's disk has no space for another segment.
+    pub is_disk_full: bool,
     /// The addresses of the node's other roles.
     pub siblings: heapless::Vec<SocketAddr, 3>,
     /// What the driver has measured. No timeout should be shorter.
@@ -35,6 +42,9 @@ impl HostFacts {
             level: wire::level::HIGHEST,
             epoch: (me.incarnation >> 22).saturating_mul(MS),
             settings: String::new(),
+            whereabouts: None,
+            home_log: 0,
+            is_disk_full: false,
             siblings: heapless::Vec::new(),
             round_trips: RoundTrips::default(),
             headroom: 0,

@@ -42,6 +42,8 @@ struct Holder {
     /// Until then an earlier start may take its place. It is 0 once a leader is known to have granted the id.
     tied_until: Nanos,
     contest: Option<Contest>,
+    /// It belongs to a host that has lost its seat, so it gives way at once.
+    is_retired: bool,
 }
 
 /// The questions that a holder has not answered.
@@ -98,6 +100,19 @@ impl GuestList {
             && !self.holders.iter().any(is_peer)
     }
 
+    /// When a guest with this role and id was last heard, unless it has left.
+    pub fn heard(&self, role: Role, id: u16) -> Option<Nanos> {
+        self.place(ProcessId { role, id, incarnation: 0 }).ok().map(|at| self.holders[at].heard)
+    }
+
+    /// The node with this id has another host now.
+    pub fn retire(&mut self, id: u16) {
+        self.holders
+            .iter_mut()
+            .filter(|holder| holder.start.id == id)
+            .for_each(|holder| holder.is_retired = true);
+    }
+
     pub fn forget_silent(&mut self, now: Nanos) {
         self.holders.retain(|holder| now < holder.heard + self.lease);
     }
@@ -123,7 +138,15 @@ impl GuestList {
         let Greeter { start, address, .. } = guest;
         self.first_claim.get_or_insert(now);
         let traits = guest.traits.unwrap_or(0);
-        let new = Holder { start, address, traits, heard: now, tied_until: now + TIE, contest: None };
+        let new = Holder {
+            start,
+            address,
+            traits,
+            heard: now,
+            tied_until: now + TIE,
+            contest: None,
+            is_retired: false,
+        };
         let holder = match self.place(start) {
             Ok(at) => &mut self.holders[at],
             Err(at) if self.holders.len() < self.limit || is_reserved => {
@@ -144,7 +167,11 @@ impl GuestList {
         holder.contest.take_if(|contest| now >= contest.asked + CONTEST_LIFE);
         let is_silent = |contest: &Contest| now >= contest.since + PATIENCE && contest.times >= QUESTIONS_MIN;
         let wins_tie = now < holder.tied_until && start.incarnation < holder.start.incarnation;
-        if holder.address == address || wins_tie || holder.contest.as_ref().is_some_and(is_silent) {
+        if holder.address == address
+            || holder.is_retired
+            || wins_tie
+            || holder.contest.as_ref().is_some_and(is_silent)
+        {
             *holder = new;
             return (IdVerdict::Granted, address);
         }

@@ -1,19 +1,21 @@
 //! How a proposer passes the member list on, and when a leader changes it.
 //!
 //! A command asks for a list. The leader first asks the acceptors for fresh reports, and refuses a list that
-//! would stop the cluster or lose a state. It gives a newcomer its vote by itself, once that has caught up.
+//! would stop the cluster or lose a state. By itself it gives a newcomer its vote, hands a seat to a
+//! successor, and records the new site of a node that has moved.
 
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
-use super::super::safety::epochs::{dropped_newcomers, epoch_of};
-use super::super::safety::succession::LogPhase;
+use super::super::safety::epochs::epoch_of;
+use super::guards::Inquiry;
 use super::leader::Leader;
+use super::survey::{HostId, REPLICA_SILENCE};
 use super::{FLOW, Nanos, Proposer, RETRANSMIT};
 use crate::limits::MS;
 use crate::members::ChangeRefusal;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
-use wire::{Ballot, Body, MemberList, Members, Packet, Role, Seat, flags, level};
+use wire::{Ballot, Body, ListedNode, MemberList, Members, NextHost, Packet, Role, Seat, flags};
 use zerocopy::{FromZeros, IntoBytes};
 
 /// How many no-ops are in flight while a leader fills the rest of an epoch. Values go in between.
@@ -21,26 +23,13 @@ const FILL_AHEAD: u64 = 64;
 /// How long the acceptors have at least to answer, before the leader refuses a list.
 const INQUIRY: Nanos = 300 * MS;
 
-/// What an acceptor said last, with the present list.
-#[derive(Clone, Copy)]
-struct Report {
-    id: u16,
-    at: Nanos,
-    life: u64,
-    kept_from: u64,
-}
-
 #[derive(Default)]
 pub(super) struct MemberWatch {
-    reports: Vec<Report>,
-    /// The version that a command asks for, since when it does, and when it last did.
-    inquiry: Option<(u32, Nanos, Nanos)>,
+    inquiry: Option<Inquiry>,
     /// The list to propose next.
     wanted: Option<MemberList>,
     /// The last list that was proposed, by ballot and version.
     proposed: (Ballot, u32),
-    /// How far the log was decided when the newcomers were asked last, and the time before.
-    marks: [Option<u64>; 2],
     /// The version of the list in the applied log, and an instance below which it was decided.
     logged: (u32, u64),
     /// The acceptors were told that this epoch has decided something.
@@ -66,7 +55,16 @@ impl Proposer {
             self.adopt(now, list, out);
         }
         match packet.body {
-            Body::Members(..) => self.hears_report(now, packet),
+            Body::Members(..) => {
+                self.hears_report(now, from, packet);
+                self.answer_members(now, from, packet, out);
+                self.advance_members(now);
+            }
+            Body::SeatReport(..) => {
+                self.hears_seat(now, packet);
+                self.advance_members(now);
+            }
+            Body::ServiceReport(report) => self.survey.hears_replica(now, packet.sender.id, report),
             Body::Phase2b(..) if epoch < self.proposals.epoch() => self.tell_members(To::Peer(from), 0, out),
             Body::Join(_) => self.tell_members(To::Peer(from), 0, out),
             _ => {}
@@ -99,7 +97,9 @@ impl Proposer {
 
     /// Only voters lead, so that a node that leaves also gives up the lead.
     pub(super) fn may_lead(&self) -> bool {
-        self.proposals.members().is_none_or(|list| list.votes(self.setup.me.id))
+        let is_own =
+            |node: &ListedNode| node.seat.votes() && self.listing.is_none_or(|own| node.since <= own.since);
+        self.proposals.members().is_none_or(|list| list.node(self.setup.me.id).is_some_and(is_own))
     }
 
     /// Whether a learner that has applied this much knows the last list in the log. Only then can it tell
@@ -120,7 +120,7 @@ impl Proposer {
         if let Some(list) = self.proposals.newly_decided_members(self.log.log_id()) {
             self.adopt(now, list.clone(), out);
         }
-        // A replaced node ends on this news. Its successor may start at once, and must find the id free.
+        // A node that has left ends on this news.
         let is_under_way = |list: &MemberList| list.begins > 0 && self.decided_until() > list.begins;
         if !self.members.has_told_progress
             && self.leads()
@@ -131,31 +131,30 @@ impl Proposer {
         }
     }
 
-    fn hears_report(&mut self, now: Nanos, packet: &Packet<'_>) {
-        let (Body::Members(body, bytes), Some(list)) = (packet.body, self.proposals.members()) else {
-            return;
-        };
-        let (id, life, holds_until) = (packet.sender.id, body.life.get(), body.holds_until.get());
-        let is_current = MemberList::identify(bytes) == Some((list.log, list.version));
-        let Some(node) = list.node(id).filter(|_| is_current && life != 0 && packet.has(flags::DURABLE))
-        else {
-            return;
-        };
-        self.members.reports.retain(|report| report.id != id);
-        self.members.reports.push(Report { id, at: now, life, kept_from: body.kept_from.get() });
-        let has_caught_up = matches!(self.members.marks, [Some(last), Some(before)]
-            if holds_until >= before && holds_until.saturating_add(self.setup.sizes.pipeline / 2) >= last);
-        if node.seat == Seat::Joining && has_caught_up && list.ends.is_none() && self.members.wanted.is_none()
-        {
-            let mut next = MemberList { version: list.version + 1, ..list.clone() };
-            next.nodes.iter_mut().filter(|node| node.id == id).for_each(|node| node.seat = Seat::Entering);
-            self.members.wanted = Some(next);
+    /// The leader asks whom this proposer hears, or an outsider asks for the list.
+    fn answer_members(&self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        match packet.sender.role {
+            _ if !packet.has(flags::ASK) => {}
+            Role::Proposer => self.report_links(now, To::Peer(from), out),
+            _ if !self.leads() => self.tell_members(To::Peer(from), 0, out),
+            _ => {
+                self.tell_members(To::Peer(from), flags::ASK, out);
+                if let Some(retention) = self.proposals.retention(None) {
+                    out.send(To::Peer(from), &retention, &[]); // a successor trims its log too
+                }
+            }
         }
     }
 
     fn adopt(&mut self, now: Nanos, list: MemberList, out: &mut Outbox) {
         let was_active = self.stage() != Stage::Following;
         self.members = MemberWatch { logged: self.members.logged, ..MemberWatch::default() };
+        self.survey.restart();
+        let former = self.proposals.members().into_iter().flat_map(|former| &former.nodes);
+        for node in former.filter(|node| list.node(node.id).is_some_and(|new| new.since != node.since)) {
+            self.guests.retire(node.id);
+            self.survey.forget_replica(node.id);
+        }
         out.follow_members(&list);
         self.log.follow_members(&list);
         self.election.follow_members(&list);
@@ -182,16 +181,47 @@ impl Proposer {
 
 /// Changing the list.
 impl Proposer {
-    /// Asks the newcomers how far they have come.
-    pub(super) fn look_after_newcomers(&mut self, out: &mut Outbox) {
-        let waits =
-            |list: &MemberList| list.ends.is_some() || list.nodes.iter().any(|node| !node.seat.votes());
+    /// Asks the nodes how they stand, while a change is under way.
+    pub(super) fn look_after_members(&mut self, now: Nanos, out: &mut Outbox) {
+        // A list that found no room was judged by reports that are outdated now.
+        (self.members.wanted, self.survey.looked) = (None, now);
+        self.survey.moving.take_if(|request| now >= request.at + self.setup.suspect);
+        let waits = |list: &MemberList| {
+            list.ends.is_some() || list.nodes.iter().any(|node| self.next_step(list, node).is_some())
+        };
         if self.leads() && self.proposals.members().is_some_and(waits) {
-            self.members.marks = [Some(self.decided_until()), self.members.marks[0]];
+            self.survey.marks = [Some(self.decided_until()), self.survey.marks[0]];
             self.tell_members(To::Group(Role::Acceptor), flags::ASK, out);
         } else {
-            self.members.marks = [None; 2];
+            self.survey.marks = [None; 2];
         }
+    }
+
+    /// What the leader should make of this node in the list after this one, once that does no harm.
+    fn next_step(&self, list: &MemberList, node: &ListedNode) -> Option<ListedNode> {
+        match &self.survey.moving {
+            _ if node.seat == Seat::Joining => Some(ListedNode { seat: Seat::Entering, ..node.clone() }),
+            _ if node.successor.is_some() => Some(ListedNode { seat: Seat::Succeeded, ..node.clone() }),
+            Some(request) if request.id == node.id => {
+                let (host, ports) = (request.host.clone(), request.ports);
+                Some(ListedNode { host, ports, moved: list.version + 1, ..node.clone() })
+            }
+            _ => None,
+        }
+    }
+
+    /// Takes the first such step that the reports allow.
+    fn advance_members(&mut self, now: Nanos) {
+        let is_free = self.leads() && self.members.wanted.is_none();
+        let Some(list) = self.proposals.members().filter(|list| is_free && list.ends.is_none()) else {
+            return;
+        };
+        self.members.wanted = list.nodes.iter().enumerate().find_map(|(at, node)| {
+            let step = self.next_step(list, node)?;
+            let mut next = MemberList { version: list.version + 1, ends: Some(u64::MAX), ..list.clone() };
+            next.nodes[at] = step;
+            (self.is_harmless(now, &next, &next.nodes[at]) && next.to_bytes().is_some()).then_some(next)
+        });
     }
 
     /// A command asks for this list, again and again.
@@ -199,38 +229,62 @@ impl Proposer {
         &mut self,
         now: Nanos,
         from: SocketAddr,
-        list: MemberList,
+        mut list: MemberList,
         out: &mut Outbox,
     ) {
-        if !self.leads() {
+        // A list that is proposed already must not be refused any more.
+        if !self.leads() || self.members.proposed == (self.proposals.ballot(), list.version) {
             return;
         }
         if !self.is_next(&list) {
             return self.tell_members(To::Peer(from), 0, out);
         }
-        let patience = INQUIRY.max(self.setup.suspect / 2);
-        let since = match self.members.inquiry {
-            Some((version, since, last)) if version == list.version && now < last + INQUIRY => since,
-            _ => now,
-        };
-        self.members.inquiry = Some((list.version, since, now));
-        let (refusal, is_final) = match self.objection(&list, since) {
-            None => return self.members.wanted = Some(list),
-            Some(ChangeRefusal::Moved) => (ChangeRefusal::Moved, true),
-            // A low level is not final at once, because the command may see a raise before the leader applies it.
-            Some(refusal) => (refusal, now >= since + patience),
-        };
-        if is_final {
-            let (cause, culprit) = refusal.to_wire();
-            let body = Members {
-                declined: list.version.into(),
-                cause,
-                culprit: culprit.into(),
-                ..Members::new_zeroed()
+        let earlier = self
+            .members
+            .inquiry
+            .filter(|old| old.version == list.version && now < old.last + self.patience());
+        let (since, decided_until) =
+            earlier.map_or((now, self.decided_until()), |old| (old.since, old.decided_until));
+        let is_over = now >= since + self.patience();
+        let inquiry = Inquiry { version: list.version, since, last: now, decided_until, is_over };
+        self.members.inquiry = Some(inquiry);
+        if self.spare_running_node(&mut list, inquiry) {
+            let Some(refusal) = self.objection(&list, inquiry) else {
+                return self.members.wanted = Some(list);
             };
-            out.send(To::Peer(from), &body, &[]);
+            let is_final = match refusal {
+                ChangeRefusal::Moved | ChangeRefusal::IdTaken { .. } => true,
+                ChangeRefusal::LastState { .. } => is_over && now >= since + REPLICA_SILENCE / 2,
+                // A low level is not final at once, because the command may see a raise before the leader applies it.
+                _ => is_over,
+            };
+            if is_final {
+                self.members.inquiry = None;
+                out.send(To::Peer(from), &refusal.to_packet(list.version), &[]);
+            }
         }
-        self.tell_members(To::Group(Role::Acceptor), flags::ASK, out);
+        match self.proposals.members() {
+            Some(_) => self.tell_members(To::Group(Role::Acceptor), flags::ASK, out),
+            None => self.acceptors.ask(now, out),
+        }
+    }
+
+    fn patience(&self) -> Nanos {
+        INQUIRY.max(self.setup.suspect / 2)
+    }
+
+    /// If the list replaces a node that runs, makes the new host its successor instead. Returns false while it is
+    /// unclear whether that node runs.
+    fn spare_running_node(&self, list: &mut MemberList, inquiry: Inquiry) -> bool {
+        let present = self.proposals.members().filter(|present| self.has_seats(present));
+        let Some(node) = list.nodes.iter_mut().find(|node| node.seat == Seat::Replaced) else { return true };
+        let Some(old) = present.and_then(|present| present.node(node.id)) else { return true };
+        if self.answer(old.id, inquiry).is_none() {
+            return inquiry.is_over && !self.hears_host(inquiry.last, HostId::holder(old));
+        }
+        let successor = Some(NextHost { since: list.version, host: node.host.clone(), ports: node.ports });
+        *node = ListedNode { successor, ..old.clone() };
+        true
     }
 
     /// The leader's turn: proposes the list that is wanted, and brings a sealed epoch to its end.
@@ -257,18 +311,34 @@ impl Proposer {
             return;
         }
         self.members.proposed = proposal;
-        let seals = list.nodes.iter().any(|node| node.seat.votes() != node.seat.will_vote());
+        let seals = list.needs_seal();
         for node in &mut list.nodes {
             let known = self.acceptors.set.index(node.id).map_or(0, |at| self.proposals.lives().of(at));
-            let report = self.members.reports.iter().find(|report| report.id == node.id);
+            let report = self.survey.report(HostId::next(node));
             node.next_life = match report {
                 _ if !seals || !node.seat.will_vote() => 0,
-                Some(report) if now < report.at + self.setup.suspect => report.life,
+                Some(report) if report.host.is_successor || now < report.at + self.setup.suspect => {
+                    report.life
+                }
                 _ => known.max(node.life).max(report.map_or(0, |report| report.life)),
             };
         }
-        self.proposals.propose_members(list, seals);
+        self.proposals.propose_members(self.with_records(&list).unwrap_or(list), seals);
         self.leader.controls.proposed_until = self.proposals.proposed_until();
+    }
+
+    /// Adds what level 4 records: the ids that were used, and with multicast each voter's address. `None` if the
+    /// list has no room for that.
+    fn with_records(&self, list: &MemberList) -> Option<MemberList> {
+        let present = self.proposals.members().filter(|present| self.has_seats(present))?;
+        let last_id = present.nodes.iter().map(|node| node.id).fold(list.last_id, u16::max);
+        let mut list = MemberList { last_id, ..list.clone() };
+        for node in list.nodes.iter_mut().filter(|node| node.ports[0] == 0 && node.seat != Seat::Joining) {
+            let voter = self.acceptors.set.index(node.id).and_then(|at| self.acceptors.get(at));
+            let reported = self.survey.report(HostId::next(node)).map(|report| report.address);
+            node.address = reported.or(voter.map(|said| said.address.ip())).or(node.address);
+        }
+        list.to_bytes().map(|_| list)
     }
 
     /// Whether this list can follow the present one: it leaves the present epoch as it is.
@@ -289,45 +359,5 @@ impl Proposer {
             }
         };
         is_next && list.log == self.log.log_id()
-    }
-
-    /// Why the list must not be proposed, judged by the reports that have come since this time.
-    fn objection(&self, list: &MemberList, since: Nanos) -> Option<ChangeRefusal> {
-        let sessions = self.proposals.sessions();
-        if sessions.level < level::MEMBERS {
-            return Some(ChangeRefusal::Level);
-        }
-        if sessions.phase != LogPhase::Open || self.awaits_migration() {
-            return Some(ChangeRefusal::Moved);
-        }
-        let Some(present) = self.proposals.members() else {
-            let (me, heard) = (self.setup.me.id, self.acceptors.heard_lately(since));
-            let running = self.setup.acceptors.iter().enumerate().filter(|(at, _)| heard & 1 << at != 0);
-            let alone = running.map(|(_, id)| *id).find(|id| *id != me && !self.election.knows(*id));
-            return alone.or((!list.votes(me)).then_some(me)).map(|id| ChangeRefusal::NoNode { id });
-        };
-        let fresh = || self.members.reports.iter().filter(move |report| report.at > since);
-        let is_silent = |id: &u16| fresh().all(|report| report.id != *id);
-        if let Some(id) = list.leader.filter(|id| present.leader != Some(*id) && is_silent(id)) {
-            return Some(ChangeRefusal::Silent { id });
-        }
-        let voter = list.voters().find(|node| !node.seat.will_vote()).map(|node| node.id);
-        let leaver = voter.or_else(|| dropped_newcomers(present, list).next())?;
-        let mut silent = list.next_voters().map(|node| node.id).filter(is_silent);
-        if 2 * silent.clone().count() >= list.next_voters().count() {
-            return silent.next().map(|silent| ChangeRefusal::NoMajority { silent });
-        }
-        let kept_from = fresh().map(|report| report.kept_from).max().unwrap_or(0);
-        // Until the list is decided, acceptors may trim up to the leaver's position, and an undecided entry may raise
-        // that. They trim past another state only at four times `keep`, so a state within `keep` has a margin.
-        let wanted = self.recent_pressures(since).map(|pressure| pressure.wanted.get()).max().unwrap_or(0);
-        let may_rise = self.frontier() < self.leader.controls.proposed_until;
-        let is_last_copy = |service| {
-            sessions.saved.of(service).find(|(replica, _)| *replica == leaver).is_some_and(|(_, own)| {
-                let needed = kept_from.max(if may_rise { wanted } else { wanted.min(own) });
-                sessions.saved.of(service).all(|(replica, until)| replica == leaver || until < needed)
-            })
-        };
-        sessions.saved.services().any(is_last_copy).then_some(ChangeRefusal::LastState { id: leaver })
     }
 }

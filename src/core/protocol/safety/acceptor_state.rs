@@ -166,6 +166,11 @@ impl AcceptorState {
         self.complete_elsewhere = self.complete_elsewhere.max(until);
     }
 
+    /// Somebody says that everything below is decided.
+    pub(super) fn hears_decided(&mut self, until: u64) {
+        self.known = self.known.max(until.min(self.complete_elsewhere.saturating_add(self.reach)));
+    }
+
     /// Whether the log can have come to the instances that this packet is about. If not, the acceptor
     /// only notes that it may have missed something.
     #[inline]

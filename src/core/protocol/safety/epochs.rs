@@ -13,6 +13,9 @@
 //! 4. **The seal names the life of each voter.** Only that life enters the epoch without help, because it
 //!    cannot have voted there and forgotten it. Any other life is blank there, and gets help from the voters
 //!    of that epoch alone. So each epoch is a fixed set to [`super::membership`], whose proof holds unchanged.
+//! 5. **A seat passes to another host only with a new epoch** (invariant 24). A *successor* first copies the log
+//!    under the id of a voter, and says nothing in that name. In the seal that swaps them, rules 3 and 4 apply to
+//!    the successor alone, as they would to a node with a new id.
 //!
 //! An acceptor that has lost its disk during a seal thus counts as lost until it has joined the new epoch.
 //!
@@ -22,10 +25,10 @@
 use super::sessions::{EntryVerdict, Sessions};
 use super::succession::LogPhase;
 use crate::protocol::round_limit;
-use wire::{Body, Entry, ListedNode, MemberList, Packet, Seat, level};
+use wire::{Body, Entry, ListedNode, MemberList, Packet, Seat};
 
 /// A node as its acceptor knows it. Both numbers are 0 before the first list.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Listing {
     /// The version of the newest list that has the node.
     pub version: u32,
@@ -64,7 +67,7 @@ impl Sessions {
     /// Whether this list would count if it were decided now. A leader may find one that its predecessor
     /// made of an older list, and must propose that again.
     pub fn takes_members(&self, list: &MemberList) -> bool {
-        self.level >= level::MEMBERS
+        self.level >= list.level()
             && self.phase == LogPhase::Open
             && list.version == self.members.as_ref().map_or(1, MemberList::next_version)
     }
@@ -97,7 +100,7 @@ impl Sessions {
 mod tests {
     use super::*;
     use crate::members::founder;
-    use wire::{Batch, ServiceName};
+    use wire::{Batch, ServiceName, level};
 
     #[test]
     fn a_newcomer_that_is_removed_takes_its_saved_position_along() {

@@ -22,8 +22,13 @@ pub struct IdentityCheck {
     pub defends_id: bool,
     /// Whether it gives way even to a later start. That suits a client that can still draw another id.
     pub yields_id: bool,
-    /// A member list that has given its id away after this version shows that its node was replaced.
-    pub listed_since: u32,
+    /// Another host may have the seat of this acceptor, so the two neither end nor greet each other.
+    pub is_outsider: bool,
+    /// An empty acceptor may turn out to be an outsider, so it does not give way at once.
+    pub awaits_list: bool,
+    /// The [`wire::ListedNode::tenure`] of an acceptor with a memory, and the one that its namesake has shown.
+    pub tenure: Option<u32>,
+    rival_tenure: u32,
     suspect: Nanos,
     /// When an earlier start of its id first objected, and when it last did.
     objections: Option<(Nanos, Nanos)>,
@@ -48,7 +53,10 @@ impl IdentityCheck {
             quiet_for: QUIET.start,
             defends_id: true,
             yields_id: false,
-            listed_since: 0,
+            is_outsider: false,
+            awaits_list: false,
+            tenure: None,
+            rival_tenure: 0,
             suspect: setup.suspect,
             objections: None,
         }
@@ -56,32 +64,52 @@ impl IdentityCheck {
 
     /// Tells the group of this role that the process is there.
     pub fn hello(&self, flags: u8, out: &mut Outbox) {
-        out.send_flagged(To::Group(self.me.role), flags, &out.greeting(), &[]);
+        if !self.is_outsider {
+            out.send_flagged(To::Group(self.me.role), flags, &out.greeting(), &[]);
+        }
     }
 
     /// Tells one process that this one is there.
     pub fn answer(&self, to: SocketAddr, out: &mut Outbox) {
-        out.send(To::Peer(to), &out.greeting(), &[]);
+        if !self.is_outsider {
+            out.send(To::Peer(to), &out.greeting(), &[]);
+        }
+    }
+
+    /// Whether an earlier start of this id has objected lately.
+    pub fn is_contested(&self, now: Nanos) -> bool {
+        self.objections.is_some_and(|(_, last)| now < last + self.suspect)
     }
 
     /// An earlier start of this id runs. If the member list has given the id to a new node, that may be the
     /// replaced one. It ends by itself once it hears the list, so only lasting objections count.
     fn give_way(&mut self, now: Nanos, at: SocketAddr, out: &mut Outbox) {
-        let node = out.members().and_then(|list| list.node(self.me.id));
+        let may_be_other_host = match self.tenure {
+            Some(own) => own != self.rival_tenure,
+            None => self.awaits_list || out.members().is_some_and(|list| self.has_several_hosts(list)),
+        };
+        self.tell_namesake(at, out);
+        // A server with the same right to the seat would have shown the list that says so.
+        let listed = out.members().and_then(|list| list.node(self.me.id)).map(|node| node.tenure());
+        if !self.me.role.is_guest() && self.tenure.or(listed) > Some(self.rival_tenure) {
+            return;
+        }
         let recent = self.objections.filter(|(_, last)| now < last + 2 * self.suspect);
         let since = recent.map_or(now, |(first, _)| first);
         self.objections = Some((since, now));
-        if node.is_none_or(|node| node.since == 0) || now >= since + 2 * self.suspect {
+        if !may_be_other_host || now >= since + 2 * self.suspect {
             out.stop(Stop::SameId { at });
         }
     }
 
-    /// The later start may be the node that had this id before. The list tells it so, ahead of the objection.
-    fn tell_predecessor(&self, to: SocketAddr, out: &mut Outbox) {
-        let is_successor = |list: &&MemberList| {
-            list.log == out.log_id() && list.node(self.me.id).is_some_and(|node| node.since > 0)
-        };
-        let list = out.members().filter(is_successor).and_then(MemberList::to_bytes);
+    fn has_several_hosts(&self, list: &MemberList) -> bool {
+        list.node(self.me.id).is_some_and(|node| node.tenure() > 0 || node.successor.is_some())
+    }
+
+    /// The other start may be the host that had this id before, or will have it. The list tells it so.
+    fn tell_namesake(&self, to: SocketAddr, out: &mut Outbox) {
+        let list = out.members().filter(|list| list.log == out.log_id() && self.has_several_hosts(list));
+        let list = list.and_then(MemberList::to_bytes);
         if let Some(list) = list.filter(|_| matches!(self.me.role, Role::Acceptor | Role::Proposer)) {
             out.send(To::Peer(to), &Members::new_zeroed(), &[list.as_bytes()]);
         }
@@ -127,20 +155,28 @@ impl IdentityCheck {
         if (sender.role, sender.id) != (self.me.role, self.me.id) {
             return true;
         }
-        if let Body::Members(_, bytes) = packet.body
-            && let Some(list) = MemberList::parse(bytes)
-            && list.node(self.me.id).is_some_and(|node| node.since > self.listed_since)
-        {
-            out.follow_members(&list);
+        if let Body::Members(_, bytes) = packet.body {
+            let tenure = MemberList::parse(bytes).and_then(|list| Some(list.node(self.me.id)?.tenure()));
+            self.rival_tenure = tenure.unwrap_or(self.rival_tenure);
+            if self.me.role == Role::Proposer {
+                out.hear_members(packet);
+            }
+            return self.me.role == Role::Acceptor;
         }
-        if let Body::Hello(hello, ..) = packet.body {
+        // A namesake of a second log, or of none, ends no role of a listed node.
+        let is_of_home = [0, packet.header.log.get()].contains(&out.host().home_log);
+        if let Body::Hello(hello, ..) = packet.body
+            && !self.is_outsider
+        {
             if self.yields_id && sender.incarnation != self.me.incarnation && hello.level().is_some() {
                 out.stop(Stop::SameId { at: from });
-            } else if sender.incarnation > self.me.incarnation && self.defends_id {
-                self.tell_predecessor(from, out);
+            } else if sender.incarnation > self.me.incarnation && self.defends_id && !self.awaits_list {
+                self.tell_namesake(from, out);
                 // The answer names that start, so that no other one ends.
                 out.send(To::Peer(from), &Hello { answered: sender.incarnation.into() }, &[]);
-            } else if hello.answered.get() == self.me.incarnation && sender.incarnation < self.me.incarnation
+            } else if hello.answered.get() == self.me.incarnation
+                && sender.incarnation < self.me.incarnation
+                && is_of_home
             {
                 self.give_way(now, from, out);
             } else if sender.incarnation < self.me.incarnation && hello.level().is_some() {
@@ -189,7 +225,7 @@ mod tests {
     }
 
     /// Why acceptor 2 ends at once when it meets an earlier start, whose node has had the id since version 4.
-    fn meets_holder(listed_since: u32) -> Option<Stop> {
+    fn meets_holder(tenure: u32) -> Option<Stop> {
         let (earlier, later) = (setup(Role::Acceptor, 2, 5), setup(Role::Acceptor, 2, 9));
         let (from, node) = (address(Role::Acceptor, 2), crate::members::founder(2, "db5".into(), [0, 0]));
         let nodes = alloc::vec![wire::ListedNode { since: 4, ..node }];
@@ -199,7 +235,7 @@ mod tests {
         let mut out = Outbox::new(LAYOUT, later.me);
         let greeting = TestPacket::new(later.me, Stamp::default(), &out.greeting(), &[]);
         IdentityCheck::new(&earlier).admit(0, from, &greeting.parse(), &mut sent);
-        let mut identity = IdentityCheck { listed_since, ..IdentityCheck::new(&later) };
+        let mut identity = IdentityCheck { tenure: Some(tenure), ..IdentityCheck::new(&later) };
         for (_, bytes) in sent.queued(&[]) {
             identity.admit(0, from, &Packet::parse(bytes).expect("it was just made"), &mut out);
         }

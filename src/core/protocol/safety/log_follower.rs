@@ -9,13 +9,16 @@
 //! The latest start of an acceptor is the one with the highest number, which comes from its host's
 //! clock. That clock may have been ahead once. So an earlier start counts as the latest after the
 //! later one has been silent for the suspicion time: no packet of the network is that late.
+//!
+//! Once the members have changed, former hosts with outdated files may found a second log under the same ids.
+//! So the roles of a listed node follow their own acceptor, and others stay with a log that is still heard.
 
 use super::quorum::Acceptors;
 use crate::limits::ACCEPTORS_MAX;
 use crate::protocol::Nanos;
 use crate::protocol::notice::{Notice, Stop};
 use crate::protocol::outbox::Outbox;
-use wire::{MemberList, Packet, Role};
+use wire::{Body, Kind, MemberList, Packet, Role};
 
 /// Whether a packet may pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +48,8 @@ pub struct LogFollower {
     suspect: Nanos,
     /// By acceptor.
     latest: [LatestPacket; ACCEPTORS_MAX],
+    /// When an acceptor of the followed log, or an ack of its leader, was last heard.
+    heard: Nanos,
 }
 
 /// The latest packet that was heard of an acceptor.
@@ -65,6 +70,7 @@ impl LogFollower {
             acceptors: acceptors.clone(),
             suspect,
             latest: [LatestPacket::default(); ACCEPTORS_MAX],
+            heard: 0,
         }
     }
 
@@ -89,10 +95,14 @@ impl LogFollower {
         has_delivered: bool,
         out: &mut Outbox,
     ) -> PacketAdmission {
-        if out.hear_members(packet)
-            && let Some(list) = out.members()
-        {
-            self.follow_members(list);
+        let home_log = out.host().home_log;
+        if home_log != 0 && ![0, home_log].contains(&packet.header.log.get()) {
+            out.count_packet_of_other_log();
+            return PacketAdmission::Refused;
+        }
+        if let Body::Members(..) = packet.body {
+            out.hear_members(packet);
+            out.members().into_iter().for_each(|list| self.follow_members(list));
         }
         let own = self.log_id;
         match self.judge(now, packet) {
@@ -102,6 +112,12 @@ impl LogFollower {
             }
             LogRelation::Other => {
                 out.count_packet_of_other_log();
+                PacketAdmission::Refused
+            }
+            LogRelation::MajorityElsewhere(_)
+                if now < self.heard + 2 * self.suspect
+                    && out.members().is_some_and(|list| list.log == own && list.epoch > 0) =>
+            {
                 PacketAdmission::Refused
             }
             LogRelation::MajorityElsewhere(new) if has_delivered => {
@@ -146,6 +162,9 @@ impl LogFollower {
             self.log_id = log_id;
         }
         if log_id == self.log_id || self.log_id == 0 {
+            if packet.sender.role == Role::Acceptor || packet.kind == Kind::Ack {
+                self.heard = now;
+            }
             return LogRelation::Followed;
         }
         let followers = self.latest.iter().filter(|latest| latest.log_id == log_id).count();

@@ -134,6 +134,8 @@ pub struct Membership {
     /// The voters of its epoch. If it is none of them, only itself.
     acceptors: Acceptors,
     is_voter: bool,
+    /// The list has it as the successor of the voter with its id.
+    is_successor: bool,
     list: Option<MemberList>,
     /// The cluster has a list, so it needs no new log.
     expects_list: bool,
@@ -184,6 +186,8 @@ pub struct Membership {
     stranded_since: Option<Nanos>,
     /// Acceptors that were heard in another log: which one, and when.
     elsewhere: [Option<(u32, Nanos)>; ACCEPTORS_MAX],
+    /// The last other log that has shown a later epoch than its first.
+    rival_log: u32,
     /// By acceptor: its latest start that was heard.
     starts: [u64; ACCEPTORS_MAX],
     /// By acceptor: the latest life in which it was heard as a member.
@@ -193,7 +197,10 @@ pub struct Membership {
 impl Membership {
     /// For an acceptor that remembers this record. The record of a blank acceptor names no log.
     pub fn new(setup: &Setup, standing: &LogMembership) -> Membership {
-        let own_set = Membership::own_set(setup, standing.members.as_ref());
+        // A voter with a successor is never the only one, so it knows several lives. Its successor knows one.
+        let node = standing.members.as_ref().and_then(|list| list.node(setup.me.id));
+        let is_successor = node.is_some_and(|node| node.successor.is_some()) && standing.lives.len() == 1;
+        let own_set = Membership::own_set(setup, standing.members.as_ref()).filter(|_| !is_successor);
         let (is_voter, acceptors) =
             (own_set.is_some(), own_set.unwrap_or_else(|| Acceptors::new(&[setup.me.id])));
         let at = acceptors.index(setup.me.id).expect("an acceptor is one of the acceptors");
@@ -208,6 +215,7 @@ impl Membership {
         known.learn(at, life);
         Membership {
             is_voter,
+            is_successor,
             list: standing.members.clone(),
             expects_list: standing.members.is_some(),
             holders: 0,
@@ -239,6 +247,7 @@ impl Membership {
             recovered_until: 0,
             stranded_since: None,
             elsewhere: [None; ACCEPTORS_MAX],
+            rival_log: 0,
             starts: [0; ACCEPTORS_MAX],
             members: [0; ACCEPTORS_MAX],
             acceptors,

@@ -56,6 +56,11 @@ impl Recall for Memory {
 }
 
 impl Memory {
+    /// The ballot and the batch of an instance that is in memory, for checks from outside.
+    pub fn held(&self, instance: u64) -> Option<(Ballot, &[u8])> {
+        self.store.get(instance).map(|held| (held.ballot, held.bytes))
+    }
+
     /// What this acceptor could tell if no other one remembered anything.
     pub fn remains(&self) -> Remains {
         let mut decided_until = self.summary.decided_until;

@@ -86,7 +86,9 @@ impl Membership {
             let elsewhere = self.elsewhere.iter().flatten();
             elsewhere.filter(|(_, heard)| now.saturating_sub(*heard) < REMEMBERED).map(|(log_id, _)| *log_id)
         };
-        recent().find(|log_id| recent().filter(|other| other == log_id).count() >= self.acceptors.majority())
+        // A recovery continues the epochs. A log in its first one was founded by former hosts with outdated files.
+        let mut rivals = recent().filter(|log_id| self.epoch() == 0 || *log_id == self.rival_log);
+        rivals.find(|log_id| recent().filter(|other| other == log_id).count() >= self.acceptors.majority())
     }
 
     /// Whether a member that has accepted nothing should begin anew, because nothing can come of

@@ -88,6 +88,9 @@ impl AcceptorState {
         out: &mut Outbox,
     ) -> (bool, MembershipChange) {
         let log_id = packet.header.log.get();
+        if log_id != self.membership.log_id() {
+            self.membership.note_rival(packet);
+        }
         if self.membership.is_of_other_set(packet) || epoch_of(packet) > self.membership.epoch() {
             if self.membership.is_outgrown(packet) {
                 return (false, self.leave_log(now, self.membership.log_id(), log_id, out));

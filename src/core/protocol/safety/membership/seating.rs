@@ -6,8 +6,9 @@ use super::super::epochs::{Listing, epoch_of};
 use super::super::quorum::Acceptors;
 use super::{Membership, MembershipChange};
 use crate::journal::LogMembership;
+use crate::members::SeatClaim;
 use crate::protocol::{MembershipOrigin, Nanos, Outbox, Setup, Stop, To};
-use wire::{Ballot, Body, MemberList, Members, Packet, Role, flags};
+use wire::{Ballot, Body, MemberList, Members, Packet, Role, Seat, flags};
 use zerocopy::{FromZeros, IntoBytes};
 
 impl Membership {
@@ -24,8 +25,11 @@ impl Membership {
 
     #[inline]
     pub fn listing(&self) -> Listing {
-        let listing =
-            |list: &MemberList| Some(Listing { version: list.version, since: list.node(self.id)?.since });
+        let listing = |list: &MemberList| {
+            let node = list.node(self.id)?;
+            let successor = node.successor.as_ref().filter(|_| self.is_successor);
+            Some(Listing { version: list.version, since: successor.map_or(node.since, |next| next.since) })
+        };
         self.list.as_ref().and_then(listing).unwrap_or_default()
     }
 
@@ -33,20 +37,56 @@ impl Membership {
         self.list.as_ref().map_or(0, |list| list.epoch)
     }
 
+    /// The voters of its epoch. If it is none of them, only itself.
+    pub fn voters(&self) -> &[u16] {
+        self.acceptors.ids()
+    }
+
     /// Whether it belongs to the voters of its epoch. Any other acceptor only copies the log.
     pub fn is_voter(&self) -> bool {
         self.is_voter
     }
 
+    /// Whether it copies the log while another host still votes with its id.
+    #[inline]
+    pub fn is_successor(&self) -> bool {
+        self.is_successor
+    }
+
+    /// Whether it is empty, and has yet to find itself in the list of a cluster that has one.
+    #[inline]
+    pub fn awaits_list(&self) -> bool {
+        self.expects_list && self.list.is_none() && self.bound_log().is_none()
+    }
+
     /// The log whose lists count. `None`: it has nothing to lose, and takes the list of any log.
-    fn bound_log(&self) -> Option<u32> {
+    pub fn bound_log(&self) -> Option<u32> {
         [self.log_id, self.holds()].into_iter().find(|log_id| *log_id != 0)
     }
 
-    /// Whether this list has this very node. Without a memory it may be any node with its id.
-    fn is_listed_in(&self, list: &MemberList) -> bool {
-        list.node(self.id)
-            .is_some_and(|node| node.since == self.listing().since || self.bound_log().is_none())
+    /// What a newer list makes of this very node.
+    fn claim(&self, list: &MemberList, out: &Outbox) -> SeatClaim {
+        let Some(node) = list.node(self.id) else { return SeatClaim::Stranger };
+        let (own, host) = (self.listing(), out.host().whereabouts.as_ref());
+        if self.bound_log().is_none() {
+            host.map_or(SeatClaim::Holder, |host| host.claim(node))
+        } else if node.successor.as_ref().is_some_and(|next| next.since == own.since) {
+            SeatClaim::Successor
+        } else if node.since != own.since {
+            SeatClaim::Stranger
+        } else {
+            // If the node has moved since this disk was written, the disk may be a copy that stayed behind.
+            host.filter(|_| node.moved > own.version)
+                .map_or(SeatClaim::Holder, |host| host.claim_to_hold(node))
+        }
+    }
+
+    /// Notes another log that has had a change of members, or continues one that had.
+    pub(super) fn note_rival(&mut self, packet: &Packet<'_>) {
+        let log_id = packet.header.log.get();
+        if log_id != 0 && epoch_of(packet) > 0 && self.bound_log().is_some_and(|own| own != log_id) {
+            self.rival_log = log_id;
+        }
     }
 
     /// Whether a packet is about lives in another set than its own, which would name other acceptors.
@@ -75,10 +115,12 @@ impl Membership {
     }
 
     /// The acceptor with this id has the same list as this one, and holds the log below this instance.
-    fn note_holder(&mut self, id: u16, holds_until: u64) {
+    fn note_holder(&mut self, id: u16, is_successor: bool, holds_until: u64) {
         if let Some(list) =
             self.list.as_ref().filter(|list| list.ends.is_some_and(|ends| holds_until >= ends))
-            && let Some(at) = list.next_voters().position(|node| node.id == id)
+            && let Some(at) = list
+                .next_voters()
+                .position(|node| (node.id, node.seat == Seat::Succeeded) == (id, is_successor))
         {
             self.holders |= 1 << at;
         }
@@ -91,53 +133,60 @@ impl AcceptorState {
         self.membership.expects_list = true;
     }
 
-    /// Somebody tells the member list. Returns `None` if that list has no place for this acceptor.
+    /// Somebody tells the member list.
+    ///
+    /// # Errors
+    /// Why that list has no place for this acceptor.
     pub fn hears_members(
         &mut self,
         now: Nanos,
         setup: &Setup,
         packet: &Packet<'_>,
         out: &mut Outbox,
-    ) -> Option<MembershipChange> {
+    ) -> Result<MembershipChange, SeatClaim> {
         let mut change = MembershipChange::None;
-        let Body::Members(body, bytes) = packet.body else { return Some(change) };
-        let Some((log_id, version)) = MemberList::identify(bytes) else { return Some(change) };
+        let Body::Members(body, bytes) = packet.body else { return Ok(change) };
+        let Some((log_id, version)) = MemberList::identify(bytes) else { return Ok(change) };
         let bound_log = self.membership.bound_log();
         let is_news = bound_log.is_none_or(|bound| bound == log_id)
-            && self.membership.list().is_none_or(|own| own.log != log_id || own.version < version);
+            && self.membership.list().is_none_or(|own| own.log != log_id || own.version < version)
+            && out.members().is_none_or(|heard| heard.log != log_id || heard.version <= version);
         if is_news && let Some(list) = MemberList::parse(bytes) {
             self.expect_list();
-            if !self.membership.is_listed_in(&list) {
-                // The old epoch may need its votes until the new one has decided something.
-                if bound_log.is_some() && body.holds_until.get() > list.begins {
-                    out.stop(Stop::Removed);
-                }
-                return None;
+            out.follow_members(&list);
+            let claim = self.membership.claim(&list, out);
+            // The old epoch may need its votes until the new one has decided something.
+            if claim == SeatClaim::Stranger && bound_log.is_some() && body.holds_until.get() > list.begins {
+                out.stop(Stop::Removed);
             }
-            change = self.adopt(now, setup, list, out);
+            change = self.adopt(now, setup, list, claim, out).ok_or(claim)?;
         }
         let is_same = self.membership.list().is_some_and(|own| (own.log, own.version) == (log_id, version));
         if is_same && packet.sender.role == Role::Acceptor {
             self.hears_complete(body.holds_until.get());
-            self.membership.note_holder(packet.sender.id, body.holds_until.get());
+            self.membership.note_holder(packet.sender.id, packet.has(flags::WAITING), body.holds_until.get());
         }
-        Some(change)
+        if is_same && self.membership.is_successor {
+            self.hears_decided(body.holds_until.get()); // it gets no proposals
+        }
+        Ok(change)
     }
 
     /// Enters the next epoch if a majority of its voters holds this one.
     pub fn pass_seal(&mut self, now: Nanos, setup: &Setup, out: &mut Outbox) -> MembershipChange {
-        self.membership.note_holder(setup.me.id, self.holds_until());
+        self.membership.note_holder(setup.me.id, self.membership.is_successor, self.holds_until());
         let is_held = |list: &&MemberList| {
             2 * self.membership.holders.count_ones() as usize > list.next_voters().count()
         };
-        match self.membership.list().filter(is_held).and_then(MemberList::successor) {
-            Some(next) if self.membership.is_listed_in(&next) => self.adopt(now, setup, next, out),
-            _ => MembershipChange::None,
-        }
+        let Some(next) = self.membership.list().filter(is_held).and_then(MemberList::successor) else {
+            return MembershipChange::None;
+        };
+        let claim = self.membership.claim(&next, out);
+        self.adopt(now, setup, next, claim, out).unwrap_or(MembershipChange::None)
     }
 
     /// Tells its list, and how much of the log it holds.
-    pub fn tell_members(&self, to: To, out: &mut Outbox) {
+    pub fn tell_members(&self, to: To, flags: u8, out: &mut Outbox) {
         let Some(list) = self.membership.list().and_then(MemberList::to_bytes) else { return };
         let life = if self.membership.is_member() { self.membership.life() } else { 0 };
         let body = Members {
@@ -146,25 +195,39 @@ impl AcceptorState {
             kept_from: self.store().kept_from().into(),
             ..Members::new_zeroed()
         };
-        out.send_flagged(to, if out.is_durable() { flags::DURABLE } else { 0 }, &body, &[list.as_bytes()]);
+        let waiting = if self.membership.is_successor { flags::WAITING } else { 0 };
+        out.send_flagged(to, flags | waiting, &body, &[list.as_bytes()]);
     }
 
-    /// Takes a newer list that has this acceptor.
-    fn adopt(&mut self, now: Nanos, setup: &Setup, list: MemberList, out: &mut Outbox) -> MembershipChange {
+    /// Takes a newer list, if that has a place for this acceptor.
+    fn adopt(
+        &mut self,
+        now: Nanos,
+        setup: &Setup,
+        list: MemberList,
+        claim: SeatClaim,
+        out: &mut Outbox,
+    ) -> Option<MembershipChange> {
+        let is_successor = match claim {
+            SeatClaim::Holder => false,
+            SeatClaim::Successor => true,
+            SeatClaim::Undecided | SeatClaim::Stranger => return None,
+        };
         out.follow_members(&list);
-        let (old, set) = (&mut self.membership, Membership::own_set(setup, Some(&list)));
+        let (old, set) =
+            (&mut self.membership, Membership::own_set(setup, Some(&list)).filter(|_| !is_successor));
         let keeps_seat = match &set {
             Some(set) => old.is_voter && old.acceptors == *set,
             None => !old.is_voter && old.is_member() && old.epoch() == list.epoch,
         };
-        if keeps_seat {
+        if keeps_seat && old.is_successor == is_successor {
             (old.list, old.holders) = (Some(list), 0);
             if old.remembered().is_some() {
                 self.remember(out);
             }
-            return MembershipChange::None;
+            return Some(MembershipChange::None);
         }
-        let named = list.node(old.id).map_or(0, |node| node.life);
+        let named = list.node(old.id).filter(|_| !is_successor).map_or(0, |node| node.life);
         let remembered = old.remembered().map(|(_, life)| life);
         let is_named = remembered == Some(named);
         let life = if is_named { named } else { old.life.max(named) };
@@ -184,10 +247,10 @@ impl AcceptorState {
         } else {
             self.begin_epoch(Ballot::floor(epoch));
         }
-        if is_named || set.is_none() {
+        Some(if is_named || set.is_none() {
             self.become_member(MembershipOrigin::Seated { epoch, votes: set.is_some() }, out)
         } else {
             self.become_blank(now, false, out)
-        }
+        })
     }
 }

@@ -1,0 +1,145 @@
+//! A seat belongs to one host, and changes of members keep the failure tolerance (invariants 24 and 25).
+
+use super::members::{NETWORKS, QUICK, THREE, add};
+use super::run;
+
+const SERVES: &str = "client 39 submits 5 values; expect clients done within 5s";
+const HANDS_LEAD: &str = "node 1 takes the lead; expect the members changed within 2s;";
+
+fn replace(id: u16) -> String {
+    format!(
+        "node {id} is replaced; expect the members changed within 2s; node {id} joins; expect 3 voters within 2s;"
+    )
+}
+
+#[test]
+fn a_replaced_node_votes_until_its_successor_can() {
+    for network in NETWORKS {
+        run(&format!(
+            "{network} {QUICK} {THREE} start learner 1; probe the cluster; node 1 is replaced; \
+             expect the members changed within 2s; judge the change; acceptor 1 hears no value; node 1 joins; pass 2s; \
+             the other host of node 1 stops; the other host of node 1 starts; crash acceptor 2; {SERVES}; heal; \
+             revive acceptor 2; expect 3 voters within 3s; expect the other host of node 1 ended within 1s; \
+             crash acceptor 3; client 31 submits 5 values; expect all delivered within 5s"
+        ));
+    }
+}
+
+#[test]
+fn a_replaced_host_that_returns_while_its_successor_restarts_ends() {
+    for (network, how) in
+        NETWORKS.iter().flat_map(|network| [(network, "starts"), (network, "loses its disk")])
+    {
+        run(&format!(
+            "{network} {QUICK} {THREE} crash acceptor 2; {} crash acceptor 2; the other host of node 2 {how}; \
+             pass 500ms; revive acceptor 2; expect the other host of node 2 ended within 2s; pass 2s; \
+             crash acceptor 1; {SERVES}",
+            replace(2)
+        ));
+    }
+}
+
+#[test]
+fn a_second_log_ends_no_replica_of_a_healthy_node() {
+    run(&format!(
+        "{QUICK} nodes 1; 1 durable acceptor; 2 replicas; expect acceptors whole within 9s; {SERVES}; {} {} \
+         expect replicas answer within 9s; replicas save; pass 2s; {} \
+         replicas get 5 calls; expect replicas answer within 9s; replicas save; pass 1s; crash acceptors; \
+         the other host of node 1 loses its volume; wait for found at most 9s; revive acceptor 2; pass 2s; \
+         revive acceptor 1; revive acceptor 3; expect the other host of node 1 ended within 5s; \
+         expect 3 voters within 2s; expect replicas answer within 9s",
+        add(2, 2),
+        add(3, 3),
+        replace(1)
+    ));
+}
+
+#[test]
+fn the_list_follows_renumbered_hosts_and_a_stale_copy_of_a_disk_takes_no_seat() {
+    run(&format!(
+        "{} {QUICK} {THREE} {HANDS_LEAD} crash acceptors; node 1 is renumbered; node 2 is renumbered; \
+         node 3 is renumbered; expect 3 voters within 9s; crash acceptor 3; the other host of node 3 starts; \
+         expect the other host of node 3 ended within 2s; revive acceptor 3 with an empty disk; \
+         expect 3 voters within 5s; {SERVES}",
+        NETWORKS[1]
+    ));
+}
+
+#[test]
+fn at_level_3_renumbered_hosts_find_each_other_by_their_files_after_an_outage() {
+    run(&format!(
+        "{} {QUICK} programs have level 3; {THREE} {HANDS_LEAD} node 1 is renumbered; node 2 is renumbered; \
+         node 3 is renumbered; pass 2s; acceptor 1 is cut off; acceptor 2 is cut off; pass 4s; heal; {SERVES}",
+        NETWORKS[1]
+    ));
+}
+
+#[test]
+fn no_node_leaves_beside_one_that_is_full_or_behind() {
+    for fault in ["disk of acceptor 3 is full", "acceptor 3 hears no 2a; acceptor 3 hears no value"] {
+        run(&format!(
+            "{QUICK} {THREE} {fault}; probe the cluster; node 2 is removed; expect the change refused within 2s; \
+             judge the change; the member command gives up; node 3 is removed; expect the members changed within 2s"
+        ));
+    }
+}
+
+#[test]
+fn a_newcomer_that_reaches_only_the_leader_gets_no_vote() {
+    run(&format!(
+        "{QUICK} {THREE} {HANDS_LEAD} proposer 2 hears no acceptor 4; proposer 3 hears no acceptor 4; \
+         proposer 4 hears no acceptor 2; proposer 4 hears no acceptor 3; probe the cluster; node 4 is added; \
+         expect the members changed within 2s; node 4 joins; pass 2s; judge the change; judge the tolerance; heal; \
+         expect 4 voters within 2s"
+    ));
+}
+
+#[test]
+fn a_recorded_save_does_not_stand_in_for_a_replica_that_answers() {
+    run(&format!(
+        "{QUICK} nodes 1 2 3; 3 durable acceptors; 2 replicas; replicas get 5 calls; expect replicas answer within 9s; \
+         replicas save; pass 1s; replica 2 fails; node 1 is replaced; expect the change refused within 3s; \
+         revive learner 2; expect the members changed within 5s"
+    ));
+}
+
+#[test]
+fn voters_do_not_wait_for_a_newcomer_to_lead() {
+    run(&format!(
+        "{QUICK} {THREE} crash acceptor 1; node 1 is replaced; expect the members changed within 3s; \
+         acceptor 1 hears no value; node 1 joins; pass 2s; proposers hear no 1b; client 31 submits 5 values; \
+         acceptors hear no 2a; pass 30s; heal; expect clients done within 5s"
+    ));
+}
+
+#[test]
+fn a_node_can_be_removed_right_after_it_has_stopped() {
+    let world = run(&format!(
+        "{QUICK} {THREE} end acceptor 3; node 3 is removed; expect the members changed within 2s"
+    ));
+    assert_eq!(world.tally().get("member change refused"), None);
+}
+
+#[test]
+fn without_a_preference_the_lowest_id_leads_again() {
+    run(&format!(
+        "{QUICK} {THREE} node 3 takes the lead; expect the members changed within 2s; any node takes the lead; \
+         expect proposer 1 leads within 5s"
+    ));
+}
+
+#[test]
+fn the_tolerance_is_exact_as_nodes_fail() {
+    let world = run(&format!(
+        "{QUICK} nodes 1 2 3 4 5; 5 durable acceptors; expect acceptors whole within 9s; judge the tolerance; \
+         crash acceptor 1; judge the tolerance; crash acceptor 4; judge the tolerance"
+    ));
+    assert_eq!(world.tally()["tolerance exact"], 3);
+}
+
+#[test]
+fn hosts_that_run_in_turns_shorter_than_the_suspicion_time_decide_values() {
+    run("suspicion after 6s; leaders propose 16 instances ahead; nodes 1 2; 2 durable acceptors; \
+         expect acceptors whole within 9s; acceptor 1 sleeps 1210ms of every 2400ms; pass 1205ms; \
+         acceptor 2 sleeps 1210ms of every 2400ms; pass 15s; client 30 submits 1 value; expect clients done within 25s");
+}

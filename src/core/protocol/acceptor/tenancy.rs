@@ -1,0 +1,175 @@
+//! What an acceptor does while another host may have its seat, and what it reports about its own host.
+//!
+//! An *outsider* is a successor that copies the log, or a host whose id the list gives to another one. It keeps
+//! asking for the list, and the other roles of its node wait. So two hosts can run under one id.
+
+use super::super::notice::{Notice, Stop};
+use super::super::outbox::{Outbox, To};
+use super::super::safety::epochs::Listing;
+use super::{Acceptor, JOIN, Nanos};
+use crate::limits::MS;
+use crate::members::SeatClaim;
+use alloc::string::String;
+use wire::{Body, ListedNode, Members, Packet, Role, SeatReport, flags, level};
+use zerocopy::FromZeros;
+
+/// An outsider asks for the list at least this often.
+const POLL: Nanos = 100 * MS;
+
+/// What the other roles of a node take from its acceptor.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Tenancy {
+    /// See [`crate::protocol::outbox::HostFacts::home_log`].
+    pub home_log: u32,
+    /// `None`: it is empty, and has no list.
+    pub listing: Option<Listing>,
+    /// Their id may belong to another host, so they must not use it yet.
+    pub must_wait: bool,
+}
+
+#[derive(Default)]
+pub(super) struct SeatWatch {
+    /// The configuration names the founders, so it never lets this node found a log.
+    names_founders: bool,
+    displacement: Option<Displacement>,
+    has_warned: bool,
+    has_introduced: bool,
+    polls_at: Nanos,
+    /// Since when its configuration and the list have named different hosts.
+    astray_since: Option<Nanos>,
+    asks_for_move: bool,
+}
+
+/// A list has this acceptor's id, but not this host.
+struct Displacement {
+    /// Its own listing at that time. It has a place again once it has taken another list.
+    listing: Listing,
+    since: Nanos,
+}
+
+impl Acceptor {
+    /// The configuration lists other nodes than the founders. So a start without memory must not found a log.
+    pub fn expect_list(&mut self) {
+        self.seat.names_founders = true;
+        self.forbid_founding();
+    }
+
+    /// The same, but only this host knows it. So watchers still hear that the configuration could found a log.
+    pub fn forbid_founding(&mut self) {
+        self.state.expect_list();
+    }
+
+    #[inline]
+    pub fn tenancy(&self) -> Tenancy {
+        let membership = self.state.membership();
+        let (log_id, has_list) = (membership.bound_log(), membership.list().is_some());
+        Tenancy {
+            home_log: log_id.filter(|_| has_list).unwrap_or(0),
+            listing: (has_list || log_id.is_some()).then(|| membership.listing()),
+            must_wait: self.identity.is_outsider || self.identity.awaits_list,
+        }
+    }
+
+    /// Tells the identity check what the list and the memory say by now.
+    pub(super) fn update_identity(&mut self) {
+        let membership = self.state.membership();
+        self.seat.displacement.take_if(|displacement| displacement.listing != membership.listing());
+        self.identity.is_outsider = membership.is_successor() || self.seat.displacement.is_some();
+        self.identity.awaits_list = membership.awaits_list();
+        self.identity.tenure = membership.bound_log().map(|_| self.node().map_or(0, ListedNode::tenure));
+    }
+
+    /// The newest list, which this packet carries, has no place for this host.
+    pub(super) fn lacks_seat(&mut self, now: Nanos, claim: SeatClaim, packet: &Packet<'_>, out: &mut Outbox) {
+        let membership = self.state.membership();
+        let (listing, is_empty) = (membership.listing(), membership.bound_log().is_none());
+        let tenure = out.members().and_then(|list| list.node(self.setup.me.id)).map(ListedNode::tenure);
+        if tenure.is_some() {
+            // A lookup takes a moment, and the list may come from a leader that is about to be deposed.
+            let since = self.seat.displacement.get_or_insert(Displacement { listing, since: now }).since;
+            if now < since + 2 * self.setup.suspect {
+                return;
+            }
+        }
+        if is_empty && !core::mem::replace(&mut self.seat.has_warned, true) {
+            out.notice(if tenure.is_some() { Notice::ListedElsewhere } else { Notice::Unlisted });
+        }
+        let is_from_leader = packet.sender.role == Role::Proposer && packet.has(flags::ASK);
+        if is_empty && is_from_leader && claim == SeatClaim::Stranger && tenure > Some(0) {
+            out.stop(Stop::Removed);
+        }
+    }
+
+    /// Whether it must not act on this packet. A replaced voter still serves its last epoch.
+    #[inline]
+    pub(super) fn ignores(&self, packet: &Packet<'_>) -> bool {
+        self.identity.is_outsider
+            && !self.is_member()
+            && !matches!(packet.body, Body::Repair(..) | Body::Checkpoint(_) | Body::Retention(_))
+    }
+
+    /// Nobody sends an outsider anything unasked. The answers also tell a successor how far the log has come.
+    #[inline]
+    pub(super) fn poll_members(&mut self, now: Nanos, out: &mut Outbox) {
+        if !self.identity.is_outsider && !self.identity.awaits_list {
+            return;
+        }
+        if now >= self.seat.polls_at {
+            self.seat.polls_at = now + POLL.min(self.setup.suspect / 10);
+            if self.state.membership().is_successor() {
+                self.tell_members(To::Group(Role::Acceptor), flags::ASK, out);
+                if !core::mem::replace(&mut self.seat.has_introduced, true) {
+                    out.notice(Notice::Succeeds);
+                }
+            } else if self.identity.is_outsider {
+                out.send_flagged(To::Group(Role::Acceptor), flags::ASK, &Members::new_zeroed(), &[]);
+            } else {
+                self.ask_how_far(out); // the log may be of a level without lists
+            }
+        }
+        if self.identity.is_outsider {
+            out.arm(JOIN, self.seat.polls_at);
+        }
+    }
+
+    /// With each heartbeat. A clone that was started beside its original ends before it asks.
+    pub(super) fn ask_for_move(&mut self, now: Nanos, out: &mut Outbox) {
+        let is_alone = self.is_member() && !self.identity.is_outsider && !self.identity.is_contested(now);
+        let is_astray = is_alone && self.new_site(out).is_some();
+        self.seat.astray_since = is_astray.then(|| self.seat.astray_since.unwrap_or(now));
+        self.seat.asks_for_move =
+            self.seat.astray_since.is_some_and(|since| now >= since + self.setup.suspect);
+        if self.seat.asks_for_move {
+            self.report_seat(out);
+        }
+    }
+
+    /// Tells watchers and the leader where its configuration and the list differ.
+    pub(super) fn report_seat(&self, out: &mut Outbox) {
+        let Some(list) = self.state.membership().list().filter(|_| self.log_level >= level::SEATS) else {
+            return;
+        };
+        // A new log takes all founders. If they are a majority of the voters, the log is lost with their disks anyway.
+        let founders =
+            list.voters().filter(|node| node.since == 0 && self.setup.acceptors.contains(&node.id));
+        let could_found = !self.seat.names_founders && 2 * founders.count() <= list.voters().count();
+        let (host, [acceptor_port, proposer_port]) =
+            self.new_site(out).filter(|_| self.seat.asks_for_move).cloned().unwrap_or_default();
+        let report = SeatReport {
+            acceptor_port: acceptor_port.into(),
+            proposer_port: proposer_port.into(),
+            list_version: list.version.into(),
+            could_found: could_found.into(),
+            ..SeatReport::new_zeroed()
+        };
+        out.send(To::Group(Role::Proposer), &report, &[host.as_bytes()]);
+    }
+
+    fn new_site<'a>(&self, out: &'a Outbox) -> Option<&'a (String, [u16; 2])> {
+        out.host().whereabouts.as_ref()?.new_site(self.node().filter(|node| !node.seat.leaves())?)
+    }
+
+    fn node(&self) -> Option<&ListedNode> {
+        self.state.membership().list()?.node(self.setup.me.id)
+    }
+}

@@ -1,0 +1,123 @@
+//! Invariant 25: the failure tolerance that `paxos status` shows is true, and member changes keep the cluster serving.
+
+use super::World;
+use super::listening::Vantage;
+use crate::check::Checked;
+use crate::failure::hold;
+use crate::network::Who;
+use crate::process::{Actor, Process, RoleView};
+use crate::script::MemberStep;
+use paxos_core::protocol::Process as _;
+use wire::status::state;
+use wire::{ProcessStatus, Role, level};
+use zerocopy::FromZeros;
+
+impl World {
+    /// Stops as many servers as `paxos status` says may fail. In a settled cluster no more may.
+    pub(super) fn judge_tolerance(&mut self) -> Checked {
+        self.keep_lasting_faults()?;
+        let (serves, frontier) = (self.is_value_decided()?, self.frontier());
+        self.until(self.now + self.conditions.suspect, |_| false)?;
+        let (was_settled, before) = (self.is_settled(), self.true_tolerance(frontier));
+        let shown = self.listen(Vantage::Outside)?.tolerance(self.now).voters;
+        if serves
+            && was_settled
+            && self.is_settled()
+            && (frontier, before) == (self.frontier(), self.true_tolerance(frontier))
+        {
+            self.count("tolerance exact");
+            hold!(shown == before, Tolerance, "status shows a tolerance of {shown:?}, and it is {before:?}");
+        }
+        let Some(shown) = shown.filter(|_| self.serves_outsiders()) else { return Ok(()) };
+        let first = |server: &Process| {
+            server.roles().next().map(|role| Who { role: role.me.role, id: Some(role.me.id) })
+        };
+        let mut stopped: Vec<Who> = self.servers().filter_map(first).collect();
+        self.chance.shuffle(&mut stopped);
+        stopped.truncate(shown);
+        self.note("tolerance used up", &stopped);
+        stopped.iter().for_each(|who| self.pause(*who, 2 * self.call_time()));
+        let goes_on = self.is_value_decided()? || self.has_latent_problem()?;
+        hold!(
+            goes_on,
+            Tolerance,
+            "status says that {shown} may fail, and nothing is decided without {stopped:?}"
+        );
+        stopped.iter().for_each(|who| self.pause(*who, 0));
+        self.until(self.now + 2 * self.conditions.suspect, |_| false).map(drop)
+    }
+
+    /// Notes how the cluster stands with its present faults, which must last until the change is judged.
+    pub(super) fn probe(&mut self) -> Checked {
+        let (serves, frontier) = (self.is_value_decided()?, self.frontier());
+        self.until(self.now + self.conditions.suspect, World::has_caught_up)?;
+        self.health.probed = self.true_tolerance(frontier).filter(|_| serves);
+        Ok(())
+    }
+
+    /// A cluster that served at the probe still does. Only a removal may have lowered its tolerance.
+    pub(super) fn judge_change(&mut self) -> Checked {
+        let Some(before) = self.health.probed else { return Ok(()) };
+        self.count("change judged");
+        let awaits_save =
+            |role: RoleView<'_>| matches!(role.actor, Actor::Client(client) if client.awaits_save());
+        let serves = self.is_value_decided()? || self.alive().any(awaits_save);
+        hold!(serves, Tolerance, "the change has stopped the cluster:\n  {}", self.standing().join("\n  "));
+        let frontier = self.frontier();
+        let may_fall = matches!(self.members.step, Some(MemberStep::Remove(_)))
+            || !self.has_log_state(|log| log.level >= level::SEATS);
+        let is_kept = may_fall
+            || self
+                .until(self.now + self.call_time(), |world| world.true_tolerance(frontier) >= Some(before))?;
+        hold!(
+            is_kept,
+            Tolerance,
+            "the change has lowered the tolerance from {before} to {:?}",
+            self.true_tolerance(frontier)
+        );
+        Ok(())
+    }
+
+    /// Whether every packet arrives, and all servers that run have the whole log.
+    fn is_settled(&self) -> bool {
+        self.network.cuts.is_empty()
+            && self.network.islands.is_empty()
+            && self.has_caught_up()
+            && !self.is_reshuffling()
+    }
+
+    /// The processes with an acceptor or a proposer that are awake.
+    fn servers(&self) -> impl Iterator<Item = &Process> {
+        let awake =
+            self.running().map(|(_, process)| process).filter(|process| process.paused_until <= self.now);
+        awake.filter(|process| process.roles().any(|role| !role.me.role.is_guest()))
+    }
+
+    /// Tries every set of failures on the network as it is. It shares no code with the product's function.
+    fn true_tolerance(&self, frontier: u64) -> Option<usize> {
+        let (servers, list) = (self.servers().collect::<Vec<_>>(), self.member_list());
+        let voters = list.map_or(self.founders().len(), |list| list.voters().count());
+        let decides = |failed: &u32| {
+            let left = servers.iter().enumerate().filter(|(at, _)| failed & 1 << at == 0);
+            let roles = |role| {
+                let all = left.clone().filter_map(move |(_, server)| server.role(role));
+                all.filter(|one| list.is_none_or(|list| list.votes(one.me.id)))
+            };
+            roles(Role::Proposer).any(|leader| {
+                let votes = roles(Role::Acceptor)
+                    .filter(|one| self.are_linked(one.me, leader.me) && can_vote(*one, frontier));
+                2 * votes.count() > voters
+            })
+        };
+        let fatal = (0..1 << servers.len()).filter(|failed| !decides(failed));
+        (fatal.map(u32::count_ones).min()? as usize).checked_sub(1)
+    }
+}
+
+fn can_vote(role: RoleView<'_>, frontier: u64) -> bool {
+    let mut status = ProcessStatus::new_zeroed();
+    role.member().is_some_and(|acceptor| {
+        acceptor.status(u64::MAX, &mut status);
+        acceptor.complete_until() >= frontier && acceptor.blind_until() == 0 && !status.is(state::FULL)
+    })
+}
