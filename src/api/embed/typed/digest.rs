@@ -4,7 +4,7 @@
 //! such as zero or `None`, has the hash 0, and an empty field counts as absent.
 
 use super::json::{self, DEPTH_MAX, Form, chain};
-use super::shape::{Schema, Type, UnknownFields};
+use super::shape::{Field, Schema, Type, UnknownFields};
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Result};
 use sha2::{Digest, Sha256};
@@ -16,12 +16,12 @@ pub const SCHEME: u64 = u64::from_be_bytes(*b"rust-xx1");
 
 /// The digest that replicas compare. It leaves out the fields that the schema lacks or has retired.
 pub fn of_shape(state: &impl Serialize, schema: &Schema) -> Result<u64> {
-    state.serialize(StateHasher { schema: Some(schema), part: schema.resolve(&schema.state), depth: 0 })
+    state.serialize(StateHasher::new(schema, Purpose::Compare))
 }
 
-/// A hash of all data, in any order. A collection need not keep its order through a snapshot.
-pub fn of_content(state: &impl Serialize) -> Result<u64> {
-    state.serialize(StateHasher { schema: None, part: &Type::Any, depth: 0 })
+/// A hash of all data that a snapshot must restore, in any order. A collection need not keep its order.
+pub fn of_content(state: &impl Serialize, schema: &Schema) -> Result<u64> {
+    state.serialize(StateHasher::new(schema, Purpose::ReadBack))
 }
 
 /// The digest of release 0.4, which replicas compare until a shape is recorded.
@@ -30,9 +30,16 @@ pub fn of_json(state: &impl Serialize) -> Result<u64> {
     Ok(u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Purpose {
+    Compare,
+    ReadBack,
+}
+
 #[derive(Clone, Copy)]
 struct StateHasher<'a> {
-    schema: Option<&'a Schema>,
+    schema: &'a Schema,
+    purpose: Purpose,
     part: &'a Type,
     depth: usize,
 }
@@ -45,6 +52,9 @@ struct ItemHasher<'a> {
     count: usize,
     key: u64,
     hash: u64,
+    /// How many of the names that `Deserialize` takes are accounted for, and a hash of the other fields.
+    known_names: usize,
+    unknown_hash: u64,
 }
 
 fn of_bytes(bytes: &[u8]) -> u64 {
@@ -52,8 +62,12 @@ fn of_bytes(bytes: &[u8]) -> u64 {
 }
 
 impl<'a> StateHasher<'a> {
+    fn new(schema: &'a Schema, purpose: Purpose) -> StateHasher<'a> {
+        StateHasher { schema, purpose, part: schema.resolve(&schema.state), depth: 0 }
+    }
+
     fn at(self, part: &'a Type) -> StateHasher<'a> {
-        StateHasher { part: self.schema.map_or(part, |schema| schema.resolve(part)), ..self }
+        StateHasher { part: self.schema.resolve(part), ..self }
     }
 
     fn hash_part<T: Serialize + ?Sized>(self, part: &'a Type, value: &T) -> Result<u64> {
@@ -69,12 +83,21 @@ impl<'a> StateHasher<'a> {
 
     fn open(self, variant: Option<&'static str>) -> Result<ItemHasher<'a>> {
         let parent = variant.map_or(self, |variant| self.at(self.payload(variant)));
-        let is_ordered = self.schema.is_some() && !matches!(parent.part, Type::Set(_));
-        Ok(ItemHasher { parent, variant, is_ordered, count: 0, key: 0, hash: 0 })
+        let is_ordered = self.purpose == Purpose::Compare && !matches!(parent.part, Type::Set(_));
+        Ok(ItemHasher {
+            parent,
+            variant,
+            is_ordered,
+            count: 0,
+            key: 0,
+            hash: 0,
+            known_names: 0,
+            unknown_hash: 0,
+        })
     }
 }
 
-impl ItemHasher<'_> {
+impl<'a> ItemHasher<'a> {
     fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
         let hash = self.parent.hash_part(self.parent.part.element(self.count), value)?;
         self.add(if self.is_ordered { self.count as u64 } else { 0 }, hash);
@@ -82,15 +105,29 @@ impl ItemHasher<'_> {
     }
 
     fn field<T: Serialize + ?Sized>(&mut self, name: &str, value: &T) -> Result<()> {
-        let part = match (self.parent.part, self.parent.part.live_field(name)) {
-            (_, Some(field)) => &field.content,
-            (Type::Record(record), None) if record.others != UnknownFields::Kept => return Ok(()),
-            _ => &Type::Any,
+        let field = match self.parent.purpose {
+            Purpose::Compare => self.parent.part.live_field(name),
+            Purpose::ReadBack => self.note_field(name),
         };
-        if let hash @ 1.. = self.parent.hash_part(part, value)? {
-            self.add(of_bytes(name.as_bytes()), hash);
+        let is_unknown = field.is_none()
+            && matches!(self.parent.part, Type::Record(record) if record.others != UnknownFields::Kept);
+        if is_unknown && self.parent.purpose == Purpose::Compare {
+            return Ok(());
+        }
+        match self.parent.hash_part(field.map_or(&Type::Any, |field| &field.content), value)? {
+            0 => {}
+            hash if is_unknown => self.unknown_hash = chain(self.unknown_hash, hash),
+            hash => self.add(of_bytes(name.as_bytes()), hash),
         }
         Ok(())
+    }
+
+    fn note_field(&mut self, name: &str) -> Option<&'a Field> {
+        self.parent.part.fields()?.get(name).inspect(|field| self.known_names += 1 + field.aliases.len())
+    }
+
+    fn skip(&mut self, name: &str) {
+        self.note_field(name);
     }
 
     /// `side` is 0 for a key, and 1 for a value.
@@ -103,7 +140,12 @@ impl ItemHasher<'_> {
         (self.count, self.hash) = (self.count + 1, self.hash.wrapping_add(chain(key, value)));
     }
 
-    fn close(self) -> Result<u64> {
+    fn close(mut self) -> Result<u64> {
+        // A program drops a field on purpose with `skip_deserializing`. But if another field is never written,
+        // the two may be one field with two names.
+        if self.parent.part.fields().is_some_and(|fields| self.known_names < fields.len()) {
+            self.hash = self.hash.wrapping_add(self.unknown_hash);
+        }
         Ok(self.variant.map_or(self.hash, |variant| chain(of_bytes(variant.as_bytes()), self.hash)))
     }
 }

@@ -150,6 +150,8 @@ impl<'a> Writer<'a> {
 }
 
 impl Items<'_> {
+    fn skip(&mut self, _: &str) {}
+
     #[inline]
     fn begin(&mut self) -> usize {
         let start = self.writer.out.len();
@@ -435,6 +437,11 @@ macro_rules! compounds {
             fn $method<T: Serialize + ?Sized>(&mut self, $($name: &'static str,)? value: &T) -> Result<()> {
                 self.$write($($name,)? value)
             }
+
+            $(fn skip_field(&mut self, $name: &'static str) -> Result<()> {
+                self.skip($name);
+                Ok(())
+            })?
 
             #[inline]
             fn end(self) -> Result<$ok> {

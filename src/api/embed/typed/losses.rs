@@ -31,11 +31,14 @@ impl LossFinder<'_> {
     ) -> Result<Option<String>> {
         let (mut before, mut after) = (Census::new(), Census::new());
         self.count(&mut Reader::new(input), root, &mut before)?;
+        before.retain(|_, count| *count > 0);
         if before.is_empty() {
             return Ok(None);
         }
         let output = output()?;
         self.count(&mut Reader::new(&output), root, &mut after)?;
+        // A struct that writes a field without taking it has `skip_deserializing`, and drops it on purpose.
+        before.retain(|name, _| name.0.is_empty() || !after.contains_key(name));
         // A name with a known struct sorts last, and is the outermost of those that are lost with it.
         let lost = before.iter().rfind(|(name, count)| after.get(*name) < Some(count));
         Ok(lost.map(
@@ -78,8 +81,11 @@ impl LossFinder<'_> {
             self.count(reader, &field.content, census)?;
         } else if is_described && self.fits_recorded_shape || is_retired(self.retired, owner, &name) {
             reader.skip()?;
-        } else if self.count(reader, &Type::Any, census)? && !matches!(key[0], b'[' | b'{') {
-            *census.entry((owner, name)).or_default() += 1;
+        } else {
+            // Where the struct is known, its field stands for all the names within.
+            let within = if owner.is_empty() { &mut *census } else { &mut Census::new() };
+            let has_data = self.count(reader, &Type::Any, within)? && !matches!(key[0], b'[' | b'{');
+            *census.entry((owner, name)).or_default() += usize::from(has_data);
         }
         Ok(())
     }

@@ -110,7 +110,7 @@ pub struct Field {
     retired: bool,
     /// Other names of the same field. Each has an entry of its own, too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    aliases: Vec<String>,
+    pub aliases: Vec<String>,
 }
 
 impl Shape {

@@ -26,8 +26,9 @@ pub fn encode<S: Service>(state: S, schema: &Schema) -> std::result::Result<Vec<
     };
     let bytes = json::encode(&state, Form::Stored).or_else(|_| extended(&state))?;
     // A state without digests need not encode alike each time.
-    let expected = S::HAS_DIGEST.then(|| digest::of_content(&state)).transpose().map_err(unencodable)?;
-    let verify = |bytes: Vec<u8>| match read_back::<S>(&bytes, expected) {
+    let expected =
+        S::HAS_DIGEST.then(|| digest::of_content(&state, schema)).transpose().map_err(unencodable)?;
+    let verify = |bytes: Vec<u8>| match read_back::<S>(&bytes, schema, expected) {
         Ok(()) => Ok(bytes),
         Err(error) => Err(format!("the snapshot cannot be read back: {error}")),
     };
@@ -72,10 +73,10 @@ fn read<S: Service>(bytes: &[u8]) -> Result<S> {
         .map_or_else(|| json::decode(bytes), |text| S::deserialize(&mut Reader::new(text)))
 }
 
-fn read_back<S: Service>(bytes: &[u8], expected: Option<u64>) -> Result<()> {
+fn read_back<S: Service>(bytes: &[u8], schema: &Schema, expected: Option<u64>) -> Result<()> {
     let state = read::<S>(bytes)?;
     match expected {
-        Some(expected) if digest::of_content(&state)? != expected => Err(Error::custom(
+        Some(expected) if digest::of_content(&state, schema)? != expected => Err(Error::custom(
             "it restores another state. `Deserialize` must take all that `Serialize` writes; a field that is no \
              part of the state needs `#[serde(skip)]`",
         )),

@@ -109,6 +109,21 @@ fn a_save_fails_unless_it_restores_the_same_state() {
 }
 
 #[test]
+fn a_field_that_is_only_written_stops_neither_a_save_nor_a_start() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    struct Cached {
+        #[serde(alias = "former")]
+        count: u32,
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        name: String,
+        #[serde(skip_deserializing)]
+        cache: Option<Plain>,
+    }
+    let snapshot = save(Cached { count: 2, name: String::new(), cache: Some(Plain { count: 4 }) }).unwrap();
+    assert!(matches!(load(&snapshot), Ok(Cached { count: 2, cache: None, .. })));
+}
+
+#[test]
 fn loading_drops_only_what_is_empty_or_retired() {
     assert_eq!(load::<Plain>(r#"{"value":{"former":3,"retired":{"a":1},"empty":[]}}"#).unwrap().count, 3);
     assert!(load::<Plain>(r#"{"value":{"total":{"z":3}}}"#).unwrap_err().contains("`Plain.total`"));
