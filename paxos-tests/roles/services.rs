@@ -21,6 +21,19 @@ fn the_log_waits_for_a_service_that_is_down_while_another_saves() {
 }
 
 #[test]
+fn a_service_that_cannot_save_still_gets_calls_through_a_full_log() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas with request ids; {OPENING}; disk of replicas is full; \
+             client 12 submits 200 values of 1200 bytes; expect clients wait within 20s; pass 30s; \
+             replicas get 3 calls and reads; expect replicas answer within 60s; expect clients wait within 1s; \
+             disk of replicas has space; expect clients done within 20s"
+        )
+    };
+    sweep_and(2, script, |world| assert!(world.tally().contains_key("trimmed")));
+}
+
+#[test]
 fn a_replica_that_missed_a_deploy_stops_at_the_switch() {
     let script = |_| {
         format!(

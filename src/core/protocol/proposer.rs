@@ -541,7 +541,7 @@ impl Process for Proposer {
                 self.judge_self(now, out);
                 self.look_after_members(now, out);
                 if self.leads() && self.proposals.holds_clients {
-                    self.tell_retention(Role::Learner, out); // replicas may not hear the acceptors
+                    self.await_save(now, out);
                 }
                 out.arm(LOOK, now + self.election.period());
             }

@@ -31,6 +31,11 @@ impl Admission {
         unapplied < self.window
     }
 
+    /// A log at its bound takes few commands, and the one that repairs the state must not wait behind many.
+    pub fn narrow(&mut self) {
+        self.window = self.window.min(FIRST_WINDOW);
+    }
+
     /// The state machine has applied this many commands in this time.
     ///
     /// The window grows past its first size only while callers use it up, like that of TCP in RFC 7661.

@@ -179,8 +179,8 @@ impl Calls {
         let tick = briefing.tick.filter(|_| briefing.shape_need == ShapeNeed::Settled || !is_unused);
         let tick = tick.filter(|_| number <= latest.values - latest.former);
         let tick = tick.map(|(due, seen)| (due.max(submitted + TICK_PAUSE), seen));
-        (self.briefing, self.due_tick) =
-            (briefing, tick.filter(|(due, _)| now >= *due).map(|(_, seen)| seen));
+        self.briefing = briefing;
+        self.due_tick = tick.filter(|(due, _)| now >= *due).map(|(_, seen)| seen);
         tick.map(|(due, _)| due).filter(|due| now < *due)
     }
 
@@ -348,6 +348,9 @@ impl Calls {
         if self.briefing.shape_need != ShapeNeed::Settled {
             self.is_gated = true;
             return;
+        }
+        if client.awaits_save() {
+            self.admission.narrow();
         }
         let active = self.briefing.contract.as_ref().and_then(|contract| contract.active.as_ref());
         self.queued.take_while(|call, Command { id, bytes, is_validated }| {

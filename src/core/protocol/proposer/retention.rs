@@ -3,16 +3,24 @@
 use super::super::notice::Notice;
 use super::super::outbox::{Outbox, To};
 use super::{Nanos, Proposer};
-use crate::limits::ACCEPTORS_MAX;
+use crate::limits::{ACCEPTORS_MAX, MS};
 use wire::{Control, Pressure, Role};
 
-/// What each acceptor said last, and when.
-pub(super) type Pressures = [Option<(Pressure, Nanos)>; ACCEPTORS_MAX];
+/// A log at its bound still takes one batch in this time from the service that holds it. Its state may be
+/// one that cannot be saved, and only a command can repair that.
+const EXEMPTION_INTERVAL: Nanos = 1000 * MS;
+
+#[derive(Default)]
+pub(super) struct Pressures {
+    /// What each acceptor said last, and when.
+    heard: [Option<(Pressure, Nanos)>; ACCEPTORS_MAX],
+    next_exemption: Nanos,
+}
 
 impl Proposer {
     pub(super) fn hears_pressure(&mut self, now: Nanos, id: u16, pressure: &Pressure, out: &mut Outbox) {
         if let Some(acceptor) = self.acceptors.set.index(id) {
-            self.pressures[acceptor] = Some((*pressure, now));
+            self.pressures.heard[acceptor] = Some((*pressure, now));
             self.update_backpressure(now, out);
         }
     }
@@ -26,6 +34,15 @@ impl Proposer {
         if holds != core::mem::replace(&mut self.proposals.holds_clients, holds) && self.leads() {
             out.notice(if holds { Notice::AwaitsSave } else { Notice::SaveArrived });
             self.tell_retention(Role::Client, out);
+        }
+    }
+
+    /// A leader does this periodically while it holds clients back.
+    pub(super) fn await_save(&mut self, now: Nanos, out: &mut Outbox) {
+        self.tell_retention(Role::Learner, out); // replicas may not hear the acceptors
+        if now >= self.pressures.next_exemption {
+            self.pressures.next_exemption = now + EXEMPTION_INTERVAL;
+            self.proposals.exempt_instance = Some(self.proposals.proposed_until());
         }
     }
 
@@ -52,6 +69,11 @@ impl Proposer {
     /// Acceptors repeat themselves with each heartbeat. A few lost packets must not let clients through.
     pub(super) fn recent_pressures(&self, now: Nanos) -> impl Iterator<Item = &Pressure> {
         let since = now.saturating_sub(4 * self.setup.suspect);
-        self.pressures.iter().flatten().filter(move |(_, at)| *at >= since).map(|(pressure, _)| pressure)
+        self.pressures
+            .heard
+            .iter()
+            .flatten()
+            .filter(move |(_, at)| *at >= since)
+            .map(|(pressure, _)| pressure)
     }
 }

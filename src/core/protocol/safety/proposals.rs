@@ -97,6 +97,8 @@ pub struct Proposals {
     members: Option<MemberList>,
     /// The log is at its bound, and takes no entries of clients until a replica saves.
     pub holds_clients: bool,
+    /// Meanwhile this one instance takes entries of the replicas whose save is awaited.
+    pub exempt_instance: Option<u64>,
 }
 
 impl Proposals {
@@ -135,6 +137,7 @@ impl Proposals {
             reader: None,
             members: None,
             holds_clients: false,
+            exempt_instance: None,
         }
     }
 

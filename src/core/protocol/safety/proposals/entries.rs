@@ -12,11 +12,14 @@ impl EntryLog for Proposals {
 
     /// Appends an entry to the batch that is being filled.
     fn append(&mut self, entry: Entry<'_>) -> bool {
-        if !self.takes_new() || self.holds_clients && entry.client != MIGRATION {
+        if !self.takes_new() {
             return false;
         }
         let (header, tail) = (EntryHeader::of(&entry), tail(&entry));
         for _ in 0..2 {
+            if self.holds_clients && !self.is_exempt(entry.client) {
+                return false;
+            }
             if !self.open {
                 if !self.may_open(self.proposed_until) {
                     return false;
@@ -30,5 +33,19 @@ impl EntryLog for Proposals {
             self.close_batch();
         }
         unreachable!("an entry of a packet fits an empty batch");
+    }
+}
+
+impl Proposals {
+    /// Whether this client may add to the present batch although the log is at its bound.
+    #[cold]
+    fn is_exempt(&self, client: u16) -> bool {
+        let saved = &self.state.sessions.saved;
+        let is_awaited = |service| {
+            saved.of(service).any(|(replica, _)| replica == client)
+                && saved.of(service).all(|(_, until)| until <= saved.newest())
+        };
+        client == MIGRATION
+            || self.exempt_instance == Some(self.proposed_until) && saved.services().any(is_awaited)
     }
 }
