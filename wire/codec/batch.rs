@@ -209,7 +209,7 @@ impl<'a> Values<'a> {
 impl<'a> Iterator for Values<'a> {
     type Item = &'a [u8];
 
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Option<&'a [u8]> {
         let length = match &mut self.ends {
             None => memchr::memchr(b'\n', self.rest)?,

@@ -253,7 +253,7 @@ impl Client {
 
     /// Takes a whole value for which it [has room](Client::has_room_for). The value's end is listed, which
     /// takes two bytes and spares this process and every learner the search for newlines.
-    #[inline]
+    #[inline(always)]
     pub fn offer_listed(&mut self, value: &[u8]) {
         if self.fits_list(value) {
             self.ends.push((self.slots[self.slot(self.closed_until)].length + value.len() + 1) as u16);

@@ -50,7 +50,7 @@ impl RoundLimit {
 }
 
 /// The highest ballot that a packet names.
-#[inline]
+#[inline(always)]
 pub(super) fn ballot(packet: &Packet<'_>) -> Ballot {
     match packet.body {
         Body::Phase1a(body) => body.ballot.get(),

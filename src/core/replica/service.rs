@@ -308,7 +308,7 @@ impl<M: Machine> Service<M> {
         Ok(Ok(()))
     }
 
-    #[inline]
+    #[inline(always)] // A plain command then costs two comparisons and no call.
     fn run(
         &mut self,
         origin: &ValueOrigin,

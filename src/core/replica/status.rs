@@ -153,6 +153,12 @@ impl Replica {
         if let Some(action) = self.compare(now) {
             return Some(action);
         }
+        // These parts of the report change rarely, so they are not renewed for every call.
+        let report = &mut link.report.replica;
+        [report.newest, report.second, report.third] =
+            self.digests.recent(self.needs.active_shape().is_none());
+        link.comparison = self.comparison_report(now);
+        link.problem.clone_from(&self.save_problem);
         if self.needs.wants_time && self.level >= level::CONTROLS && self.clock.asks(now, log_id) {
             link.asks_clocks = Some(now);
             return Some(Action::Turn);
@@ -183,7 +189,6 @@ impl Replica {
             version: self.needs.version.max(self.needs.identity.lowest),
             clock_offset: self.needs.base.skew,
         };
-        let [newest, second, third] = self.digests.recent(self.needs.active_shape().is_none());
         let replica = ReplicaReport {
             applied: field(status.applied.unwrap_or_default()),
             saved: field(status.saved.unwrap_or_default()),
@@ -191,11 +196,8 @@ impl Replica {
             is_ready: status.is_ready.into(),
             lacks_time: status.lacks_time.into(),
             agreement: status.agreement as u8,
-            newest,
-            second,
-            third,
+            ..link.report.replica
         };
-        link.comparison = self.comparison_report(now);
         link.names_service = self.level >= level::MEMBERS;
         link.report = ServiceReport {
             replica,
@@ -205,9 +207,6 @@ impl Replica {
             highest: self.needs.identity.highest.into(),
             clock_offset_ns: status.clock_offset.into(),
         };
-        if link.problem != self.save_problem {
-            link.problem.clone_from(&self.save_problem);
-        }
         status
     }
 }

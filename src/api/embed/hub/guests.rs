@@ -68,8 +68,9 @@ impl LearnerSlot {
 
     /// Whether the handle waits, and the learner has something for it.
     pub fn has_news(&self, reactor: &mut Reactor) -> bool {
+        let Some(seen) = self.seen else { return false };
         let has_stopped = reactor.has_learner_stopped();
-        self.seen.zip(reactor.learner_mut()).is_some_and(|(seen, learner)| {
+        reactor.learner_mut().is_some_and(|learner| {
             has_stopped
                 || seen != LearnerSlot::progress(learner)
                 || learner.values().0.has_next(&ValueCursor::default())

@@ -14,7 +14,7 @@ use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::value_list::{ValueCursor, ValueOrigin};
 use paxos_core::replica::calls::{Calls, ReplyBatch};
-use paxos_core::replica::{Briefing, Replica, Status};
+use paxos_core::replica::{Replica, Status};
 use paxos_engine::reactor::Reactor;
 use std::mem;
 use std::ops::ControlFlow;
@@ -85,7 +85,10 @@ impl Applier {
             return false;
         }
         self.core.observe(learner);
-        let (now, briefing @ Briefing { status, .. }) = self.brief(shared, learner);
+        let now = shared.clock.now();
+        let briefing = self.core.brief(now, learner);
+        let status = briefing.status;
+        self.log_changes(status);
         let has_chore =
             learner.is_save_wanted() && !self.core.is_saving() || !learner.link().readings.is_empty();
         let (session, mut callers) = (*learner.session(self.id), shared.callers.lock());
@@ -114,7 +117,10 @@ impl Applier {
 
     /// Publishes the status, and what callers need to submit. Returns when a timer needs a tick.
     pub fn publish<M>(&mut self, shared: &Shared<M>, learner: &mut Learner) -> Option<Nanos> {
-        let (now, briefing @ Briefing { status, .. }) = self.brief(shared, learner);
+        let now = shared.clock.now();
+        let briefing = self.core.brief(now, learner);
+        let status = briefing.status;
+        self.log_changes(status);
         let due = shared.callers.lock().calls.brief(now, briefing, learner.session(self.id));
         let mut wakers = Vec::new();
         shared.signals.published(&status, &mut wakers);
@@ -122,11 +128,9 @@ impl Applier {
         due
     }
 
-    fn brief<M>(&mut self, shared: &Shared<M>, learner: &mut Learner) -> (Nanos, Briefing) {
-        let now = shared.clock.now();
-        let briefing = self.core.brief(now, learner);
-        advice::log_changes(self.id, mem::replace(&mut self.logged, briefing.status), briefing.status);
-        (now, briefing)
+    #[inline]
+    fn log_changes(&mut self, status: Status) {
+        advice::log_changes(self.id, mem::replace(&mut self.logged, status), status);
     }
 
     /// Gives callers all that is ready, and runs the closures of reads. Only the replica's thread may.

@@ -84,6 +84,7 @@ impl RangeSet {
         &self.ranges
     }
 
+    #[inline(always)]
     pub fn records(&self) -> heapless::Vec<RangeRecord, RANGES_MAX> {
         records(&self.ranges)
     }
@@ -103,8 +104,11 @@ pub fn first_ranges<const N: usize>(instances: impl Iterator<Item = u64>) -> hea
 }
 
 /// Ranges as a packet carries them.
+#[inline(always)] // Returning the vector would copy all of its capacity, for each vote.
 pub fn records(ranges: &[Range]) -> heapless::Vec<RangeRecord, RANGES_MAX> {
-    ranges.iter().take(RANGES_MAX).map(|range| RangeRecord::new(*range)).collect()
+    let mut records = heapless::Vec::new();
+    records.extend(ranges.iter().take(RANGES_MAX).map(|range| RangeRecord::new(*range)));
+    records
 }
 
 #[cfg(test)]

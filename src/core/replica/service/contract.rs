@@ -165,6 +165,7 @@ impl<M: Machine> Service<M> {
     }
 
     /// Applies a command under the recorded shape, which must exist.
+    #[inline(never)]
     pub(super) fn run_typed(
         &mut self,
         origin: &ValueOrigin,
