@@ -112,7 +112,9 @@ fn a_learner_waits_while_the_disk_under_its_output_is_full_and_can_be_ended_mean
     let mut learner = Proc::start_onto(&cluster.write("full", ""), &["learner", "1", conf], full.into());
     cluster.client(1, "x\n", &[]).succeeds();
     learner.says("stdout: No space left on device");
-    let ended = learner.terminates();
+    learner.signal(libc::SIGTERM);
+    let ended = learner.ends();
+    assert_eq!(ended.code, Some(75), "the output lacks a delivered value: {}", ended.stderr);
     assert_eq!(ended.stderr.matches("No space").count(), 1, "{}", ended.stderr);
 }
 

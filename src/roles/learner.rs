@@ -22,6 +22,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 use wire::Role;
 
+/// However short `suspect` is, a learner needs this long to find the cluster, and to hear of a trimmed log.
+const TIMEOUT_MIN: Nanos = 2000 * MS;
+
 #[derive(Args, Debug)]
 pub struct LearnerArgs {
     #[command(flatten)]
@@ -40,7 +43,8 @@ pub struct LearnerArgs {
     until_idle: Option<Duration>,
     /// Exit successfully after printing everything that was decided when the learner started
     ///
-    /// The exit status is 75 if values are missing, or if no leader confirms where the order ends. Without
+    /// The exit status is 75 if values are missing, or if no leader confirms where the order ends. The
+    /// learner waits for them as long as `suspect`, and at least 2 s. Without
     /// --from or --after it is 66 if earlier values are in the cluster before a migration.
     #[arg(long, conflicts_with = "until_idle")]
     until_now: bool,
@@ -50,7 +54,9 @@ pub struct LearnerArgs {
     /// Append to this file instead of stdout, and resume where it ends after a restart
     ///
     /// Each value is written once, also after a crash. FILE.position records how far the file goes,
-    /// so --from and --after count only at the first start. To rotate the file, rename it.
+    /// so --from and --after count only at the first start. To rotate the file, rename it. On a
+    /// full disk the learner waits. If you move the file away then, the next one begins with the rest
+    /// of the interrupted line.
     #[arg(long, value_name = "FILE")]
     output: Option<PathBuf>,
     /// Never make the cluster wait for this learner
@@ -108,7 +114,7 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
     let mut finish = Finish {
         idle: args.until_idle.map(clock::nanos),
         // With `--from oldest` the learner first waits half a second for the acceptors to say what they keep.
-        timeout: clock::nanos(conf.suspect) + if from.is_none() { 1000 * MS } else { 0 },
+        timeout: clock::nanos(conf.suspect).max(TIMEOUT_MIN) + if from.is_none() { 1000 * MS } else { 0 },
         last: None,
         asked: None,
         is_complete: false,
@@ -124,7 +130,9 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         let learner = reactor.learner_mut().filter(|_| is_finite);
         learner.map_or(NextTurn::Whenever, |learner| finish.turn(now, learner))
     });
-    let closed = reactor.take_output().map_or(Ok(0), Stdout::close);
+    let output = reactor.take_output();
+    let is_torn = output.as_ref().is_some_and(Stdout::is_torn);
+    let closed = output.map_or(Ok(0), Stdout::close);
     let end = end?;
     let surplus = closed.map_err(|error| {
         format!("cannot sync the file of --output, so its end may not be on disk: {error}; check the disk")
@@ -136,6 +144,12 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         || conf.continues && finish.is_complete && learner.sessions().lineage.is_empty();
     let (status, reason) = match (end, learner.omitted_log()) {
         (End::Role(stop), _) => return Err(CommandError::stopped(stop, explain(stop, args))),
+        _ if is_torn => (
+            ExitStatus::Incomplete,
+            "a signal ended the learner while stdout took no more, so the last line may be cut. With --output, \
+             the next run completes the file"
+                .into(),
+        ),
         _ if !is_finite => return roles::exit_code(end),
         (End::Command, _) if awaits_order => (
             ExitStatus::Incomplete,
@@ -244,6 +258,9 @@ fn idle_exit_code(end: End, lack: Lack, conf: &Path) -> Result<ExitCode, Command
 
         (End::Signal, Lack::Nothing | Lack::Leader) => {
             "a signal ended the learner before the leader confirmed that no value is missing".into()
+        }
+        (End::Signal, Lack::Instances { from, .. }) => {
+            format!("a signal ended the learner before it printed the values from instance {from} on")
         }
         (_, Lack::Instances { from, until }) => format!(
             "the values from instance {from} to {} are decided, but nobody sends them; run `paxos status {conf}` to \

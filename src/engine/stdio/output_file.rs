@@ -177,6 +177,21 @@ impl OutputFile {
         self.sync().map(|()| true)
     }
 
+    /// Notices that the file was removed while a write waited for space, as by a move to another disk. The
+    /// rest of the turn then goes to the file that has its name. Returns whether there is a new handle.
+    pub(super) fn follow_removal(&mut self) -> io::Result<bool> {
+        if self.file.metadata()?.nlink() > 0 {
+            return Ok(false);
+        }
+        self.file = open_output(&self.path)?;
+        self.record.inode = self.file.metadata()?.ino().into();
+        sync_parent(&fs::canonicalize(&self.path)?).map(|()| true)
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// Announces the output of a turn. Returns how many of its first bytes the file has already.
     pub(super) fn begin<'a>(&mut self, pieces: impl Iterator<Item = &'a [u8]>) -> io::Result<usize> {
         let before = self.repeated.start;

@@ -9,6 +9,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::fs::File;
 use std::io::{self, ErrorKind, IoSlice, Write};
 use std::os::fd::AsFd;
+use std::path::{self, Path};
 use std::time::Duration;
 
 /// How many pieces one write takes.
@@ -124,7 +125,7 @@ impl Stdout {
                     Ok(written) => {
                         IoSlice::advance_slices(&mut left, written);
                         if std::mem::take(&mut self.is_full) {
-                            log::info!(target: "paxos", "stdout has space again, so the learner continues");
+                            log::info!(target: "paxos", "{} has space again, so the learner continues", self.name());
                         }
                         continue;
                     }
@@ -134,8 +135,9 @@ impl Stdout {
                         if !std::mem::replace(&mut self.is_full, true) {
                             log::warn!(
                                 target: "paxos",
-                                "stdout: {error}; the learner is waiting for space, and then resumes where \
-                                 it stopped"
+                                "{}: {error}; the learner is waiting for space, and then resumes where \
+                                 it stopped",
+                                self.name()
                             );
                         }
                         FULL_DISK_PAUSE
@@ -144,7 +146,13 @@ impl Stdout {
                     Err(error) => return Err(error),
                 };
                 if !pause(again) {
+                    self.is_cut = true;
                     return Ok(Written::Interrupted);
+                }
+                if let Some(tracker) = &mut self.tracker
+                    && tracker.follow_removal()?
+                {
+                    self.file = tracker.handle()?;
                 }
             }
         }
@@ -153,6 +161,15 @@ impl Stdout {
     /// Makes the file of `--output` durable. Returns how many bytes it has after the last printed value.
     pub fn close(self) -> io::Result<u64> {
         self.tracker.map_or(Ok(0), |mut tracker| tracker.sync().map(|()| tracker.surplus()))
+    }
+
+    /// Whether a signal has interrupted a write that no later run will complete.
+    pub fn is_torn(&self) -> bool {
+        self.is_cut && self.tracker.is_none()
+    }
+
+    fn name(&self) -> path::Display<'_> {
+        self.tracker.as_ref().map_or(Path::new("stdout"), OutputFile::path).display()
     }
 
     fn means_closed(&self, error: &io::Error) -> bool {
@@ -236,6 +253,19 @@ mod tests {
             pauses < 3
         });
         assert_eq!((written.unwrap(), pauses), (Written::Interrupted, 3));
+        assert!(full.is_torn());
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_file_that_is_moved_off_a_full_disk_is_continued_under_its_name() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("order");
+        let format = paxos_core::protocol::safety::deliver::ValueFormat::Value;
+        let mut stdout = Stdout::to_file(OutputFile::open(&path, format, false).unwrap()).unwrap();
+        stdout.file = File::options().write(true).open("/dev/full").unwrap();
+        let written = stdout.write_all([&b"a\n"[..]].into_iter(), |_| std::fs::remove_file(&path).is_ok());
+        assert_eq!((written.unwrap(), std::fs::read(&path).unwrap()), (Written::All, b"a\n".into()));
     }
 
     #[test]
