@@ -44,7 +44,7 @@ pub struct TraceOptions {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TraceCounts {
     pub traced: u64,
-    /// Packets that are missing because the disk was too slow.
+    /// Packets that are missing because the disk was too slow, or because a write had failed.
     pub left_out: u64,
 }
 
@@ -158,7 +158,7 @@ impl PacketTrace {
         let snap = if bytes.len() <= SHORT { 0 } else { self.snap };
         let captured = if snap == 0 { HEADERS + bytes.len() } else { snap.min(HEADERS + bytes.len()) };
         let Some(block) = self.room(captured + PACKET_OVERHEAD) else {
-            self.counts.left_out += u64::from(!self.blocks.over);
+            self.counts.left_out += 1;
             return;
         };
         pcapng::packet(block, passage, bytes, snap, comment.as_ref().map_or("", Comment::text));
@@ -227,7 +227,7 @@ impl Drop for PacketTrace {
                 END_WAIT.as_secs()
             );
         }
-        if left_out > 0 {
+        if left_out > 0 && !self.blocks.over {
             log::warn!(
                 target: "paxos",
                 "the trace has {traced} packets and omits {left_out}, because the disk was too slow"

@@ -53,6 +53,8 @@ pub const HEADERS: usize = 28;
 const IPV6_MORE: usize = 20;
 /// Bytes of the longest comment. Longer ones are cut.
 pub const COMMENT_MAX: usize = 400;
+/// The comment of the statistics that end a trace early.
+pub const WRITE_FAILED: &str = "tracing stopped here: a write failed";
 /// The most bytes that a packet's block has beside the packet and its headers.
 pub const PACKET_OVERHEAD: usize = IPV6_MORE + 12 + 20 + 3 + 8 + 4 + (4 + COMMENT_MAX);
 /// Bytes of the longest block of statistics.

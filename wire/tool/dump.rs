@@ -64,6 +64,8 @@ pub trait Host {
     fn wait(&mut self) -> bool;
     /// Called whenever an input turns out to lack more packets, with all its gaps so far.
     fn note_gaps(&mut self, _name: &str, _gaps: CaptureGaps) {}
+    /// Called when the filter first leaves out a packet that it cannot judge.
+    fn note_doubt(&mut self) {}
     /// Called after the last packet, if the result omits something that could not be read.
     fn warn(&mut self, _sentence: &str) {}
 }
@@ -82,7 +84,11 @@ pub fn dump<W: Write>(
     let mut printer = Printer::new(options);
     while let Some((at, datagram)) = merge.next(host) {
         let file = merge.name(at);
+        let had_doubts = printer.selection.has_doubts();
         output.with(|text| printer.print(text, file, &datagram));
+        if !had_doubts && printer.selection.has_doubts() {
+            host.note_doubt();
+        }
         merge.reuse(datagram);
         if !output.flush_when_full() {
             break;

@@ -195,6 +195,7 @@ fn a_failed_write_ends_the_trace_and_nothing_else() {
     }
     trace.blocks.wait_until_written(Instant::now() + END_WAIT);
     assert!(trace.blocks.over && !read(&path).is_empty());
+    assert!(String::from_utf8_lossy(&fs::read(&path).unwrap()).contains(pcapng::WRITE_FAILED));
 }
 
 #[test]

@@ -18,7 +18,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, TryRecvError, sync_channel};
-use std::time::Instant;
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 /// Blocks of at least this many bytes bypass the cache. The filler is then a few percent at most.
 const DIRECT_MIN: usize = 64 << 10;
@@ -93,6 +93,8 @@ pub struct Writer {
     direct: Option<DirectFile>,
     /// The length of the whole blocks in `file`.
     length: usize,
+    /// Where the last of them begins.
+    last_block: usize,
     /// The length after which a new file begins.
     length_max: usize,
     /// The beginning of every file.
@@ -140,7 +142,7 @@ impl Writer {
                 (target, files)
             }
         };
-        Ok(Writer { path, file, direct, length: 0, length_max: options.bytes_max / 2, header })
+        Ok(Writer { path, file, direct, length: 0, last_block: 0, length_max: options.bytes_max / 2, header })
     }
 
     /// Starts the thread, which ends when the blocks are dropped and written.
@@ -168,9 +170,9 @@ impl Writer {
             }
         }
         if let Err(error) = result {
-            // A partly written block would be a damaged record.
-            if self.direct.is_some() {
-                let _ = self.file.set_len(self.length as u64);
+            if self.direct.is_some() && self.length > 0 {
+                // On a full disk the note takes the place of the last block.
+                let _ = self.note_failure(self.length).or_else(|_| self.note_failure(self.last_block));
             }
             log::warn!(
                 target: "paxos",
@@ -178,6 +180,15 @@ impl Writer {
                 self.path.display()
             );
         }
+    }
+
+    /// Cuts the file behind a whole block, and tells its readers that later packets are missing.
+    fn note_failure(&mut self, length: usize) -> io::Result<()> {
+        let mut note = Vec::new();
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        wire::pcapng::statistics(&mut note, now.as_nanos() as u64, 0, 0, wire::pcapng::WRITE_FAILED);
+        self.file.set_len(length as u64)?;
+        self.file.write_all_at(&note, length as u64)
     }
 
     /// `behind`: the disk is falling behind, so the block goes through the cache.
@@ -195,8 +206,9 @@ impl Writer {
             self.length = 0;
             self.write_header()?;
         }
+        let begin = self.length;
         if !direct {
-            return self.append(block.bytes());
+            return self.append(block.bytes()).map(|()| self.last_block = begin);
         }
         let mut filler = Vec::new();
         complete_sector(&mut filler, self.length);
@@ -204,14 +216,14 @@ impl Writer {
         if let Some(file) = &mut self.direct {
             file.write_all_at(block.bytes(), self.length as u64)?;
         }
-        self.length += block.len();
+        (self.last_block, self.length) = (begin, self.length + block.len());
         Ok(())
     }
 
     fn write_header(&mut self) -> io::Result<()> {
         let header = std::mem::take(&mut self.header);
         let result = self.append(&header);
-        self.header = header;
+        (self.header, self.last_block) = (header, self.length);
         result
     }
 

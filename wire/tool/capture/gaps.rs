@@ -12,6 +12,8 @@ pub struct CaptureGaps {
     pub unwritten: u64,
     /// How often a followed file was rotated again before its reader had opened it.
     pub overruns: u64,
+    /// The trace ends before its process did, because a write failed.
+    pub ends_early: bool,
 }
 
 impl CaptureGaps {
@@ -24,6 +26,7 @@ impl CaptureGaps {
             dropped: count("the kernel dropped ", " datagrams").unwrap_or(0),
             unwritten: count("", " packets are left out here").unwrap_or(0),
             overruns: 0,
+            ends_early: comment == wire::pcapng::WRITE_FAILED,
         }
     }
 }
@@ -37,13 +40,14 @@ impl std::ops::Add for CaptureGaps {
             dropped: self.dropped.saturating_add(other.dropped),
             unwritten: self.unwritten.saturating_add(other.unwritten),
             overruns: self.overruns.saturating_add(other.overruns),
+            ends_early: self.ends_early || other.ends_early,
         }
     }
 }
 
 impl fmt::Display for CaptureGaps {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let CaptureGaps { dropped, unwritten, overruns } = *self;
+        let CaptureGaps { dropped, unwritten, overruns, ends_early } = *self;
         let sentences = [
             (
                 dropped,
@@ -54,6 +58,7 @@ impl fmt::Display for CaptureGaps {
                 format!("the trace is missing {unwritten} of the packets, because its disk was too slow"),
             ),
             (overruns, "the file was rotated faster than it was read, so packets may be missing".into()),
+            (ends_early.into(), "the trace ends early, because a write failed, as on a full disk".into()),
         ];
         let sentences = sentences.into_iter().filter_map(|(count, sentence)| (count > 0).then_some(sentence));
         f.write_str(&sentences.collect::<Vec<_>>().join("; "))

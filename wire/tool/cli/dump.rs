@@ -200,6 +200,14 @@ impl<W: Write> Host for Patient<'_, W> {
         self.talk.note_gaps(name, gaps);
     }
 
+    fn note_doubt(&mut self) {
+        if self.is_endless {
+            say(
+                "the filters leave out sealed or truncated packets, which may match; the total follows after ^C",
+            );
+        }
+    }
+
     fn warn(&mut self, sentence: &str) {
         self.talk.warn(sentence);
     }

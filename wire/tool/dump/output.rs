@@ -94,6 +94,10 @@ impl<W> Host for OutputHost<'_, W> {
         self.host.note_gaps(name, gaps);
     }
 
+    fn note_doubt(&mut self) {
+        self.host.note_doubt();
+    }
+
     fn warn(&mut self, sentence: &str) {
         self.host.warn(sentence);
     }

@@ -37,6 +37,10 @@ impl<'a> Selection<'a> {
         result == FilterMatch::Yes
     }
 
+    pub fn has_doubts(&self) -> bool {
+        self.sealed + self.cut > 0
+    }
+
     /// Warns of the packets that were left out although they may match.
     pub fn report(&self, host: &mut dyn Host) {
         for (count, state, remedy) in [
