@@ -5,6 +5,7 @@ import collections
 import dataclasses
 import datetime
 import decimal
+import enum
 import fractions
 import functools
 import hashlib
@@ -12,6 +13,7 @@ import itertools
 import json
 import threading
 import types
+import typing
 import zoneinfo
 from collections import defaultdict
 
@@ -176,6 +178,57 @@ def test_a_snapshot_without_a_shape_shows_a_rename():
             holding(None).restore(data)
         (tidy := prepared(Tidy())).restore(data)
         assert old.split(".")[-1].encode() not in tidy.snapshot()
+
+
+def under_shape_of(active, release):
+    service = prepared(release())
+    service._keeper_.set_recorded(True, prepared(active())._keeper_.shape)
+    return service
+
+
+def test_retired_data_stays_until_a_release_deletes_it():
+    kinds = (
+        dataclasses.make_dataclass("Coin", ["cents"]),
+        collections.namedtuple("Note", "euros"),
+        enum.Enum("Side", "HEAD TAIL"),
+    )
+
+    class Second(Box):
+        service_retired, state_types = ("purse", "Coin", "Note", "Side"), kinds
+        purse = None
+
+    running, restarted, third = (under_shape_of(Second, one) for one in (Second, Second, Box))
+    running.purse = [kind(2) for kind in kinds]
+    for service in restarted, third:
+        service.restore(running.snapshot())
+    assert (restarted.purse, hasattr(third, "purse")) == (running.purse, False)
+    assert third.digest() == running.digest()
+    running.value = running.purse
+    with pytest.raises(ValueError, match="keep the class"):
+        third.restore(running.snapshot())
+
+
+class Order(typing.TypedDict):
+    count: int
+    parts: list["Order"]
+
+
+class Purchase(typing.TypedDict):
+    number: int
+    parts: list["Purchase"]
+
+
+def test_the_shape_has_the_keys_of_a_typed_dict_and_the_annotations_of_a_constructor():
+    class First(paxos.Service):
+        def __init__(self):
+            self.orders: list[Order] = []
+
+    class Second(paxos.Service):
+        def __init__(self):
+            self.orders: list[Purchase] = []
+
+    with pytest.raises(ValueError, match=r"the type of `orders` from .*count.* to .*number"):
+        under_shape_of(First, Second)
 
 
 class Ledger(paxos.Service):

@@ -115,16 +115,35 @@ def literal_attributes(kind: type, classes: Iterable[str]) -> dict[str, bool]:
     }
 
 
+def method_annotations(kind: Any) -> dict[str, str]:
+    """Returns annotations such as `self.jobs: list[Job]`, which Python itself discards."""
+    return {
+        part.target.attr: ast.unparse(part.annotation)
+        for method in _statements(kind)
+        if isinstance(method, ast.FunctionDef)
+        for part in ast.walk(method)
+        if isinstance(part, ast.AnnAssign)
+        and isinstance(part.target, ast.Attribute)
+        and ast.unparse(part.target.value) == "self"
+    }
+
+
+@functools.lru_cache(maxsize=1024)
+def _statements(kind: Any) -> list[ast.stmt]:
+    """Returns the body of one of the program's classes, if its source is at hand."""
+    if kind.__module__ in ("builtins", "enum", "typing", "paxos"):
+        return []
+    try:
+        definition: Any = ast.parse(textwrap.dedent(inspect.getsource(kind))).body[0]
+        return list(definition.body)
+    except (OSError, TypeError, SyntaxError, AttributeError):
+        return []
+
+
 @functools.lru_cache(maxsize=1024)
 def _assignments(kind: Any) -> dict[str, set[str]]:
     """Returns the variables from which each attribute is computed."""
-    if kind.__module__ in ("builtins", "enum", "typing", "paxos"):
-        return {}
-    try:
-        definition: Any = ast.parse(textwrap.dedent(inspect.getsource(kind))).body[0]
-        body = list(definition.body)
-    except (OSError, TypeError, SyntaxError, AttributeError):
-        return {}
+    body = list(_statements(kind))
     needs: dict[str, set[str]] = {}
     for statement in body:
         if isinstance(statement, ast.FunctionDef):

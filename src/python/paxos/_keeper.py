@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import dataclasses
 import hashlib
 import json
 from collections.abc import Callable, Iterable
@@ -68,7 +69,7 @@ class Keeper:
 
     def start_snapshot(self, service: Service) -> Callable[[BinaryIO], None]:
         """Copies the state. The result may run in any thread."""
-        schema = self._schema(service)
+        schema = self._snapshot_schema(service)
         attributes = self._stored(service, schema)
         if deleted := sorted(self._initial_prints.keys() - vars(service).keys()):
             attributes[DELETED] = deleted
@@ -84,13 +85,22 @@ class Keeper:
         return write
 
     def restore(self, service: Service, next_piece: Callable[[], bytes]) -> None:
-        schema = self._schema(service)
-        builders = _state.Builders(schema)
+        schema = self._snapshot_schema(service)
+        stand_ins = _state_shape.stand_ins(self._recorded or {}, schema.classes)
+        builders = _state.Builders(dataclasses.replace(schema, classes={**schema.classes, **stand_ins}))
         stored = {name: one for name, one in builders.read(next_piece).items() if name not in schema.dropped}
+        if stand_ins:
+            try:
+                _state.capture(stored, _state.Forms(schema))
+            except TypeError as error:
+                raise ValueError(
+                    f"the snapshot holds a {' or '.join(stand_ins)}, which the service does not know; keep the "
+                    "class until on_upgrade() has converted its objects"
+                ) from error
         initial = _state.read(self._initial, self._whole)
         for name in stored.pop(DELETED, ()):
             initial.pop(name, None)
-        missing = initial.keys() - stored.keys() - set(schema.dropped)
+        missing = initial.keys() - stored.keys() - {*schema.dropped, *schema.retired}
         if self._recorded is None and missing and (strangers := self.release.strangers(stored)):
             raise _state.renamed(min(strangers), min(missing))
         # An attribute that the snapshot lacks is new in this release, and gets its initial value.
@@ -127,7 +137,7 @@ class Keeper:
             new = self._added if awaits_upgrade else set()
             # on_upgrade() may still need what the release declares.
             needed = release.state.keys() | release.mentioned if awaits_upgrade else set()
-            return _state.Schema(release.classes, new, release.retired - needed, release.known)
+            return _state.Schema(release.classes, new, release.retired - needed, known=release.known)
         new = set(_state_shape.additions(recorded, release.state))
         dropped = {path for path, entry in recorded.items() if entry.get("retired")}
         dropped |= release.retired - recorded.keys() - new
@@ -139,7 +149,14 @@ class Keeper:
             new |= {path for path in self._added if path.partition(".")[0] not in recorded}
         else:
             dropped |= new & release.retired
-        return _state.Schema(release.classes, new, dropped, release.known)
+        return _state.Schema(release.classes, new, dropped, known=release.known)
+
+    def _snapshot_schema(self, service: Service) -> _state.Schema:
+        """Code may still use what it has retired, so that data stays until a release deletes it. Digests
+        leave it out, because a peer may run that release already."""
+        schema, own = self._schema(service), self.release.state
+        kept = {path for path in schema.dropped if own.get(path, {}).get("retired") and path not in schema.new}
+        return dataclasses.replace(schema, dropped={*schema.dropped} - kept, retired=kept)
 
     def _stored(self, service: Service, schema: _state.Schema) -> dict[str, Any]:
         stored = {name: one for name, one in self.attributes(service).items() if name not in schema.dropped}

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from ._classes import find_classes, hints_of
-from ._code import functions_in, helpers_of, literal_attributes, uses_of
+from ._code import functions_in, helpers_of, literal_attributes, method_annotations, uses_of
 from ._command_shape import describe_commands
 from ._state_shape import Description, Entry, describe_classes, describe_type, describe_value
 
@@ -110,7 +110,7 @@ class Release:
 def _own_hints(kind: type) -> dict[str, Any]:
     """Resolves each annotation by itself, because one may name what only a type checker imports."""
     hints = {}
-    for name, annotation in getattr(kind, "__annotations__", {}).items():
+    for name, annotation in {**method_annotations(kind), **getattr(kind, "__annotations__", {})}.items():
         holder = type("Holder", (), {"__annotations__": {name: annotation}, "__module__": kind.__module__})
         try:
             hints[name] = typing.get_type_hints(holder, localns=dict(vars(kind)))[name]

@@ -43,6 +43,8 @@ class Schema:
     """The active version lacks these, so they are left out while they have their defaults."""
     dropped: Collection[str] = ()
     """These are neither written nor read."""
+    retired: Collection[str] = ()
+    """These are written and read where they exist, so a record or a snapshot may lack them."""
     known: Collection[str] = ()
     """Names that the code assigns or `on_upgrade` uses, so a record may have them beside its fields."""
 
@@ -174,7 +176,10 @@ class Forms:
         kind, is_tuple = type(record), isinstance(record, tuple)
         if (key := (kind, *keys)) not in self._layouts:
             name, schema = self._name(kind), self._schema
-            present = dict.fromkeys([*fields_of(kind), *([] if is_tuple else keys)])
+            fields = (
+                one for one in fields_of(kind) if f"{name}.{one}" not in schema.retired or hasattr(record, one)
+            )
+            present = dict.fromkeys([*fields, *([] if is_tuple else keys)])
             names = tuple(one for one in present if f"{name}.{one}" not in schema.dropped)
             defaults = fixed_defaults(kind) if schema.new else {}
             new = {one: [value] for one, value in defaults.items() if f"{name}.{one}" in schema.new}
@@ -368,7 +373,7 @@ class Builders:
         unknown = [name for name in values if name not in fields and name not in schema.known]
         for name in [name for name in fields if name not in values]:
             path, make = f"{kind}.{name}", fields[name]
-            if path not in schema.dropped:
+            if path not in schema.dropped and path not in schema.retired:
                 if unknown and path not in schema.new:
                     raise renamed(f"{kind}.{unknown[0]}", path)
                 if make is None:

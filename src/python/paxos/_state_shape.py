@@ -5,6 +5,8 @@ A description has one entry for each attribute (`jobs`), class (`Job`), and fiel
 
 from __future__ import annotations
 
+import collections
+import dataclasses
 import enum
 import typing
 from collections.abc import Collection
@@ -30,7 +32,7 @@ class Entry(TypedDict, total=False):
 Description = dict[str, Entry]
 
 
-def describe_type(hint: Any) -> list[Any]:
+def describe_type(hint: Any, within: tuple[type, ...] = ()) -> list[Any]:
     origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
     if hasattr(hint, "__supertype__"):
         return describe_type(hint.__supertype__)
@@ -39,14 +41,17 @@ def describe_type(hint: Any) -> list[Any]:
     if origin is typing.Literal:
         return ["|", *([name] for name in sorted({type(one).__name__ for one in arguments}))]
     if origin in UNIONS:
-        return ["|", *map(describe_type, arguments)]
+        return ["|", *(describe_type(one, within) for one in arguments)]
     if hint is ...:
         return ["..."]
     if origin in (Any, object) or not isinstance(origin, type) or origin.__module__ == "collections.abc":
         return []
-    if not arguments and issubclass(origin, dict):  # such as a TypedDict
+    if hasattr(origin, "__required_keys__") and origin not in within:
+        keys = sorted(hints_of(origin).items())
+        return ["TypedDict", *([name, describe_type(one, (*within, origin))] for name, one in keys)]
+    if not arguments and issubclass(origin, dict):
         return [origin.__name__ if origin.__module__ == "collections" else "dict"]
-    return [origin.__name__, *map(describe_type, arguments)]
+    return [origin.__name__, *(describe_type(one, within) for one in arguments)]
 
 
 def describe_value(value: object, classes: Classes) -> Entry:
@@ -99,6 +104,8 @@ def check(recorded: Description, own: Description, mentioned: Collection[str]) -
             change = f"the type of `{path}` from {_text(before)} to {_text(after)}"
             raise ValueError(f"this release changes {change}. {_keep(path)}")
         elif "default" in old and new.get("default", old["default"]) != old["default"]:
+            if "type" not in old:
+                raise ValueError(f"this release changes the value of `{path}`. Keep it, and append new members")
             raise ValueError(
                 f"this release changes the initial value or default of `{path}`, so a replay would give "
                 "another state. Keep it, and let on_upgrade() or the commands of a new version set the value"
@@ -112,6 +119,30 @@ def additions(recorded: Description, own: Description) -> list[str]:
     """Returns what is new, except for the fields of new classes."""
     new = (path for path in own if path not in recorded)
     return [path for path in new if "." not in path or path.partition(".")[0] in recorded]
+
+
+def stand_ins(recorded: Description, own: Classes) -> Classes:
+    """Returns a substitute for each retired class that this release has deleted, because retired data must
+    be read before it can be dropped."""
+    made: Classes = {}
+    for name in recorded.keys() - own.keys():
+        family = recorded[name].get("type") if "." not in name and "initial" not in recorded[name] else None
+        if family == ["enum"]:
+            made[name] = _AnyMember
+        elif family == ["named tuple"]:
+            fields = [path.partition(".")[2] for path in recorded if path.startswith(f"{name}.")]
+            made[name] = collections.namedtuple(name, fields, defaults=[None] * len(fields))
+        elif family:
+            made[name] = dataclasses.make_dataclass(name, [], eq=False)
+    return made
+
+
+class _AnyMember(enum.Enum):
+    ANY = 0
+
+    @classmethod
+    def _missing_(cls, value: object) -> _AnyMember:
+        return cls.ANY
 
 
 def _keep(path: str) -> str:
@@ -129,6 +160,10 @@ def _fits(old: list[Any], new: list[Any]) -> bool:
         return all(_fits(member, new) for member in old[1:])
     if new[0] == "|":
         return any(_fits(old, member) for member in new[1:])
+    if old[0] == new[0] == "TypedDict":
+        return all(any(_fits(key, other) for other in new[1:]) for key in old[1:])
+    if "TypedDict" in (old[0], new[0]):
+        return "dict" in (old[0], new[0])
     is_bare = 1 in (len(old), len(new))
     return old[0] == new[0] and (is_bare or (len(old) == len(new) and all(map(_fits, old[1:], new[1:]))))
 
