@@ -88,6 +88,7 @@ types! {
     enum FewerCommands<D> { Deposit(D) }
     enum RenamedCommand { #[serde(rename = "Deposit")] Pay { #[serde(rename = "amount")] sum: u64, #[serde(default = "number::<1>")] tip: u64 }, Close }
     #[serde(tag = "type")] enum Tagged<D> { Deposit(D) }
+    #[serde(untagged)] enum Untagged<D> { Deposit(D) }
     #[serde(tag = "type")] enum MoreTagged { Deposit(Deposit), Bonus { amount: u64 } }
 
     struct Deposit<A = u64, const TIP: u64 = 1> { amount: A, #[serde(default = "number::<TIP>")] tip: u64 }
@@ -306,7 +307,7 @@ fn a_harmful_release_is_refused_with_its_disk_with_a_peers_state_and_in_a_replay
 }
 
 #[test]
-fn a_replica_stops_at_a_command_whose_change_the_shape_cannot_show() {
+fn the_shape_shows_the_variants_and_arguments_of_a_tagged_command() {
     release!(Old, command Tagged<Deposit>);
     release!(Wider, command MoreTagged; const VERSIONS: Versions = 1..=2;);
     release!(Renamed, command Tagged<WithGratuity>);
@@ -318,8 +319,36 @@ fn a_replica_stops_at_a_command_whose_change_the_shape_cannot_show() {
     ));
     bank.tellers[0] = None;
     bank.serve();
-    bank.refuses(0, start::<Renamed>, "no field takes `tip`");
+    bank.refuses(0, start::<Renamed>, "`command.type.Deposit.tip` is removed or renamed");
     bank.deploy(0, start::<Old>);
+}
+
+#[test]
+fn a_replica_stops_at_a_command_whose_change_the_shape_cannot_show() {
+    release!(Old, command Untagged<Deposit>);
+    release!(Wider, command Untagged<WithFee>; const VERSIONS: Versions = 1..=2;);
+    release!(Renamed, command Untagged<WithGratuity>);
+    let mut bank = Bank::of(start::<Old>, json!({"amount": 10, "tip": 1}));
+    bank.tellers[0] = None;
+    bank.serve();
+    bank.refuses(0, start::<Renamed>, "no field takes `tip`");
+    bank.deploy(0, start::<Wider>);
+    bank.total = bank.teller(0).send(&json!({"amount": 1, "fee": 100})).unwrap();
+    for at in 1..3 {
+        bank.refuses(at, start::<Old>, "no field takes `fee`");
+        bank.restart(at, start::<Wider>);
+    }
+    bank.serve();
+}
+
+#[test]
+fn a_release_with_another_initial_value_takes_a_state_but_replays_no_log() {
+    release!(Second, state Books<Account<u64>>; const VERSIONS: Versions = 1..=2;);
+    let mut bank = Bank::new();
+    bank.deploy(0, start::<Second>);
+    (0..3).for_each(|at| bank.lose_disk(at));
+    bank.refuses(0, start::<Second>, "the initial value of `state.books.main.balance`");
+    bank.deploy(0, start::<First>);
 }
 
 #[test]

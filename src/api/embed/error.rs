@@ -197,8 +197,8 @@ impl Failure {
     pub(super) fn diverged(position: Position, directory: &Path) -> Failure {
         let sentence = format!(
             "after the command at {position} the state differs from that of a majority of the replicas, so the state \
-             machine is not deterministic. {} keeps it as `snapshot.diverged`; to rejoin, start with an empty directory \
-             and state",
+             machine is not deterministic, a read has changed the state, or a new release behaves differently before \
+             its upgrade. {} keeps it as `snapshot.diverged`; to rejoin, start with an empty directory and state",
             directory.display()
         );
         Failure { position: Some(position), ..Failure::new(FailureKind::Diverged, sentence) }

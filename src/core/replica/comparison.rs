@@ -20,6 +20,8 @@ const PAUSE_FACTOR: u64 = 3;
 const PAUSE_MAX: Nanos = 5_000 * MS;
 /// A digest that takes longer needs a copy that a node's reactor should not wait for.
 const SLOW: Nanos = 20 * MS;
+/// A state at rest is compared again after this long at the earliest, because a read may have changed it.
+const REPEAT: Nanos = 10_000 * MS;
 /// Watchers hear of a state that was not compared for this long, plus a few intervals.
 const PATIENCE: Nanos = 60_000 * MS;
 
@@ -130,6 +132,14 @@ impl Replica {
             (self.phase, self.prefix.until) = (Phase::Diverged, None);
             let last = self.prefix.last.expect("it has a digest");
             return Some(Action::Quarantine { last, differs_after: digests.compared });
+        }
+        let is_old = now >= self.comparison.not_before + REPEAT + INTERVAL_FACTOR * self.digests.interval;
+        if is_old
+            && self.comparison.duration.is_some()
+            && !self.comparison.is_running()
+            && self.rollout.has_peers()
+        {
+            self.digests.ask_again();
         }
         self.digests.turn(now, self.settled());
         if self.needs.contract.is_some() {

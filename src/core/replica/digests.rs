@@ -100,7 +100,13 @@ impl Digests {
         (self.is_due, self.shift) = (false, (self.shift + 1).min(u64::BITS - 1));
     }
 
+    /// Makes a state at rest due once more.
+    pub fn ask_again(&mut self) {
+        self.asked = None;
+    }
+
     pub fn add(&mut self, last: Position, digest: u64) {
+        self.own.retain(|(after, _)| *after != last);
         self.own.truncate(KEPT - 1);
         self.own.push_front((last, digest));
         self.is_news = true;

@@ -82,6 +82,8 @@ pub struct Service<M> {
     contract: Option<Arc<Contract>>,
     /// A running hash of which commands took effect since the first shape was recorded.
     outcomes: u64,
+    /// The state does not come from this release's initial state.
+    is_restored: bool,
     /// It has a name, and has restored a state without one.
     has_taken_name: bool,
     /// That state has a shape, so the name holds only from a [`ShapeNote::TakesName`] on.
@@ -150,6 +152,7 @@ impl<M: Machine> Service<M> {
             callback: Callback::Apply,
             contract: None,
             outcomes: 0,
+            is_restored: false,
             has_taken_name: false,
             awaits_name: false,
         };
@@ -287,8 +290,17 @@ impl<M: Machine> Service<M> {
         let hash = id.and(self.active_shape()).map(|active| active.rules.identify(command).to_be_bytes());
         let essence = hash.as_ref().map_or(command, |hash| hash);
         let look_up = |id| match self.replies.look_up(id, essence, self.now) {
-            // The first try may have come before the first shape.
-            Lookup::Reused => self.replies.look_up(id, command, self.now),
+            // The first try may have come before the first shape, or before an upgrade.
+            Lookup::Reused => {
+                let former = self
+                    .active_shape()
+                    .into_iter()
+                    .flat_map(|active| active.rules.former_identities(command));
+                former
+                    .map(|hash| self.replies.look_up(id, &hash.to_be_bytes(), self.now))
+                    .find(|found| matches!(found, Lookup::Replied(_)))
+                    .unwrap_or_else(|| self.replies.look_up(id, command, self.now))
+            }
             found => found,
         };
         match id.map_or(Lookup::New, look_up) {

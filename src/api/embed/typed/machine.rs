@@ -42,11 +42,12 @@ enum ActiveSchema {
 impl<S: Service> Typed<S> {
     /// `state` is the state before the first command, and must be the same on every replica.
     pub fn new(state: S) -> Typed<S> {
+        let shape = trace::shape_with_start(&state);
         Typed {
             state,
             timers: Timers::default(),
             version: *S::VERSIONS.start(),
-            shape: trace::shape_of::<S>(),
+            shape,
             active: ActiveSchema::Nothing,
         }
     }

@@ -40,7 +40,7 @@ pub enum Recorded<'a> {
     Shape(&'a str),
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Schema {
     language: String,
     pub commands: Type,
@@ -48,6 +48,9 @@ pub struct Schema {
     /// What [`Type::Ref`] refers to.
     #[serde(default)]
     types: Vec<Type>,
+    /// The JSON of the state before the first command, if it is short. Python records that in its own way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    initial: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

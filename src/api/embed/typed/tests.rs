@@ -145,6 +145,30 @@ fn a_digest_ignores_the_order_of_sets_and_maps_and_nothing_else() {
 }
 
 #[test]
+fn a_tagged_command_gains_an_argument_like_any_other() {
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[serde(tag = "op")]
+    enum Narrow {
+        Pay { host: IpAddr, tree: Tree },
+    }
+    #[derive(Clone, Debug, Serialize, Deserialize)]
+    #[serde(tag = "op")]
+    enum Wide {
+        Pay { host: IpAddr, tree: Tree, tip: Option<u8> },
+    }
+    let (mut narrow, mut wide) = (holder::<Narrow>(None), holder::<Wide>(None));
+    let rules = adopt(&mut wide, Some(narrow.command_shape().unwrap().text().as_bytes())).unwrap().unwrap();
+    let [former, free, costly] = ["", r#","tip":null"#, r#","tip":9"#]
+        .map(|tip| format!(r#"{{"op":"Pay","host":"::1","tree":"Leaf"{tip}}}"#).into_bytes());
+    assert_eq!((rules.admit(&free), rules.conform(&costly)), (Ok((&former).into()), Ok((&former).into())));
+    assert!(String::from_utf8(rules.admit(&costly).unwrap_err()).unwrap().contains("`tip` is new"));
+    let is_retry = |command: Vec<u8>| rules.former_identities(&command).contains(&rules.identify(&former));
+    assert_eq!([free, costly].map(is_retry), [true, false]);
+    let refusal = adopt(&mut narrow, Some(wide.command_shape().unwrap().text().as_bytes())).err().unwrap();
+    assert!(refusal.contains("`command.op.Pay.tip` is removed"), "{refusal}");
+}
+
+#[test]
 fn commands_take_the_recorded_form_behind_validating_and_recursive_types() {
     #[derive(Clone, Debug, Serialize, Deserialize)]
     struct Route<Leg> {

@@ -149,6 +149,7 @@ impl<M: Machine> Service<M> {
         let Bookkeeping { label, now, timers, replies, timeline, .. } = bookkeeping;
         self.has_taken_name = label.name != self.identity.name;
         self.awaits_name = self.has_taken_name && self.active_shape().is_some();
+        self.is_restored = true;
         match self.machine.timers() {
             Some(own) => *own = timers,
             None if timers.is_empty() => {}

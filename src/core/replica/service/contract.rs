@@ -38,6 +38,14 @@ pub trait CommandRules: Send + Sync {
     fn outcome(&self, reply: &[u8]) -> CommandOutcome;
     /// A hash that is the same for all spellings of a command, by which a retry is recognized.
     fn identify(&self, command: &[u8]) -> u64;
+    /// What that hash may have been in a version whose command had fewer arguments.
+    fn former_identities(&self, _command: &[u8]) -> Vec<u64> {
+        Vec::new()
+    }
+    /// Why this release must not apply the log from its beginning, if the recorded shape is the first.
+    fn replay_problem(&self) -> Option<&str> {
+        None
+    }
     /// Only digests of the same scheme can be compared.
     fn digest_scheme(&self) -> u64;
 }
@@ -111,7 +119,11 @@ impl<M: Machine> Service<M> {
         // A restore gives the tick another position, but keeps its session and its sequence number.
         let here = tick.session.wrapping_add(tick.sequence);
         let origin = self.active_shape().map_or(here, |active| active.origin);
-        self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes: self.outcomes }))
+        let is_replay = self.active_shape().is_none() && !self.is_restored;
+        self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes: self.outcomes }))?;
+        let problem =
+            self.active_shape().filter(|_| is_replay).and_then(|active| active.rules.replay_problem());
+        problem.map_or(Ok(()), |problem| Err(Unsupported::Release(problem.into())))
     }
 
     /// Commands are addressed to the name, so each release can apply only those on its side of the tick that
@@ -176,11 +188,12 @@ impl<M: Machine> Service<M> {
         let active = self.contract.as_ref().and_then(|contract| contract.active.as_ref());
         let rules = &active.expect("the caller has checked it").rules;
         let validation = validation.filter(|validation| validation.is_for(self.identity.name));
-        let stop = |reason: &str| Err(undecodable(origin.position, reason));
+        let stop = |reason: &str| {
+            Err(undecodable(origin.position, validation.map_or(0, |mark| mark.highest), reason))
+        };
         let outcome = match rules.conform(command) {
             Ok(command) => {
-                // A later release ignores its own additions until the upgrade, so those may be dropped.
-                if validation.is_some_and(|validation| validation.highest <= self.identity.highest)
+                if validation.is_some()
                     && let Some(loss) = rules.find_loss(&command)
                 {
                     return stop(&loss);
@@ -223,10 +236,11 @@ impl ShapeRecord {
 }
 
 #[cold]
-fn undecodable(position: Position, reason: &str) -> Unsupported {
+fn undecodable(position: Position, version: u32, reason: &str) -> Unsupported {
     let sentence = format!(
         "another release of this service has accepted the command at {position}, and this release cannot decode \
-         it ({reason}). The replica stops instead of skipping it. Start a release that decodes the command"
+         it ({reason}). The replica stops instead of skipping it. Start a release that decodes the command, \
+         such as its sender, whose highest version is {version}"
     );
     Unsupported::Release(sentence.into())
 }

@@ -1,6 +1,7 @@
 //! Which differences between a recorded shape and that of a release would lose data.
 
 use super::{RUST, Schema, Type};
+use serde_json::Value;
 use std::collections::HashSet;
 use std::ptr;
 
@@ -14,6 +15,50 @@ pub fn check(recorded: &Schema, own: &Schema) -> Result<(), String> {
         )?;
     }
     Ok(())
+}
+
+/// Describes a changed initial value. It harms only a replica that applies the log from its beginning.
+pub fn find_other_start(recorded: &Schema, own: &Schema) -> Option<String> {
+    let [before, now] = [recorded, own].map(|schema| serde_json::from_str(schema.initial.as_ref()?).ok());
+    let path = find_difference(recorded, &recorded.state, &before?, &now?)?;
+    Some(format!(
+        "this release has changed the initial value of `state{path}`, so a replay of the log would give another \
+         state. Start it while another replica runs, or put the former value back and set the new one in `on_upgrade`"
+    ))
+}
+
+/// Returns the path of a part that differs. Fields that the recorded shape lacks do not count.
+fn find_difference(schema: &Schema, part: &Type, before: &Value, now: &Value) -> Option<String> {
+    let part = schema.resolve(part);
+    let within = |step: String, part, before, now| Some(step + &find_difference(schema, part, before, now)?);
+    match (part, before, now) {
+        (Type::Option(inner), ..) if !matches!(schema.resolve(inner), Type::Option(_)) => {
+            find_difference(schema, inner, before, now)
+        }
+        (Type::Set(_), Value::Array(before), Value::Array(now)) => {
+            let is_kept =
+                |old| now.iter().any(|new| within(String::new(), part.element(0), old, new).is_none());
+            (before.len() != now.len() || !before.iter().all(is_kept)).then(String::new)
+        }
+        (_, Value::Array(before), Value::Array(now)) if before.len() == now.len() => {
+            (0..now.len()).find_map(|at| within(format!("[{at}]"), part.element(at), &before[at], &now[at]))
+        }
+        (Type::Map(parts), Value::Object(old), Value::Object(new)) if old.len() == new.len() => {
+            old.iter().find_map(|(key, value)| within(format!("[{key}]"), &parts[1], value, &now[key]))
+        }
+        (Type::Record(_) | Type::Choice(_) | Type::Any, Value::Object(old), Value::Object(_)) => {
+            old.iter().find_map(|(name, value)| {
+                let content = part.live_field(name).map(|field| &field.content);
+                within(
+                    format!(".{name}"),
+                    content.or(part.is_opaque().then_some(&Type::Any))?,
+                    value,
+                    &now[name],
+                )
+            })
+        }
+        _ => (before != now).then(String::new),
+    }
 }
 
 struct ChangeFinder<'a> {

@@ -14,6 +14,8 @@ use std::sync::Arc;
 
 /// Deeper parts of a command stay as they are.
 const DEPTH_MAX: usize = 128;
+/// A retry is recognized if its command has gained at most this many arguments since the first try.
+const ADDED_ARGUMENTS_MAX: usize = 8;
 
 /// See [`paxos_core::replica::service::Machine::adopt_shape`].
 pub fn adopt(
@@ -36,6 +38,7 @@ pub fn adopt(
     Ok(Some(Box::new(JsonRules {
         needs_validation: schema.is_none() || !own.is_exact(),
         may_ignore_data: is_opaque && own.schema.language == RUST,
+        replay_problem: schema.as_ref().and_then(|schema| changes::find_other_start(schema, &own.schema)),
         recorded: schema.filter(|schema| text != own.text || schema.contains(&schema.commands, has_retired)),
         name: machine.service_name().map(String::from),
         digest_scheme: machine.digest_scheme(),
@@ -51,6 +54,7 @@ struct JsonRules {
     needs_validation: bool,
     /// Serde skips unknown fields, also where the shape does not describe them.
     may_ignore_data: bool,
+    replay_problem: Option<String>,
     digest_scheme: u64,
 }
 
@@ -89,6 +93,18 @@ impl CommandRules for JsonRules {
         json::hash_unordered(command)
     }
 
+    fn former_identities(&self, command: &[u8]) -> Vec<u64> {
+        let first = self.body(command).map(<[u8]>::to_vec);
+        let schema = &self.own.schema;
+        let bodies =
+            std::iter::successors(first, |body| without_last_default(schema, &schema.commands, body));
+        bodies.take(ADDED_ARGUMENTS_MAX + 1).map(|body| self.identify(&self.addressed(body))).collect()
+    }
+
+    fn replay_problem(&self) -> Option<&str> {
+        self.replay_problem.as_deref()
+    }
+
     fn digest_scheme(&self) -> u64 {
         self.digest_scheme
     }
@@ -100,18 +116,20 @@ impl JsonRules {
         let Some(recorded) = &self.recorded else { return Ok(command.into()) };
         let Some(body) = self.body(command) else { return Ok(command.into()) };
         let rewriter = Rewriter { recorded, own: &self.own.schema, direction };
-        match (rewriter.value(body, [&recorded.commands, &rewriter.own.commands], 0), &self.name) {
-            (Ok(None), _) => Ok(command.into()),
-            (Ok(Some(body)), None) => Ok(body.into()),
-            (Ok(Some(body)), Some(name)) => {
-                Ok([format!("[\"{name}\",").as_bytes(), &body, b"]"].concat().into())
-            }
-            (Err(reason), _) => {
+        match rewriter.value(body, [&recorded.commands, &rewriter.own.commands], 0) {
+            Ok(None) => Ok(command.into()),
+            Ok(Some(body)) => Ok(self.addressed(body).into()),
+            Err(reason) => {
                 let mut reply = Vec::new();
                 refuse(&mut reply, MALFORMED, &reason);
                 Err(reply)
             }
         }
+    }
+
+    fn addressed(&self, body: Vec<u8>) -> Vec<u8> {
+        let Some(name) = &self.name else { return body };
+        [format!("[\"{name}\",").as_bytes(), &body, b"]"].concat()
     }
 
     /// A command without its address, if it is valid JSON and meant for this service.
@@ -141,7 +159,11 @@ impl Rewriter<'_> {
             (Type::Option(before), Type::Option(now), _) => self.value(text, [before, now], depth + 1),
             (Type::List(_) | Type::Set(_) | Type::Tuple(_), _, Some(b'[')) => self.array(text, types, depth),
             (Type::Map(_) | Type::Record(_) | Type::Choice(_), _, Some(b'{')) => {
-                self.object(text, types, depth)
+                let new = self.object(text, types, depth)?;
+                match types.map(|part| tagged_arguments(part, text)) {
+                    [Some(before), Some(now)] => self.value(text, [before, now], depth + 1),
+                    _ => Ok(new),
+                }
             }
             (Type::Choice(_), _, Some(b'"')) if self.own.language == RUST => {
                 self.member((text, b"null"), types, depth).map(|_| None)
@@ -179,7 +201,10 @@ impl Rewriter<'_> {
                 value => items.push([key, b":", value].concat()),
             }
         }
-        if let ([Type::Record(before), Type::Record(now)], Direction::FromLog) = (types, self.direction) {
+        if let ([Type::Record(before), Type::Record(now)], Direction::FromLog) = (types, self.direction)
+            && before.others != UnknownFields::Kept
+        // A field may have come under an unknown alias.
+        {
             let is_given = |name: &String| members.iter().any(|(key, _)| json::name(key) == **name);
             for (name, field) in before.fields.iter().filter(|(_, field)| !field.retired) {
                 // A field with aliases counts under the first of its names.
@@ -220,6 +245,7 @@ impl Rewriter<'_> {
             (Some(retired), _) if is_default(value, retired) => Ok(Some(Vec::new())),
             (Some(_), _) => Err(format!("the active version of the service has retired `{name}`")),
             (None, _) if is_from_log && others == Some(UnknownFields::Ignored) => Ok(Some(Vec::new())),
+            (None, Some(_)) if is_from_log && others == Some(UnknownFields::Kept) => Ok(Some(Vec::new())),
             (None, Some(own)) if !is_from_log && is_default(value, own) => Ok(Some(Vec::new())),
             (None, Some(_)) => Err(format!(
                 "`{name}` is new in this release, and the active version of the service lacks it; finish the \
@@ -231,6 +257,32 @@ impl Rewriter<'_> {
             (None, None) => Ok(None),
         }
     }
+}
+
+/// The fields of the variant that this object names, if the type is an internally tagged enum.
+fn tagged_arguments<'a>(part: &'a Type, object: &[u8]) -> Option<&'a Type> {
+    let (tag, variants) = part.fields().filter(|_| part.is_opaque())?.first_key_value()?;
+    let members = Reader::new(object).members().ok()?;
+    let (_, name) = members.into_iter().find(|(key, _)| json::name(key) == **tag)?;
+    Some(&variants.content.fields()?.get(&*json::name(name))?.content)
+}
+
+/// A command as it was before it gained its last argument, if that has its default.
+fn without_last_default(schema: &Schema, part: &Type, object: &[u8]) -> Option<Vec<u8>> {
+    let part = schema.resolve(part);
+    let mut members = Reader::new(object).members().ok()?;
+    let (key, value) = members.pop()?;
+    let field = tagged_arguments(part, object).unwrap_or(part).fields()?.get(&*json::name(key))?;
+    let mut items: Vec<_> = members.into_iter().map(|(key, value)| [key, b":", value].concat()).collect();
+    match part {
+        Type::Choice(_) if value == b"{}" => return Some(key.into()),
+        Type::Choice(_) if matches!(schema.resolve(&field.content), Type::Record(_)) => {
+            items.push([key, b":", &without_last_default(schema, &field.content, value)?].concat());
+        }
+        _ if is_default(value, field) => {}
+        _ => return None,
+    }
+    Some([b"{", &items.join(&b',')[..], b"}"].concat())
 }
 
 fn is_default(value: &[u8], field: &Field) -> bool {

@@ -6,6 +6,7 @@
 //! Leaving fields out of a sample shows which ones have defaults.
 
 mod probe;
+mod tagged;
 
 use super::{Field, Fields, RUST, Record, Schema, Shape, TEXT_MAX, Type, UnknownFields};
 use crate::embed::lock;
@@ -19,6 +20,8 @@ use std::panic;
 use std::sync::{Arc, Mutex};
 
 const DEPTH_MAX: usize = 48;
+/// A shape holds no longer initial state, in bytes of JSON.
+const INITIAL_MAX: usize = 64 << 10;
 /// No type has a field or a variant with this name.
 const STRANGER: &str = "\u{1}";
 /// Common types that parse a string accept one of these.
@@ -44,14 +47,14 @@ pub fn shape_of<S: Service>() -> Arc<Shape> {
     }
     let mut types = Vec::new();
     let mut tracer = Tracer::new(probe::observe::<S::Command>, S::RETIRED, &mut types);
-    let commands = tracer.trace(&[], None);
-    tracer.find_defaults(|command| {
+    tracer.round_trip = Some(|command| {
         let decoded = serde_json::from_str::<S::Command>(&command.to_string()).ok()?;
         json::decode(&json::encode(&decoded, Form::Exact).ok()?).ok()
     });
+    let commands = tracer.trace(&[], None);
+    tracer.find_defaults();
     let state = Tracer::new(probe::observe::<S>, S::RETIRED, &mut types).trace(&[], None);
-    let write = |schema: &Schema| serde_json::to_string(schema).expect("JSON holds any schema");
-    let mut schema = Schema { language: RUST.into(), commands, state, types };
+    let mut schema = Schema { language: RUST.into(), commands, state, types, initial: None };
     if write(&schema).len() > TEXT_MAX {
         schema = Schema { commands: Type::Any, state: Type::Any, types: Vec::new(), ..schema };
     }
@@ -59,10 +62,26 @@ pub fn shape_of<S: Service>() -> Arc<Shape> {
     Arc::clone(lock(&SHAPES).entry(TypeId::of::<S>()).or_insert(shape))
 }
 
+/// The shape of a service that begins with this state.
+pub fn shape_with_start<S: Service>(state: &S) -> Arc<Shape> {
+    // A state without digests may differ between replicas.
+    let initial = S::HAS_DIGEST.then(|| json::encode(state, Form::Exact).ok()).flatten();
+    let initial =
+        initial.filter(|text| text.len() <= INITIAL_MAX).and_then(|text| String::from_utf8(text).ok());
+    let schema = Schema { initial, ..shape_of::<S>().schema.clone() };
+    Arc::new(Shape { text: write(&schema), schema, validate: Box::new(calls::validate::<S>) })
+}
+
+fn write(schema: &Schema) -> String {
+    serde_json::to_string(schema).expect("JSON holds any schema")
+}
+
 type Observer = fn(&[PathStep], Option<&Value>) -> Observation;
 
 struct Tracer<'a> {
     observe: Observer,
+    /// Decodes a whole command and encodes it again, which fills in what it omits. A state has none.
+    round_trip: Option<fn(&Value) -> Option<Value>>,
     retired: &'a [&'a str],
     types: &'a mut Vec<Type>,
     /// The index in `types` for the names of a visitor and of what it makes.
@@ -76,6 +95,7 @@ impl<'a> Tracer<'a> {
     fn new(observe: Observer, retired: &'a [&'a str], types: &'a mut Vec<Type>) -> Tracer<'a> {
         Tracer {
             observe,
+            round_trip: None,
             retired,
             types,
             indexes: HashMap::new(),
@@ -221,19 +241,6 @@ impl<'a> Tracer<'a> {
         (fields, samples)
     }
 
-    /// Serde buffers an internally tagged enum, so only its errors tell the tag and the variants.
-    fn trace_opaque(&mut self, path: &[PathStep]) -> Type {
-        self.find_sample(path, scalars());
-        let Some(tag) = self.complaint(path, &json!({}), "missing field").pop() else { return Type::Any };
-        let names = self.complaint(path, &json!({&tag: STRANGER}), "unknown variant");
-        let Some((_, names)) = names.split_first() else { return Type::Any };
-        self.find_sample(path, names.iter().map(|name| json!({&tag: name})));
-        let owner = (self.observe)(path, None).wanted.map_or("", |wanted| json::base_name(bare(wanted)));
-        let variants = names.iter().map(|name| (name.clone(), self.field(owner, name, Type::Any))).collect();
-        let tag = (tag.clone(), self.field(owner, &tag, Type::Choice(variants)));
-        Type::Record(Record { fields: [tag].into(), others: UnknownFields::Kept, ..Record::default() })
-    }
-
     fn field(&self, owner: &str, name: &str, content: Type) -> Field {
         let retired = is_retired(self.retired, owner, name);
         Field { content, optional: false, default: None, retired, aliases: Vec::new() }
@@ -252,8 +259,8 @@ impl<'a> Tracer<'a> {
         }
     }
 
-    /// `round_trip` decodes a whole command and encodes it again, which fills in what it omits.
-    fn find_defaults(&mut self, round_trip: fn(&Value) -> Option<Value>) {
+    fn find_defaults(&mut self) {
+        let Some(round_trip) = self.round_trip else { return };
         for (index, path) in &self.paths {
             let Type::Record(record) = &mut self.types[*index] else { continue };
             for (name, field) in record.fields.iter_mut().filter(|(_, field)| field.optional) {
