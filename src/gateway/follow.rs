@@ -124,7 +124,12 @@ async fn locate(feed: &Arc<Feed>, request: &FollowRequest, format: Format) -> Re
     let mut cursor = Cursor::new(from, request.limit, format);
     cursor.until = until;
     // The readers that return after a restart would use up the learners, although their values are coming.
-    feed.wait_for(TIMEOUT / 2, |recent| !recent.is_filling || recent.find(&cursor) != Place::Elsewhere).await;
+    // A crowd waits for as long as that takes, because its learners would also starve the backfill.
+    while !feed
+        .wait_for(TIMEOUT / 2, |recent| !recent.is_filling || recent.find(&cursor) != Place::Elsewhere)
+        .await
+        && feed.changes.receiver_count() > crate::limits::HISTORY_LEARNERS
+    {}
     Ok(cursor)
 }
 
