@@ -31,6 +31,7 @@ mod hub;
 mod learner;
 mod members;
 mod node;
+mod replay;
 mod replica;
 mod signal;
 #[doc(hidden)]
@@ -48,9 +49,9 @@ pub use learner::{Learner, LearnerOptions, Value};
 pub use members::{Member, MemberList, Members};
 pub use node::Node;
 pub use paxos_core::protocol::safety::value_list::{NoPosition, Position};
+pub use replay::{Replay, ReplayPoint, Replayed};
 #[doc(hidden)]
 pub use replica::DigestJob;
-#[cfg(feature = "testing")]
 pub(crate) use replica::Hosted;
 pub use replica::{
     Agreement, ParseRequestIdError, PendingCall, PendingCalls, Replica, ReplicaStatus, Replies, RequestId,

@@ -15,8 +15,8 @@ pub mod testing;
 pub use embed::{
     Agreement, CallError, Client, Config, ConfigBuilder, Context, Error, Failure, FailureKind, Learner,
     LearnerOptions, Member, MemberList, Members, NoPosition, Node, ParseRequestIdError, PendingCall,
-    PendingCalls, PendingReply, Position, Rejection, Replica, ReplicaStatus, Replies, RequestId, Service,
-    Snapshot, StateMachine, Ticket, Timers, Typed, Value, request_id,
+    PendingCalls, PendingReply, Position, Rejection, Replay, ReplayPoint, Replayed, Replica, ReplicaStatus,
+    Replies, RequestId, Service, Snapshot, StateMachine, Ticket, Timers, Typed, Value, request_id,
 };
 
 // For the Python binding.

@@ -7,6 +7,7 @@ mod check;
 mod control;
 mod doctor;
 mod gateway;
+mod history;
 mod init;
 mod keygen;
 mod manual;
@@ -100,10 +101,16 @@ enum PaxosCommand {
     Log(acceptor_log::LogCommand),
     /// Write the kept log, the client sessions and a replica's state of a running cluster to a file
     ///
+    /// With --follow it keeps an archive current, from which `paxos restore` can go back to any point.
     /// The exit status is 66 if the backup would lack a state that it needs, 75 if the cluster does
     /// not answer, and 65 if --verify finds damage.
     Backup(backup::BackupArgs),
-    /// Start a new cluster from a backup, after all disks are lost
+    /// Print the values of an archive or a backup, with their positions and times
+    ///
+    /// It needs no cluster. The exit status is 66 if the archive has a gap among these values, and 65 if it
+    /// is damaged there.
+    History(history::HistoryArgs),
+    /// Start a new cluster from a backup or an archive, at its end or at an earlier point
     ///
     /// Run it for one node or acceptor only. If it fails or is killed, run it again.
     Restore(restore::RestoreArgs),
@@ -190,6 +197,7 @@ fn run(cli: &CommandLine) -> Result<ExitCode, CommandError> {
         PaxosCommand::Keygen(args) => keygen::run(args),
         PaxosCommand::Check { conf } => check::run(conf),
         PaxosCommand::Backup(args) => backup::run(args),
+        PaxosCommand::History(args) => history::run(args),
         PaxosCommand::Restore(args) => restore::run(args),
         PaxosCommand::Recover(args) => recover::run(args),
         PaxosCommand::Member(command) => member::run(command),

@@ -9,6 +9,7 @@ pub mod commands;
 pub mod doctor;
 pub mod finding;
 pub mod keygen;
+pub mod points;
 pub mod watch;
 
 pub use paxos_watch::interrupt;

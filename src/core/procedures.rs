@@ -7,6 +7,7 @@
 //!   performs the action that comes back: see [`backup::Backup`].
 //! - A procedure that only uses disks is a function over a trait for them: see [`restore::restore`].
 
+pub mod archive;
 pub mod backup;
 pub mod migrate;
 pub mod recover;

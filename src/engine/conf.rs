@@ -38,7 +38,7 @@ pub use group::{Group, Member, UnicastGroup};
 pub use key::{ConfKey, KEYS};
 pub use paxos_core::limits::ACCEPTORS_MAX;
 pub use value::{
-    TRACE_SNAP, duration_text, heartbeat, interface, literal_path, rate, reserve, size_text, suspect,
+    TRACE_SNAP, duration_text, heartbeat, interface, keep, literal_path, rate, reserve, size_text, suspect,
     trace_size, trace_snap, wait,
 };
 pub use wire::syntax::conf::InterfaceSelector;

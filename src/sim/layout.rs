@@ -28,6 +28,8 @@ pub struct Scope {
     pub has_replicas: Option<bool>,
     /// Each run is a sequence of backups, restores and recoveries of a service.
     pub is_life_cycle: bool,
+    /// The procedures of those runs are archives, each with a restore to a random point.
+    pub has_archives: bool,
     /// Each cluster is one of nodes whose members change.
     pub changes_members: bool,
 }

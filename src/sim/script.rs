@@ -64,6 +64,9 @@
 //! clock of acceptor 2 is 3600s fast                          clock of acceptor 2 is 5s slow       clocks jump 60s
 //! back up                       restore                      recover from acceptor 2  (the last two stop everybody)
 //! a backup begins               the backup is killed         the next backup meets a stuck replica
+//! the archiver starts           the archiver stops           the archiver dies while it writes
+//! the archiver has a full disk  the archiver catches up      (ends its faults, and checks the archive)
+//! the archive is restored       (to a random point)          the archive was restored exactly
 //! back up the disk of acceptor 2                             (stops that acceptor)
 //! there are two services        clocks may step              (before the replicas; the even ones are the second service)
 //! services are typed                                         (before the replicas; they record shapes, and releases add commands)
@@ -104,6 +107,7 @@ mod parse;
 use super::failure::Failure;
 use super::network::{Cut, Who};
 use super::stream::Shape;
+use crate::world::archive::ArchiveStep;
 use core::fmt;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::deliver::ValueFormat;
@@ -489,6 +493,7 @@ pub enum Sentence {
     ClocksJump(Nanos),
     Evolve(Evolve),
     RecoverFrom(u16),
+    Archive(ArchiveStep),
     BackUp,
     BeginBackup,
     KillBackup,

@@ -20,7 +20,6 @@ mod waits;
 mod worker;
 
 pub use group::Replies;
-#[cfg(feature = "testing")]
 pub(crate) use machine::Hosted;
 pub use machine::{DigestJob, Snapshot, StateMachine};
 pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};

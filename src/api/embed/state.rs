@@ -1,6 +1,7 @@
 //! A replica's state, for `paxos backup` and `paxos restore`.
 
 pub use super::directory::SnapshotDirectory;
+pub use super::replay::files::ArchiveFiles;
 
 use super::transfer::{self, Secrets};
 use paxos_core::replica::SILENCE_MAX;

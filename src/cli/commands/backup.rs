@@ -1,5 +1,8 @@
 //! `paxos backup`: the sockets and files for [`paxos_core::procedures::backup`].
 
+pub mod archive;
+mod follow;
+mod metrics;
 mod output;
 mod progress;
 pub mod source;
@@ -34,7 +37,9 @@ use transfers::Transfers;
 const TURN_MAX: Duration = Duration::from_millis(200);
 
 #[derive(Args, Debug)]
-#[command(override_usage = "paxos backup [OPTIONS] <CONF> <FILE>\n       paxos backup --verify <FILE>")]
+#[command(override_usage = "paxos backup [OPTIONS] <CONF> <FILE>\n       \
+    paxos backup [OPTIONS] <CONF> <DIR> --follow\n       \
+    paxos backup --verify <FILE|DIR>")]
 pub struct BackupArgs {
     /// Configuration file of the cluster, or a node's data directory
     #[arg(required_unless_present = "verify")]
@@ -54,16 +59,22 @@ pub struct BackupArgs {
     /// Replace FILE even if it is not a backup, or is the backup of an unrelated log
     #[arg(long)]
     force: bool,
-    /// Check a backup and describe it, without a cluster; - reads stdin
+    /// Check a backup or an archive and describe it, without a cluster; - reads stdin
     #[arg(long, value_name = "FILE", conflicts_with_all = ["conf", "file", "log_only", "data", "force"])]
     verify: Option<PathBuf>,
+    #[command(flatten)]
+    archive: follow::FollowArgs,
 }
 
 pub fn run(args: &BackupArgs) -> Result<ExitCode, CommandError> {
     match (&args.verify, &args.conf, &args.file) {
+        (Some(path), ..) if path.is_dir() => archive::verify(path)?,
         (Some(path), ..) => {
             let backup = BackupFile::open(path, &std::env::temp_dir()).and_then(|mut file| verify(&mut file));
             print(describe(&backup.map_err(file_error(path))?.contents).as_bytes())?;
+        }
+        (None, Some(conf), Some(path)) if args.archive.follow => {
+            follow::run(&args.archive, load(conf)?, path, args.log_only)?
         }
         (None, Some(conf), Some(path)) => take(args, &load(conf)?, path)?,
         _ => unreachable!("clap demands one of the two forms"),
@@ -118,21 +129,25 @@ pub fn describe(contents: &Contents) -> String {
     lines.join("\n") + "\n"
 }
 
-fn take(args: &BackupArgs, conf: &Conf, path: &Path) -> Result<(), CommandError> {
-    let (mut output, replaces) = Output::open(path, args.force).map_err(file_error(path))?;
+fn options(conf: &Conf, log_only: bool) -> BackupOptions {
     let cluster = conf.cluster.clone().unwrap_or_else(|| format!("{:08x}", conf.layout().cluster));
-    let options = BackupOptions {
+    BackupOptions {
         origin: Origin {
             cluster,
             unix_seconds: UNIX_EPOCH.elapsed().unwrap_or_default().as_secs(),
             settings: conf.shared_settings(),
         },
-        log_only: args.log_only,
-        replaces,
+        log_only,
+        replaces: None,
         continues: conf.continues,
         heartbeat: nanos(conf.heartbeat),
         suspect: nanos(conf.suspect),
-    };
+    }
+}
+
+fn take(args: &BackupArgs, conf: &Conf, path: &Path) -> Result<(), CommandError> {
+    let (mut output, replaces) = Output::open(path, args.force).map_err(file_error(path))?;
+    let options = BackupOptions { replaces, ..options(conf, args.log_only) };
     let refused = |error| refusal(error, args.data.as_ref().unwrap_or(&conf.path), path);
     let contents = match &args.data {
         None => copy_cluster(conf, Backup::new(options, &mut output).map_err(refused)?, refused)?,

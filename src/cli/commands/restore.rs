@@ -3,7 +3,7 @@
 pub mod owner;
 mod settings;
 
-use super::backup::source::BackupFile;
+use super::backup::archive::PointArgs;
 use super::backup::{describe, file_error};
 use super::node_name::{load_node, read_id, refuse_usage};
 use super::recover::new_cluster::next_steps;
@@ -37,10 +37,10 @@ pub struct RestoreArgs {
     /// Empty data directory of the one node that gets the log, or its id; the others start empty and copy it
     #[arg(value_name = "DIR|ID")]
     node: PathBuf,
-    /// After a directory: the backup. After an id: the configuration file of the new cluster
+    /// After a directory: the backup or archive. After an id: the configuration file of the new cluster
     #[arg(value_name = "FILE|CONF")]
     second: PathBuf,
-    /// File that `paxos backup` wrote, or - for stdin
+    /// File or archive that `paxos backup` wrote, or - for stdin
     file: Option<PathBuf>,
     #[command(flatten)]
     settings: SettingsArgs,
@@ -58,6 +58,8 @@ pub struct RestoreArgs {
     /// Leave out the states for which --state names no directory
     #[arg(long)]
     log_only: bool,
+    #[command(flatten)]
+    end: PointArgs,
     /// As root: give the files to this user [default: the owner of the directory, or of the key file]
     #[arg(long, value_name = "USER")]
     owner: Option<FileOwner>,
@@ -85,7 +87,7 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     };
     let directory = path::absolute(&data).map_err(file_error(&data))?;
     let spool = directory.ancestors().find(|path| path.is_dir()).unwrap_or(&directory);
-    let mut file = BackupFile::open(path, spool).map_err(file_error(path))?;
+    let (mut file, description) = args.end.backup(path, spool)?;
     let verified = verify(&mut file).map_err(file_error(path))?;
     let former = former_cluster(&verified, path);
     let former_ids = former.as_ref().map(|conf| conf.acceptor_ids.clone()).unwrap_or_default();
@@ -110,7 +112,7 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     let mut target = Target { acceptor, states, owner, marker: None };
     let backup = restore_verified(verified, &mut file, &mut target, &options)
         .map_err(|error| target.explain(error, path))?;
-    let mut text = describe(&backup.contents);
+    let mut text = description.unwrap_or_else(|| describe(&backup.contents));
     if backup.log.ending.is_some() {
         text += "\nThe order had migrated from this log to another cluster. The restored copy is separate, and \
              does not\nredirect clients there.\n";

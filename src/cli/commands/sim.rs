@@ -54,6 +54,9 @@ pub struct SimArgs {
     /// Generate only life cycles of a service: backups, restores and recoveries, killed at random steps
     #[arg(long, conflicts_with_all = ["script", "roles"])]
     life_cycles: bool,
+    /// Generate only services with an archiver under faults, and restores to random points
+    #[arg(long, conflicts_with_all = ["script", "roles", "life_cycles"])]
+    archives: bool,
     /// Generate only clusters of nodes whose members change
     #[arg(long, conflicts_with_all = ["script", "roles"])]
     members: bool,
@@ -68,7 +71,8 @@ impl SimArgs {
         Scope {
             has_nodes: wanted(self.nodes),
             has_replicas: wanted(self.service),
-            is_life_cycle: self.life_cycles,
+            is_life_cycle: self.life_cycles || self.archives,
+            has_archives: self.archives,
             changes_members: self.members,
         }
     }
@@ -80,6 +84,7 @@ impl SimArgs {
             (self.nodes, " --nodes"),
             (self.service, " --service"),
             (self.life_cycles, " --life-cycles"),
+            (self.archives, " --archives"),
             (self.members, " --members"),
         ];
         options.into_iter().filter_map(|(is_given, option)| is_given.then_some(option)).collect()

@@ -31,7 +31,7 @@ use contents::{Contents, Origin, StoredService};
 use core::net::SocketAddr;
 use file::{BackupWriter, Sink};
 use search::{Attempt, StateSearch};
-use wire::ServiceName;
+use wire::{Batch, ServiceName};
 
 /// How long the log may stand still, at least, before a backup that needs more of it gives up.
 const TIMEOUT_MIN: Nanos = 20_000 * MS;
@@ -132,12 +132,17 @@ impl<W: Sink> Backup<W> {
     /// Returns the next thing to do. Call it after every turn, until it returns nothing or finishes.
     pub fn poll(&mut self, now: Nanos, learner: &mut Learner) -> Result<Option<Action>, BackupError> {
         for (instance, batch) in learner.take_batches() {
-            self.writer.batch(instance, batch)?;
+            self.copy(instance, batch)?;
         }
         if self.actions.is_empty() {
             self.advance(now, learner)?;
         }
         Ok(self.actions.pop_front())
+    }
+
+    /// Takes the learner's next batch, from a host that needs it as well.
+    pub fn copy(&mut self, instance: u64, batch: Batch<'_>) -> Result<(), BackupError> {
+        Ok(self.writer.batch(instance, batch)?)
     }
 
     /// Takes what a transfer has brought.

@@ -11,15 +11,14 @@ use wire::{Batch, EntryHeader, MIGRATION};
 use zerocopy::IntoBytes;
 
 /// The interval of checkpoints matters only to the comparison of digests, which is left to the cluster.
-const NO_INTERVAL: u64 = u64::MAX;
+pub(super) const NO_INTERVAL: u64 = u64::MAX;
 
 /// Takes the batches of a log that begins at instance 0 or at a checkpoint.
 pub struct LogReplay {
     first: u64,
     /// `None`: the pieces of the first checkpoint are still to come.
     state: Option<LogState>,
-    finder: CheckpointFinder,
-    checkpoint: Vec<u8>,
+    checkpoint: FirstCheckpoint,
     /// The batches before the last of those pieces.
     waiting: Vec<Vec<u8>>,
     trimmed_end: Position,
@@ -42,13 +41,40 @@ pub struct ReplayedLog {
     pub ending: Option<Ending>,
 }
 
+/// Collects the pieces of the checkpoint with which a stored log begins.
+#[derive(Clone)]
+pub(super) struct FirstCheckpoint {
+    at: u64,
+    finder: CheckpointFinder,
+    bytes: Vec<u8>,
+}
+
+impl FirstCheckpoint {
+    pub fn new(at: u64) -> FirstCheckpoint {
+        FirstCheckpoint { at, finder: CheckpointFinder::default(), bytes: Vec::new() }
+    }
+
+    /// Takes the batch of the next instance. Returns the state if that completes it.
+    pub fn push(&mut self, instance: u64, batch: Batch<'_>) -> Option<LogState> {
+        let piece = Piece::of(batch.as_bytes()).filter(|piece| piece.at == self.at)?;
+        if piece.number == 0 {
+            self.bytes.clear();
+        }
+        self.bytes.extend_from_slice(piece.bytes);
+        self.finder.piece(instance, &piece).and_then(|_| self.state())
+    }
+
+    pub fn state(&self) -> Option<LogState> {
+        LogState::from_bytes(&self.bytes, NO_INTERVAL)
+    }
+}
+
 impl LogReplay {
     pub fn new(first: u64) -> LogReplay {
         LogReplay {
             first,
             state: (first == 0).then(|| LogState::new(NO_INTERVAL)),
-            finder: CheckpointFinder::default(),
-            checkpoint: Vec::new(),
+            checkpoint: FirstCheckpoint::new(first),
             waiting: Vec::new(),
             trimmed_end: Position::START,
             ending: None,
@@ -62,14 +88,7 @@ impl LogReplay {
         }
         let instance = self.first + self.waiting.len() as u64;
         self.waiting.push(batch.as_bytes().into());
-        let Some(piece) = Piece::of(batch.as_bytes()).filter(|piece| piece.at == self.first) else { return };
-        if piece.number == 0 {
-            self.checkpoint.clear();
-        }
-        self.checkpoint.extend_from_slice(piece.bytes);
-        if self.finder.piece(instance, &piece).is_some()
-            && let Some(state) = LogState::from_bytes(&self.checkpoint, NO_INTERVAL)
-        {
+        if let Some(state) = self.checkpoint.push(instance, batch) {
             (self.trimmed_end, self.state) = (state.sessions.end, Some(state));
             for bytes in core::mem::take(&mut self.waiting) {
                 self.apply(Batch::parse(&bytes).expect("it is a copy"));

@@ -84,7 +84,7 @@ pub fn reserve(word: &str) -> Result<usize, String> {
 
 /// The value of `keep`, in bytes; [`u64::MAX`] for everything. Processes that were away for a moment
 /// must find what they missed in the least that is kept.
-pub(super) fn keep(word: &str) -> Result<u64, String> {
+pub fn keep(word: &str) -> Result<u64, String> {
     if word == "all" {
         return Ok(u64::MAX);
     }

@@ -21,6 +21,7 @@ mod misses;
 mod node;
 mod pending;
 mod process;
+mod replay;
 mod replica;
 mod shape;
 mod state;
@@ -52,6 +53,7 @@ mod native {
         misses::MissObserver,
         node::Node,
         pending::{Inbox, Pending},
+        replay::replay_archive,
         replica::Replica,
         run_command,
         state::{Pieces, StateCopy, read_state},

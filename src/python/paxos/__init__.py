@@ -6,6 +6,7 @@ that wait let other threads and signal handlers run, and have a form for asyncio
 objects.
 """
 
+from ._archive import Replayed, replay
 from ._client import Client
 from ._commands import command, query
 from ._config import Config
@@ -60,6 +61,7 @@ __all__ = [
     "Position",
     "Reentrant",
     "Rejected",
+    "Replayed",
     "Replica",
     "ReplicaStatus",
     "RequestId",
@@ -76,6 +78,7 @@ __all__ = [
     "WrongConfiguration",
     "command",
     "query",
+    "replay",
     "request_id",
     "serve",
 ]

@@ -1,5 +1,6 @@
 //! What an operator does to a service over the years: backups, restores, recoveries and moves.
 
+use super::archive::Archiving;
 use super::cluster::{ClusterShape, SPANNING_LOAD};
 use super::members::Reshuffle;
 use super::{Adversary, Area, Episode};
@@ -13,18 +14,25 @@ const PROCEDURES_MAX: u64 = 4;
 impl Adversary {
     /// An adversary whose run is a sequence of procedures, with faults during and between them.
     pub(super) fn of_life_cycle(mut chance: Chance, layout: Layout, scope: Scope) -> Adversary {
-        let cluster = ClusterShape::within(scope, &mut chance, Some(Area::Service), layout);
+        let cluster = loop {
+            let cluster = ClusterShape::within(scope, &mut chance, Some(Area::Service), layout);
+            // A mixed cluster may be at protocol level 1, where the archiver refuses a service.
+            if !(scope.has_archives && cluster.is_mixed) {
+                break cluster;
+            }
+        };
         let mut adversary = Adversary::of(cluster, Some(Area::Service), chance);
         let chance = &mut adversary.chance;
         let mut episodes = vec![Episode::Storm(chance.below(4))];
-        if adversary.cluster.changes_members {
+        if adversary.cluster.changes_members && !scope.has_archives {
             episodes.extend([Episode::Recovery, Episode::Reshuffle(Reshuffle::Begin)]);
         }
         if chance.percent(25) {
             episodes.extend([Episode::Recovery, Episode::Migration, Episode::Settle]);
         }
-        for _ in 0..chance.between(2, PROCEDURES_MAX) {
+        for _ in 0..chance.between(2, PROCEDURES_MAX) - u64::from(scope.has_archives) {
             match chance.below(3) {
+                _ if scope.has_archives => episodes.push(Episode::Archive(Archiving::Begin)),
                 0 => episodes.push(Episode::Disaster),
                 _ => episodes.extend(backup_and_restore(chance)),
             }
@@ -39,7 +47,7 @@ impl Adversary {
     }
 
     /// All faults end, and every acceptor has all that it must.
-    fn heal(&mut self, world: &World) {
+    pub(super) fn heal(&mut self, world: &World) {
         if self.cluster.is_forked {
             self.settle(world);
             self.all_remember();
@@ -117,13 +125,13 @@ impl Adversary {
     }
 
     /// More than the acceptors keep, for long enough that replicas save meanwhile.
-    fn write_much(&mut self) {
+    pub(super) fn write_much(&mut self) {
         let spans = self.cluster.has_long_entries && self.chance.percent(50);
         self.next_client(if spans { SPANNING_LOAD } else { "120 values of 1200 bytes at 100/s" });
     }
 
     /// The acceptors come up first, and trim what they may.
-    fn fork(&mut self) {
+    pub(super) fn fork(&mut self) {
         self.cluster.is_forked = true;
         self.revive("acceptor", 1..=self.cluster.acceptors);
         self.revive("proposer", 1..=self.cluster.proposers);

@@ -9,6 +9,7 @@
 //! Everything it does is a sentence of the scripting language, so its run is recorded as a script,
 //! and replayed by it.
 
+mod archive;
 mod cluster;
 mod drills;
 mod evolution;
@@ -63,6 +64,7 @@ enum Episode {
     Settle,
     /// The log is recovered from the only acceptor that is left.
     Disaster,
+    Archive(archive::Archiving),
     BackupBegins,
     BackupEnds,
     Restore,
@@ -270,6 +272,7 @@ impl Adversary {
                 Episode::End => self.end(world),
                 Episode::Settle => self.settle(world),
                 Episode::Disaster => self.survive_disaster(world),
+                Episode::Archive(step) => self.archive(step, world),
                 Episode::BackupBegins => self.begin_backup(world),
                 Episode::BackupEnds => self.finish_backup(world),
                 Episode::Restore => self.restore(world),

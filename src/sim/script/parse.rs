@@ -6,6 +6,7 @@ use super::{
 };
 use crate::network::{Cut, Who};
 use crate::stream::Shape;
+use crate::world::archive::ArchiveStep;
 use paxos_core::limits::PIPELINE;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::deliver::ValueFormat;
@@ -148,6 +149,7 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         [rest @ .., "upgrade" | "upgrades"] => Sentence::Evolve(Evolve::Upgrade(who(rest)?)),
         ["clocks", "jump", time] => Sentence::ClocksJump(duration(time)?),
         ["recover", "from", "acceptor", acceptor] => Sentence::RecoverFrom(id(acceptor)?),
+        ["the", "archiver" | "archive", rest @ ..] => Sentence::Archive(ArchiveStep::parse(rest)?),
         ["back", "up"] => Sentence::BackUp,
         ["back", "up", "the", "disk", "of", "acceptor", acceptor] => Sentence::BackUpDisk(id(acceptor)?),
         ["a", "backup", "begins"] => Sentence::BeginBackup,

@@ -45,6 +45,16 @@ impl SimulatedDirectory {
         SimulatedDirectory(Rc::new(RefCell::new(copy)))
     }
 
+    /// The name and the length of each file.
+    pub fn lengths(&self) -> Vec<(String, u64)> {
+        let system = self.0.borrow();
+        system
+            .names
+            .iter()
+            .map(|(name, inode)| (name.clone(), system.inodes[*inode].bytes.len() as u64))
+            .collect()
+    }
+
     pub fn set_full(&self, is_full: bool) {
         self.0.borrow_mut().is_full = is_full;
     }

@@ -1,6 +1,7 @@
 //! `paxos backup`. It does for the core what the command's sockets and threads do, and judges the file.
 
 use super::World;
+use super::archive::{ARCHIVER, ARCHIVER_ID, ArchiveHost};
 use super::procedures::StoredBackup;
 use super::tool_disks::Inspected;
 use crate::check::Checked;
@@ -43,6 +44,7 @@ pub(crate) struct Backups {
     failure: Option<String>,
     /// The first replica that the next backup asks never answers.
     pub has_stuck_replica: bool,
+    pub(super) archive: ArchiveHost,
 }
 
 struct RunningBackup {
@@ -156,7 +158,7 @@ impl World {
         Ok(())
     }
 
-    fn backup_options(&self) -> BackupOptions {
+    pub(super) fn backup_options(&self) -> BackupOptions {
         let suspect = self.conditions.suspect;
         BackupOptions { heartbeat: suspect * 2 / 5, suspect, ..BackupOptions::default() }
     }
@@ -175,6 +177,9 @@ impl World {
 
     /// What the command does after a turn of its learner.
     pub(super) fn run_backup(&mut self, process: &mut Process) {
+        if process.hosts(ARCHIVER) {
+            return self.run_archiver(process);
+        }
         let Some(mut backup) = self.backups.running.take_if(|backup| backup.outcome.is_none()) else {
             return;
         };
@@ -210,7 +215,7 @@ impl World {
     }
 
     /// What comes of asking a peer, and when. Some transfers are slow enough for replicas to save meanwhile.
-    fn transfer(&mut self, peer: SocketAddr, may_break: &mut bool) -> Vec<(Nanos, TransferEvent)> {
+    pub(super) fn transfer(&mut self, peer: SocketAddr, may_break: &mut bool) -> Vec<(Nanos, TransferEvent)> {
         let Some((position, image)) = self.offer_at(peer) else {
             return vec![(self.now, TransferEvent::Nothing)];
         };
@@ -236,7 +241,10 @@ impl World {
     }
 
     /// The learner of the backup ends by itself.
-    pub(super) fn copier_stopped(&mut self, stop: Stop) -> Checked {
+    pub(super) fn copier_stopped(&mut self, id: u16, stop: Stop) -> Checked {
+        if id == ARCHIVER_ID {
+            return self.archiver_stopped(stop);
+        }
         hold!(matches!(stop, Stop::Trimmed { .. }), TotalOrder, "the backup ends: {stop:?}");
         if let Some(backup) = self.backups.running.as_mut().filter(|backup| backup.outcome.is_none()) {
             backup.outcome = backup.core.overtaken().err().map(Err);
@@ -270,7 +278,7 @@ impl World {
     }
 
     /// Invariant 16: a backup that has succeeded verifies, and holds all that was acknowledged before it.
-    fn store_backup(&mut self, bytes: Vec<u8>, visible: usize) -> Checked {
+    pub(super) fn store_backup(&mut self, bytes: Vec<u8>, visible: usize) -> Checked {
         let mut backup = StoredBackup {
             cluster: self.cluster,
             packet_length: self.conditions.packet_length,

@@ -216,7 +216,7 @@ impl World {
                 }
                 Program::Operator => {} // it starts again
                 Program::Consumer => self.service.consumer_stop = Some(stop),
-                Program::Backup => self.copier_stopped(stop)?,
+                Program::Backup => self.copier_stopped(who.id, stop)?,
             }
             self.ended.push(Ended { who, stop });
             self.kill(start, name, false)?;

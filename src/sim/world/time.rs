@@ -33,6 +33,7 @@ impl World {
             // Looking whether it is enough costs more than most events.
             if self.now >= checked {
                 checked = self.now + MS;
+                self.advance_archiver()?;
                 self.advance_backup()?;
                 self.advance_migration()?;
                 self.advance_member_change()?;

@@ -1,9 +1,11 @@
 //! A backup to read.
 
 use super::progress::ProgressFile;
+use paxos_broadcast::embed::state::ArchiveFiles;
+use paxos_core::procedures::backup::file::Sink;
 use paxos_core::procedures::restore::BackupSource;
 use std::fs::File;
-use std::io::{self, IsTerminal, Seek};
+use std::io::{self, IsTerminal, Seek, Write};
 use std::os::fd::AsFd;
 use std::path::Path;
 
@@ -29,6 +31,33 @@ impl BackupFile {
         let mut copy = tempfile::tempfile_in(spool).map_err(no_copy)?;
         io::copy(&mut file, &mut copy).map_err(no_copy)?;
         Ok(BackupFile(copy))
+    }
+
+    /// An empty file in `spool` that goes with this process.
+    pub fn nameless(spool: &Path) -> io::Result<BackupFile> {
+        tempfile::tempfile_in(spool).map(BackupFile)
+    }
+}
+
+impl From<BackupFile> for ArchiveFiles {
+    fn from(file: BackupFile) -> ArchiveFiles {
+        ArchiveFiles::of_backup(file.0)
+    }
+}
+
+impl Write for BackupFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.0.flush()
+    }
+}
+
+impl Sink for BackupFile {
+    fn clear(&mut self) -> io::Result<bool> {
+        Ok(false)
     }
 }
 

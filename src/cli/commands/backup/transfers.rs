@@ -46,6 +46,10 @@ impl Transfers {
         self.running.remove(&id);
     }
 
+    pub fn cancel_all(&mut self) {
+        self.running.clear();
+    }
+
     /// The events that wait, but never so many that the log would be neglected.
     pub fn take_events(&self) -> impl Iterator<Item = (TransferId, TransferEvent)> {
         self.running

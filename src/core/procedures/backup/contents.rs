@@ -92,6 +92,11 @@ struct ServiceRecord {
 }
 
 impl Contents {
+    /// Whether a replica of this service can start from it.
+    pub fn can_start(&self, service: ServiceName) -> bool {
+        self.is_whole || self.states.iter().any(|state| state.name == service)
+    }
+
     pub(super) fn manifest(&self, has_spare_batches: bool) -> Vec<u8> {
         let state = self.states.first();
         let manifest = Manifest {

@@ -31,6 +31,25 @@ const STATE: u8 = 4;
 const RESTART: u8 = 5;
 /// What the manifest of release 0.3 has no room for.
 const DETAILS: u8 = 6;
+/// The [`SightingRecord`]s for the next frame of batches. Only the segments of an archive have them.
+const SIGHTINGS: u8 = 7;
+
+/// A batch was decided between these two times, in milliseconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sighting {
+    /// When the archiver was last known to be up to date.
+    pub current: u64,
+    pub seen: u64,
+}
+
+/// It holds from its instance on.
+#[derive(FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+struct SightingRecord {
+    instance: U64,
+    current: U64,
+    seen: U64,
+}
 
 #[derive(FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
@@ -57,6 +76,7 @@ pub struct BackupWriter<W> {
     to: W,
     checksum: u64,
     batches: Vec<u8>,
+    sightings: Vec<SightingRecord>,
     streams: u32,
     /// The writer fills in what it knows of the batches.
     pub contents: Contents,
@@ -67,7 +87,15 @@ impl<W: Sink> BackupWriter<W> {
     pub fn new(mut to: W) -> io::Result<BackupWriter<W>> {
         to.write_all(&MAGIC)?;
         let contents = Contents::default();
-        Ok(BackupWriter { to, checksum: 0, batches: Vec::new(), streams: 0, contents, written: 0 })
+        Ok(BackupWriter {
+            to,
+            checksum: 0,
+            batches: Vec::new(),
+            sightings: Vec::new(),
+            streams: 0,
+            contents,
+            written: 0,
+        })
     }
 
     /// Adds the batch of the next instance.
@@ -84,6 +112,19 @@ impl<W: Sink> BackupWriter<W> {
         }
         self.batches.extend_from_slice(&(bytes.len() as u16).to_be_bytes());
         self.batches.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    /// The same with the time of the batch.
+    pub fn timed_batch(&mut self, instance: u64, batch: Batch<'_>, sighting: Sighting) -> io::Result<()> {
+        if self.sightings.len() == FRAME / size_of::<SightingRecord>() {
+            self.flush_batches()?;
+        }
+        self.batch(instance, batch)?;
+        let (current, seen) = (U64::new(sighting.current), U64::new(sighting.seen));
+        if self.sightings.last().is_none_or(|last| (last.current, last.seen) != (current, seen)) {
+            self.sightings.push(SightingRecord { instance: instance.into(), current, seen });
+        }
         Ok(())
     }
 
@@ -127,6 +168,10 @@ impl<W: Sink> BackupWriter<W> {
     }
 
     fn flush_batches(&mut self) -> io::Result<()> {
+        let sightings = core::mem::take(&mut self.sightings);
+        if !sightings.is_empty() {
+            self.frame(SIGHTINGS, sightings.as_bytes())?;
+        }
         let batches = core::mem::take(&mut self.batches);
         self.frame(BATCHES, &batches)?;
         self.batches = batches;
@@ -152,6 +197,9 @@ pub struct BackupReader<R> {
     offset: u64,
     restarts: u32,
     batches: u64,
+    /// That of the last batch, and those that follow in its frame, the next one last.
+    sighting: Option<Sighting>,
+    sightings: Vec<SightingRecord>,
     /// The present frame, and how much of it was taken.
     kind: u8,
     body: Vec<u8>,
@@ -170,7 +218,18 @@ impl<R: Read> BackupReader<R> {
             return Err(invalid("this file is not a backup, or a later release wrote it"));
         }
         let (offset, body) = (MAGIC.len() as u64, Vec::new());
-        Ok(BackupReader { from, checksum: 0, offset, restarts: 0, batches: 0, kind: 0, body, taken: 0 })
+        Ok(BackupReader {
+            from,
+            checksum: 0,
+            offset,
+            restarts: 0,
+            batches: 0,
+            sighting: None,
+            sightings: Vec::new(),
+            kind: 0,
+            body,
+            taken: 0,
+        })
     }
 
     /// Reads only what the file says of itself.
@@ -203,6 +262,16 @@ impl<R: Read> BackupReader<R> {
         }
         while self.kind != BATCHES || self.restarts != contents.restarts || self.taken == self.body.len() {
             self.next_frame()?;
+            if self.kind == SIGHTINGS {
+                let records = self.body.chunks(size_of::<SightingRecord>()).rev();
+                let records: Option<_> =
+                    records.map(|bytes| SightingRecord::read_from_bytes(bytes).ok()).collect();
+                self.sightings = records.ok_or_else(later_release)?;
+            }
+        }
+        let instance = contents.instances.start + self.batches;
+        if let Some(record) = self.sightings.pop_if(|record| record.instance.get() <= instance) {
+            self.sighting = Some(Sighting { current: record.current.get(), seen: record.seen.get() });
         }
         let parsed = U16::ref_from_prefix(&self.body[self.taken..]).ok();
         let batch = parsed.and_then(|(length, rest)| Batch::parse(rest.get(..length.get().into())?));
@@ -210,6 +279,11 @@ impl<R: Read> BackupReader<R> {
         self.taken += size_of::<U16>() + batch.as_bytes().len();
         self.batches += 1;
         Ok(Some(batch))
+    }
+
+    /// When the last batch was decided, if the file says so.
+    pub fn sighting(&self) -> Option<Sighting> {
+        self.sighting
     }
 
     pub fn into_state(self, stream: u32) -> StateReader<R> {

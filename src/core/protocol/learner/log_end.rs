@@ -84,6 +84,13 @@ impl LogEnd {
 }
 
 impl Learner {
+    /// Lets a copy begin at the latest checkpoint, unless that lies beyond this instance.
+    #[must_use]
+    pub fn copying_from(mut self, instance: u64) -> Learner {
+        self.learned.copies_from = instance;
+        self
+    }
+
     /// Asks for the instances below this one, which a replica has applied.
     pub fn copy_until(&mut self, until: u64) {
         self.learned.hears_decided(until);

@@ -55,6 +55,8 @@ pub struct LearnedLog {
     continuity: ContinuityCheck,
     /// For a backup: the instances that were delivered and not taken yet.
     copied: Option<Range<u64>>,
+    /// A backup needs no instance below, so it may begin at a later checkpoint than the oldest.
+    pub copies_from: u64,
 }
 
 impl LearnedLog {
@@ -83,6 +85,7 @@ impl LearnedLog {
             start: Start { position: from, ..Start::default() },
             continuity: ContinuityCheck::default(),
             copied: None,
+            copies_from: 0,
         }
     }
 
@@ -297,6 +300,7 @@ impl LearnedLog {
         let (latest, oldest) = (CheckpointPlace::latest(body), CheckpointPlace::oldest(body));
         if !self.settled {
             self.told[self.acceptors.index(acceptor)?] = true;
+            let oldest = Some(latest).filter(|place| (1..=self.copies_from).contains(&place.at)).or(oldest);
             self.oldest = self.oldest.into_iter().chain(oldest).max_by_key(|place| place.at);
             return None;
         }

@@ -1,0 +1,251 @@
+//! Applies the commands of an archive or a backup to a state machine, without a cluster.
+
+pub(super) mod files;
+
+use super::{Failure, FailureKind, Hosted, Position, StateMachine, Value};
+use files::ArchiveFiles;
+use paxos_core::procedures::archive::{
+    Archive, ArchiveError, ArchivedValue, Departure, Moment, Plan, Point, Timestamp,
+};
+use paxos_core::procedures::backup::contents::unpack_head;
+use paxos_core::protocol::safety::value_list::ValueOrigin;
+use paxos_core::replica::Service;
+use std::fmt::Display;
+use std::panic::{self, AssertUnwindSafe};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use wire::ServiceName;
+
+/// Brings back a past state from an archive or a backup. It opens no socket, and changes no file.
+///
+/// Timers, request ids and versions work as they did in the cluster. Wrap a typed
+/// [`Service`](super::Service) in [`Typed`](super::Typed). A long replay shows its progress on the
+/// terminal, or else in the log.
+///
+/// ```no_run
+/// # use paxos_broadcast as paxos;
+/// # #[derive(Default)]
+/// # struct Shop { orders: Vec<u64> }
+/// # impl paxos::StateMachine for Shop { fn apply(&mut self, _: &paxos::Value<'_>, _: &mut Vec<u8>) {} }
+/// use paxos::Replay;
+///
+/// let wiped = Replay::new("archive").find(Shop::default(), |shop| shop.orders.is_empty())?;
+/// if let Some(position) = wiped.and_then(|wiped| wiped.position) {
+///     let before = Replay::new("archive").before(position).run(Shop::default())?;
+///     println!("the command at {position} removed {} orders", before.state.orders.len());
+/// }
+/// # Ok::<(), paxos::Failure>(())
+/// ```
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Replay {
+    path: PathBuf,
+    start: Option<Point>,
+    end: Point,
+}
+
+/// The point just after a [`Position`], or a [`SystemTime`] by the archiver's clock.
+#[derive(Clone, Copy, Debug)]
+pub struct ReplayPoint(Point);
+
+/// Where a [`Replay`] has stopped.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Replayed<M> {
+    /// The state machine, as the replicas had it there.
+    pub state: M,
+    /// The position of the last value. `None`: the order had none yet.
+    pub position: Option<Position>,
+    /// When the archiver saw that value, if that is known.
+    pub time: Option<SystemTime>,
+    /// The command in that value. `None`: it only fired timers or switched the version, or a saved state
+    /// had it already.
+    pub command: Option<Vec<u8>>,
+}
+
+/// A replay in progress.
+struct Player<M, C> {
+    service: Service<Hosted<M>>,
+    condition: C,
+    /// Whether the condition held before the next value. `None`: it has not been asked yet.
+    held: Option<bool>,
+    was_ever_false: bool,
+    reply: Vec<u8>,
+    last: Option<Moment>,
+    command: Option<Vec<u8>>,
+}
+
+impl Replay {
+    /// `path` is the directory of `paxos backup --follow`, or a backup file. The replay goes to its end.
+    pub fn new(path: impl AsRef<Path>) -> Replay {
+        Replay { path: path.as_ref().into(), start: None, end: Point::End }
+    }
+
+    /// Stops after the value at this position, or at this time.
+    pub fn until(self, point: impl Into<ReplayPoint>) -> Replay {
+        Replay { end: point.into().0, ..self }
+    }
+
+    /// Stops just before the value at this position.
+    pub fn before(self, position: Position) -> Replay {
+        Replay { end: Point::Before(position), ..self }
+    }
+
+    /// Begins with a saved state that is no later than this point, so every later command runs again.
+    /// [`Replay::find`] looks only at those.
+    pub fn after(self, point: impl Into<ReplayPoint>) -> Replay {
+        Replay { start: Some(point.into().0), ..self }
+    }
+
+    /// Returns the state at the end. `machine` must be in its initial state.
+    ///
+    /// # Errors
+    /// When the archive does not have the point, or the state machine refuses a state or panics. After a
+    /// panic [`Failure::position`] names the command.
+    pub fn run<M: StateMachine>(&self, machine: M) -> Result<Replayed<M>, Failure> {
+        self.play(machine, Departure::Newest, |_| false).map(|(player, _)| player.finish())
+    }
+
+    /// Stops at the first value that turns `condition` from false to true. Without [`Replay::after`], the
+    /// search begins with the oldest state in the span of its end. `None`: no value does that.
+    ///
+    /// # Errors
+    /// As [`Replay::run`], and when the condition holds from start to end, so that its cause lies earlier.
+    pub fn find<M: StateMachine>(
+        &self,
+        machine: M,
+        condition: impl FnMut(&M) -> bool,
+    ) -> Result<Option<Replayed<M>>, Failure> {
+        let (mut player, is_found) = self.play(machine, Departure::Oldest, condition)?;
+        if !player.was_ever_false && player.ask() {
+            let sentence =
+                "the condition holds from the start of the replay to its end, so its cause lies earlier";
+            return Err(self.failure(FailureKind::Trimmed, sentence));
+        }
+        Ok(is_found.then(|| player.finish()))
+    }
+
+    /// Also returns whether the condition has ended it.
+    fn play<M: StateMachine, C: FnMut(&M) -> bool>(
+        &self,
+        machine: M,
+        departure: Departure,
+        condition: C,
+    ) -> Result<(Player<M, C>, bool), Failure> {
+        if machine.position().is_some() {
+            let sentence = "a replay needs an empty state machine, but this one has a position already";
+            return Err(Failure::new(FailureKind::Unsupported, sentence));
+        }
+        let unreadable = |error: ArchiveError| self.failure(FailureKind::Storage, error);
+        let files = ArchiveFiles::open(&self.path).map_err(ArchiveError::Io);
+        let mut archive = files.and_then(|files| Archive::open(files.with_progress())).map_err(unreadable)?;
+        let plan = archive.plan(self.start.map_or(departure, Departure::At), self.end).map_err(unreadable)?;
+        let mut service = Service::new(Hosted(machine)).map_err(Failure::unsupported)?;
+        let wanted = self.load_state(&mut archive, &plan, &mut service)?..plan.stop;
+        let mut player = Player {
+            service,
+            condition,
+            held: None,
+            was_ever_false: false,
+            reply: Vec::new(),
+            last: plan.last,
+            command: None,
+        };
+        let (mut walk, mut outcome) = (archive.walk(&plan), Ok(false));
+        while outcome == Ok(false) && walk.next_instance() < plan.until() {
+            if !archive.advance(&mut walk) {
+                return Err(unreadable(archive.outside(self.end)));
+            }
+            M::run_batch(&mut || {
+                let values = walk.values().filter(|value| wanted.contains(&value.origin.position));
+                let mut outcomes = values.map(|value| player.step(&value, &plan));
+                outcome = outcomes.find(|outcome| *outcome != Ok(false)).unwrap_or(Ok(false));
+            });
+        }
+        Ok((player, outcome?))
+    }
+
+    /// Returns the position from which the service needs the values.
+    fn load_state<M: StateMachine>(
+        &self,
+        archive: &mut Archive<ArchiveFiles>,
+        plan: &Plan,
+        service: &mut Service<Hosted<M>>,
+    ) -> Result<Position, Failure> {
+        let name: ServiceName =
+            service.machine.0.service_name().and_then(|name| name.parse().ok()).unwrap_or_default();
+        let named = |name| plan.states.iter().find(|(state, _)| state.name == name);
+        // The service may have taken its name since.
+        let unnamed = named(ServiceName::NONE).filter(|_| !plan.is_whole());
+        let Some((state, from)) = named(name).or(unnamed) else {
+            let sentence = "it has neither the first commands nor a state with the name of this service";
+            return if plan.is_whole() {
+                Ok(Position::START)
+            } else {
+                Err(self.failure(FailureKind::Trimmed, sentence))
+            };
+        };
+        let restored = archive.state(plan, state).and_then(|mut bytes| {
+            let head = unpack_head(state, &mut bytes)?;
+            service.restore(&head.bookkeeping, &mut bytes)
+        });
+        restored.map_err(|error| {
+            self.failure(
+                FailureKind::Storage,
+                format!("cannot restore the state at {}: {error}", state.position),
+            )
+        })?;
+        service.restored(state.position);
+        Ok(*from)
+    }
+
+    fn failure(&self, kind: FailureKind, sentence: impl Display) -> Failure {
+        Failure::new(kind, format!("{}: {sentence}", self.path.display()))
+    }
+}
+
+impl<M: StateMachine, C: FnMut(&M) -> bool> Player<M, C> {
+    /// Applies a value, and returns whether that has made the condition true.
+    fn step(&mut self, value: &ArchivedValue<'_>, plan: &Plan) -> Result<bool, Failure> {
+        let ValueOrigin { position, client, session, sequence } = value.origin;
+        let held = (position >= plan.start).then(|| self.held.unwrap_or_else(|| self.ask()));
+        self.reply.clear();
+        let apply =
+            AssertUnwindSafe(|| self.service.apply(&value.origin, value.bytes, &mut self.reply).map(drop));
+        let applied = panic::catch_unwind(apply);
+        applied
+            .map_err(|_| Failure::of_callback(self.service.callback(), position))?
+            .map_err(Failure::unsupported)?;
+        let is_found = held.is_some_and(|held| self.ask() && !held);
+        if is_found || plan.last.is_some_and(|last| last.position == position) {
+            let command = Value { position, client, session, sequence, bytes: value.bytes }.command();
+            (self.last, self.command) = (Some(value.moment()), command.map(Vec::from));
+        }
+        Ok(is_found)
+    }
+
+    fn ask(&mut self) -> bool {
+        let holds = (self.condition)(&self.service.machine.0);
+        self.was_ever_false |= !holds;
+        *self.held.insert(holds)
+    }
+
+    fn finish(self) -> Replayed<M> {
+        let time = self.last.and_then(|last| UNIX_EPOCH.checked_add(Duration::from_millis(last.time?.0)));
+        let position = self.last.map(|last| last.position);
+        Replayed { state: self.service.machine.0, position, time, command: self.command }
+    }
+}
+
+impl From<Position> for ReplayPoint {
+    fn from(position: Position) -> ReplayPoint {
+        ReplayPoint(Point::After(position))
+    }
+}
+
+impl From<SystemTime> for ReplayPoint {
+    fn from(time: SystemTime) -> ReplayPoint {
+        let milliseconds = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        ReplayPoint(Point::Time(Timestamp(milliseconds.try_into().unwrap_or(u64::MAX))))
+    }
+}

@@ -1,0 +1,31 @@
+//! The metrics of an archiver, as a file for the textfile collector of Prometheus's node exporter.
+//!
+//! They are times and not ages, so an alert fires also when the archiver is dead or cannot write this file.
+
+use paxos_core::procedures::archive::ArchiverHealth;
+use std::path::Path;
+use std::{fs, io};
+
+pub fn write(path: &Path, archive: &Path, health: ArchiverHealth) -> io::Result<()> {
+    let ArchiverHealth { current, last_full, bytes, gaps, failures } = health;
+    let label = archive.display().to_string().replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
+    let metrics = [
+        (
+            "current_timestamp_seconds",
+            current.0 / 1000,
+            "The archive can restore all that was decided before this time.",
+        ),
+        ("last_full_timestamp_seconds", last_full.0 / 1000, "When the newest full backup was finished."),
+        ("size_bytes", bytes, "The size of the finished files."),
+        ("gaps_total", gaps, "How often trimming has overtaken the archiver."),
+        ("failures_total", failures, "Failed writes and failed full backups."),
+    ];
+    let text = metrics.map(|(name, value, help)| {
+        let (name, kind) =
+            (format!("paxos_archive_{name}"), if name.ends_with("_total") { "counter" } else { "gauge" });
+        format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name}{{archive=\"{label}\"}} {value}\n")
+    });
+    let mut draft = path.as_os_str().to_owned();
+    draft.push(".new");
+    fs::write(&draft, text.concat()).and_then(|()| fs::rename(&draft, path))
+}

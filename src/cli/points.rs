@@ -1,0 +1,153 @@
+//! Positions, times and ages as people write them.
+
+use jiff::civil::{DateTime, Time};
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Span, SpanRelativeTo, Zoned};
+use paxos_core::procedures::archive::Timestamp;
+use paxos_core::protocol::safety::value_list::Position;
+use std::time::Duration;
+
+const FORMS: &str = "write a position such as 5f3c09aa.17.3, or a time such as 14:03, \"yesterday 14:03:20\", \
+    \"2026-03-01 14:03 UTC\", 2026-03-01T14:03:20+01:00 or \"10 minutes ago\"";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PositionOrTime {
+    Position(Position),
+    Time(Timestamp),
+}
+
+/// A time without a zone is local.
+pub fn position_or_time(text: &str) -> Result<PositionOrTime, String> {
+    read(text.trim(), &Zoned::now())
+}
+
+/// A length of time such as `7d` or `90min`.
+pub fn age(text: &str) -> Result<Duration, String> {
+    let age = length(text).and_then(|age| Duration::try_from(age).ok()).filter(|age| age.as_secs() > 0);
+    age.ok_or_else(|| "write a time of at least a second with its unit, such as 90min, 12h, 7d or 4w".into())
+}
+
+fn length(text: &str) -> Option<SignedDuration> {
+    text.parse::<Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok()
+}
+
+fn read(text: &str, now: &Zoned) -> Result<PositionOrTime, String> {
+    // A log id has eight digits, which tells a position from a date such as 1.3.2026.
+    if let Some(position) = text.parse().ok().filter(|_| text.find('.') == Some(8)) {
+        return Ok(PositionOrTime::Position(position));
+    }
+    let time = match (text.parse::<jiff::Timestamp>(), length(text)) {
+        (Ok(time), _) => time,
+        (_, Some(back)) if back.is_negative() => now.timestamp().checked_add(back).map_err(|_| FORMS)?,
+        (_, Some(_)) if !text.contains(':') => {
+            return Err(format!("this is a length of time; write \"{text} ago\""));
+        }
+        _ => clock_time(text, now)?,
+    };
+    let milliseconds = time.as_millisecond().try_into().map_err(|_| "this time is before 1970")?;
+    Ok(PositionOrTime::Time(Timestamp(milliseconds)))
+}
+
+fn clock_time(text: &str, now: &Zoned) -> Result<jiff::Timestamp, String> {
+    let (text, zone) = match text.rsplit_once(' ') {
+        Some((front, "UTC" | "utc" | "Z")) => (front, TimeZone::UTC),
+        Some((front, offset)) if offset.starts_with(['+', '-']) => {
+            return format!("{front}{offset}").parse().map_err(|_| FORMS.into());
+        }
+        Some((front, name)) if name.contains('/') => (front, TimeZone::get(name).map_err(|_| FORMS)?),
+        Some((_, name)) if name.len() > 2 && name.bytes().all(|byte| byte.is_ascii_uppercase()) => {
+            return Err(format!(
+                "{name} is ambiguous; write UTC, an offset such as +01:00, or a zone such as Europe/Paris"
+            ));
+        }
+        _ => (text, now.time_zone().clone()),
+    };
+    let civil = date_and_time(text, zone.to_datetime(now.timestamp()))?;
+    zone.to_ambiguous_timestamp(civil).unambiguous().map_err(|_| {
+        format!("{civil} is ambiguous, because the clocks changed then; add UTC or an offset such as +01:00")
+    })
+}
+
+fn date_and_time(text: &str, now: DateTime) -> Result<DateTime, String> {
+    let clock = |text: &str| {
+        let formats = ["%H:%M", "%H:%M:%S%.f", "%I:%M %p", "%I:%M:%S %p"];
+        formats.iter().find_map(|format| Time::strptime(format, text).ok()).ok_or(FORMS)
+    };
+    if let Ok(time) = clock(text) {
+        let today = Some(now.date().to_datetime(time)).filter(|time| *time <= now);
+        return today.ok_or_else(|| {
+            format!("it is not yet {text} today; write \"yesterday {text}\", or add the date")
+        });
+    }
+    let (day, time) = text.split_once([' ', 'T']).unwrap_or((text, ""));
+    let date = match day {
+        "today" => now.date(),
+        "yesterday" => now.date().yesterday().map_err(|_| FORMS)?,
+        _ => Pieces::parse(day).ok().filter(|day| day.time().is_none()).ok_or(FORMS)?.date(),
+    };
+    if time.is_empty() {
+        return Err(format!("a whole day is ambiguous; add the time, as in \"{day} 23:59:59\""));
+    }
+    Ok(date.to_datetime(clock(time)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use paxos_core::protocol::random::Random;
+
+    const CASES: [(&str, &str); 20] = [
+        ("5f3c09aa.17.3", "5f3c09aa.17.3"),
+        ("9:03", "2026-11-02T08:03:00.000Z"),
+        ("09:03:20", "2026-11-02T08:03:20.000Z"),
+        ("9:03 UTC", "2026-11-02T09:03:00.000Z"),
+        ("yesterday 2:03 pm", "2026-11-01T13:03:00.000Z"),
+        ("2026-07-01 14:03:20.25", "2026-07-01T12:03:20.250Z"),
+        ("2026-07-01 14:03 -05:00", "2026-07-01T19:03:00.000Z"),
+        ("2026-10-25T02:30+02:00", "2026-10-25T00:30:00.000Z"),
+        ("10 minutes ago", "2026-11-02T11:50:00.000Z"),
+        ("1d 2h ago", "2026-11-01T10:00:00.000Z"),
+        ("2026-10-25 02:30", "the clocks changed"),
+        ("2026-03-29 02:30", "the clocks changed"),
+        ("2026-07-01", "a whole day"),
+        ("yesterday", "a whole day"),
+        ("14:03", "not yet 14:03 today"),
+        ("9:03 CST", "CST is ambiguous"),
+        ("10m", "10m ago"),
+        ("03/04/2026 10:00", FORMS),
+        ("1.3.2026", FORMS),
+        ("1403", FORMS),
+    ];
+
+    fn outcome(text: &str) -> String {
+        let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
+        match read(text, &"2026-11-02T12:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned(zone)) {
+            Ok(PositionOrTime::Position(position)) => position.to_string(),
+            Ok(PositionOrTime::Time(time)) => time.to_string(),
+            Err(sentence) => format!("refused: {sentence}"),
+        }
+    }
+
+    #[test]
+    fn a_time_has_one_meaning_or_is_refused() {
+        for (text, expected) in CASES {
+            assert!(outcome(text).contains(expected), "{text}: {}", outcome(text));
+        }
+    }
+
+    #[test]
+    fn any_text_is_refused_or_printed_in_a_form_that_means_the_same() {
+        let mut random = Random::new(1);
+        let mut below = |bound: usize| (random.draw() >> 8) as usize % bound;
+        for _ in 0..3000 {
+            let [front, back] = [(); 2].map(|()| CASES[below(CASES.len())].0);
+            let middle = ["", "9", "99999", " ", "é", "-"][below(6)];
+            let printed =
+                outcome(&[&front[..below(front.len())], middle, &back[below(back.len())..]].concat());
+            assert!(printed.starts_with("refused") || outcome(&printed) == printed, "{printed}");
+            let time = Timestamp(below(1 << 45) as u64);
+            assert_eq!(time.to_string().parse::<jiff::Timestamp>().unwrap().as_millisecond() as u64, time.0);
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! What can be wrong with an archive, in words for its operator.
+
+use super::{ArchiveFile, Moment, Point, Span, Timestamp};
+use crate::procedures::backup::{BackupError, Warning};
+use crate::protocol::safety::value_list::Position;
+use crate::pure_std::io;
+use crate::text;
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use core::ops::Range;
+
+/// Why an archive cannot be read as far as was asked.
+#[derive(Debug)]
+pub enum ArchiveError {
+    Io(io::Error),
+    Empty,
+    /// It has files of these logs.
+    Mixed([u32; 2]),
+    OtherLog {
+        position: Position,
+        log_id: u32,
+    },
+    /// No span has the point.
+    Outside {
+        point: Point,
+        spans: Vec<Span>,
+        flaws: Vec<Flaw>,
+    },
+    /// No value has this position.
+    NoValue {
+        position: Position,
+        nearest: Vec<Moment>,
+    },
+    /// The archiver was not up to date at this time.
+    Unobserved {
+        time: Timestamp,
+        nearest: Vec<Moment>,
+    },
+    /// A replay was to begin after its end, or in another span.
+    Disconnected,
+}
+
+/// A part of an archive that cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Flaw {
+    /// `file` is `None` for a single backup.
+    Damaged {
+        file: Option<ArchiveFile>,
+        reason: String,
+    },
+    Missing {
+        log_id: u32,
+        instances: Range<u64>,
+    },
+    /// The archiver never had these instances.
+    Trimmed(Range<u64>),
+    /// No full backup leads to these instances.
+    NoBase {
+        log_id: u32,
+        instances: Range<u64>,
+    },
+}
+
+/// Why an archiver cannot go on with its directory.
+#[derive(Debug)]
+pub enum ArchiverEnd {
+    Unreadable(Box<ArchiveError>),
+    OtherLog {
+        own: u32,
+        new: u32,
+    },
+    /// The cluster has another batch for this instance than the archive.
+    Conflict(u64),
+    Moved,
+}
+
+/// A problem that an archiver outlasts.
+#[derive(Debug)]
+pub enum ArchiverWarning {
+    Backup(Warning),
+    NoFull(BackupError),
+    NeedsUpgrade,
+    Unwritable(io::Error),
+    Flaw(Flaw),
+    Silence,
+    /// The archive has this many bytes, although all is deleted that may be.
+    Oversize(u64),
+}
+
+impl Flaw {
+    /// Whether something has happened to a file after the archiver wrote it.
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Flaw::Damaged { .. } | Flaw::Missing { .. })
+    }
+}
+
+impl From<io::Error> for ArchiveError {
+    fn from(error: io::Error) -> ArchiveError {
+        ArchiveError::Io(error)
+    }
+}
+
+impl From<ArchiveError> for ArchiverEnd {
+    fn from(error: ArchiveError) -> ArchiverEnd {
+        ArchiverEnd::Unreadable(error.into())
+    }
+}
+
+impl fmt::Display for ArchiveError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ArchiveError::Io(error) => error.fmt(f),
+            ArchiveError::Empty => f.write_str(
+                "this directory holds no archive; name the one that `paxos backup --follow` writes, or a backup file",
+            ),
+            ArchiveError::Mixed([one, other]) => write!(
+                f,
+                "this directory has files of the logs {one:08x} and {other:08x}; move those of each log into a \
+                 directory of their own"
+            ),
+            ArchiveError::OtherLog { position, log_id } => write!(
+                f,
+                "it holds log {log_id:08x}, and position {position} belongs to another log; `paxos history` shows \
+                 its positions"
+            ),
+            ArchiveError::Outside { point, spans, flaws } => {
+                match spans.is_empty() {
+                    true => f.write_str("it has no intact full backup, so nothing can be restored")?,
+                    false => write!(f, "it cannot restore {point}. Name a point in one of its spans:")?,
+                }
+                spans.iter().try_for_each(|span| write!(f, "\n  {span}"))?;
+                flaws.iter().try_for_each(|flaw| write!(f, "\n{flaw}"))
+            }
+            ArchiveError::NoValue { position, nearest } => {
+                write!(f, "no value has position {position}; nearest to it: {}", text::list(nearest))
+            }
+            ArchiveError::Unobserved { time, nearest } => write!(
+                f,
+                "the archiver was not up to date at {time}, so it cannot tell what was decided by then. Name a \
+                 position instead; nearest to that time: {}",
+                text::list(nearest)
+            ),
+            ArchiveError::Disconnected => f.write_str(
+                "the start lies after the end, or in another span; `paxos backup --verify` lists the spans",
+            ),
+        }
+    }
+}
+
+impl fmt::Display for Flaw {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Flaw::Damaged { file: Some(file), reason } => write!(f, "{file} is unusable: {reason}"),
+            Flaw::Damaged { file: None, reason } => f.write_str(reason),
+            Flaw::Missing { log_id, instances: Range { start, end } } => write!(
+                f,
+                "log-{log_id:08x}-{start:012}-* is missing: no intact file has the instances from {start} to {}",
+                end - 1
+            ),
+            Flaw::Trimmed(Range { start, end }) => write!(
+                f,
+                "the cluster trimmed the instances from {start} to {} before the archiver had them",
+                end - 1
+            ),
+            Flaw::NoBase { log_id, instances: Range { start, end } } => write!(
+                f,
+                "no file full-{log_id:08x}-* precedes the log from instance {start} up to {end}, so that part \
+                 cannot be restored"
+            ),
+        }
+    }
+}
+
+impl fmt::Display for ArchiverEnd {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const REMEDY: &str = "Keep this archive, and begin another one in a new directory";
+        match self {
+            ArchiverEnd::Unreadable(error) => error.fmt(f),
+            ArchiverEnd::OtherLog { own, new } => write!(
+                f,
+                "this is the archive of log {own:08x}, but the cluster has log {new:08x}, as after a restore or a \
+                 recovery. {REMEDY}"
+            ),
+            ArchiverEnd::Conflict(instance) => write!(
+                f,
+                "the cluster has other values in instance {instance} than this archive, as if its disks were set \
+                 back to a copy. {REMEDY}"
+            ),
+            ArchiverEnd::Moved => {
+                write!(f, "the order has moved to another cluster. {REMEDY}, with the new configuration")
+            }
+        }
+    }
+}
+
+impl fmt::Display for ArchiverWarning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ArchiverWarning::Backup(warning) => warning.fmt(f),
+            ArchiverWarning::NoFull(error) => write!(f, "a full backup failed, and will be retried: {error}"),
+            ArchiverWarning::NeedsUpgrade => f.write_str(
+                "a full backup failed, because the archive of a service needs protocol level 2; run `paxos upgrade`",
+            ),
+            ArchiverWarning::Unwritable(error) => {
+                write!(f, "cannot write the archive, which falls behind until that is fixed: {error}")
+            }
+            ArchiverWarning::Flaw(flaw) => flaw.fmt(f),
+            ArchiverWarning::Silence => {
+                f.write_str("no leader answers the archiver, which keeps trying; `paxos status` says why")
+            }
+            ArchiverWarning::Oversize(bytes) => write!(
+                f,
+                "the last full backup and the log after it take {}, which exceeds --keep-size; the archiver keeps them",
+                text::bytes(*bytes)
+            ),
+        }
+    }
+}

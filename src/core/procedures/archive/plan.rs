@@ -1,0 +1,230 @@
+//! Finds a point in an archive, and the full backup from which to get there.
+
+use super::walk::{Base, BatchCursor};
+use super::{Archive, ArchiveError, ArchiveSource, FileSource, Moment, Point, Timestamp, Walk};
+use crate::procedures::backup::contents::StoredService;
+use crate::procedures::backup::file::StateReader;
+use crate::procedures::restore::verify;
+use crate::protocol::safety::lineage::Place;
+use crate::protocol::safety::value_list::Position;
+use crate::pure_std::io;
+use alloc::vec::Vec;
+use wire::ServiceName;
+
+/// A time is refused unless the archiver was up to date at most this many milliseconds before it.
+const UNOBSERVED_MAX: u64 = 5_000;
+
+/// Which state a plan begins with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Departure {
+    /// The newest one before its end.
+    Newest,
+    /// The oldest one in the span of its end.
+    Oldest,
+    /// The newest one before this point.
+    At(Point),
+}
+
+/// The way to a point. Every byte that it needs has been checked.
+pub struct Plan {
+    pub(super) base: Base,
+    /// The states to begin with, each with the position from which it needs the values.
+    pub states: Vec<(StoredService, Position)>,
+    /// The values from here on come after the point of [`Departure::At`].
+    pub start: Position,
+    /// The values from here on are left out.
+    pub stop: Position,
+    /// The last value before that.
+    pub last: Option<Moment>,
+    /// The services that have replicas at the point, and that the plan cannot start.
+    pub stateless: Vec<ServiceName>,
+}
+
+/// A point, as a place in the log. It lies as late as it can, right before the next value.
+struct Cut {
+    stop: Position,
+    last: Option<Moment>,
+    services: Vec<ServiceName>,
+    /// The search has read the log from this instance on.
+    read_from: u64,
+}
+
+/// Why a search from one full backup has found no cut.
+enum Miss {
+    Earlier,
+    Later,
+    Refused(ArchiveError),
+}
+
+impl Plan {
+    /// Whether its log has the order from the first value, so that a service needs no state.
+    pub fn is_whole(&self) -> bool {
+        self.base.contents.is_whole
+    }
+
+    /// One past the last instance that it needs.
+    pub fn until(&self) -> u64 {
+        self.stop.instance + u64::from(self.stop.index > 0)
+    }
+}
+
+impl<S: ArchiveSource> Archive<S> {
+    pub fn plan(&mut self, departure: Departure, point: Point) -> Result<Plan, ArchiveError> {
+        self.until_stable(|archive| archive.try_plan(departure, point))
+    }
+
+    /// Begins a walk at the first instance of a plan.
+    pub fn walk(&self, plan: &Plan) -> Walk<S::Reader> {
+        self.walk_from_base(&plan.base)
+    }
+
+    /// Reads one of the states of a plan.
+    pub fn state(&mut self, plan: &Plan, state: &StoredService) -> io::Result<StateReader<S::Reader>> {
+        Ok(FileSource(&mut self.source, plan.base.file).reader()?.into_state(state.stream))
+    }
+
+    /// The error for a point that no span has.
+    pub fn outside(&mut self, point: Point) -> ArchiveError {
+        ArchiveError::Outside { point, spans: self.spans(), flaws: self.flaws() }
+    }
+
+    /// Refuses a position of another log.
+    pub fn check_log(&self, point: Point) -> Result<(), ArchiveError> {
+        match point {
+            Point::After(position) | Point::Before(position)
+                if ![0, self.log_id].contains(&position.log_id) =>
+            {
+                Err(ArchiveError::OtherLog { position, log_id: self.log_id })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn try_plan(&mut self, departure: Departure, point: Point) -> Result<Plan, ArchiveError> {
+        let end = self.locate(point)?;
+        let start = if let Departure::At(start) = departure { Some(self.locate(start)?) } else { None };
+        let first = start.as_ref().unwrap_or(&end);
+        let (base, has_states) = self.choose_base(first, departure).ok_or_else(|| self.outside(point))?;
+        if first.stop > end.stop || self.catalog.reach(base.file.first) < end.stop.instance {
+            return Err(ArchiveError::Disconnected);
+        }
+        // Damage in the log that the search has not read must show now, while another plan is possible.
+        let mut batches = BatchCursor::new(&base);
+        while batches.next < end.read_from && self.next_batch(&mut batches).is_some() {}
+        let backup = self.try_file(base.file, |source| verify(source)).ok_or_else(|| self.outside(point))?;
+        let resumed = |state: &StoredService| match backup.log.place(state.position, self.log_id, u64::MAX) {
+            Place::Here(from) if has_states => Some((*state, from)),
+            _ => None,
+        };
+        Ok(Plan {
+            states: base.contents.states.iter().filter_map(resumed).collect(),
+            stateless: stateless(&base, &end).collect(),
+            start: start.map_or(Position::START, |start| start.stop),
+            stop: end.stop,
+            last: end.last,
+            base,
+        })
+    }
+
+    /// Also returns whether its states are of use. Otherwise its log is whole, or it has none.
+    fn choose_base(&mut self, cut: &Cut, departure: Departure) -> Option<(Base, bool)> {
+        let (mut fulls, until, is_oldest) =
+            (self.catalog.fulls(), cut.stop.instance, departure == Departure::Oldest);
+        fulls.retain(|full| full.first <= until && self.catalog.reach(full.first) >= until);
+        if !is_oldest {
+            fulls.reverse();
+        }
+        let (mut whole, mut partial) = (None, None);
+        for full in fulls {
+            let Some(base) = self.base(full).filter(|base| base.needed_until() <= until) else { continue };
+            let has_states = !base.contents.states.is_empty() && base.states_until() <= until;
+            if base.contents.is_whole && is_oldest {
+                return Some((base, false));
+            } else if stateless(&base, cut).next().is_some() {
+                partial.get_or_insert((base, has_states));
+            } else if has_states || cut.services.is_empty() {
+                return Some((base, has_states));
+            } else {
+                whole.get_or_insert((base, false));
+            }
+        }
+        whole.or(partial)
+    }
+
+    fn locate(&mut self, point: Point) -> Result<Cut, ArchiveError> {
+        self.check_log(point)?;
+        for full in self.catalog.fulls().into_iter().rev() {
+            match self.base(full).map(|base| self.search(&base, point)) {
+                Some(Ok(cut)) => return Ok(cut),
+                None | Some(Err(Miss::Earlier)) => {}
+                Some(Err(Miss::Later)) => break,
+                Some(Err(Miss::Refused(error))) => return Err(error),
+            }
+        }
+        Err(self.outside(point))
+    }
+
+    fn search(&mut self, base: &Base, point: Point) -> Result<Cut, Miss> {
+        let mut walk = self.walk_from_base(base);
+        let (mut last, mut next) = (walk.last_value(), None);
+        // All values up to the last one were decided by then.
+        let mut decided_by = base.file.time;
+        while next.is_none() && self.advance(&mut walk) {
+            for moment in walk.values().map(|value| value.moment()) {
+                if point.excludes(moment) {
+                    next = Some(moment);
+                    break;
+                }
+                (last, decided_by) = (Some(moment), moment.time.unwrap_or(walk.file_time()));
+            }
+        }
+        let end = Position { log_id: self.log_id, instance: walk.next_instance(), index: 0 };
+        let stop = next.map_or(end, |next| next.position);
+        if stop.instance < base.needed_until() || last.is_some_and(|last| point.excludes(last)) {
+            return Err(Miss::Earlier);
+        }
+        let is_at = |moment: Option<Moment>, position: Position| {
+            moment.is_some_and(|moment| moment.position.offset() == position.offset())
+        };
+        let nearest = Vec::from_iter(last.into_iter().chain(next));
+        let current = walk.batches.sighting.map(|sighting| Timestamp(sighting.current));
+        match point {
+            Point::End if stop.instance == self.end => {}
+            Point::After(position) if is_at(last, position) => {}
+            Point::Before(position) if is_at(next, position) => {}
+            Point::After(position) | Point::Before(position) if next.is_some() => {
+                return Err(Miss::Refused(ArchiveError::NoValue { position, nearest }));
+            }
+            Point::Time(time) if time < decided_by => return Err(Miss::Earlier),
+            Point::Time(time) if next.is_some() || time <= walk.file_time() => {
+                if current.is_some_and(|current| time.since(current) > UNOBSERVED_MAX) {
+                    let unobserved = Miss::Refused(ArchiveError::Unobserved { time, nearest });
+                    return Err(if next.is_some() { unobserved } else { Miss::Later });
+                }
+            }
+            _ => return Err(Miss::Later),
+        }
+        Ok(Cut {
+            stop,
+            last,
+            services: walk.sessions().saved.services().collect(),
+            read_from: base.file.first,
+        })
+    }
+}
+
+fn stateless(base: &Base, cut: &Cut) -> impl Iterator<Item = ServiceName> {
+    cut.services.iter().copied().filter(|service| !base.contents.can_start(*service))
+}
+
+impl Point {
+    /// Whether a value is known to come after this point.
+    pub fn excludes(self, value: Moment) -> bool {
+        match self {
+            Point::End => false,
+            Point::After(position) => value.position.offset() > position.offset(),
+            Point::Before(position) => value.position.offset() >= position.offset(),
+            Point::Time(time) => value.time > Some(time),
+        }
+    }
+}

@@ -1,0 +1,109 @@
+"""Past states from an archive or a backup, without a cluster."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime, timedelta, timezone
+from typing import TYPE_CHECKING, Generic, TypeVar, overload
+
+from . import _logging, _native
+from ._errors import Error
+from ._machine import Adapter, StateMachine
+from ._values import Path, Position
+
+if TYPE_CHECKING:
+    Point = Position | datetime | str | None
+
+M = TypeVar("M", bound=StateMachine)
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+
+
+@dataclass(frozen=True)
+class Replayed(Generic[M]):
+    """Where replay() has stopped."""
+
+    state: M
+    """The service or state machine, as the replicas had it there."""
+    position: Position | None
+    """The position of the last value. None: the order had none yet."""
+    time: datetime | None
+    """When the archiver saw that value, if that is known."""
+    command: bytes | None
+    """The command in that value. None: it only fired timers or switched the version, or a saved state had it
+    already."""
+
+
+@overload
+def replay(
+    archive: Path,
+    machine: M,
+    *,
+    after: Point = None,
+    until: Point = None,
+    before: Position | str | None = None,
+) -> Replayed[M]: ...
+
+
+@overload
+def replay(
+    archive: Path,
+    machine: M,
+    *,
+    after: Point = None,
+    until: Point = None,
+    before: Position | str | None = None,
+    find: Callable[[M], object],
+) -> Replayed[M] | None: ...
+
+
+def replay(
+    archive: Path,
+    machine: M,
+    *,
+    after: Point = None,
+    until: Point = None,
+    before: Position | str | None = None,
+    find: Callable[[M], object] | None = None,
+) -> Replayed[M] | None:
+    """Applies an archive or a backup to a new service. It opens no socket, and changes no file.
+
+    The replay stops at the position or time `until`, just `before` a position, or else at the end. A string
+    has one of the forms of `paxos restore --until`. Every command that comes `after` a point runs again.
+
+    With `find` it stops at the first value that turns find(service) from false to true, or returns None.
+    Without `after`, that search begins with the oldest state in the span of its end.
+    """
+    if until is not None and before is not None:
+        raise TypeError("give either `until` or `before`")
+    _logging.start()
+    adapter = Adapter(machine)
+    raised: list[BaseException] = []
+
+    def holds() -> bool:
+        try:
+            with adapter.lock:
+                return find is not None and bool(adapter.read(machine, find))
+        except BaseException as error:
+            raised.append(error)
+            raise
+
+    points = _text(after), _text(until), _text(before)
+    try:
+        last = _native.replay_archive(os.fsdecode(archive), adapter, points, None if find is None else holds)
+    except Error as error:
+        cause = raised[0] if raised else adapter.fatal_error or adapter.restore_error
+        if cause is not None and (raised or not isinstance(cause, Exception)):
+            raise cause from None
+        raise error from cause
+    if last is None:
+        return None
+    position, milliseconds, command = last
+    time = None if milliseconds is None else _EPOCH + timedelta(milliseconds=milliseconds)
+    return Replayed(machine, None if position is None else Position.parse(position), time, command)
+
+
+def _text(point: Point) -> str | None:
+    return None if point is None else str(point)
