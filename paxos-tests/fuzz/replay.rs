@@ -115,6 +115,11 @@ fn trace() {
 }
 
 #[test]
+fn archive() {
+    replay("archive", 200, bodies::archive);
+}
+
+#[test]
 fn conf() {
     replay("conf", 5_000, bodies::conf);
 }

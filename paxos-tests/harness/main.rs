@@ -2,6 +2,7 @@
 //!
 //! A check that fails panics, on any thread. That ends the run, and with it every process of the run.
 
+mod archives;
 mod check;
 mod cluster;
 mod disk;
@@ -41,6 +42,8 @@ enum Task {
     LifeCycles(life_cycle::Batch),
     /// Grow and shrink a service under load, and replace all its hosts
     Members(members::Scenario),
+    /// Archive two services through mishaps, and restore them to a random point
+    Archives(archives::Runs),
     /// Be a replica of the service under test
     #[command(hide = true)]
     Serve(service::Server),
@@ -67,6 +70,7 @@ fn main() -> ExitCode {
         Task::Mishaps(matrix) => matrix.run(),
         Task::LifeCycles(batch) => batch.run(),
         Task::Members(scenario) => scenario.run(),
+        Task::Archives(runs) => runs.run(),
         Task::Serve(server) => server.run(),
     };
     if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }

@@ -9,6 +9,7 @@
 # long: plain members 2x --kills
 # long: plain members 20 --faults --pace 500 --jobs 4
 # long: plain members 2 --upgrade --short
+# long: plain archives 2x
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/build.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/build.sh"

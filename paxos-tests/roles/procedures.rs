@@ -43,6 +43,21 @@ fn a_backup_needs_no_leader_while_all_disks_are_full() {
 }
 
 #[test]
+fn an_archiver_that_trimming_has_overtaken_records_the_gap_and_goes_on() {
+    // A leader that still holds the trimmed instances would serve them.
+    let service = SERVICE.replace("256 instances", "16 instances");
+    sweep_to("archive gap", 1, |_| {
+        format!(
+            "{service}; the archiver catches up; the archiver stops; \
+             client 12 submits 150 values of 1200 bytes at 100/s; \
+             expect clients done within 9s; the archiver catches up; client 13 submits 40 values; \
+             expect clients done within 9s; the archiver catches up; the archive is restored; {RESTART}; \
+             the archive was restored exactly"
+        )
+    });
+}
+
+#[test]
 fn a_stopped_node_can_be_backed_up() {
     run(&format!(
         "{SERVICE}; client 12 submits 100 values of 1200 bytes; expect clients done within 9s; pass 1s; \

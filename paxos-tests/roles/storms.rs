@@ -53,6 +53,13 @@ fn every_backup_restores_and_every_recovery_brings_the_service_back() {
 }
 
 #[test]
+fn every_point_of_an_archive_restores_exactly() {
+    let coverage =
+        explore(12, Scope { is_life_cycle: true, has_archives: true, ..Scope::default() }, "--archives");
+    reaches(&coverage, &["archiver killed", "point extracted", "restored"]);
+}
+
+#[test]
 fn each_fault_meets_each_layout() {
     crate::tune_heap(paxos_engine::heap::keep_freed_blocks);
     for layout in Layout::all() {

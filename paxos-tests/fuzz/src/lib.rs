@@ -4,6 +4,7 @@
 //! hands them what was found so far (`seeds/`), on a stable compiler with every `cargo test`. So nothing here
 //! may need more than the crates `wire`, `paxos`, `zerocopy` and `twox-hash`.
 
+mod archive;
 mod capture;
 mod conf;
 mod input;
@@ -12,6 +13,7 @@ mod packet;
 mod roles;
 mod sealed;
 
+pub use archive::archive;
 pub use capture::{capture, trace};
 pub use conf::conf;
 pub use journal::journal;
