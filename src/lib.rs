@@ -2,6 +2,49 @@
 //!
 //! The default feature `cli` adds the program `paxos`. It includes the feature `gateway`, which
 //! serves a replica over HTTP. A library user can turn both off.
+//!
+//! # A replicated service
+//!
+//! A [`Service`] is a state, and what commands do to it. This one runs on a cluster of one [`Node`]. With
+//! three nodes in the [`Config`], the same code survives the loss of a host.
+//!
+//! ```
+//! use paxos::{Config, Context, EventStart, Node, Rejection, Service};
+//! use std::collections::BTreeSet;
+//! use std::time::Duration;
+//!
+//! #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+//! struct Seats {
+//!     sold: BTreeSet<u32>,
+//! }
+//!
+//! impl Service for Seats {
+//!     type Command = u32;
+//!     type Reply = ();
+//!     const HAS_EVENTS: bool = true;
+//!
+//!     fn apply(&mut self, seat: u32, context: &mut Context<Self>) -> Result<(), Rejection> {
+//!         if !self.sold.insert(seat) {
+//!             return Err("the seat is taken".into());
+//!         }
+//!         context.emit("sold", &seat);
+//!         Ok(())
+//!     }
+//! }
+//!
+//! # let directory = tempfile::tempdir()?;
+//! let config = Config::builder().node(1, "127.0.0.1:7410").build()?;
+//! let node = Node::open(&config, 1, &directory)?;
+//! let seats = node.service(Seats::default())?;
+//! let timeout = Duration::from_secs(60);
+//! let mut sales = seats.events("sold", EventStart::Now, timeout)?;
+//!
+//! seats.execute(&12, timeout)?;
+//! assert!(seats.execute(&12, timeout).is_err());
+//! assert_eq!(seats.read(timeout, |seats| seats.sold.len())?, 1);
+//! assert_eq!(sales.receive(timeout)?.value::<u32>()?, 12);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 #[doc(inline)]
 pub use paxos_broadcast::*;

@@ -4,6 +4,8 @@
 //! cheapest possible format, and no digest. Rounds alternate, and each line gives their medians. Under
 //! `cargo test` there are few calls, and the goal is not judged.
 
+mod subscribers;
+
 use paxos::{Config, Context, Node, Rejection, Replica, Service, Snapshot, StateMachine, Typed, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, VecDeque};
@@ -61,18 +63,23 @@ impl Bank {
 fn main() {
     let measures = std::env::args().any(|argument| argument == "--bench");
     let (rounds, calls) = if measures { (5, 10_000) } else { (1, 50) };
+    if std::env::args().any(|argument| argument == "subscribers") {
+        return subscribers::run(rounds, calls);
+    }
     let ratios = [(1, calls), (256, 50 * calls)].map(|(width, calls)| {
         let rounds: Vec<_> = (0..rounds).map(|_| (byte_rate(width, calls), typed_rate(width, calls))).collect();
-        let median = |figure: fn(&(f64, f64)) -> f64| {
-            let mut figures: Vec<_> = rounds.iter().map(figure).collect();
-            figures.sort_by(f64::total_cmp);
-            figures[figures.len() / 2]
-        };
+        let median = |figure: fn(&(f64, f64)) -> f64| median(rounds.iter().map(figure));
         let (bytes, typed, ratio) = (median(|round| round.0), median(|round| round.1), median(|round| round.1 / round.0));
         println!("{width} in flight: {bytes:.0} byte calls/s, {typed:.0} typed calls/s, ratio {ratio:.2} (goal: {GOAL})");
         ratio
     });
     assert!(!measures || ratios.iter().all(|ratio| *ratio >= GOAL), "the goal is missed");
+}
+
+fn median(figures: impl Iterator<Item = f64>) -> f64 {
+    let mut figures: Vec<_> = figures.collect();
+    figures.sort_by(f64::total_cmp);
+    figures[figures.len() / 2]
 }
 
 fn byte_rate(width: usize, calls: u64) -> f64 {
@@ -108,7 +115,7 @@ fn rate<C>(width: usize, calls: u64, start: impl Fn(String) -> C, finish: impl F
     calls as f64 / begun.elapsed().as_secs_f64()
 }
 
-fn with_replica<M: StateMachine>(machine: impl Fn() -> M, run: impl FnOnce(&Replica<M>) -> f64) -> f64 {
+fn with_replica<M: StateMachine, T>(machine: impl Fn() -> M, run: impl FnOnce(&Replica<M>) -> T) -> T {
     let directory = tempfile::tempdir().unwrap();
     let config = (1..=3).fold(Config::builder(), |config, id| config.node(id, &free_address()));
     let config =

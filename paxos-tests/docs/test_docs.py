@@ -99,6 +99,12 @@ class Docs(unittest.TestCase):
         code = (ROOT / "docs/examples/readme.rs").read_text().partition("\n\n")[2]
         self.assertIn(f"```rust\n{code}```", (ROOT / "README.md").read_text())
 
+    def test_both_crates_show_the_example_that_is_run(self):
+        tested, copy = (
+            (ROOT / name).read_text().split("```")[1] for name in ("src/api/lib.rs", "src/lib.rs")
+        )
+        self.assertEqual(tested.replace("//! # use paxos_broadcast as paxos;\n", ""), copy)
+
     def test_the_language_guides_show_their_examples_as_they_are(self):
         for language, example in [("python", "counter.py"), ("c", "counter.c")]:
             code = (ROOT / "docs/examples" / example).read_text()

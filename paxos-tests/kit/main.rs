@@ -4,6 +4,7 @@
 #[path = "../../docs/examples/kv/store.rs"]
 mod store;
 
+mod events;
 #[path = "../../docs/examples/locks.rs"]
 mod locks;
 mod seats;

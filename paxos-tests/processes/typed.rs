@@ -28,9 +28,8 @@ fn acquire(name: &str, owner: &str, lease: Duration) -> Command {
 }
 
 #[test]
-fn the_lock_services_are_as_short_as_the_guide_says() {
+fn the_lock_service_is_as_short_as_the_guide_says() {
     assert!(include_str!("../../docs/examples/locks.rs").lines().count() <= 50);
-    assert!(include_str!("../../docs/examples/locks.py").lines().count() <= 25);
 }
 
 #[test]

@@ -18,6 +18,7 @@ ports = itertools.count(20000, 10)
 def pytest_addoption(parser):
     parser.addoption("--sequences", type=int, default=40, help="how many the stateful test runs")
     parser.addoption("--pairs", type=int, default=2, help="how many pairs of releases are deployed")
+    parser.addoption("--faults", type=int, default=1, help="how many the locks and queues suffer")
     parser.addoption("--seed", type=int, default=1, help="chooses the sequences and the pairs")
 
 

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # run.sh [PYTEST ARGUMENT...]: tests the Python package, and compares its stubs with the extension module. It installs the tools
 # into target/python. --sequences N sets the length of the stateful test, --pairs N how many pairs of releases are deployed,
-# and PYTHON names another interpreter.
+# --faults N how many faults the locks and queues suffer, and PYTHON names another interpreter.
 # ci: plain
 # long: plain -k test_sequences --sequences 1000x
 # long: plain -k test_a_pair_of_releases --pairs 20x
+# long: plain -k test_leases_and_events_outlast --faults 9x
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
@@ -14,7 +15,7 @@ python=${PYTHON:-python3}
 tools=$root/target/python/$("$python" -c 'import platform; print(platform.python_version())')
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
     "$tools/bin/pip" --version &>/dev/null || "$python" -m venv --clear "$tools" || skip "$python has no venv"
-    "$tools/bin/pip" install --quiet --no-compile --disable-pip-version-check 'pytest>=8,<10' 'hypothesis>=6,<7' 'mypy>=1.19,<3' 'cloudpickle>=3,<4'
+    "$tools/bin/pip" install --quiet --no-compile --disable-pip-version-check 'pytest>=8,<10' 'hypothesis>=6,<7' 'mypy>=1.19,<3' 'cloudpickle>=3,<4' 'pydantic>=2.11,<3'
     need_programs
     "$here/assemble.sh" "$("$tools/bin/python" -c 'import sysconfig; print(sysconfig.get_path("platlib"))')"
 fi

@@ -6,16 +6,34 @@ import dataclasses
 import datetime
 import decimal
 import enum
-import runpy
 import typing
 import uuid
-from pathlib import Path
 
 import paxos
 import pytest
 from machines import LONG, configure, until
 
-Locks = runpy.run_path(str(Path(__file__).parents[2] / "docs/examples/locks.py"))["Locks"]
+
+class Locks(paxos.Service):
+    owners: dict[str, str] = {}
+    token = 0
+
+    @paxos.command
+    def acquire(self, name: str, owner: str, seconds: float) -> int:
+        if self.owners.setdefault(name, owner) != owner:
+            raise paxos.Rejected(f"{self.owners[name]} holds {name}")
+        self.timers.set(name, seconds)
+        self.token += 1
+        return self.token
+
+    @paxos.command
+    def release(self, name: str, owner: str) -> None:
+        if self.owners.get(name) == owner:
+            del self.owners[name]
+            self.timers.cancel(name)
+
+    def on_timer(self, name: str) -> None:
+        del self.owners[name]
 
 
 class Colour(enum.Enum):

@@ -50,14 +50,14 @@ pub use members::{Member, MemberList, Members};
 pub use node::Node;
 pub use paxos_core::protocol::safety::value_list::{NoPosition, Position};
 pub use replay::{Replay, ReplayPoint, Replayed};
-#[doc(hidden)]
-pub use replica::DigestJob;
 pub(crate) use replica::Hosted;
 pub use replica::{
-    Agreement, ParseRequestIdError, PendingCall, PendingCalls, Replica, ReplicaStatus, Replies, RequestId,
-    Snapshot, StateMachine, Timers, request_id,
+    Agreement, Event, EventId, EventStart, Events, ParseEventIdError, ParseRequestIdError, PendingCall,
+    PendingCalls, Replica, ReplicaStatus, Replies, RequestId, Snapshot, StateMachine, Timers, request_id,
 };
-pub use typed::{Context, PendingReply, Rejection, Service, Typed};
+#[doc(hidden)]
+pub use replica::{DigestJob, Emission};
+pub use typed::{Context, PendingOutcome, PendingReply, Rejection, Service, Typed};
 #[doc(hidden)]
 pub use typed::{Recorded, Shape};
 

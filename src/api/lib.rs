@@ -2,9 +2,53 @@
 //!
 //! A [`Client`] submits values, and every [`Learner`] receives the same values in the same order. A
 //! [`Replica`] applies them to your [`Service`] or [`StateMachine`]. All three join the cluster that a [`Config`]
-//! describes. [`embed`] has an example.
+//! describes. [`embed`] shows a client and a learner.
 //!
-//! The default feature `testing` adds a simulator for your state machine.
+//! The default feature `testing` adds unit tests and a simulator for your service.
+//!
+//! # A replicated service
+//!
+//! A [`Service`] is a state, and what commands do to it. This one runs on a cluster of one [`Node`]. With
+//! three nodes in the [`Config`], the same code survives the loss of a host.
+//!
+//! ```
+//! # use paxos_broadcast as paxos;
+//! use paxos::{Config, Context, EventStart, Node, Rejection, Service};
+//! use std::collections::BTreeSet;
+//! use std::time::Duration;
+//!
+//! #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+//! struct Seats {
+//!     sold: BTreeSet<u32>,
+//! }
+//!
+//! impl Service for Seats {
+//!     type Command = u32;
+//!     type Reply = ();
+//!     const HAS_EVENTS: bool = true;
+//!
+//!     fn apply(&mut self, seat: u32, context: &mut Context<Self>) -> Result<(), Rejection> {
+//!         if !self.sold.insert(seat) {
+//!             return Err("the seat is taken".into());
+//!         }
+//!         context.emit("sold", &seat);
+//!         Ok(())
+//!     }
+//! }
+//!
+//! # let directory = tempfile::tempdir()?;
+//! let config = Config::builder().node(1, "127.0.0.1:7410").build()?;
+//! let node = Node::open(&config, 1, &directory)?;
+//! let seats = node.service(Seats::default())?;
+//! let timeout = Duration::from_secs(60);
+//! let mut sales = seats.events("sold", EventStart::Now, timeout)?;
+//!
+//! seats.execute(&12, timeout)?;
+//! assert!(seats.execute(&12, timeout).is_err());
+//! assert_eq!(seats.read(timeout, |seats| seats.sold.len())?, 1);
+//! assert_eq!(sales.receive(timeout)?.value::<u32>()?, 12);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
 
 #[warn(missing_docs)]
 pub mod embed;
@@ -13,12 +57,13 @@ pub mod embed;
 pub mod testing;
 
 pub use embed::{
-    Agreement, CallError, Client, Config, ConfigBuilder, Context, Error, Failure, FailureKind, Learner,
-    LearnerOptions, Member, MemberList, Members, NoPosition, Node, ParseRequestIdError, PendingCall,
-    PendingCalls, PendingReply, Position, Rejection, Replay, ReplayPoint, Replayed, Replica, ReplicaStatus,
-    Replies, RequestId, Service, Snapshot, StateMachine, Ticket, Timers, Typed, Value, request_id,
+    Agreement, CallError, Client, Config, ConfigBuilder, Context, Error, Event, EventId, EventStart, Events,
+    Failure, FailureKind, Learner, LearnerOptions, Member, MemberList, Members, NoPosition, Node,
+    ParseEventIdError, ParseRequestIdError, PendingCall, PendingCalls, PendingOutcome, PendingReply,
+    Position, Rejection, Replay, ReplayPoint, Replayed, Replica, ReplicaStatus, Replies, RequestId, Service,
+    Snapshot, StateMachine, Ticket, Timers, Typed, Value, request_id,
 };
 
 // For the Python binding.
 #[doc(hidden)]
-pub use embed::{DigestJob, Origin, Recorded, Shape};
+pub use embed::{DigestJob, Emission, Origin, Recorded, Shape};

@@ -1,11 +1,12 @@
-//! Runs your state machine in the deterministic simulator. This needs the feature `testing`.
+//! Tests for your state machine. This needs the feature `testing`.
 //!
-//! Three replicas run on the real protocol code, in simulated time and without sockets, threads or files.
+//! A [`Fixture`] is for unit tests, and a [`Simulation`] looks for mistakes that only a cluster shows.
+//! Its three replicas run on the real protocol code, in simulated time and without sockets, threads or files.
 //! They suffer crashes, power cuts, partitions, packet loss, full and damaged disks, trimming, state
 //! transfers and migrations. Clocks jump by up to two days, so that long timers fire.
 //!
 //! After each command, every replica, replay and restored snapshot must have the same reply, the same
-//! timers and the same state. States are compared by [`StateMachine::digest`], or else by the bytes of
+//! events, timers and state. States are compared by [`StateMachine::digest`], or else by the bytes of
 //! their snapshots. Add what only you know with [`Simulation::invariant`], and check a new release against
 //! the running one with [`Simulation::previous_version`].
 //!
@@ -32,6 +33,9 @@
 
 mod audit;
 mod deploy;
+mod fixture;
+
+pub use fixture::Fixture;
 
 use crate::embed::{CallError, Hosted, Service, StateMachine, Typed, typed};
 use audit::Audit;

@@ -304,6 +304,9 @@ pub const APPLY_BACKLOG: u64 = 200 * MS;
 /// Bytes of the calls and reads that may wait at a replica to be submitted: 127 of the longest
 /// commands, or 400,000 short ones.
 pub const CALL_QUEUE: usize = 128 << 20;
+/// Bytes of the newest events that a service keeps by default. Each counts 128 bytes more than its key and
+/// its value, so these are about 50,000 short ones.
+pub const EVENT_BYTES: usize = 8 << 20;
 
 /// One millisecond in nanoseconds.
 pub const MS: u64 = 1_000_000;

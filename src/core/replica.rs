@@ -17,6 +17,7 @@ mod clock;
 mod comparison;
 mod digests;
 pub mod envelope;
+pub mod events;
 mod naming;
 mod newcomer;
 mod replies;

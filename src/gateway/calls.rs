@@ -7,7 +7,9 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
-use paxos_broadcast::{Config, Error, Replica, RequestId, StateMachine, Typed};
+use paxos_broadcast::{
+    Config, Error, EventId, EventStart, Events, Rejection, Replica, RequestId, StateMachine, Typed,
+};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -24,7 +26,9 @@ const BYTES: &str = "application/octet-stream";
 const KEY_MAX: usize = 255;
 
 type Answer = Result<Vec<u8>, Problem>;
-type PendingAnswer = Pin<Box<dyn Future<Output = Answer> + Send>>;
+type Pending<'a, T> = Pin<Box<dyn Future<Output = Result<T, Problem>> + Send + 'a>>;
+/// The answer to a query comes with the last event that it includes, if the service has events.
+type PendingAnswer = Pending<'static, (Vec<u8>, Option<EventId>)>;
 /// Makes a command of a request's body, or the response's body of a reply.
 type Conversion = fn(Vec<u8>) -> Answer;
 type Look<M> = Arc<dyn Fn(&M, &[u8]) -> Answer + Send + Sync>;
@@ -47,7 +51,6 @@ pub struct Service(Box<dyn AnyCalls>);
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Refusal {
-    Rejected(String),
     Malformed(String),
     Unencodable(String),
 }
@@ -56,6 +59,7 @@ trait AnyCalls: Send + Sync {
     fn config(&self) -> &Config;
     fn command(&self, body: Vec<u8>, id: Option<RequestId>) -> (&'static str, PendingAnswer);
     fn query(&self, body: Vec<u8>) -> (&'static str, PendingAnswer);
+    fn events<'a>(&'a self, prefix: &'a str, start: EventStart) -> Pending<'a, Events>;
     fn readiness(&self) -> Result<(), Problem>;
 }
 
@@ -154,7 +158,8 @@ impl<M: StateMachine> AnyCalls for Calls<M> {
         let answer = async move {
             let mut call = call?;
             // Withdrawing the call tells whether it has left this process.
-            to_body(timeout(TIMEOUT, &mut call).await.unwrap_or_else(|_| call.wait(Duration::ZERO))?)
+            let reply = timeout(TIMEOUT, &mut call).await.unwrap_or_else(|_| call.wait(Duration::ZERO))?;
+            Ok((to_body(reply)?, None))
         };
         (self.content_type, Box::pin(answer))
     }
@@ -163,13 +168,21 @@ impl<M: StateMachine> AnyCalls for Calls<M> {
         let Some((content_type, look)) = self.queries.clone() else {
             return (BYTES, Box::pin(future::ready(Err(Problem::not_found("this service has no queries")))));
         };
-        let read = self.replica.read_async(move |state| {
+        let read = self.replica.read_with_event_id_async(move |state| {
             let answer = panic::catch_unwind(AssertUnwindSafe(|| look(state, &body)));
-            answer.unwrap_or_else(|_| {
-                Err(Problem::internal("the query has failed; the service's log says why"))
-            })
+            let failed = |_| Err(Problem::internal("the query has failed; the service's log says why"));
+            (answer.unwrap_or_else(failed), state.event_bytes_kept().is_some())
         });
-        (content_type, Box::pin(async { timeout(TIMEOUT, read).await.unwrap_or(Err(Error::TimedOut))? }))
+        let answer = async {
+            let ((answer, has_events), id) = timeout(TIMEOUT, read).await.unwrap_or(Err(Error::TimedOut))?;
+            Ok((answer?, has_events.then_some(id)))
+        };
+        (content_type, Box::pin(answer))
+    }
+
+    fn events<'a>(&'a self, prefix: &'a str, start: EventStart) -> Pending<'a, Events> {
+        let events = timeout(TIMEOUT, self.replica.events_async(prefix, start));
+        Box::pin(async { Ok(events.await.unwrap_or(Err(Error::TimedOut))?) })
     }
 
     fn readiness(&self) -> Result<(), Problem> {
@@ -190,6 +203,10 @@ impl<M> fmt::Debug for Calls<M> {
 impl Service {
     pub fn config(&self) -> &Config {
         self.0.config()
+    }
+
+    pub async fn events(&self, prefix: &str, start: EventStart) -> Result<Events, Problem> {
+        self.0.events(prefix, start).await
     }
 
     pub fn readiness(&self) -> Result<(), Problem> {
@@ -216,8 +233,10 @@ fn open_reply(reply: Vec<u8>) -> Answer {
     if let Some(content) = reply.strip_prefix(br#"{"ok":"#).and_then(|rest| rest.strip_suffix(b"}")) {
         return Ok([content, b"\n"].concat());
     }
+    if let Some(rejection) = Rejection::from_reply(&reply) {
+        return Err(rejection.into());
+    }
     Err(match serde_json::from_slice(&reply) {
-        Ok(Refusal::Rejected(reason)) => Problem::rejected(reason),
         Ok(Refusal::Malformed(reason)) => Problem::malformed(reason),
         Ok(Refusal::Unencodable(reason)) => {
             Problem::internal(format!("the service has run, but JSON cannot hold its reply: {reason}"))
@@ -251,7 +270,9 @@ async fn respond(
     let mut body = parts.bodies.read(body, VALUE).await?;
     let Service(calls) = parts.service.as_ref().expect("only a gateway with a service has this route");
     let (content_type, answer) = call(&**calls, std::mem::take(&mut body.bytes));
-    Ok(([(header::CONTENT_TYPE, content_type)], answer.await?).into_response())
+    let (answer, last_event) = answer.await?;
+    let after = last_event.map(|id| [("paxos-after", id.to_string())]);
+    Ok(([(header::CONTENT_TYPE, content_type)], after, answer).into_response())
 }
 
 /// The standard puts the key in quotes, and many clients do not. Both name the same request.

@@ -81,13 +81,23 @@ impl Event {
                 .expect("a vector takes everything");
         }
         text.push(b'\n');
-        if !text.is_ascii() {
-            let line = String::from_utf8(text).expect("JSON is UTF-8");
-            text =
-                LINE_BREAKS.iter().fold(line, |line, (plain, escaped)| line.replace(plain, escaped)).into();
-        }
-        self.content = text.into();
+        self.content = escape_line_breaks(text).into();
     }
+}
+
+impl Format {
+    /// What keeps a quiet connection open, and means nothing to its reader.
+    pub fn keep_alive(self) -> Vec<u8> {
+        if self == Format::Events { b":\n\n".into() } else { b"\n".into() }
+    }
+}
+
+pub fn escape_line_breaks(json: Vec<u8>) -> Vec<u8> {
+    if json.is_ascii() {
+        return json;
+    }
+    let text = String::from_utf8(json).expect("JSON is UTF-8");
+    LINE_BREAKS.iter().fold(text, |text, (plain, escaped)| text.replace(plain, escaped)).into()
 }
 
 /// The command in a replica's envelope, if it is text.

@@ -3,7 +3,7 @@
 use crate::backlog::BacklogGauge;
 use crate::event::{Decision, Event, Origin};
 use crate::life_cycle::{Component, LifeCycle, ServingPhase};
-use crate::limits::{FAILOVER, HISTORY_LEARNERS, JOINS, PROBE_PERIOD, READER_TURNS, START, TIMEOUT};
+use crate::limits::{FAILOVER, HISTORY_LEARNERS, JOINS, PROBE_PERIOD, START, TIMEOUT};
 use crate::recent::RecentValues;
 use crate::{Problem, backfill, lock};
 use paxos_broadcast::{Config, Error, Learner, LearnerOptions, Position};
@@ -35,7 +35,6 @@ pub struct Feed {
     pub learners: Arc<Semaphore>,
     /// One permit for each client that may be joining the cluster.
     pub joins: Semaphore,
-    reader_turns: Semaphore,
     pub must_stop: AtomicBool,
     pub must_reload: AtomicBool,
 }
@@ -67,7 +66,6 @@ impl Feed {
             questions: Mutex::default(),
             learners: Arc::new(Semaphore::new(HISTORY_LEARNERS)),
             joins: Semaphore::new(JOINS),
-            reader_turns: Semaphore::new(READER_TURNS),
             must_stop: AtomicBool::new(false),
             must_reload: AtomicBool::new(false),
         }
@@ -87,15 +85,6 @@ impl Feed {
     /// Returns whether the recent values have met a condition in time.
     pub async fn wait_for(&self, most: Duration, condition: impl Fn(&RecentValues) -> bool) -> bool {
         timeout(most, self.changes.subscribe().wait_for(|()| condition(&lock(&self.recent)))).await.is_ok()
-    }
-
-    /// Lets a crowd of readers run a few at a time. Otherwise each step of a post would wait behind a write
-    /// to every reader, until posts time out. A reader that waits here gets more values with one write.
-    pub async fn wait_for_turn(&self) {
-        if self.changes.receiver_count() > READER_TURNS {
-            let _turn = self.reader_turns.acquire().await;
-            tokio::task::yield_now().await;
-        }
     }
 
     pub async fn reserve_learner(&self) -> Result<OwnedSemaphorePermit, Problem> {

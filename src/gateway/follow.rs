@@ -1,11 +1,14 @@
-//! `GET /v1/values`: follows the order as server-sent events or JSON lines.
+//! `GET /v1/values`: follows the order as server-sent events or JSON lines. `/v1/events` shares the response.
 
 use crate::access::ReadPermit;
 use crate::event::Format;
 use crate::feed::Feed;
-use crate::follow_request::{FollowRequest, ReaderStart, bookmark, is_strict, negotiate_format};
+use crate::follow_request::{
+    FollowRequest, ReaderStart, bookmark, is_strict, negotiate_format, position_after,
+};
 use crate::history::{self, Piece, broken_value};
-use crate::limits::{KEEP_ALIVE, TIMEOUT};
+use crate::life_cycle::LifeCycle;
+use crate::limits::{KEEP_ALIVE, READER_TURNS, TIMEOUT};
 use crate::recent::{Cursor, Place};
 use crate::search::find_end;
 use crate::server::{ReaderFlag, connections_max};
@@ -22,34 +25,83 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio::time::{Instant, timeout_at};
 
 /// Tells `EventSource` to reconnect after half a second.
-const RETRY: &str = "retry: 500\n";
+pub const RETRY: &str = "retry: 500\n";
+
+/// What a response follows.
+pub trait Source: Send + 'static {
+    fn next_chunk(&mut self) -> impl Future<Output = Result<Vec<u8>, Problem>> + Send;
+    fn is_done(&self) -> bool;
+    /// Whether the last chunk has ended with a whole value.
+    fn is_between_values(&self) -> bool;
+}
+
+/// How a response begins.
+pub struct Opening<S> {
+    pub source: S,
+    pub first: Vec<u8>,
+    /// The bookmark of its start, if that is known.
+    pub after: Option<String>,
+}
 
 pub struct Readers {
-    feed: Arc<Feed>,
-    places: Arc<Semaphore>,
+    pub feed: Arc<Feed>,
+    pub places: ReaderPlaces,
+}
+
+/// Keeps readers from taking all connections.
+#[derive(Clone)]
+pub struct ReaderPlaces {
+    free: Arc<Semaphore>,
+    turns: Arc<Semaphore>,
     most: usize,
+}
+
+pub struct ReaderPlace {
+    flag: ReaderFlag,
+    _permit: OwnedSemaphorePermit,
 }
 
 struct Reader {
     readers: Arc<Readers>,
-    start: Option<Position>,
     cursor: Cursor,
     /// A learner has confirmed that the cursor lies in this order.
     is_confirmed: bool,
     changes: watch::Receiver<()>,
     history: Option<mpsc::Receiver<Piece>>,
-    flag: ReaderFlag,
-    _place: OwnedSemaphorePermit,
+    _place: ReaderPlace,
 }
 
-impl Readers {
-    pub fn new(feed: Arc<Feed>) -> Readers {
+impl Default for ReaderPlaces {
+    fn default() -> ReaderPlaces {
         let most = connections_max() / 4 * 3;
-        Readers { feed, places: Arc::new(Semaphore::new(most)), most }
+        ReaderPlaces {
+            free: Arc::new(Semaphore::new(most)),
+            turns: Arc::new(Semaphore::new(READER_TURNS)),
+            most,
+        }
+    }
+}
+
+impl ReaderPlaces {
+    pub fn take(&self, flag: ReaderFlag) -> Result<ReaderPlace, Problem> {
+        let Ok(permit) = Arc::clone(&self.free).try_acquire_owned() else {
+            return Err(Problem::overloaded(format!("this gateway serves {} readers already", self.most)));
+        };
+        flag.set(true);
+        Ok(ReaderPlace { flag, _permit: permit })
+    }
+
+    /// Lets a crowd of readers run a few at a time. Otherwise each step of a post would wait behind a write
+    /// to every reader, until posts time out. A reader that waits here gets more values with one write.
+    pub async fn wait_for_turn(&self) {
+        if self.count() > READER_TURNS {
+            let _turn = self.turns.acquire().await;
+            tokio::task::yield_now().await;
+        }
     }
 
     pub fn count(&self) -> usize {
-        self.most - self.places.available_permits()
+        self.most - self.free.available_permits()
     }
 }
 
@@ -60,32 +112,45 @@ pub async fn follow(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let format = negotiate_format(&headers);
+    let request = FollowRequest::parse(&uri, &headers, ReaderStart::At(Position::START), position_after)?;
+    if request.prefix.is_some() {
+        return Err(Problem::malformed("values have no keys, so only /v1/events takes a `prefix`"));
+    }
+    let life = readers.feed.life.clone();
+    let open = Box::pin(Reader::open(readers, flag, negotiate_format(&headers), request));
+    respond(life, permit, &headers, open).await
+}
+
+/// Streams a source for as long as the gateway serves and the reader's token is valid.
+pub async fn respond<S: Source>(
+    life: LifeCycle,
+    permit: ReadPermit,
+    headers: &HeaderMap,
+    open: impl Future<Output = Result<Opening<S>, Problem>>,
+) -> Result<Response, Problem> {
+    let format = negotiate_format(headers);
     let content_type = match format {
         Format::Events => "text/event-stream; charset=utf-8",
         Format::Lines => "application/x-ndjson",
     };
     // The last one keeps nginx from collecting the values.
     let head = [("content-type", content_type), ("cache-control", "no-store"), ("x-accel-buffering", "no")];
-    let (request, life) = (FollowRequest::parse(&uri, &headers)?, readers.feed.life.clone());
-    let (reader, first) =
-        match life.while_serving(Box::pin(Reader::open(readers, flag, format, request))).await {
-            // `EventSource` gives up for good after any other status.
-            Err(problem) if format == Format::Events && problem.is_transient() && !is_strict(&headers) => {
-                let text = format!("{RETRY}\n{}", problem_event(&problem));
-                return Ok((head, Extension(problem), text).into_response());
-            }
-            opened => opened?,
-        };
-    let after = reader.start.and_then(bookmark).map(|after| [("paxos-after", after)]);
-    let rest = stream::unfold(Some((reader, permit)), |open| async move {
-        let (mut reader, permit) = open.filter(|(reader, _)| !reader.cursor.is_done())?;
-        let life = reader.readers.feed.life.clone();
-        let is_between_values = reader.cursor.is_between_values();
-        let chunk = life.while_serving(reader.next_chunk()).await;
+    let Opening { source, first, after } = match life.while_serving(open).await {
+        // `EventSource` gives up for good after any other status.
+        Err(problem) if format == Format::Events && problem.is_transient() && !is_strict(headers) => {
+            let text = format!("{RETRY}\n{}", problem_event(&problem));
+            return Ok((head, Extension(problem), text).into_response());
+        }
+        opened => opened?,
+    };
+    let after = after.map(|after| [("paxos-after", after)]);
+    let rest = stream::unfold(Some((source, permit, life)), move |open| async move {
+        let (mut source, permit, life) = open.filter(|(source, ..)| !source.is_done())?;
+        let is_between_values = source.is_between_values();
+        let chunk = life.while_serving(source.next_chunk()).await;
         Some(match chunk.and_then(|chunk| permit.check().map(|()| chunk)) {
-            Ok(chunk) => (Ok(chunk), Some((reader, permit))),
-            Err(problem) if reader.cursor.format == Format::Events && is_between_values => {
+            Ok(chunk) => (Ok(chunk), Some((source, permit, life))),
+            Err(problem) if format == Format::Events && is_between_values => {
                 (Ok(problem_event(&problem).into_bytes()), None)
             }
             // This breaks the connection, so that nobody takes the response for a whole one.
@@ -140,25 +205,14 @@ impl Reader {
         flag: ReaderFlag,
         format: Format,
         request: FollowRequest,
-    ) -> Result<(Reader, Vec<u8>), Problem> {
-        let Ok(place) = Arc::clone(&readers.places).try_acquire_owned() else {
-            return Err(Problem::overloaded(format!("this gateway serves {} readers already", readers.most)));
-        };
+    ) -> Result<Opening<Reader>, Problem> {
+        let place = readers.places.take(flag)?;
         let feed = &readers.feed;
         feed.life.admit().await?;
         let cursor = locate(feed, &request, format).await?;
         let (start, changes) = (cursor.from, feed.changes.subscribe());
-        flag.set(true);
-        let mut reader = Reader {
-            readers,
-            start,
-            cursor,
-            is_confirmed: false,
-            changes,
-            history: None,
-            flag,
-            _place: place,
-        };
+        let mut reader =
+            Reader { readers, cursor, is_confirmed: false, changes, history: None, _place: place };
         let mut first = match (format, request.start, start.and_then(bookmark)) {
             (Format::Lines, ..) => Vec::new(),
             // Without an id, a reconnect before the first value would count from the end again.
@@ -177,31 +231,13 @@ impl Reader {
                 ));
             }
         }
-        Ok((reader, first))
-    }
-
-    async fn next_chunk(&mut self) -> Result<Vec<u8>, Problem> {
-        let quiet_until = Instant::now() + KEEP_ALIVE;
-        loop {
-            let had_history = self.history.is_some();
-            let chunk = self.step().await?;
-            if !chunk.is_empty() || self.cursor.is_done() {
-                return Ok(chunk);
-            }
-            let is_idle = !had_history && self.history.is_none();
-            if is_idle
-                && timeout_at(quiet_until, self.changes.changed()).await.is_err()
-                && self.cursor.is_between_values()
-            {
-                return Ok(if self.cursor.format == Format::Events { b":\n\n".into() } else { b"\n".into() });
-            }
-        }
+        Ok(Opening { source: reader, first, after: start.and_then(bookmark) })
     }
 
     /// Takes what is there now, from the recent values or else from a learner.
     async fn step(&mut self) -> Result<Vec<u8>, Problem> {
         if self.history.is_none() {
-            self.readers.feed.wait_for_turn().await;
+            self.readers.places.wait_for_turn().await;
             self.changes.mark_unchanged();
             let feed = &self.readers.feed;
             {
@@ -229,7 +265,35 @@ impl Reader {
     }
 }
 
-impl Drop for Reader {
+impl Source for Reader {
+    async fn next_chunk(&mut self) -> Result<Vec<u8>, Problem> {
+        let quiet_until = Instant::now() + KEEP_ALIVE;
+        loop {
+            let had_history = self.history.is_some();
+            let chunk = self.step().await?;
+            if !chunk.is_empty() || self.cursor.is_done() {
+                return Ok(chunk);
+            }
+            let is_idle = !had_history && self.history.is_none();
+            if is_idle
+                && timeout_at(quiet_until, self.changes.changed()).await.is_err()
+                && self.cursor.is_between_values()
+            {
+                return Ok(self.cursor.format.keep_alive());
+            }
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        self.cursor.is_done()
+    }
+
+    fn is_between_values(&self) -> bool {
+        self.cursor.is_between_values()
+    }
+}
+
+impl Drop for ReaderPlace {
     fn drop(&mut self) {
         self.flag.set(false);
     }

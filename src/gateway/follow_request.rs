@@ -9,14 +9,16 @@ use serde::Deserialize;
 /// The bookmark before the first value of all.
 const START: &str = "start";
 
-pub struct FollowRequest {
-    pub start: ReaderStart,
+/// `P` names a place: the position of a value, or the id of an event.
+pub struct FollowRequest<P = Position> {
+    pub start: ReaderStart<P>,
+    pub prefix: Option<String>,
     pub limit: u64,
     pub ends_at_present: bool,
 }
 
-pub enum ReaderStart {
-    At(Position),
+pub enum ReaderStart<P> {
+    At(P),
     Oldest,
     Last(usize),
 }
@@ -28,6 +30,7 @@ struct FollowQuery {
     from: Option<FromWord>,
     last: Option<u32>,
     limit: Option<u64>,
+    prefix: Option<String>,
     until: Option<UntilWord>,
     /// The guard reads it.
     #[serde(rename = "access_token")]
@@ -49,20 +52,31 @@ enum UntilWord {
     Now,
 }
 
-impl FollowRequest {
-    pub fn parse(uri: &Uri, headers: &HeaderMap) -> Result<FollowRequest, Problem> {
-        let FollowQuery { after, from, last, limit, until, .. } = query(uri)?;
+impl<P> FollowRequest<P> {
+    pub fn parse(
+        uri: &Uri,
+        headers: &HeaderMap,
+        default: ReaderStart<P>,
+        read_bookmark: fn(&str) -> Result<P, Problem>,
+    ) -> Result<FollowRequest<P>, Problem> {
+        let FollowQuery { after, from, last, limit, prefix, until, .. } = query(uri)?;
         let mut start = match (after, from, last) {
-            (Some(after), None, None) => ReaderStart::At(position_after(&after)?),
+            (Some(after), None, None) => ReaderStart::At(read_bookmark(&after)?),
             (None, Some(FromWord::Oldest), None) => ReaderStart::Oldest,
-            (None, _, None) => ReaderStart::At(Position::START),
+            (None, Some(FromWord::Start), None) => ReaderStart::At(read_bookmark(START)?),
+            (None, None, None) => default,
             (None, None, Some(count)) => ReaderStart::Last(count as usize),
             _ => return Err(Problem::malformed("give only one of `after`, `from` and `last`")),
         };
         if let Some(id) = headers.get("last-event-id").filter(|id| !id.is_empty()) {
-            start = ReaderStart::At(position_after(&String::from_utf8_lossy(id.as_bytes()))?);
+            start = ReaderStart::At(read_bookmark(&String::from_utf8_lossy(id.as_bytes()))?);
         }
-        Ok(FollowRequest { start, limit: limit.unwrap_or(u64::MAX), ends_at_present: until.is_some() })
+        Ok(FollowRequest {
+            start,
+            prefix,
+            limit: limit.unwrap_or(u64::MAX),
+            ends_at_present: until.is_some(),
+        })
     }
 }
 
@@ -96,7 +110,7 @@ pub fn bookmark(from: Position) -> Option<String> {
     }
 }
 
-fn position_after(bookmark: &str) -> Result<Position, Problem> {
+pub fn position_after(bookmark: &str) -> Result<Position, Problem> {
     match bookmark.parse() {
         Ok(Position { log_id, instance, index: u32::MAX }) if instance < u64::MAX => {
             Ok(Position { log_id, instance: instance + 1, index: 0 })

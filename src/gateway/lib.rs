@@ -40,6 +40,7 @@ mod search;
 mod server;
 mod session;
 mod submit;
+mod subscribe;
 mod tickets;
 mod tls;
 mod watching;
@@ -59,7 +60,7 @@ use body::BodyBudget;
 use calls::Service;
 use cors::AllowedOrigins;
 use feed::Feed;
-use follow::Readers;
+use follow::{ReaderPlaces, Readers};
 use life_cycle::{Component, LifeCycle, ServingPhase};
 use paxos_broadcast::{Config, StateMachine};
 use reports::Reporter;
@@ -195,13 +196,15 @@ impl Gateway {
         };
         let feed = self.config.map(|config| Arc::new(Feed::new(config, life.clone())));
         let submitters = feed.clone().map(|feed| Arc::new(Submitters::new(feed, bodies.clone())));
-        let readers = feed.clone().map(|feed| Arc::new(Readers::new(feed)));
+        let places = ReaderPlaces::default();
+        let readers = feed.clone().map(|feed| Arc::new(Readers { feed, places: places.clone() }));
         let parts = Arc::new(Parts {
             order: submitters.clone().zip(readers),
             service: self.service,
             asks_for_readiness: self.reporter.is_some(),
             reporter: self.reporter.or(own_reporter),
             bodies,
+            places,
             life: life.clone(),
             failures: Arc::clone(&failures),
         });

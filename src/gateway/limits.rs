@@ -27,6 +27,8 @@ pub const SOCKET_BUFFER: u32 = 128 << 10;
 pub const IDLE: Duration = Duration::from_secs(30);
 /// A quiet reader gets a comment or an empty line this often, so that proxies keep its connection.
 pub const KEEP_ALIVE: Duration = Duration::from_secs(15);
+/// How often a subscriber that gets no events hears of a newer id at which to resume.
+pub const BOOKMARK: Duration = Duration::from_secs(1);
 
 /// Bytes of a value or a command.
 pub const VALUE: usize = 1 << 20;

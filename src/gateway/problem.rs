@@ -3,7 +3,7 @@
 use crate::event::Origin;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use paxos_broadcast::{CallError, Error};
+use paxos_broadcast::{CallError, Error, Rejection};
 use serde_json::{Value, json};
 use std::fmt::Display;
 
@@ -16,11 +16,13 @@ pub struct Problem {
     detail: String,
     /// The sequence number that a producer must send next.
     expected: Option<u64>,
+    /// The rejection of a typed service, whose code and data the problem shows.
+    rejection: Option<Rejection>,
 }
 
 impl Problem {
     pub(crate) fn new(status: StatusCode, code: &'static str, detail: impl Display) -> Problem {
-        Problem { status, code, detail: detail.to_string(), expected: None }
+        Problem { status, code, detail: detail.to_string(), expected: None, rejection: None }
     }
 
     /// 400: the request cannot be understood.
@@ -95,12 +97,18 @@ impl Problem {
     }
 
     pub(crate) fn to_json(&self) -> Value {
-        let Problem { status, code, detail, expected } = self;
+        let Problem { status, code, detail, expected, rejection } = self;
         let title = status.canonical_reason();
         let mut object = json!({ "title": title, "status": status.as_u16(), "code": code, "detail": detail });
         object["type"] = json!(format!("/v1/openapi.json#{code}"));
         if let Some(expected) = expected {
             object["expected"] = json!(expected);
+        }
+        if let Some(rejection) = rejection {
+            let (code, data) = (rejection.code(), rejection.data::<Value>().unwrap_or_default());
+            if code.is_some() || !data.is_null() {
+                object["rejection"] = json!({ "code": code, "data": data });
+            }
         }
         object
     }
@@ -113,11 +121,20 @@ impl From<Error> for Problem {
             Error::TooLong => Problem::too_large(error),
             Error::Overloaded => Problem::overloaded(error),
             Error::TooOld => Problem::new(StatusCode::GONE, "key-too-old", error),
+            Error::EventsLost => Problem::new(StatusCode::GONE, "events-lost", error),
             Error::IdReused => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "key-reused", error),
             Error::Unsupported(_) => Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "unsupported", error),
             Error::TimedOut => Problem::unavailable("the cluster does not answer; `paxos status` says why"),
             _ => Problem::unavailable(error),
         }
+    }
+}
+
+/// 422, with the code and the data in the field `rejection`.
+impl From<Rejection> for Problem {
+    fn from(rejection: Rejection) -> Problem {
+        let problem = Problem::rejected(&rejection);
+        Problem { rejection: Some(rejection), ..problem }
     }
 }
 

@@ -6,10 +6,11 @@ use crate::call_gate::admit_call;
 use crate::calls::{self, Service};
 use crate::cors::{self, AllowedOrigins};
 use crate::failures::FailureLog;
-use crate::follow::{Readers, follow};
+use crate::follow::{ReaderPlaces, Readers, follow};
 use crate::life_cycle::LifeCycle;
 use crate::reports::{Report, Reporter};
 use crate::submit::{Submitters, issue_ticket, resume_producer, submit};
+use crate::subscribe::subscribe;
 use crate::{Problem, json};
 use axum::Router;
 use axum::extract::State;
@@ -41,6 +42,7 @@ pub struct Parts {
     /// Otherwise the learner and the replica decide that alone, which they can do sooner after a start.
     pub asks_for_readiness: bool,
     pub bodies: BodyBudget,
+    pub places: ReaderPlaces,
     pub life: LifeCycle,
     pub failures: Arc<FailureLog>,
 }
@@ -66,6 +68,7 @@ pub fn all(parts: Arc<Parts>, access: &Arc<Access>, origins: AllowedOrigins) -> 
     if parts.service.is_some() {
         let gate = from_fn_with_state(parts.life.clone(), admit_call);
         routes = routes
+            .route("/v1/events", needs(read, get(subscribe)))
             .route("/v1/commands", needs(write, post(calls::command).route_layer(gate.clone())))
             .route("/v1/queries", needs(read, post(calls::query).route_layer(gate)));
     }
@@ -127,13 +130,19 @@ impl Parts {
             ("requests_refused_total", "counter", "Requests that got a status of 4xx.", refused),
             ("requests_failed_total", "counter", "Requests that got a status of 5xx.", failed),
         ];
-        let Some((submitters, readers)) = &self.order else {
-            return if self.service.is_some() { failures.into() } else { Vec::new() };
+        let readers = (
+            "readers",
+            "gauge",
+            "Readers that follow values or events at this gateway.",
+            self.places.count() as f64,
+        );
+        let Some((submitters, _)) = &self.order else {
+            return if self.service.is_some() { [&[readers], &failures[..]].concat() } else { Vec::new() };
         };
         let [posts, waited_us] =
             [&submitters.answered, &submitters.waited_us].map(|sum| sum.load(Ordering::Relaxed) as f64);
         let traffic = [
-            ("readers", "gauge", "Readers that follow the order at this gateway.", readers.count() as f64),
+            readers,
             (
                 "posts_total",
                 "counter",

@@ -9,7 +9,7 @@ mod store;
 
 use paxos::gateway::{Calls, Gateway, Problem};
 use paxos::{Config, Node, Typed};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use std::error::Error;
 use std::process::{self, Command, ExitCode};
 use std::{env, fs};
@@ -21,18 +21,6 @@ const USAGE: &str = "usage: kv [ID [CONF [ADDRESS [TOKENS]]]], where ID is a num
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 enum Query {
     Get(String),
-    Changes { prefix: String, after: u64 },
-}
-
-#[derive(Serialize)]
-#[serde(untagged)]
-enum Answer {
-    Entry(Option<Entry>),
-    /// With the revision after which to ask next, at any node.
-    Changes {
-        changes: Vec<Entry>,
-        revision: u64,
-    },
 }
 
 fn main() -> ExitCode {
@@ -76,12 +64,6 @@ fn run_node(id: &str, more: &[String]) -> Result<(), Box<dyn Error>> {
     Ok(server.run()?)
 }
 
-fn answer(store: &Typed<Store>, query: Query) -> Result<Answer, Problem> {
-    match query {
-        Query::Get(key) => Ok(Answer::Entry(store.get(&key))),
-        Query::Changes { prefix, after } => match store.changes(&prefix, after) {
-            Some(changes) => Ok(Answer::Changes { changes, revision: store.revision() }),
-            None => Err(Problem::rejected("that is too long ago; read the keys again")),
-        },
-    }
+fn answer(store: &Typed<Store>, Query::Get(key): Query) -> Result<Option<Entry>, Problem> {
+    Ok(store.get(&key))
 }

@@ -1,12 +1,9 @@
-//! The replicated state: keys, locks and the latest changes. It knows nothing of HTTP or of the cluster.
+//! The replicated state: keys and locks. Each change of a key is an event. It knows nothing of HTTP.
 
 use paxos::{Context, Rejection, Service};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// How many changes a reader may be behind.
-const HISTORY: usize = 1000;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -62,15 +59,15 @@ pub struct Store {
     revision: u64,
     entries: BTreeMap<String, Entry>,
     locks: BTreeMap<String, Lock>,
-    history: VecDeque<Entry>,
-    /// The revision of the last change that has left the history.
-    forgotten: u64,
 }
 
 impl Service for Store {
     type Command = Command;
     type Reply = Reply;
     const HAS_TIMERS: bool = true;
+    const HAS_EVENTS: bool = true;
+    // Snapshots of release 0.4 have the changes in the state.
+    const RETIRED: &[&str] = &["Store.history", "Store.forgotten"];
 
     fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Result<Reply, Rejection> {
         match command {
@@ -81,7 +78,7 @@ impl Service for Store {
                     Some(ttl) => context.set_timer(&timer, Duration::from_millis(ttl)),
                     None => _ = context.cancel_timer(&timer),
                 }
-                Ok(Reply::Revision(self.write(key, value)))
+                Ok(Reply::Revision(self.write(key, value, context)))
             }
             Command::Lock { name, owner, ttl_ms } => {
                 let token = self.lock(&name, owner)?;
@@ -99,9 +96,9 @@ impl Service for Store {
         }
     }
 
-    fn on_timer(&mut self, timer: &str, _: &mut Context<Self>) {
+    fn on_timer(&mut self, timer: &str, context: &mut Context<Self>) {
         match timer.split_once('/') {
-            Some(("key", key)) => _ = self.write(key.into(), None),
+            Some(("key", key)) => _ = self.write(key.into(), None, context),
             Some(("lock", name)) => _ = self.locks.remove(name),
             _ => unreachable!("the store sets no other timers"),
         }
@@ -113,20 +110,11 @@ impl Store {
         self.entries.get(key).cloned()
     }
 
-    /// The changes after a revision. `None`: some may be forgotten.
-    pub fn changes(&self, prefix: &str, after: u64) -> Option<Vec<Entry>> {
-        let wanted = |change: &&Entry| change.revision > after && change.key.starts_with(prefix);
-        (after >= self.forgotten).then(|| self.history.iter().filter(wanted).cloned().collect())
-    }
-
-    pub fn revision(&self) -> u64 {
-        self.revision
-    }
-
     fn check(&self, key: &str, if_revision: Option<u64>, token: Option<u64>) -> Result<(), Rejection> {
         let current = self.entries.get(key).map_or(0, |entry| entry.revision);
         if if_revision.is_some_and(|expected| expected != current) {
-            return Err(format!("the key has revision {current}").into());
+            let reason = format!("the key has revision {current}");
+            return Err(Rejection::new("other-revision", reason).with_data(&current));
         }
         if token.is_some_and(|token| !self.locks.values().any(|lock| lock.token == token)) {
             return Err("no lock is held with this token".into());
@@ -135,13 +123,10 @@ impl Store {
     }
 
     /// Returns the new revision.
-    fn write(&mut self, key: String, value: Option<String>) -> u64 {
+    fn write(&mut self, key: String, value: Option<String>, context: &mut Context<Self>) -> u64 {
         self.revision += 1;
         let entry = Entry { key: key.clone(), value, revision: self.revision };
-        if self.history.len() == HISTORY {
-            self.forgotten = self.history.pop_front().map_or(0, |oldest| oldest.revision);
-        }
-        self.history.push_back(entry.clone());
+        context.emit(&key, &entry);
         match entry.value {
             Some(_) => self.entries.insert(key, entry),
             None => self.entries.remove(&key),
@@ -161,6 +146,26 @@ impl Store {
             Err(format!("{} holds the lock", lock.owner).into())
         }
     }
+}
+
+#[test]
+fn a_key_expires_and_subscribers_hear_of_it() {
+    let write = |if_revision| Command::Write {
+        key: "job".into(),
+        value: Some("print".into()),
+        if_revision,
+        ttl_ms: Some(60_000),
+        token: None,
+    };
+    let mut store = paxos::testing::Fixture::new(Store::default());
+    store.execute(&write(None)).unwrap();
+    let rejection = store.execute(&write(Some(7))).err().unwrap();
+    assert_eq!((rejection.code(), rejection.data()), (Some("other-revision"), Ok(1)));
+    store.advance(Duration::from_secs(59));
+    assert!(store.state().get("job").is_some());
+    store.advance(Duration::from_secs(1));
+    let values = store.take_events().into_iter().map(|event| event.value::<Entry>().unwrap().value);
+    assert!(values.eq([Some("print".into()), None]));
 }
 
 #[test]

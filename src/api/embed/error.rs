@@ -49,6 +49,8 @@ pub enum Error {
     Rejected(String),
     /// A typed command or its reply cannot be encoded or decoded. The sentence says why.
     Malformed(String),
+    /// The replica lacks the events that a subscriber needs next. Read the state again, and follow from there.
+    EventsLost,
 }
 
 /// What became of a command that got no reply.
@@ -124,7 +126,7 @@ impl CallError {
         cause
     }
 
-    pub(super) fn new(outcome: NoReply, cause: Error) -> CallError {
+    pub(crate) fn new(outcome: NoReply, cause: Error) -> CallError {
         let unsupported = |sentence: &str| CallError::NotSubmitted(Error::Unsupported(sentence.into()));
         match outcome {
             NoReply::NotSubmitted => CallError::NotSubmitted(cause),
@@ -276,6 +278,10 @@ impl fmt::Display for Error {
                 "{} MiB of calls already wait at this replica, or over a million request keys came within a minute; \
                  retry later, and check `paxos status`",
                 CALL_QUEUE >> 20
+            ),
+            Error::EventsLost => f.write_str(
+                "the replica cannot continue after this event: the event is older than those that are kept, a restore \
+                 has undone it, or it belongs to another service. Read the state again, and follow from there",
             ),
             Error::Reentrant => f.write_str("a replica cannot be used from within its own `apply` or read"),
             Error::TimedOut => f.write_str("the operation timed out"),

@@ -7,6 +7,7 @@ mod advice;
 mod applier;
 mod callback;
 mod callers;
+mod events;
 mod group;
 mod handle;
 mod machine;
@@ -19,9 +20,11 @@ mod status;
 mod waits;
 mod worker;
 
+pub use events::{Event, Events};
 pub use group::Replies;
 pub(crate) use machine::Hosted;
 pub use machine::{DigestJob, Snapshot, StateMachine};
+pub use paxos_core::replica::events::{Emission, EventId, EventStart, ParseEventIdError};
 pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};
 pub(super) use pending::sleep;
 pub use pending::{PendingCall, PendingCalls};
@@ -42,7 +45,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
-use worker::{Event, TICK};
+use worker::TICK;
 
 /// A state machine that applies all commands of the cluster, and submits some.
 ///
@@ -230,7 +233,7 @@ impl<M: StateMachine> Replica<M> {
         let shared = &self.blocking()?.shared;
         shared.check_running()?;
         let (done, result) = mpsc::channel();
-        shared.mailbox.send(Event::Save(done));
+        shared.mailbox.send(worker::Event::Save(done));
         match result.recv_timeout(timeout) {
             Ok(saved) => saved,
             Err(RecvTimeoutError::Timeout) => Err(Error::TimedOut),
@@ -253,7 +256,7 @@ impl<M: StateMachine> Replica<M> {
         self.read(timeout, |_| ())?;
         loop {
             let (done, result) = mpsc::channel();
-            shared.mailbox.send(Event::Upgrade(version, done));
+            shared.mailbox.send(worker::Event::Upgrade(version, done));
             let result = result.recv_timeout(timeout.saturating_sub(begun.elapsed()));
             shared.check_running()?;
             let refused =
@@ -294,7 +297,7 @@ impl<M> Replica<M> {
         handle.client.reload_keys()?;
         lock(&handle.shared.secrets).reload().map_err(Error::Configuration)?;
         let (done, result) = mpsc::channel();
-        handle.shared.mailbox.send(Event::ReloadKeys(done));
+        handle.shared.mailbox.send(worker::Event::ReloadKeys(done));
         result.recv().unwrap_or_else(|_| Err(self.failure().unwrap_or_else(Failure::closed).into_error()))
     }
 

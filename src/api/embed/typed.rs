@@ -1,26 +1,29 @@
 //! Services whose commands, replies and state are serde types.
 //!
 //! Commands and replies travel as JSON, so Python, a shell or an HTTP server can use the same service.
-//! `docs/program/embedding.md` describes the format.
+//! `docs/reference/services.md` describes the format.
 
 mod calls;
 mod digest;
-mod json;
+pub(super) mod json;
 mod losses;
 mod machine;
+mod rejection;
 mod shape;
 mod snapshot;
 #[cfg(test)]
 mod tests;
 
-pub use calls::PendingReply;
+pub use calls::{PendingOutcome, PendingReply};
 #[cfg(feature = "testing")]
-pub(crate) use calls::{decode, decode_command, encode, is_refusal};
+pub(crate) use calls::{decode, decode_command, decode_outcome, encode, is_refusal};
 pub use machine::Typed;
+pub use rejection::Rejection;
 pub(crate) use shape::adopt;
 pub use shape::{Recorded, Shape};
 
-use super::{Position, Timers};
+use super::{Emission, Position, Timers};
+use paxos_core::limits::EVENT_BYTES;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
@@ -84,6 +87,11 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     const RETIRED: &'static [&'static str] = &[];
     /// Turns on the cluster time and the timers of [`Context`].
     const HAS_TIMERS: bool = false;
+    /// Turns on [`Context::emit`]. Events need protocol level 4.
+    const HAS_EVENTS: bool = false;
+    /// How many bytes of the newest events each replica keeps for subscribers, in memory and in its snapshots.
+    /// An event counts 128 bytes more than its key and its value. The default is 8 MiB.
+    const EVENT_BYTES: usize = EVENT_BYTES;
     /// See [`StateMachine::is_nonblocking`](crate::StateMachine::is_nonblocking).
     const IS_NONBLOCKING: bool = false;
     /// Whether replicas compare digests of the state. Each digest needs a clone of it.
@@ -111,17 +119,21 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     fn on_restore(&mut self, _previous: Self) {}
 }
 
-/// Why a service refuses a command. Make one from a string: `Err("the seat is taken".into())`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rejection(String);
-
 /// What a [`Service`] may know and do beside its state. All of it is the same on every replica.
 #[derive(Debug)]
 pub struct Context<'a, S> {
-    timers: &'a mut Timers,
+    effects: &'a mut SideEffects,
     position: Option<Position>,
     version: u32,
     service: PhantomData<fn(&S)>,
+}
+
+/// What a service changes beside its state.
+#[derive(Debug, Default)]
+struct SideEffects {
+    timers: Timers,
+    /// `None` while nobody takes the events, as when another state machine wraps this one.
+    emitted: Option<Vec<Emission>>,
 }
 
 impl<S: Service> Context<'_, S> {
@@ -135,44 +147,43 @@ impl<S: Service> Context<'_, S> {
         self.version
     }
 
+    /// Tells [subscribers](crate::Replica::events) that something has happened. They filter by a prefix of the
+    /// key, and get the value as JSON, or `{"unencodable":"why"}` if JSON cannot hold it.
+    ///
+    /// A later rejection does not take the event back. To change what a command emits, add a version.
+    pub fn emit(&mut self, key: &str, value: &(impl Serialize + ?Sized)) {
+        const { assert!(S::HAS_EVENTS, "a service that emits events needs `const HAS_EVENTS: bool = true;`") };
+        if let Some(emitted) = &mut self.effects.emitted {
+            emitted.push(Emission { key: key.into(), json: rejection::encode_or_explain(value).into() });
+        }
+    }
+
     /// The cluster time since the Unix epoch. See [`Timers::now`].
     pub fn now(&self) -> Duration {
         const { require_timers::<S>() };
-        self.timers.now()
+        self.effects.timers.now()
     }
 
     /// Has [`Service::on_timer`] called once `after` has passed. That replaces a timer with the same key.
     pub fn set_timer(&mut self, key: &str, after: Duration) {
         const { require_timers::<S>() };
-        self.timers.set(key.as_bytes(), after);
+        self.effects.timers.set(key.as_bytes(), after);
     }
 
     /// Removes a timer, and returns whether there was one.
     pub fn cancel_timer(&mut self, key: &str) -> bool {
         const { require_timers::<S>() };
-        self.timers.cancel(key.as_bytes())
+        self.effects.timers.cancel(key.as_bytes())
     }
 
     /// How long it takes until a timer fires.
     pub fn remaining(&self, key: &str) -> Option<Duration> {
         const { require_timers::<S>() };
-        self.timers.remaining(key.as_bytes())
+        self.effects.timers.remaining(key.as_bytes())
     }
 }
 
 /// Fails the build, because such a timer would never fire.
 const fn require_timers<S: Service>() {
     assert!(S::HAS_TIMERS, "a service that uses time or timers needs `const HAS_TIMERS: bool = true;`");
-}
-
-impl From<String> for Rejection {
-    fn from(reason: String) -> Rejection {
-        Rejection(reason)
-    }
-}
-
-impl From<&str> for Rejection {
-    fn from(reason: &str) -> Rejection {
-        Rejection(reason.into())
-    }
 }

@@ -5,6 +5,7 @@ use crate::embed::{Hosted, StateMachine, Typed, typed};
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::Service;
 use paxos_core::replica::envelope::{Change, Context, Envelope};
+use paxos_core::replica::events::EventTail;
 use paxos_core::replica::service::Contract;
 use paxos_sim::service::{DIFFERENCE, Subject};
 use std::any::Any;
@@ -36,6 +37,7 @@ pub trait Specimen {
     fn restore(&mut self, image: &Image) -> std::io::Result<()>;
     fn digest(&self) -> Option<u64>;
     fn contract(&self) -> Option<&Contract>;
+    fn events(&self) -> &EventTail;
     /// The active version.
     fn version(&self) -> u32;
     fn machine(&self) -> &dyn Any;
@@ -239,6 +241,10 @@ impl<M: StateMachine> Specimen for Service<Hosted<M>> {
 
     fn contract(&self) -> Option<&Contract> {
         Service::contract(self)
+    }
+
+    fn events(&self) -> &EventTail {
+        Service::events(self)
     }
 
     fn version(&self) -> u32 {

@@ -5,6 +5,7 @@ use super::audit::{
 };
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::envelope::{Declaration, Envelope, ShapeNote};
+use paxos_core::replica::events::Emission;
 
 const PREVIOUS: &str = "the previous version";
 const NEW: &str = "the new version";
@@ -63,10 +64,14 @@ fn compare(order: &Order, (giver, first): (&str, &Factory), (taker, second): (&s
     let (mut original, mut replayed, mut restored) = (first(), second(), None::<Box<dyn Specimen>>);
     let heir = format!("{taker}, with a snapshot of {giver},");
     for (at, (origin, value)) in order.iter().enumerate() {
-        let reply = original.apply(origin, value);
+        let (reply, expected) = apply(&mut *original, origin, value);
         for (who, other) in [(taker, Some(&mut replayed)), (heir.as_str(), restored.as_mut())] {
             let Some(other) = other else { continue };
-            compare_replies(order, at, who, &other.apply(origin, value), &reply);
+            let (other_reply, events) = apply(&mut **other, origin, value);
+            compare_replies(order, at, who, &other_reply, &reply);
+            if events != expected {
+                report(order, at, &format!(" {who} emits {events:?} instead of {expected:?}"));
+            }
             if differ(&*original, &**other) {
                 report(order, at, &format!(" {who} has another digest than {giver}"));
             }
@@ -76,6 +81,12 @@ fn compare(order: &Order, (giver, first): (&str, &Factory), (taker, second): (&s
             restored = Some(restore(order, at, (taker, second), &original.image()));
         }
     }
+}
+
+/// Returns the reply to a value, and its events.
+fn apply(replica: &mut dyn Specimen, origin: &ValueOrigin, value: &[u8]) -> (Vec<u8>, Vec<Emission>) {
+    let (last, reply) = (replica.events().last(), replica.apply(origin, value));
+    (reply, replica.events().after(last).into_iter().flatten().map(|event| event.content.clone()).collect())
 }
 
 /// Whether two replicas would find that their digests differ.

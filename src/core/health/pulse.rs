@@ -46,6 +46,10 @@ impl Pulse {
         self.is_closed || self.failure.is_some()
     }
 
+    pub fn level(&self) -> u8 {
+        self.level
+    }
+
     /// Reports to the watchers if the log's level allows it. `level` is what the sender knows of that.
     pub fn send(&self, now: Nanos, level: u8, out: &mut Outbox) {
         if self.level.max(level) < level::MEMBERS || self.is_closed && self.failure.is_none() {

@@ -6,12 +6,15 @@
 mod bookkeeping;
 mod contract;
 mod identity;
+mod standalone;
 
 pub use contract::{ActiveShape, CommandOutcome, CommandRules, Contract, Translation};
 pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of};
+pub use standalone::Standalone;
 
 use super::calls::Refusal;
 use super::envelope::{Change, Context, Envelope, ShapeNote, Validation};
+use super::events::{Emission, EventTail};
 use super::replies::{Lookup, Replies};
 use super::timeline::{TimeBase, Timeline};
 use super::timers::Timers;
@@ -52,6 +55,15 @@ pub trait Machine {
     fn set_service_version(&mut self, _version: u32) {}
     fn on_upgrade(&mut self, _version: u32) {}
 
+    /// `Some`: the state machine emits events, and the tail keeps this many bytes of them.
+    fn event_bytes_kept(&self) -> Option<usize> {
+        None
+    }
+    /// Returns the events since the last call. The first call comes before any value.
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        Vec::new()
+    }
+
     /// `Some`: the state machine is typed. See [`Contract`].
     fn shape(&self) -> Option<Arc<[u8]>> {
         None
@@ -88,6 +100,11 @@ pub struct Service<M> {
     has_taken_name: bool,
     /// That state has a shape, so the name holds only from a [`ShapeNote::TakesName`] on.
     awaits_name: bool,
+    events: Box<EventTail>,
+    /// The host clears this below protocol level 4, where release 0.4 must be able to read every snapshot.
+    pub keeps_events: bool,
+    /// A value has emitted events since the host last cleared this.
+    pub has_new_events: bool,
 }
 
 /// A method of the state machine that [`Service::apply`] calls.
@@ -139,6 +156,7 @@ impl<M: Machine> Service<M> {
     pub fn new(mut machine: M) -> Result<Service<M>, Unsupported> {
         let identity = Identity::of(&machine)?;
         machine.set_service_version(identity.lowest);
+        machine.take_emitted();
         let mut service = Service {
             machine,
             identity,
@@ -155,6 +173,9 @@ impl<M: Machine> Service<M> {
             is_restored: false,
             has_taken_name: false,
             awaits_name: false,
+            events: Box::default(),
+            keeps_events: true,
+            has_new_events: false,
         };
         service.load_records()?;
         // The records of a database have no place for the hash of outcomes.
@@ -190,6 +211,7 @@ impl<M: Machine> Service<M> {
         if let Some(timeline) = &mut self.timeline {
             timeline.advance(self.machine.timers());
         }
+        self.collect_events(origin);
         if self.record_room.is_some() {
             self.store_record(origin.position, changes);
         }
@@ -204,6 +226,10 @@ impl<M: Machine> Service<M> {
     /// The active version.
     pub fn version(&self) -> u32 {
         self.version
+    }
+
+    pub fn events(&self) -> &EventTail {
+        &self.events
     }
 
     pub fn needs(&mut self) -> Needs {
@@ -276,10 +302,8 @@ impl<M: Machine> Service<M> {
             self.ticker = Some(origin.client);
         }
         if upgrade > self.version {
-            (self.version, self.callback, changes.needs_whole) = (upgrade, Callback::Upgrade, true);
-            self.machine.on_upgrade(upgrade);
-            self.machine.set_service_version(upgrade);
-            self.forget_shape()?;
+            changes.needs_whole = true;
+            self.switch_version(upgrade)?;
         }
         if let Some(ShapeNote::Declares(declaration)) = note {
             self.declare(origin, declaration, command)?;
@@ -334,6 +358,25 @@ impl<M: Machine> Service<M> {
         }
         self.machine.apply(origin, command, reply);
         Ok(())
+    }
+
+    #[cold]
+    fn switch_version(&mut self, version: u32) -> Result<(), Unsupported> {
+        (self.version, self.callback) = (version, Callback::Upgrade);
+        self.machine.on_upgrade(version);
+        self.machine.set_service_version(version);
+        self.forget_shape()
+    }
+
+    /// Gives ids to the events of a value, including those of the timers that it has fired.
+    #[inline]
+    fn collect_events(&mut self, origin: &ValueOrigin) {
+        let Some(bytes_kept) = self.machine.event_bytes_kept() else { return };
+        let emitted = self.machine.take_emitted();
+        if !emitted.is_empty() && self.keeps_events {
+            self.events.append(origin, emitted, bytes_kept);
+            self.has_new_events = true;
+        }
     }
 
     /// Moves cluster time to the stamp of an envelope, and fires timers. Returns whether the stamp counts.

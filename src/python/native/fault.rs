@@ -80,6 +80,7 @@ impl From<Error> for Fault {
             Error::Unsupported(_) => "Unsupported",
             Error::TooOld => "TooOld",
             Error::IdReused => "IdReused",
+            Error::EventsLost => "EventsLost",
             Error::Overloaded => "Overloaded",
             _ => "Ended",
         };

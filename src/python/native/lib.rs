@@ -10,7 +10,9 @@ mod batch;
 mod bell;
 mod client;
 mod config;
+mod events;
 mod fault;
+mod fixture;
 mod gate;
 mod gateway;
 mod learner;
@@ -45,6 +47,8 @@ mod native {
     use super::{
         client::Client,
         config::Config,
+        events::{Emitter, Events},
+        fixture::Fixture,
         gate::{is_in_callback, reset_gate, shut_gate},
         gateway::Server,
         learner::Learner,

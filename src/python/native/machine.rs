@@ -1,20 +1,22 @@
 //! A state machine that calls a `paxos._machine.Adapter`, which keeps each exception for the callers.
 
 use crate::batch;
+use crate::events::Emitter;
 use crate::gate::{self, Held};
+use crate::lock;
 use crate::shape;
 use crate::state::StateCopy;
 use crate::stream::{End, Stream};
 use crate::timers::{self, Access};
 use crate::value;
-use paxos::{DigestJob, Position, Recorded, Shape, Snapshot, StateMachine, Timers, Value};
+use paxos::{DigestJob, Emission, Position, Recorded, Shape, Snapshot, StateMachine, Timers, Value};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
 use std::panic;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 pub struct Machine {
     adapter: Held,
@@ -30,6 +32,8 @@ pub struct Machine {
     is_typed: bool,
     shape: Option<Arc<Shape>>,
     digest_scheme: u64,
+    event_bytes: Option<usize>,
+    emitted: Arc<Mutex<Vec<Emission>>>,
 }
 
 impl Machine {
@@ -46,6 +50,8 @@ impl Machine {
             is_typed: has("is_typed")?,
             shape: adapter.getattr("shape")?.extract::<Option<_>>()?.map(shape::parse).transpose()?,
             digest_scheme: 0,
+            event_bytes: adapter.getattr("event_bytes")?.extract()?,
+            emitted: Arc::clone(&adapter.getattr("emitter")?.cast::<Emitter>()?.get().0),
             adapter: Held::new(adapter),
         })
     }
@@ -113,6 +119,14 @@ impl StateMachine for Machine {
         self.call_or_end(Access::Write, |adapter| {
             adapter.call_method1("on_timer", (PyBytes::new(adapter.py(), key),)).map(drop)
         });
+    }
+
+    fn event_bytes_kept(&self) -> Option<usize> {
+        self.event_bytes
+    }
+
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        std::mem::take(&mut lock(&self.emitted))
     }
 
     fn digest(&self) -> Option<u64> {

@@ -79,12 +79,15 @@ impl Replica {
     }
 
     /// Is done when the state holds all that any replica had replied before. With a token, the replica's
-    /// thread first runs the adapter's function of that token.
+    /// thread first runs the adapter's function of that token. The result is the id of the last event.
     fn read(&self, token: Option<u64>) -> Result<Pending, Fault> {
         let replica = self.share()?;
-        let read = replica.read_async(move |machine| token.into_iter().for_each(|token| machine.look(token)));
+        let read = replica
+            .read_with_event_id_async(move |machine| token.into_iter().for_each(|token| machine.look(token)));
         Ok(Pending::new(Box::pin(async move {
-            read.await.map(|()| Vec::new()).map_err(|error| Fault::of(error, || replica.failure()))
+            read.await
+                .map(|((), id)| id.to_string().into())
+                .map_err(|error| Fault::of(error, || replica.failure()))
         })))
     }
 

@@ -13,6 +13,7 @@ from ._config import Config
 from ._errors import (
     Ended,
     Error,
+    EventsLost,
     FailureKind,
     IdReused,
     Malformed,
@@ -28,6 +29,7 @@ from ._errors import (
     Unsupported,
     WrongConfiguration,
 )
+from ._events import Event, Events
 from ._gateway import Server, serve
 from ._learner import Learner
 from ._machine import StateMachine
@@ -47,6 +49,9 @@ __all__ = [
     "Config",
     "Ended",
     "Error",
+    "Event",
+    "Events",
+    "EventsLost",
     "FailureKind",
     "IdReused",
     "Learner",

@@ -108,6 +108,7 @@ def literal_attributes(kind: type, classes: Iterable[str]) -> dict[str, bool]:
     """Tells for each attribute that the class or its constructor assigns, whether the source spells its value
     out. Any other value may come from the clock or the environment, and differ from run to run."""
     allowed = {*FACTORIES, *classes, "field", "dataclasses", "collections", "decimal", "enum", "auto"}
+    allowed |= {"Field", "pydantic"}
     return {
         name: needs <= allowed
         for base in reversed(kind.__mro__)
@@ -131,7 +132,7 @@ def method_annotations(kind: Any) -> dict[str, str]:
 @functools.lru_cache(maxsize=1024)
 def _statements(kind: Any) -> list[ast.stmt]:
     """Returns the body of one of the program's classes, if its source is at hand."""
-    if kind.__module__ in ("builtins", "enum", "typing", "paxos"):
+    if kind.__module__ in ("builtins", "enum", "typing", "paxos", "pydantic.main"):
         return []
     try:
         definition: Any = ast.parse(textwrap.dedent(inspect.getsource(kind))).body[0]

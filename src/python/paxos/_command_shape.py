@@ -9,7 +9,7 @@ import typing
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from ._classes import fixed_defaults, hints_of, is_record
+from ._classes import fixed_defaults, hints_of, is_record, is_typed_dict, unwrap
 from ._commands import Command
 from ._messages import MISMATCH, UNIONS, Converter, dump, record_fields, to_text
 
@@ -40,11 +40,10 @@ class _Describer:
 
     def shape(self, hint: Any) -> object:
         """Follows `_messages.converter`."""
+        hint = unwrap(hint)
         origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
         if hint is Any or hint is object:
             return "any"
-        if hasattr(hint, "__supertype__"):
-            return self.shape(hint.__supertype__)
         if origin is typing.Literal:
             return self.choice({repr(value): value for value in arguments})
         if origin in UNIONS:
@@ -56,7 +55,7 @@ class _Describer:
             if "_missing_" in vars(origin):  # It takes more than its values.
                 return {"checked": "any"}
             return self.choice({f"{origin.__name__}.{name}": one.value for name, one in named.items()})
-        if isinstance(origin, type) and is_record(origin):
+        if isinstance(origin, type) and (is_record(origin) or is_typed_dict(origin)):
             if origin not in self.numbers:
                 self.numbers[origin] = len(self.types)
                 self.types.append("any")
@@ -87,11 +86,12 @@ class _Describer:
         return {"checked": {"scalar": f"a union of {text}"}}
 
     def record(self, kind: type) -> object:
-        hints, defaults, fields = hints_of(kind), fixed_defaults(kind), {}
+        hints, defaults, fields = hints_of(kind), {} if is_typed_dict(kind) else fixed_defaults(kind), {}
         plan = record_fields(kind, True, False)
         for name, convert in plan.converters.items():
             fields[name] = self.field(f"{kind.__name__}.{name}", self.shape(hints.get(name, Any)))
-            if name in plan.derived and name not in plan.computed:
+            is_optional_key = is_typed_dict(kind) and name not in plan.required
+            if is_optional_key or (name in plan.derived and name not in plan.computed):
                 fields[name]["optional"] = True
             elif name in defaults:
                 fields[name].update(_optional(convert, defaults[name]))

@@ -2,7 +2,7 @@
 
 The format is that of typed services in Rust: `"count"`, or `{"add": {"amount": 3}}`, answered by
 `{"ok": 3}`, `{"rejected": "why"}`, `{"malformed": "why"}` or `{"unencodable": "why"}`. A command for a named
-service is `["name", COMMAND]`.
+service is `["name", COMMAND]`. A rejection may also have the keys `code` and `data`.
 """
 
 from __future__ import annotations
@@ -15,8 +15,9 @@ import typing
 from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
 
-from ._errors import Error, IdReused, Malformed, Outcome, Rejected, reentrant
+from ._errors import Error, IdReused, Malformed, Outcome, Rejected, reentrant, rejected
 from ._messages import MISMATCH, Converter, convert_fields, converter, dump, parse
+from ._untyped import plain_or_explanation
 from ._values import RequestId
 
 if TYPE_CHECKING:
@@ -95,7 +96,9 @@ class Method:
         try:
             result = self.function(service, **arguments)
         except Rejected as rejection:
-            return dump({"rejected": str(rejection)})
+            code = rejection.code if isinstance(rejection.code, str) else None
+            parts = {"rejected": str(rejection), "code": code, "data": plain_or_explanation(rejection.data)}
+            return dump({name: part for name, part in parts.items() if part is not None})
         refuse_deferred(result, self.name)
         try:
             return dump({"ok": self.converters[True][1](result)})
@@ -140,14 +143,16 @@ class Command(Method):
 
     def decode_reply(self, reply: bytes) -> Any:
         try:
-            [(kind, content)] = dict(json.loads(reply)).items()
+            (kind, content), *details = dict(json.loads(reply)).items()
             if kind == "ok":
                 return self.converters[False][1](content)
         except MISMATCH as error:
             raise _failed(Malformed(f"the reply cannot be decoded: {error}"), Outcome.APPLIED) from None
         if kind == "unencodable":
             raise _failed(Malformed(f"the reply cannot be encoded: {content}"), Outcome.APPLIED)
-        raise _failed((Rejected if kind == "rejected" else Malformed)(content), Outcome.REFUSED)
+        code, data = map(dict(details).get, ("code", "data"))
+        refusal = rejected(content, code, data) if kind == "rejected" else Malformed(content)
+        raise _failed(refusal, Outcome.REFUSED)
 
 
 class UnboundCommand:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+from typing import Any
 
 from ._values import Position
 
@@ -97,11 +98,43 @@ class IdReused(Error, ValueError):
 
 
 class Rejected(Error):
-    """A command of a Service raises this to refuse, and its caller gets it with the same text."""
+    """A command of a Service raises this to refuse, and its caller gets it with the same text.
+
+    `code` and `data` are for programs, and `data` arrives as plain JSON. A subclass that sets a `code` of its
+    own arrives as that subclass, without a call of its constructor.
+    """
+
+    code: str | None = None
+    data: Any = None
+
+    def __init__(self, *reason: object, code: str | None = None, data: Any = None) -> None:
+        super().__init__(*reason)
+        if code is not None:
+            self.code = code
+        if data is not None:
+            self.data = data
+
+
+class EventsLost(Error):
+    """The replica lacks the events that come next. Read the state again, and follow from there."""
 
 
 class Malformed(Error, ValueError):
     """A command or a reply of a Service does not fit its annotations. `outcome` tells whether it ran."""
+
+
+def rejected(reason: str, code: str | None, data: Any) -> Rejected:
+    """Makes the caller's exception. A subclass with its own __str__ may need more than has arrived."""
+    kinds = [Rejected]
+    for kind in kinds:
+        kinds += kind.__subclasses__()
+    fitting = {
+        one for one in kinds if code and vars(one).get("code") == code and one.__str__ is Error.__str__
+    }
+    kind = fitting.pop() if len(fitting) == 1 else Rejected
+    error = kind.__new__(kind, reason)
+    vars(error).update(code=code, data=data)
+    return error
 
 
 def timed_out(outcome: Outcome | None = None) -> TimedOut:

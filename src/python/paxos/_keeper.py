@@ -26,6 +26,8 @@ class Keeper:
     def __init__(self, service: Service, release: Release) -> None:
         self.release, self.shape = release, release.shape()
         self.is_reading = False
+        self.emitter: _native.Emitter | None = None
+        """None if the service keeps its state in a database, which has no place for events."""
         self.has_shapes = False
         """The log has begun to record shapes, so no replica runs release 0.4 of the library."""
         self.seen_arguments = SeenArguments()
@@ -64,7 +66,7 @@ class Keeper:
         return int.from_bytes(hashlib.sha256(release.encode()).digest()[:8], "big")
 
     def copy_for_digest(self, service: Service) -> _native.StateCopy:
-        schema = self._schema(service)
+        schema = dataclasses.replace(self._schema(service), is_for_digest=True)
         return self._capture(self._stored(service, schema), schema)
 
     def start_snapshot(self, service: Service) -> Callable[[BinaryIO], None]:

@@ -132,9 +132,13 @@ class Adapter:
         """The methods that a typed service has not overridden. They have quicker ways."""
         self.shape: tuple[str, Callable[[bytes], str | None]] | None = None
         """That of a typed service, and a function that tells why it cannot decode a command."""
+        self.emitter = _native.Emitter()
+        self.event_bytes: int | None = None
         if self.is_typed:
             service = cast("Service", machine)
             service._prepare()
+            if not self.has_position:
+                service._keeper_.emitter, self.event_bytes = self.emitter, service.service_event_bytes
             self.built_in = {"digest", *_CALLBACKS} - service._keeper_.release.overridden
             if "apply" in self.built_in:
                 validate = functools.partial(find_fault, service._commands, self.service_name)

@@ -25,19 +25,41 @@ import uuid
 from collections.abc import Callable
 from typing import Any, NamedTuple, NoReturn
 
-from ._classes import fields_of, fixed_defaults, is_record
+from . import _models
+from ._classes import (
+    fields_of,
+    fixed_defaults,
+    is_record,
+    is_typed_dict,
+    required_keys,
+    resolve_hints,
+    unwrap,
+)
 
 Converter = Callable[[Any], Any]
 
 DEPTH_MAX = 100
 """A fixed limit, because how deep Python can recurse differs between replicas."""
 
+
+def _write_datetime(value: datetime.datetime) -> str:
+    """A small "t" marks the second of two equal local times. Release 0.4 takes any separator."""
+    return datetime.datetime.isoformat(value, "t" if value.fold and value.tzinfo is None else "T")
+
+
+def _read_datetime(text: str) -> datetime.datetime:
+    value = datetime.datetime.fromisoformat(text)
+    return (
+        value.replace(fold=1) if "t" in text and value.tzinfo is None and RULES.get() != "legacy" else value
+    )
+
+
 # How to write and read each type that travels as a string.
 TEXTS: dict[type, tuple[Converter, Converter]] = {
     bytes: (lambda data: base64.b64encode(data).decode(), lambda text: base64.b64decode(text, validate=True)),
     uuid.UUID: (str, uuid.UUID),
     decimal.Decimal: (str, decimal.Decimal),
-    datetime.datetime: (datetime.datetime.isoformat, datetime.datetime.fromisoformat),
+    datetime.datetime: (_write_datetime, _read_datetime),
     datetime.date: (datetime.date.isoformat, datetime.date.fromisoformat),
 }
 
@@ -71,42 +93,52 @@ def parse(data: bytes) -> Any:
 
 def converter(hint: Any, *, to_json: bool, is_reply: bool = False) -> Converter:
     """Returns a function that checks and converts a value. Raises TypeError if JSON cannot hold the type."""
+    hint = unwrap(hint)
     origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
     inner = functools.partial(converter, to_json=to_json, is_reply=is_reply)
     if hint is Any or hint is object:
         return _plain if to_json else lambda value: value
-    if hasattr(hint, "__supertype__"):  # a NewType
-        return inner(hint.__supertype__)
     if hint is None:  # as in tuple[int, None]
         return inner(type(None))
     if hint in (type(None), bool, int, str):
         return functools.partial(_expect, hint)
     if hint is float:
-        return lambda value: _finite(value if type(value) is int else _expect(float, value))
+        return _write_float if to_json else _read_float
     if origin is typing.Literal:
         return lambda value: value if value in arguments else _refuse(f"one of {arguments}", value)
     if origin in UNIONS:
         readers = [inner(one, to_json=False) for one in arguments]
         if to_json:
-            return functools.partial(_write_union, hint, [inner(one) for one in arguments], readers)
-        return functools.partial(_first_that_fits, hint, readers)
+            convert = functools.partial(_write_union, hint, [inner(one) for one in arguments], readers)
+        else:
+            convert = functools.partial(_first_that_fits, hint, readers)
+        if int in arguments and float in arguments[: arguments.index(int)]:  # Release 0.4 makes 1.0 of 1.
+            return lambda value: value if type(value) is int and RULES.get() != "legacy" else convert(value)
+        return convert
     if hint is datetime.date and to_json:
         return _date
+    if hint is datetime.timedelta:
+        return _write_duration if to_json else _read_duration
     if hint in TEXTS:
         write, read = (str, _decimal) if hint is decimal.Decimal else TEXTS[hint]
         return lambda value: write(_expect(hint, value)) if to_json else read(_expect(str, value))
     if isinstance(origin, type) and issubclass(origin, enum.Enum):
         return (lambda value: _plain(_expect(origin, value).value)) if to_json else origin
     if isinstance(origin, type) and is_record(origin):
-        return functools.partial(_write_record if to_json else _record, origin, is_reply)
+        write_record = _write_model if _models.is_model(origin) else _write_record
+        return functools.partial(write_record if to_json else _record, origin, is_reply)
+    if is_typed_dict(origin):
+        return functools.partial(_write_typed_dict if to_json else _record, origin, is_reply)
     if origin is tuple and arguments and arguments[-1] is not ...:
         return functools.partial(_row, [inner(one) for one in arguments])
     if origin in (list, tuple, set, frozenset, collections.abc.Sequence):
         return functools.partial(_items, origin, inner(arguments[0] if arguments else Any), to_json)
-    if origin in (dict, collections.abc.Mapping) and (not arguments or arguments[0] in (str, int)):
+    if origin in (dict, collections.abc.Mapping):
         key, item = arguments or (str, Any)
-        name = int if key is int and not to_json else inner(key)
-        return functools.partial(_mapping, name, inner(item))
+        if (read_key := _key_reader(unwrap(key))) is not None:
+            return functools.partial(_mapping, inner(key) if to_json else read_key, inner(item))
+    if obstacle := _models.find_obstacle(origin):
+        raise TypeError(obstacle)
     raise TypeError(f"JSON cannot hold {hint}; use a dataclass, or a type from docs/reference/python.md")
 
 
@@ -138,10 +170,45 @@ def _finite(number: Any) -> float:
     return value
 
 
+def _read_float(value: object) -> float:
+    return _finite(value if type(value) is int else _expect(float, value))
+
+
+def _write_float(value: object) -> float:
+    if (number := _read_float(value)) != value:
+        raise ValueError("a float would round this integer")
+    return number
+
+
 def _date(value: object) -> Any:
     if isinstance(value, datetime.datetime):  # It is a date too, but would lose its time.
         _refuse("date", value)
     return _expect(datetime.date, value).isoformat()
+
+
+def _write_duration(value: object) -> float:
+    seconds: float = _expect(datetime.timedelta, value).total_seconds()
+    if _read_duration(seconds) != value:
+        raise ValueError("a timedelta of centuries would lose its microseconds")
+    return seconds
+
+
+def _read_duration(seconds: Any) -> datetime.timedelta:
+    if type(seconds) not in (int, float):
+        _refuse("a number of seconds", seconds)
+    return datetime.timedelta(seconds=seconds)
+
+
+def _key_reader(kind: Any) -> Converter | None:
+    """JSON makes a string of each key. Returns None if that cannot be undone for this type."""
+    if kind is int:
+        return int
+    values = (
+        {type(member.value) for member in kind.__members__.values()} if hasattr(kind, "__members__") else None
+    )
+    if values == {int}:
+        return lambda text: kind(int(text))
+    return converter(kind, to_json=False) if values == {str} or kind in (str, uuid.UUID) else None
 
 
 def _decimal(text: str) -> decimal.Decimal:
@@ -207,6 +274,29 @@ class RecordFields(NamedTuple):
     """Each replica would make another default for these."""
     runs_code: bool
     """The constructor may change or refuse its arguments."""
+    required: frozenset[str] = frozenset()
+    """The constructor would not notice that one of these is missing."""
+
+
+def _write_typed_dict(kind: type, is_reply: bool, value: object) -> Any:
+    return _convert_complete(record_fields(kind, True, is_reply), value)
+
+
+def _convert_complete(fields: RecordFields, value: object) -> dict[str, Any]:
+    converted = convert_fields(fields.converters, _expect(dict, value))
+    if fields.required and (missing := fields.required - converted.keys()):
+        raise TypeError(f"{min(missing)} is missing")
+    return converted
+
+
+def _write_model(kind: type, is_reply: bool, model: Any) -> Any:
+    """An argument leaves out the defaults that nobody has set, so that `exclude_unset` works on arrival."""
+    plain = _write_record(kind, is_reply, model)
+    if not is_reply:
+        for name, default in fixed_defaults(kind).items():
+            if name not in model.model_fields_set and getattr(model, name) == default:
+                del plain[name]
+    return plain
 
 
 def _write_record(kind: Any, is_reply: bool, value: object) -> Any:
@@ -262,7 +352,7 @@ def _record(kind: type, is_reply: bool, value: object) -> Any:
 
 def _read_record(kind: type, is_reply: bool, value: object) -> Any:
     fields = record_fields(kind, False, is_reply)
-    values = convert_fields(fields.converters, _expect(dict, value))
+    values = _convert_complete(fields, value)
     derived = {name: values.pop(name) for name in fields.derived if name in values}
     if derived and RULES.get() == "legacy":
         raise TypeError(f"{min(derived)} has init=False, so it needs protocol level 4; run `paxos upgrade`")
@@ -279,7 +369,7 @@ def _read_record(kind: type, is_reply: bool, value: object) -> Any:
 
 def _construct(kind: type, fields: dict[str, Any]) -> Any:
     try:
-        return kind(**fields)
+        return _models.validate(kind, fields) if _models.is_model(kind) else kind(**fields)
     except (*MISMATCH, MemoryError, RecursionError, OSError):
         raise  # The last three depend on the host, so other replicas may have taken the value.
     except Exception as error:
@@ -289,11 +379,19 @@ def _construct(kind: type, fields: dict[str, Any]) -> Any:
 @functools.cache  # and late, because a record may contain itself
 def record_fields(kind: Any, to_json: bool, is_reply: bool) -> RecordFields:
     try:
-        hints = typing.get_type_hints(kind)
+        hints = resolve_hints(kind)
     except NameError as error:
         raise TypeError(f"the annotations of {kind.__name__} cannot be resolved: {error}") from None
-    is_tuple, defaults, converters = issubclass(kind, tuple), fields_of(kind), {}
-    derived = [] if is_tuple else [one.name for one in dataclasses.fields(kind) if not one.init]
+    if is_typed_dict(kind):
+        items = {name: converter(hint, to_json=to_json, is_reply=is_reply) for name, hint in hints.items()}
+        return RecordFields(items, [], [], False, frozenset(required_keys(kind)))
+    is_tuple, is_model, defaults, converters = (
+        issubclass(kind, tuple),
+        _models.is_model(kind),
+        fields_of(kind),
+        {},
+    )
+    derived = [] if is_tuple or is_model else [one.name for one in dataclasses.fields(kind) if not one.init]
     for name in defaults:
         try:
             converters[name] = converter(hints.get(name, Any), to_json=to_json, is_reply=is_reply)
@@ -303,7 +401,8 @@ def record_fields(kind: Any, to_json: bool, is_reply: bool) -> RecordFields:
     fixed = fixed_defaults(kind)
     computed = [name for name in converters if defaults[name] and name not in fixed]
     runs_code = "_fields" not in vars(kind) if is_tuple else hasattr(kind, "__post_init__")
-    return RecordFields(converters, derived, computed, runs_code)
+    required = frozenset(name for name in defaults if is_model and defaults[name] is None)
+    return RecordFields(converters, derived, computed, runs_code or is_model, required)
 
 
 def _row(converters: list[Converter], value: Any) -> tuple[Any, ...]:

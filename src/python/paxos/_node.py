@@ -23,6 +23,7 @@ from ._waiting import deadline_after, wait, wait_async
 if TYPE_CHECKING:
     from typing_extensions import Self
 
+M = TypeVar("M", bound=StateMachine)
 S = TypeVar("S", bound=Service)
 
 
@@ -59,9 +60,9 @@ class Node(_lifetime.Handle):
         members._inner = self._inner.members()
         return members
 
-    def replica(self, machine: StateMachine) -> Replica:
+    def replica(self, machine: M) -> Replica[M]:
         """Starts the node's replica. It takes the places of the node's client and learner."""
-        replica = Replica.__new__(Replica)
+        replica: Replica[M] = Replica.__new__(Replica)
         replica._open(self._id, machine, self._inner.replica)
         replica._node = self
         self._replica = weakref.ref(replica)

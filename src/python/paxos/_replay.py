@@ -120,7 +120,8 @@ def _replay(adapter: Adapter, events: list[Event]) -> Iterator[dict[str, object]
         except Exception as error:
             reply = type(error)
         is_refusal = isinstance(reply, bytes) and not reply.startswith(b'{"ok"')  # Its wording may vary.
-        yield {"the reply": None if is_refusal else repr(reply), **observe(adapter)}
+        emitted = repr(adapter.emitter.take())
+        yield {"the reply": None if is_refusal else repr(reply), "an event": emitted, **observe(adapter)}
 
 
 def observe(adapter: Adapter) -> dict[str, object]:

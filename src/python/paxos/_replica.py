@@ -15,13 +15,20 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from . import _lifetime, _logging, _native
 from ._config import Config, native_config
 from ._errors import Error, FailureKind, NotSaved, Outcome, TimedOut, reentrant, timed_out
+from ._events import Events
 from ._machine import Adapter, StateMachine
 from ._status import Agreement, ReplicaStatus
 from ._values import Path, RequestId, to_bytes
 from ._waiting import SLICE, deadline_after, next_slice, wait, wait_async
 
 if TYPE_CHECKING:
+    import typing_extensions
     from typing_extensions import Buffer, Self
+
+    # The default keeps the annotation `Replica` valid without an argument.
+    M = typing_extensions.TypeVar("M", bound=StateMachine, covariant=True, default=Any)
+else:
+    M = TypeVar("M")
 
 T = TypeVar("T")
 
@@ -33,7 +40,7 @@ def request_id() -> RequestId:
     return RequestId(*_native.new_request_id())
 
 
-class Replica(_lifetime.Handle):
+class Replica(_lifetime.Handle, Generic[M]):
     """A state machine that applies all commands of the cluster, and submits some.
 
     It saves its state and ends on close(), when it is garbage collected, and when the program exits.
@@ -42,7 +49,7 @@ class Replica(_lifetime.Handle):
     _inner: _native.Replica
     _is_closing = False
 
-    def __init__(self, conf: Config | Path, id: int, directory: Path, machine: StateMachine) -> None:
+    def __init__(self, conf: Config | Path, id: int, directory: Path, machine: M) -> None:
         """Keeps its snapshots in this directory."""
         config, path = native_config(conf), os.fsdecode(directory)
         self._open(id, machine, lambda adapter: _native.Replica(config, id, path, adapter))
@@ -126,7 +133,7 @@ class Replica(_lifetime.Handle):
         call._replica, call._pending = self, self._inner.call(data, request_id, True)
         return call
 
-    def read(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
+    def read(self, look: Callable[[M], T], timeout: float | None = None) -> T:
         """Returns look(machine). The state then holds everything that any replica had replied before."""
         deadline = deadline_after(timeout)
         self._refuse_reentry()
@@ -135,17 +142,68 @@ class Replica(_lifetime.Handle):
         self._explained(pending.result)
         return self.read_local(look)
 
-    async def aread(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
+    async def aread(self, look: Callable[[M], T], timeout: float | None = None) -> T:
         """The same for asyncio. look() runs in the replica's thread, so apply() never blocks the loop."""
+        return (await self.aread_with_event_id(look, timeout))[0]
+
+    def read_with_event_id(self, look: Callable[[M], T], timeout: float | None = None) -> tuple[T, str]:
+        """Like read(), but also returns the id of the last event that the state includes. Follow the events
+        after that id to keep the result up to date. look() runs in the replica's thread."""
+        deadline = deadline_after(timeout)
+        self._refuse_reentry()
+        with _Look(self._adapter, look) as job:
+            pending = self._inner.read(job.token)
+            wait(pending, deadline)
+            last_event = self._explained(pending.result)
+            return job.result(), last_event.decode()
+
+    async def aread_with_event_id(
+        self, look: Callable[[M], T], timeout: float | None = None
+    ) -> tuple[T, str]:
+        """The same for asyncio."""
         deadline = deadline_after(timeout)
         self._refuse_reentry()
         with _Look(self._adapter, look) as job:
             pending = self._inner.read(job.token)
             await wait_async(pending, deadline)
-            self._explained(pending.result)
-            return job.result()
+            last_event = self._explained(pending.result)
+            return job.result(), last_event.decode()
 
-    def read_local(self, look: Callable[[Any], T]) -> T:
+    def events(
+        self,
+        prefix: str = "",
+        *,
+        after: str | None = None,
+        oldest: bool = False,
+        timeout: float | None = None,
+    ) -> Events:
+        """Follows the events whose keys begin with `prefix`: from now on, after an id, or else from the
+        `oldest` that is kept. The replica first catches up, as for a read. Raises EventsLost if it does not
+        know the id."""
+        self._refuse_reentry()
+        events = Events(self)
+        pending = events._inner.open(prefix, after, oldest)
+        wait(pending, deadline_after(timeout))
+        self._explained(pending.result)
+        return events
+
+    async def aevents(
+        self,
+        prefix: str = "",
+        *,
+        after: str | None = None,
+        oldest: bool = False,
+        timeout: float | None = None,
+    ) -> Events:
+        """The same for asyncio."""
+        self._refuse_reentry()
+        events = Events(self)
+        pending = events._inner.open(prefix, after, oldest)
+        await wait_async(pending, deadline_after(timeout))
+        self._explained(pending.result)
+        return events
+
+    def read_local(self, look: Callable[[M], T]) -> T:
         """Returns look(machine) for the state as this replica has it now. Other replicas may be ahead."""
         try:
             return self._look_here(look)
@@ -153,7 +211,7 @@ class Replica(_lifetime.Handle):
             while self._deferred and not self._adapter.is_held_here():
                 self._deferred.pop()()
 
-    def _look_here(self, look: Callable[[Any], T]) -> T:
+    def _look_here(self, look: Callable[[M], T]) -> T:
         adapter = self._adapter
         while True:
             self._check()  # first, because a forked child may have inherited the lock
@@ -170,7 +228,7 @@ class Replica(_lifetime.Handle):
                     return job.result()
             time.sleep(SLICE)
 
-    def wait_until(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
+    def wait_until(self, look: Callable[[M], T], timeout: float | None = None) -> T:
         """Returns look(machine) once that is true. It first runs as a read, and again after later commands
         and timers. A state that lasts only for a moment may go unseen."""
         deadline, change = deadline_after(timeout), self._inner.change()
@@ -183,7 +241,7 @@ class Replica(_lifetime.Handle):
             found = self.read_local(look)
         return found
 
-    async def await_until(self, look: Callable[[Any], T], timeout: float | None = None) -> T:
+    async def await_until(self, look: Callable[[M], T], timeout: float | None = None) -> T:
         """The same for asyncio. Each look is an aread()."""
         deadline, change = deadline_after(timeout), self._inner.change()
         while not (found := await self.aread(look, deadline - time.monotonic())):

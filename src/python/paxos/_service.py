@@ -16,6 +16,7 @@ from ._machine import StateMachine
 from ._messages import MISMATCH, RULES, dump
 from ._release import Release
 from ._timers import Timers
+from ._untyped import plain_or_explanation
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -72,6 +73,8 @@ class Service(StateMachine):
     service_retired: ClassVar[tuple[str, ...]] = ()
     """What this release keeps only for earlier versions, so that the next one may delete it: attributes,
     commands and classes, arguments such as "deposit.fee", and fields such as "Job.tries"."""
+    service_event_bytes: ClassVar[int] = 8 << 20
+    """How many bytes of the newest events each replica keeps. Each counts 128 more than its key and value."""
 
     _is_paxos_service: ClassVar[bool] = True
     _commands: ClassVar[dict[str, Command]] = {}
@@ -118,11 +121,29 @@ class Service(StateMachine):
             super().__delattr__(name)
 
     @property
-    def replica(self) -> Replica:
+    def replica(self) -> Replica[Self]:
         """The replica that runs this service, for its status, for waits, and to close it."""
         if self._replica is None:
             raise AttributeError("the service has no replica yet; give it to Node.service()")
         return self._replica
+
+    def emit(self, key: str, value: object = None) -> None:
+        """Tells the subscribers of Replica.events() that something has happened. They filter by a prefix of
+        the key, and get the value as it is now, as JSON.
+
+        A later rejection does not take the event back. To change what a command emits, add a version.
+        """
+        keeper, replica = self._keeper_, self._replica
+        if not isinstance(key, str):
+            raise TypeError(f"the key of an event must be a str, not {type(key).__name__}")
+        if not keeper:  # A test calls the methods of a plain object.
+            return
+        if not self._may_change or not (replica is None or replica._adapter.is_held_here()):
+            raise _reads.StateChanged("only commands, on_timer() and on_upgrade() may emit events")
+        if keeper.emitter is None:
+            raise TypeError("a service with position() restarts without a snapshot, so it cannot keep events")
+        key = key.encode(errors="backslashreplace").decode()  # JSON can bring a lone surrogate.
+        keeper.emitter.emit(key, dump(plain_or_explanation(value)).decode())
 
     def on_timer(self, key: Any) -> None:
         """A timer has fired, at the same place in the order on every replica. `key` is a str."""
@@ -186,8 +207,8 @@ class Service(StateMachine):
         return method.run(self, arguments)
 
 
-# A program from before the hook may have a command or an attribute with its name.
-_RESERVED = {*dir(Service), *Service.__annotations__} - {"on_restore"}
+# A program from before these methods may have a command or an attribute with such a name.
+_RESERVED = {*dir(Service), *Service.__annotations__} - {"emit", "on_restore"}
 
 
 def _guard(service: Service, name: str) -> None:

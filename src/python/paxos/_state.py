@@ -24,7 +24,7 @@ import types
 from collections.abc import Callable, Collection, Container, Iterable
 from typing import Any, NamedTuple
 
-from . import _native
+from . import _models, _native
 from ._classes import Classes, fields_of, fixed_defaults, is_enum, is_record
 from ._code import FACTORIES, is_constant
 from ._kinds import VALUES, ZONED, Body, Codec, has_zone_rules
@@ -47,6 +47,8 @@ class Schema:
     """These are written and read where they exist, so a record or a snapshot may lack them."""
     known: Collection[str] = ()
     """Names that the code assigns or `on_upgrade` uses, so a record may have them beside its fields."""
+    is_for_digest: bool = False
+    """Leaves out which fields of a model were set, because a release may set one that another lacks."""
 
 
 def capture(attributes: dict[str, Any], forms: Forms) -> _native.StateCopy:
@@ -165,6 +167,8 @@ class Forms:
             return lambda member: (form, (member.value,))
         if is_record(kind):
             return None
+        if obstacle := _models.find_obstacle(kind):
+            raise TypeError(obstacle)
         raise TypeError(
             f"a snapshot cannot hold this {kind.__name__}; make it a dataclass, or name the attribute in "
             "`transient` if it is no part of the state"
@@ -181,6 +185,8 @@ class Forms:
             )
             present = dict.fromkeys([*fields, *([] if is_tuple else keys)])
             names = tuple(one for one in present if f"{name}.{one}" not in schema.dropped)
+            if _models.is_model(kind) and not schema.is_for_digest:
+                names += (_models.FIELDS_SET,)
             defaults = fixed_defaults(kind) if schema.new else {}
             new = {one: [value] for one, value in defaults.items() if f"{name}.{one}" in schema.new}
             form = self._add(_tagged("record", Body.FIELDS, not is_tuple, name)._replace(names=names))
@@ -354,6 +360,11 @@ class Builders:
             for name, value in values.items():
                 assign(record, name, value)
 
+        def fill_model(model: object, values: dict[str, Any]) -> None:
+            assign(model, _models.FIELDS_SET, values.pop(_models.FIELDS_SET, set(names)))
+            vars(model).update(dict.fromkeys(names))  # model_dump() follows this order.
+            fill(model, values)
+
         def make_tuple(values: dict[str, Any]) -> Any:
             if values.keys() != names:
                 values = self._adapt(kind.__name__, fields, values)
@@ -362,6 +373,8 @@ class Builders:
                     raise ValueError(f"the snapshot holds `{path}`; keep it, or list it in service_retired")
             return tuple.__new__(kind, map(values.get, names))
 
+        if _models.is_model(kind):
+            return _Builder(Body.FIELDS, functools.partial(_models.make_empty, kind), fill_model)
         if issubclass(kind, tuple):
             return _Builder(Body.FIELDS, None, make_tuple)
         return _Builder(Body.FIELDS, functools.partial(object.__new__, kind), fill)

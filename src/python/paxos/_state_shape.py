@@ -13,9 +13,10 @@ from collections.abc import Collection
 from typing import Any, TypedDict
 
 from . import _state
-from ._classes import Classes, fields_of, fixed_defaults, hints_of
+from ._classes import Classes, fields_of, fixed_defaults, hints_of, unwrap
 from ._code import literal_attributes
 from ._messages import UNIONS
+from ._models import is_model
 
 
 class Entry(TypedDict, total=False):
@@ -33,9 +34,8 @@ Description = dict[str, Entry]
 
 
 def describe_type(hint: Any, within: tuple[type, ...] = ()) -> list[Any]:
+    hint = unwrap(hint)
     origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
-    if hasattr(hint, "__supertype__"):
-        return describe_type(hint.__supertype__)
     if origin is typing.ClassVar and arguments:
         return describe_type(arguments[0])
     if origin is typing.Literal:
@@ -57,7 +57,7 @@ def describe_type(hint: Any, within: tuple[type, ...] = ()) -> list[Any]:
 def describe_value(value: object, classes: Classes) -> Entry:
     """Leaves out fields that have their defaults, so that a record in the value may gain one."""
     try:
-        forms = _state.Forms(_state.Schema(classes, new=_AllFields()))
+        forms = _state.Forms(_state.Schema(classes, new=_AllFields(), is_for_digest=True))
         return {"default": f"{_state.capture({'value': [value]}, forms).digest():016x}"}
     except TypeError:
         return {}
@@ -76,7 +76,8 @@ def describe_classes(classes: Classes) -> Description:
             for label, member in kind.__members__.items():
                 entries[f"{name}.{label}"] = describe_value(member.value, classes)
             continue
-        entries[name] = {"type": ["named tuple" if issubclass(kind, tuple) else "dataclass"]}
+        family = "named tuple" if issubclass(kind, tuple) else "model" if is_model(kind) else "dataclass"
+        entries[name] = {"type": [family]}
         hints, defaults = hints_of(kind), fixed_defaults(kind)
         for field in fields_of(kind):
             entry = Entry() if field in defaults else Entry(required=True)

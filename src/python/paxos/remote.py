@@ -12,7 +12,9 @@ from __future__ import annotations
 import http.client
 import json
 import logging
+import math
 import os
+import queue
 import random
 import socket
 import ssl
@@ -26,6 +28,7 @@ from typing import Any
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
 __all__ = ["OutcomeUnknown", "Producer", "Refused", "Remote", "RemoteError", "RemoteValue", "Unavailable"]
+__all__ += ["RemoteEvent", "RemoteEvents"]
 
 _logger = logging.getLogger("paxos")
 _ATTEMPT = 12.0  # A gateway answers within 10 s.
@@ -40,6 +43,7 @@ _VERDICTS = (
 )
 _LINES = {"Content-Type": "application/x-ndjson"}
 _VALUE_MAX, _BODY_MAX, _BATCH_MAX = 1 << 20, 4 << 20, 10_000
+_LINES_AHEAD = 64
 _TICKET_ATTEMPT = 4.0  # A gateway waits 3 s for a free ticket.
 _EXPIRIES_MAX = 3  # So many tickets do not expire in a row by chance.
 _TICKETLESS = 60.0  # How long a gateway is not asked again after its tickets have proved unusable.
@@ -50,11 +54,16 @@ class RemoteError(Exception):
 
 
 class Refused(RemoteError):
-    """A gateway has refused the request, and would do so again. `problem` is its RFC 9457 object."""
+    """A gateway has refused the request, and would do so again. `problem` is its RFC 9457 object.
+
+    If `code` is "rejected", then `rejection_code` and `rejection_data` have what the service has given.
+    """
 
     def __init__(self, status: int, problem: dict[str, Any]) -> None:
         super().__init__(status, problem)
         self.status, self.problem, self.code = status, problem, problem.get("code")
+        self.rejection_code: str | None = problem.get("rejection", {}).get("code")
+        self.rejection_data: Any = problem.get("rejection", {}).get("data")
 
     def __str__(self) -> str:
         return f"{self.problem.get('detail')} (status {self.status})"
@@ -88,6 +97,15 @@ class RemoteValue:
     command: str | None = None
 
 
+@dataclass(frozen=True)
+class RemoteEvent:
+    """Something that a service has emitted. Store its `id` to resume after it."""
+
+    id: str
+    key: str
+    value: Any
+
+
 @dataclass
 class _Request:
     """A request, and what has become of its tries so far. Without a body it is a GET."""
@@ -102,6 +120,13 @@ class _Request:
     is_repeatable: bool = True
     is_in_doubt: bool = False
     tries: int = 0
+    sock: socket.socket | None = None
+    """That of the last try. A connection forgets it if the response will close it."""
+
+    def socket_timeout(self, left: float) -> float:
+        """A reader of values keeps this timeout for its whole stream."""
+        reads_values = self.body is None and self.path.startswith("/v1/values")
+        return _SILENCE if reads_values else min(left, self.attempt_timeout)
 
 
 class Remote:
@@ -136,21 +161,39 @@ class Remote:
         self._current = 0
         self._idle = threading.local()
 
-    def command(self, command: Any, *, key: str | None = None) -> Any:
+    def command(self, command: Any, *, key: str | None = None, timeout: float | None = None) -> Any:
         """Applies a command once, and returns its reply. Anything but bytes travels as JSON."""
         key = key or str(uuid.uuid4())
         try:
-            return self._call("/v1/commands", command, {**self._write, "Idempotency-Key": key})
+            return self._call("/v1/commands", command, {**self._write, "Idempotency-Key": key}, timeout)[0]
         except OutcomeUnknown as error:
             error.key = key
             raise
 
     def query(self, query: Any) -> Any:
         """Reads the state, with every command that was answered before."""
+        return self.query_with_event_id(query)[0]
+
+    def query_with_event_id(self, query: Any) -> tuple[Any, str | None]:
+        """Also returns the id of the last event that the answer includes, if the service has events."""
         try:
             return self._call("/v1/queries", query, self._read)
         except OutcomeUnknown as error:
             raise Unavailable(*error.args) from None
+
+    def events(
+        self,
+        prefix: str = "",
+        *,
+        after: str | None = None,
+        oldest: bool = False,
+        timeout: float | None = None,
+    ) -> RemoteEvents:
+        """Follows the events whose keys begin with `prefix`: from now on, after an id, or else from the
+        `oldest` that is kept. It has subscribed when it returns."""
+        events = RemoteEvents(self, prefix)
+        events._open({"after": after} if after else {"from": "oldest"} if oldest else {}, timeout)
+        return events
 
     def submit(self, value: bytes | str, *, ticket: str | None = None) -> str:
         """Submits a value once, and returns its position. `ticket` continues after OutcomeUnknown.
@@ -214,12 +257,15 @@ class Remote:
             self._leave_gateway(request)
             time.sleep(0.05)
 
-    def _call(self, path: str, argument: Any, headers: dict[str, str]) -> Any:
+    def _call(
+        self, path: str, argument: Any, headers: dict[str, str], timeout: float | None = None
+    ) -> tuple[Any, str | None]:
         is_bytes = isinstance(argument, (bytes, bytearray, memoryview))
         body = _to_bytes(argument if is_bytes else json.dumps(argument, allow_nan=False))
         content_type = "application/octet-stream" if is_bytes else "application/json"
-        reply = self._post(self._request(path, body, {**headers, "Content-Type": content_type}))
-        return reply if is_bytes else json.loads(reply)
+        request = self._request(path, body, {**headers, "Content-Type": content_type}, timeout)
+        _, response, reply = self._send(request)
+        return reply if is_bytes else json.loads(reply), response.getheader("Paxos-After")
 
     def _fetch_ticket(self, post: _Request) -> str | None:
         """Also directs the post to the gateway that has issued the ticket."""
@@ -258,8 +304,11 @@ class Remote:
             return int(refusal.problem["expected"])
         return beyond
 
-    def _request(self, path: str, body: bytes | None, headers: dict[str, str]) -> _Request:
-        return _Request(path, body, headers, time.monotonic() + self._timeout, self._current)
+    def _request(
+        self, path: str, body: bytes | None, headers: dict[str, str], timeout: float | None = None
+    ) -> _Request:
+        deadline = time.monotonic() + (self._timeout if timeout is None else timeout)
+        return _Request(path, body, headers, deadline, self._current)
 
     def _post(self, request: _Request) -> bytes:
         return self._send(request)[2]
@@ -273,7 +322,8 @@ class Remote:
             request.tries += 1
             try:
                 connection = self._connect(gateway, min(left, _CONNECT))
-                connection.sock.settimeout(_SILENCE if is_get else min(left, request.attempt_timeout))
+                request.sock = connection.sock
+                connection.sock.settimeout(request.socket_timeout(left))
                 path = gateway.path.rstrip("/") + request.path
                 connection.request("GET" if is_get else "POST", path, request.body, request.headers)
                 response = connection.getresponse()
@@ -316,6 +366,107 @@ class Remote:
             connection = http.client.HTTPConnection(gateway.netloc, timeout=timeout)
         connection.connect()
         return connection
+
+
+class RemoteEvents:
+    """A subscription for one thread. It resumes at another gateway with no gap and no repeat.
+
+    If the service no longer keeps the next events, it raises Refused with the code "events-lost".
+    """
+
+    def __init__(self, remote: Remote, prefix: str) -> None:
+        self.bookmark = ""
+        """The id after which to resume. It also advances over events with other prefixes."""
+        self._remote, self._prefix = remote, prefix
+        self._stream: _LineStream | None = None
+
+    def receive(self, timeout: float | None = None) -> RemoteEvent:
+        """Waits for the next event. After TimeoutError or Unavailable you can wait again."""
+        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        while True:
+            left = min(max(deadline - time.monotonic(), _CONNECT), self._remote._timeout)
+            stream = self._stream or self._open({"after": self.bookmark}, left)
+            try:
+                line = stream.lines.get(
+                    timeout=min(max(deadline - time.monotonic(), 0), threading.TIMEOUT_MAX)
+                )
+            except queue.Empty:
+                raise TimeoutError("no event has come in time") from None
+            if line is None:
+                self.close()
+                self._remote._leave_gateway(stream.request)
+                time.sleep(0.05)
+                continue
+            fields = json.loads(line)
+            self.bookmark = fields["id"]
+            if "key" in fields:
+                return RemoteEvent(fields["id"], fields["key"], fields["value"])
+
+    def close(self) -> None:
+        """Closes the connection, as garbage collection does."""
+        stream, self._stream = self._stream, None
+        if stream is not None:
+            stream.close()
+
+    def _open(self, start: dict[str, str], timeout: float | None) -> _LineStream:
+        path = f"/v1/events?{urlencode({'prefix': self._prefix, **start})}"
+        request = self._remote._request(path, None, self._remote._read, timeout)
+        request.has_effect = False
+        connection, response, _ = self._remote._send(request)
+        self.bookmark = response.headers["Paxos-After"]
+        self._stream = _LineStream(request, connection, response)
+        return self._stream
+
+    def __iter__(self) -> RemoteEvents:
+        return self
+
+    def __next__(self) -> RemoteEvent:
+        return self.receive()
+
+    def __enter__(self) -> RemoteEvents:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def __del__(self) -> None:
+        self.close()
+
+
+class _LineStream:
+    """Reads a response in a thread, because http.client cannot go on reading after a timeout."""
+
+    def __init__(
+        self, request: _Request, connection: http.client.HTTPConnection, response: http.client.HTTPResponse
+    ) -> None:
+        assert request.sock is not None
+        self.request, self._socket, self._process, self._is_closed = request, request.sock, os.getpid(), False
+        self.lines: queue.Queue[bytes | None] = queue.Queue(_LINES_AHEAD)
+        """None follows the last line."""
+        self._socket.settimeout(_SILENCE)
+        threading.Thread(
+            target=self._read, args=(connection, response), name="paxos events", daemon=True
+        ).start()
+
+    def close(self) -> None:
+        self._is_closed = True
+        if self._process == os.getpid():  # A forked child shares the socket with its parent.
+            with suppress(OSError):
+                socket.socket.shutdown(self._socket, socket.SHUT_RDWR)  # It leaves TLS to the thread.
+
+    def _read(self, connection: http.client.HTTPConnection, response: http.client.HTTPResponse) -> None:
+        try:
+            with closing(connection), closing(response), suppress(*_BROKEN):
+                all(map(self._put, _whole_lines(response)))
+        finally:
+            self._put(None)
+
+    def _put(self, line: bytes | None) -> bool:
+        while not self._is_closed:
+            with suppress(queue.Full):
+                self.lines.put(line, timeout=1)
+                return True
+        return False
 
 
 class Producer:

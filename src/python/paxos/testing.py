@@ -1,4 +1,4 @@
-"""Runs your state machine in the deterministic simulator, from pytest or any other test.
+"""Tests for your service. A Fixture is for unit tests, and simulate() runs the deterministic simulator.
 
     def test_bank():
         simulate(Bank, lambda random: Bank.deposit.encode(random.randrange(9)), invariants=[is_solvent])
@@ -19,6 +19,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from . import _native, _replay
+from ._fixture import Fixture
 from ._machine import Adapter, StateMachine
 from ._query_check import QueryCheck
 from ._values import Value, to_bytes
@@ -26,7 +27,7 @@ from ._values import Value, to_bytes
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
-__all__ = ["Counterexample", "Step", "simulate"]
+__all__ = ["Counterexample", "Fixture", "Step", "simulate"]
 
 M = TypeVar("M", bound=StateMachine)
 

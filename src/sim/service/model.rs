@@ -252,8 +252,10 @@ impl Model {
                 effect.reply.escape_ascii(),
                 first.reply.escape_ascii()
             )
+        } else if effect.events != first.events {
+            format!("emits {:?} instead of {:?}", effect.events, first.events)
         } else if effect.fingerprint.bookkeeping != first.fingerprint.bookkeeping {
-            "has other timers or remembered replies".into()
+            "has other timers or remembered replies, or keeps other events".into()
         } else if effect.fingerprint == first.fingerprint {
             return;
         } else if first.fingerprint.is_digest {

@@ -1,12 +1,13 @@
 //! The built-in state machine. It panics when a command is applied twice, a timer fires wrongly, time
 //! falls, or its state belongs to another service or version.
 
-use super::subject::{Release, Snapshot, Subject, Workload, hash};
+use super::subject::{EVENT_BYTES, Release, Snapshot, Subject, Workload, hash};
 use crate::Chance;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::Timers;
+use paxos_core::replica::events::Emission;
 use paxos_core::replica::service::Machine;
 use std::cell::Cell;
 use std::io::{self, Read};
@@ -44,6 +45,7 @@ struct Probe {
     name: String,
     /// What the library says is active.
     version: u32,
+    emitted: Vec<Emission>,
 }
 
 #[derive(FromBytes, IntoBytes, Immutable)]
@@ -65,7 +67,14 @@ impl Workload for Probing {
     fn machine_of(&self, release: Release) -> Box<dyn Subject> {
         let (mut memory, timers) = (vec![0; COMMANDS], self.has_timers.then(Timers::default));
         (memory[SERVICE], memory[VERSION]) = (release.service as u64, 1);
-        Box::new(Probe { memory, timers, release, name: release.name.to_string(), version: 0 })
+        Box::new(Probe {
+            memory,
+            timers,
+            release,
+            name: release.name.to_string(),
+            version: 0,
+            emitted: Vec::new(),
+        })
     }
 
     fn command(&self, chance: &mut Chance, made_at: Nanos) -> Vec<u8> {
@@ -75,6 +84,13 @@ impl Workload for Probing {
 }
 
 impl Probe {
+    /// The model compares the events and their ids wherever a value is applied or a state is restored.
+    fn emit(&mut self, key: &str, number: u64) {
+        if self.release.is_typed {
+            self.emitted.push(Emission { key: key.into(), json: number.to_string().into() });
+        }
+    }
+
     /// Invariants 19 and 20. Returns the cluster time.
     fn check(&mut self) -> Nanos {
         let Release { service, highest, .. } = self.release;
@@ -95,6 +111,7 @@ impl Machine for Probe {
         let (word, bit) = (&mut self.memory[at], 1 << (number % 64));
         assert!(*word & bit == 0, "command {number} takes effect twice");
         *word |= bit;
+        (0..number % 3).for_each(|_| self.emit("command", number));
         reply.extend_from_slice(&hash(self.memory.as_bytes()).to_be_bytes());
         let Some((timers, earliest)) = self.timers.as_mut().zip(self.memory[..KEYS].get_mut(key)) else {
             return;
@@ -120,6 +137,7 @@ impl Machine for Probe {
         let earliest = std::mem::take(&mut self.memory[usize::from(key[0])]);
         assert!(earliest > 0, "timer {key:?} fires, and is not set");
         assert!(now >= earliest, "timer {key:?} fires {} ms early", (earliest - now) / MS);
+        self.emit("timer", now);
     }
 
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
@@ -145,6 +163,14 @@ impl Machine for Probe {
         self.check();
         assert!(version > self.version, "version {version} follows {}", self.version);
         self.memory[VERSION] = version.into();
+    }
+
+    fn event_bytes_kept(&self) -> Option<usize> {
+        self.release.is_typed.then_some(EVENT_BYTES)
+    }
+
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        std::mem::take(&mut self.emitted)
     }
 
     fn type_name(&self) -> Option<&str> {

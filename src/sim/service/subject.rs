@@ -9,6 +9,7 @@ use crate::Chance;
 use crate::chance::mix;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
+use paxos_core::replica::events::Emission;
 use paxos_core::replica::service::{CommandRules, Machine, Unsupported, Verdict};
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
@@ -16,6 +17,9 @@ use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::sync::Arc;
+
+/// Every run drops events, and the fingerprint after each value stays cheap.
+pub const EVENT_BYTES: usize = 600;
 
 /// Writes the state as it was when this was made.
 pub type Snapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()>>;
@@ -78,6 +82,7 @@ pub struct Translator {
 pub struct Effect {
     pub verdict: Verdict,
     pub reply: Vec<u8>,
+    pub events: Vec<Emission>,
     pub fingerprint: Fingerprint,
 }
 
@@ -148,7 +153,7 @@ impl Live {
         (input, decoders): (Option<Rc<[u8]>>, Decoders),
     ) -> Result<Effect, Unsupported> {
         (self.0.machine.input, self.0.machine.decoders) = (input, decoders);
-        let mut reply = Vec::new();
+        let (mut reply, last_event) = (Vec::new(), self.0.events().last());
         let verdict = self.0.apply(origin, value, &mut reply)?;
         let is_own = matches!(decoders, Decoders::Since { service, .. } if service == self.0.machine.service);
         assert!(
@@ -156,7 +161,9 @@ impl Live {
             "a release skips the command at {}, which another one applies",
             origin.position
         );
-        Ok(Effect { verdict, reply, fingerprint: self.fingerprint() })
+        let events = self.0.events().after(last_event).expect("the tail holds all events of the last value");
+        let events = events.map(|event| event.content.clone()).collect();
+        Ok(Effect { verdict, reply, events, fingerprint: self.fingerprint() })
     }
 
     pub fn fingerprint(&mut self) -> Fingerprint {
@@ -273,6 +280,14 @@ impl Machine for Translator {
 
     fn on_upgrade(&mut self, version: u32) {
         self.subject.on_upgrade(version);
+    }
+
+    fn event_bytes_kept(&self) -> Option<usize> {
+        self.subject.event_bytes_kept().map(|bytes| bytes.min(EVENT_BYTES))
+    }
+
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        self.subject.take_emitted()
     }
 
     fn shape(&self) -> Option<Arc<[u8]>> {

@@ -5,6 +5,7 @@
 //! to the thread.
 
 use super::callers::CallerState;
+use super::events::has_events;
 use super::machine::MachineState;
 use super::shared::Shared;
 use super::worker::Event;
@@ -21,6 +22,7 @@ use std::ops::ControlFlow;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
+use wire::level;
 
 /// After applying this many bytes the reactor lets the replica's thread see whether a save is due.
 const UNWATCHED_MAX: usize = 4 << 20;
@@ -149,7 +151,13 @@ impl Applier {
         wakers: &mut Vec<Waker>,
     ) {
         let mut result = Ok(());
+        if has_events(state.machine()) {
+            state.service.keeps_events = learner.sessions().level >= level::SHAPES;
+        }
         M::run_batch(&mut || result = self.apply_values(shared, learner, state));
+        if has_events(state.machine()) {
+            wakers.append(&mut shared.events.take_wakers());
+        }
         state.is_whole &= result.is_ok();
         if let Some(failure) = result.err().or_else(|| shared.is_closing.load(Relaxed).then(Failure::closed))
         {
@@ -204,6 +212,9 @@ impl Applier {
             panic::catch_unwind(AssertUnwindSafe(|| state.service.apply(origin, bytes, &mut self.reply)))
                 .map_err(|_| Failure::of_callback(state.service.callback(), origin.position))?
                 .map_err(Failure::unsupported)?;
+        if has_events(state.machine()) && mem::take(&mut state.service.has_new_events) {
+            shared.events.publish(state.service.events());
+        }
         self.core.applied(origin.position, bytes.len());
         self.unwatched += bytes.len() + size_of::<ValueOrigin>();
         if origin.client == self.id {

@@ -4,6 +4,7 @@ use crate::embed::{Position, Recorded, Shape, Value, lock, typed};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::envelope::Envelope;
+use paxos_core::replica::events::Emission;
 use paxos_core::replica::service::{CommandRules, FIRST_VERSION, Machine};
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
@@ -125,6 +126,18 @@ pub trait StateMachine: Send + 'static {
         Ok(())
     }
 
+    /// `Some`: this typed service emits events, and replicas keep this many bytes of them.
+    #[doc(hidden)]
+    fn event_bytes_kept(&self) -> Option<usize> {
+        None
+    }
+
+    /// Returns the events since the last call. The first call comes before any command.
+    #[doc(hidden)]
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        Vec::new()
+    }
+
     /// Surrounds each run of commands, so that a binding takes its interpreter's lock only once.
     #[doc(hidden)]
     fn run_batch(batch: &mut dyn FnMut())
@@ -223,6 +236,15 @@ impl<M: StateMachine> Machine for Hosted<M> {
 
     fn on_upgrade(&mut self, version: u32) {
         self.0.on_upgrade(version);
+    }
+
+    #[inline]
+    fn event_bytes_kept(&self) -> Option<usize> {
+        self.0.event_bytes_kept()
+    }
+
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        self.0.take_emitted()
     }
 
     fn shape(&self) -> Option<Arc<[u8]>> {

@@ -135,6 +135,7 @@ impl Peers {
                 let position = download.position;
                 download.finish()?;
                 state.service.restored(position);
+                shared.events.publish(state.service.events());
                 state.is_whole = true;
                 Ok(())
             }));

@@ -6,6 +6,7 @@
 use super::StateMachine;
 use super::applier::Applier;
 use super::callers::Callers;
+use super::events::SharedBoard;
 use super::machine::MachineLock;
 use super::waits::ReplicaSignals;
 use super::worker::{Event, Mailbox};
@@ -36,6 +37,7 @@ pub struct Shared<M> {
     /// Tells other threads whether the replica's thread still takes turns.
     pub pulse: Arc<SharedPulse>,
     pub signals: ReplicaSignals,
+    pub events: Arc<SharedBoard>,
     /// Those of state transfers.
     pub secrets: SharedSecrets,
 }
@@ -60,7 +62,9 @@ impl<M> Shared<M> {
     /// Ends the replica for all callers. The first failure counts.
     pub fn fail(&self, failure: Failure) {
         end_pulse(&self.pulse, &failure);
-        self.callers.fail(self.failure.get_or_init(|| failure).clone().into_error());
+        let error = self.failure.get_or_init(|| failure).clone().into_error();
+        self.callers.fail(error.clone());
+        self.events.fail(error);
         self.signals.ended();
     }
 }

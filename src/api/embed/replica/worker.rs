@@ -146,6 +146,7 @@ impl<M: StateMachine> Worker<M> {
                 mailbox,
                 pulse: Arc::clone(pulse),
                 signals: ReplicaSignals::default(),
+                events: Arc::default(),
                 secrets: Arc::clone(&peers.secrets),
             }),
             client: Arc::new(client),
@@ -158,6 +159,7 @@ impl<M: StateMachine> Worker<M> {
             save_waiters: Vec::new(),
             is_volatile: false,
         };
+        worker.shared.events.publish(worker.shared.machine.lock().service.events());
         let learner = worker.open_learner(config, stored.resume_at())?;
         worker.client.set_hook(Arc::clone(&worker.shared) as _);
         Ok((worker, learner))
@@ -356,6 +358,7 @@ impl<M: StateMachine> Worker<M> {
                 match result {
                     Ok(()) => {
                         core.restored();
+                        self.shared.events.wake();
                         core.set_needs(self.shared.machine.lock().service.needs());
                     }
                     Err(error) if error.kind() == ErrorKind::ResourceBusy => core.peer_is_busy(),
@@ -376,7 +379,11 @@ impl<M: StateMachine> Worker<M> {
     }
 
     fn load_older(&mut self, core: &mut Replica) {
-        if let Some(Some(position)) = self.inspect(core, "restore", |state| self.saver.load_older(state)) {
+        let load = |state: &mut MachineState<M>| {
+            self.saver.load_older(state).inspect(|_| self.shared.events.publish(state.service.events()))
+        };
+        if let Some(Some(position)) = self.inspect(core, "restore", load) {
+            self.shared.events.wake();
             core.loaded_older(position);
             core.set_needs(self.shared.machine.lock().service.needs());
         }

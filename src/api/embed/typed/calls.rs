@@ -2,10 +2,10 @@
 
 use super::json::{self, Form};
 use super::losses::LossFinder;
-use super::machine::{MALFORMED, OK, REJECTED, UNENCODABLE};
+use super::machine::{MALFORMED, OK, UNENCODABLE};
 use super::shape::Type;
 use super::shape::trace::shape_of;
-use super::{Service, Typed};
+use super::{Rejection, Service, Typed};
 use crate::embed::{CallError, Error, Node, PendingCall, Replica, RequestId};
 use serde::de::DeserializeOwned;
 use std::fmt;
@@ -15,6 +15,9 @@ use std::time::Duration;
 
 /// A typed command in flight, and a future for its reply. Dropping it withdraws the caller.
 pub struct PendingReply<S>(Result<PendingCall<Typed<S>, Vec<u8>>, CallError>);
+
+/// Like [`PendingReply`], but it yields a whole [`Rejection`] as [`Replica::try_execute`] does.
+pub struct PendingOutcome<S>(PendingReply<S>);
 
 impl Node {
     /// Starts the node's replica for a typed service. `state` is the state before the first command.
@@ -35,6 +38,19 @@ impl<S: Service> Replica<Typed<S>> {
     /// that the active version lacks. Otherwise as [`Replica::try_call`].
     pub fn execute(&self, command: &S::Command, timeout: Duration) -> Result<S::Reply, CallError> {
         decode(&self.try_call(&encode::<S>(command)?, timeout)?)
+    }
+
+    /// Like [`Replica::execute`], but returns what [`Service::apply`] has returned. So a rejection keeps its
+    /// code and its data. [`PendingReply::outcome`] does the same for async calls and request ids.
+    ///
+    /// # Errors
+    /// As [`Replica::execute`], except for a rejection.
+    pub fn try_execute(
+        &self,
+        command: &S::Command,
+        timeout: Duration,
+    ) -> Result<Result<S::Reply, Rejection>, CallError> {
+        decode_outcome(&self.try_call(&encode::<S>(command)?, timeout)?)
     }
 
     /// Like [`Replica::execute`], for any async runtime, or to keep many commands in flight.
@@ -71,6 +87,11 @@ impl<S: Service> PendingReply<S> {
         decode(&self.0?.wait(timeout)?)
     }
 
+    /// Keeps the code and the data of a rejection.
+    pub fn outcome(self) -> PendingOutcome<S> {
+        PendingOutcome(self)
+    }
+
     /// Lets the command go on without a caller.
     pub fn detach(self) {
         if let Ok(call) = self.0 {
@@ -87,6 +108,31 @@ impl<S: Service> Future for PendingReply<S> {
             Ok(call) => Pin::new(call).poll(context).map(|reply| decode(&reply?)),
             Err(error) => Poll::Ready(Err(error.clone())),
         }
+    }
+}
+
+impl<S: Service> PendingOutcome<S> {
+    /// Blocks until the reply comes, or withdraws the caller after `timeout`.
+    ///
+    /// # Errors
+    /// As [`Replica::try_execute`].
+    pub fn wait(self, timeout: Duration) -> Result<Result<S::Reply, Rejection>, CallError> {
+        decode_outcome(&self.0.0?.wait(timeout)?)
+    }
+}
+
+impl<S: Service> Future for PendingOutcome<S> {
+    type Output = Result<Result<S::Reply, Rejection>, CallError>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let call = self.0.0.as_mut().map_err(|error| error.clone())?;
+        Pin::new(call).poll(context).map(|reply| decode_outcome(&reply?))
+    }
+}
+
+impl<S> fmt::Debug for PendingOutcome<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PendingOutcome").finish_non_exhaustive()
     }
 }
 
@@ -135,10 +181,15 @@ pub fn decode<R: DeserializeOwned>(reply: &[u8]) -> Result<R, CallError> {
     json::decode(answer).map_err(|error| lost(format!("the reply cannot be decoded: {error}")))
 }
 
+pub fn decode_outcome<R: DeserializeOwned>(reply: &[u8]) -> Result<Result<R, Rejection>, CallError> {
+    Rejection::from_reply(reply).map_or_else(|| decode(reply).map(Ok), |rejection| Ok(Err(rejection)))
+}
+
 #[cold]
 fn refusal(reply: &[u8]) -> CallError {
     let reason = |kind| json::decode::<String>(content(reply, kind)?).ok();
-    match [REJECTED, MALFORMED, UNENCODABLE].map(reason) {
+    let rejected = Rejection::from_reply(reply).map(|rejection| rejection.to_string());
+    match [rejected, reason(MALFORMED), reason(UNENCODABLE)] {
         [Some(reason), ..] => CallError::Refused(Error::Rejected(reason)),
         [_, Some(reason), _] => CallError::Refused(Error::Malformed(reason)),
         [.., Some(reason)] => lost(format!("the reply cannot be encoded: {reason}")),

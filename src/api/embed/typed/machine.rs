@@ -4,8 +4,8 @@ use super::calls::decode_command;
 use super::json::{self, Form};
 use super::losses::LossFinder;
 use super::shape::{Recorded, Schema, Shape, trace};
-use super::{Context, Rejection, Service, digest, snapshot};
-use crate::embed::{DigestJob, Position, Snapshot, StateMachine, Timers, Value};
+use super::{Context, Service, SideEffects, digest, snapshot};
+use crate::embed::{DigestJob, Emission, Position, Snapshot, StateMachine, Timers, Value};
 use std::io::{self, Read};
 use std::marker::PhantomData;
 use std::mem;
@@ -24,7 +24,7 @@ pub(super) const UNENCODABLE: &[u8] = br#"{"unencodable":"#;
 #[derive(Debug)]
 pub struct Typed<S> {
     state: S,
-    timers: Timers,
+    effects: SideEffects,
     version: u32,
     shape: Arc<Shape>,
     active: ActiveSchema,
@@ -45,7 +45,7 @@ impl<S: Service> Typed<S> {
         let shape = trace::shape_with_start(&state);
         Typed {
             state,
-            timers: Timers::default(),
+            effects: SideEffects::default(),
             version: *S::VERSIONS.start(),
             shape,
             active: ActiveSchema::Nothing,
@@ -54,14 +54,14 @@ impl<S: Service> Typed<S> {
 
     /// Lets a read see the cluster time and the timers.
     pub fn cluster_timers(&self) -> &Timers {
-        &self.timers
+        &self.effects.timers
     }
 
     #[inline]
     fn split(&mut self, position: Option<Position>) -> (&mut S, Context<'_, S>) {
         (
             &mut self.state,
-            Context { timers: &mut self.timers, position, version: self.version, service: PhantomData },
+            Context { effects: &mut self.effects, position, version: self.version, service: PhantomData },
         )
     }
 
@@ -91,7 +91,7 @@ impl<S: Service> StateMachine for Typed<S> {
                     Err(error) => refuse(reply, UNENCODABLE, &error.to_string()),
                 }
             }
-            Ok(Err(Rejection(reason))) => refuse(reply, REJECTED, &reason),
+            Ok(Err(rejection)) => rejection.write(reply),
             Err(error) => {
                 refuse(reply, MALFORMED, &format!("the service cannot decode the command: {error}"))
             }
@@ -99,12 +99,21 @@ impl<S: Service> StateMachine for Typed<S> {
     }
 
     fn timers(&mut self) -> Option<&mut Timers> {
-        S::HAS_TIMERS.then_some(&mut self.timers)
+        S::HAS_TIMERS.then_some(&mut self.effects.timers)
     }
 
     fn on_timer(&mut self, key: &[u8]) {
         let (state, mut context) = self.split(None);
         state.on_timer(&String::from_utf8_lossy(key), &mut context);
+    }
+
+    #[inline]
+    fn event_bytes_kept(&self) -> Option<usize> {
+        S::HAS_EVENTS.then_some(S::EVENT_BYTES)
+    }
+
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        self.effects.emitted.replace(Vec::new()).unwrap_or_default()
     }
 
     fn service_name(&self) -> Option<&str> {

@@ -10,6 +10,7 @@ use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::Position;
 use crate::pure_std::io::{self, ErrorKind, Read};
 use crate::replica::envelope::{put_bytes, put_numbers, take_bytes, take_number};
+use crate::replica::events::EventTail;
 use crate::replica::replies::Replies;
 use crate::replica::timeline::Timeline;
 use crate::replica::timers::Timers;
@@ -37,6 +38,7 @@ pub(super) struct Changes {
 struct Bookkeeping {
     label: Label,
     shape: Option<ShapeRecord>,
+    events: EventTail,
     now: Nanos,
     timers: Timers,
     replies: Replies,
@@ -131,9 +133,11 @@ impl<M: Machine> Service<M> {
     fn write(&mut self, type_hash: u64) -> Vec<u8> {
         let (mut bytes, none) = (Vec::new(), Timers::default());
         let label = Label { name: self.identity.name, version: self.version, type_hash };
-        if label != Label::NONE || self.timeline.is_some() || self.active_shape().is_some() {
+        let is_of_level_4 = self.active_shape().is_some() || !self.events.is_empty();
+        if label != Label::NONE || self.timeline.is_some() || is_of_level_4 {
             label.write(&mut bytes);
             self.write_shape(&mut bytes);
+            self.events.write(&mut bytes);
         }
         let timers = self.machine.timers().map_or(&none, |timers| timers);
         if !bytes.is_empty() || self.now > 0 || timers.count > 0 || !self.replies.is_empty() {
@@ -146,7 +150,8 @@ impl<M: Machine> Service<M> {
     }
 
     fn install(&mut self, bookkeeping: Bookkeeping) -> Result<(), Unsupported> {
-        let Bookkeeping { label, now, timers, replies, timeline, .. } = bookkeeping;
+        let Bookkeeping { label, events, now, timers, replies, timeline, .. } = bookkeeping;
+        *self.events = events;
         self.has_taken_name = label.name != self.identity.name;
         self.awaits_name = self.has_taken_name && self.active_shape().is_some();
         self.is_restored = true;
@@ -166,17 +171,17 @@ impl Bookkeeping {
     fn parse(mut bytes: &[u8]) -> Option<Bookkeeping> {
         let (from, timeline) = (&mut bytes, None);
         let label = Label::read(from).unwrap_or(Label::NONE);
-        let shape = ShapeRecord::read(from);
+        let (shape, events) = (ShapeRecord::read(from), EventTail::read(from)?);
         if from.is_empty() {
             let (timers, replies) = Default::default();
-            return Some(Bookkeeping { label, shape, now: 0, timers, replies, timeline });
+            return Some(Bookkeeping { label, shape, events, now: 0, timers, replies, timeline });
         }
         let (now, timers, mut replies) = (take_number(from)?, Timers::read(from)?, Replies::read(from)?);
         let timeline = match from.is_empty() {
             true => None,
             false => Some(replies.read_ids(from).and_then(|()| Timeline::read(from))?),
         };
-        from.is_empty().then_some(Bookkeeping { label, shape, now, timers, replies, timeline })
+        from.is_empty().then_some(Bookkeeping { label, shape, events, now, timers, replies, timeline })
     }
 
     /// Returns what these records amount to, and the position of the last.

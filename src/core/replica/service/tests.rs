@@ -18,6 +18,7 @@ struct Alarm {
     version: (u32, Vec<u32>),
     applied: u8,
     fired: Vec<u8>,
+    has_events: bool,
 }
 
 impl Machine for Alarm {
@@ -57,6 +58,14 @@ impl Machine for Alarm {
     fn store_record(&mut self, _: Position, record: &[u8], replaces: bool) {
         let records = self.records.as_mut().unwrap();
         records.splice(if replaces { 0 } else { records.len() }.., record.iter().copied());
+    }
+
+    fn event_bytes_kept(&self) -> Option<usize> {
+        self.has_events.then_some(1000)
+    }
+
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        [Emission { key: "key".into(), json: "0".into() }].into()
     }
 
     fn service_name(&self) -> Option<&str> {
@@ -291,4 +300,17 @@ fn a_database_finds_time_timers_replies_and_version_in_its_records_after_every_v
     assert!(service.machine.records.as_ref().unwrap().len() < 3 * service.bookkeeping().len());
     service.machine.applied = 0;
     assert_eq!(Service::new(service.machine).err(), Some(Unsupported::Records));
+}
+
+#[test]
+fn events_change_the_bookkeeping_only_while_the_host_keeps_them() {
+    let mut service = Service::new(Alarm { has_events: true, ..Alarm::default() }).unwrap();
+    for keeps_events in [false, true] {
+        service.keeps_events = keeps_events;
+        service.apply(&ORIGIN, b"", &mut Vec::new()).unwrap().unwrap();
+        assert_eq!(service.bookkeeping().is_empty(), !keeps_events);
+    }
+    let mut restored = Service::new(Alarm::default()).unwrap();
+    restored.restore(&service.bookkeeping(), &mut &[][..]).unwrap();
+    assert_eq!(restored.events().last(), service.events().last());
 }

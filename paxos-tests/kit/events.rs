@@ -1,0 +1,76 @@
+//! Events in fixtures and in simulations.
+
+use paxos::testing::{Fixture, Random, Simulation};
+use paxos::{Context, Rejection, Service, Typed};
+use serde::{Deserialize, Serialize};
+use std::ops::RangeInclusive;
+use std::time::{Duration, UNIX_EPOCH};
+
+const FIRST: u8 = 0;
+const WITH_VERSION: u8 = 1;
+const WITHOUT_VERSION: u8 = 2;
+const READS_CLOCK: u8 = 3;
+
+/// Rings three times, at the interval that the command gives in seconds. Later releases also emit `set`.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Bell<const RELEASE: u8> {
+    seconds: u64,
+    left: u8,
+}
+
+impl<const RELEASE: u8> Service for Bell<RELEASE> {
+    type Command = u64;
+    type Reply = ();
+    const VERSIONS: RangeInclusive<u32> = if RELEASE == WITH_VERSION { 1..=2 } else { 1..=1 };
+    const HAS_TIMERS: bool = true;
+    const HAS_EVENTS: bool = true;
+    const EVENT_BYTES: usize = 200;
+
+    fn apply(&mut self, seconds: u64, context: &mut Context<Self>) -> Result<(), Rejection> {
+        *self = Bell { seconds, left: 3 };
+        context.set_timer("ring", Duration::from_secs(seconds));
+        if RELEASE == READS_CLOCK {
+            context.emit("set", &UNIX_EPOCH.elapsed().unwrap());
+        } else if RELEASE == WITHOUT_VERSION || context.version() == 2 {
+            context.emit("set", &(1.0 / seconds as f64));
+        }
+        Ok(())
+    }
+
+    fn on_timer(&mut self, key: &str, context: &mut Context<Self>) {
+        context.emit(key, &(context.now().as_secs() % 3600));
+        self.left -= 1;
+        if self.left > 0 {
+            context.set_timer(key, Duration::from_secs(self.seconds));
+        }
+    }
+}
+
+fn deploy<const RELEASE: u8>() -> Simulation {
+    Simulation::of_service(Bell::<RELEASE>::default, |random: &mut Random| random.below(3))
+        .previous_version(|| Typed::new(Bell::<FIRST>::default()))
+        .seeds(1..=1)
+}
+
+#[test]
+fn a_fixture_fires_timers_at_their_deadlines_and_keeps_every_event() {
+    let mut bell = Fixture::new(Bell::<WITH_VERSION>::default());
+    bell.execute(&10).unwrap();
+    bell.advance(Duration::from_secs(100));
+    assert!(bell.upgrade(3).is_err());
+    bell.upgrade(2).unwrap();
+    bell.execute(&0).unwrap();
+    bell.advance(Duration::from_secs(1));
+    let mut events = bell.take_events();
+    assert!(events.remove(3).json().starts_with(r#"{"unencodable":"#), "JSON has no infinity");
+    assert!(events.iter().map(|event| event.value::<u64>().unwrap()).eq([10, 20, 30, 100, 100, 100]));
+}
+
+#[test]
+fn events_must_be_the_same_on_all_replicas_and_in_both_releases() {
+    deploy::<WITH_VERSION>().run();
+    for simulation in [deploy::<WITHOUT_VERSION>(), deploy::<READS_CLOCK>()] {
+        let found = simulation.try_run().unwrap_err();
+        assert!(found.finding().contains(" emits ["), "{found}");
+    }
+}

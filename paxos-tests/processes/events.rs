@@ -1,0 +1,81 @@
+//! Events and rejections through the Rust API. `python/test_events.py` adds faults and gateways.
+
+use crate::cluster::PATIENCE;
+use crate::typed::nodes;
+use paxos::{CallError, Context, Error, EventId, EventStart, Events, Rejection, Service, request_id};
+use serde::{Deserialize, Serialize};
+use std::thread;
+use std::time::Duration;
+
+/// Emits its count under the key that the command gives.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Ticker {
+    count: u64,
+}
+
+impl Service for Ticker {
+    type Command = String;
+    type Reply = ();
+    const HAS_EVENTS: bool = true;
+    const EVENT_BYTES: usize = 2000;
+    const IS_NONBLOCKING: bool = true;
+
+    fn apply(&mut self, key: String, context: &mut Context<Self>) -> Result<(), Rejection> {
+        if key.is_empty() {
+            return Err(Rejection::new("empty", "the key is empty").with_data(&[self.count]));
+        }
+        self.count += 1;
+        context.emit(&key, &self.count);
+        Ok(())
+    }
+}
+
+fn next(events: &mut Events) -> Result<u64, Error> {
+    events.receive(PATIENCE)?.value()
+}
+
+#[test]
+fn subscribers_resume_at_any_replica_until_the_tail_has_moved_on() {
+    let (_cluster, nodes) = nodes::<3>();
+    let [first, second] = [0, 1].map(|at| nodes[at].service(Ticker::default()).unwrap());
+    let tick = |key: &str| first.execute(&key.into(), PATIENCE).unwrap();
+    tick("a");
+    let (count, id) = second.read_with_event_id(PATIENCE, |ticker| ticker.count).unwrap();
+    tick("a");
+    second.close().unwrap();
+    let [restarted, new] = [1, 2].map(|at| nodes[at].service(Ticker::default()).unwrap());
+    for replica in [&first, &restarted, &new] {
+        let follow = |id| replica.events("a", EventStart::After(id), PATIENCE).unwrap();
+        assert_eq!([EventId::START, id].map(|id| next(&mut follow(id))), [Ok(1), Ok(count + 1)]);
+    }
+
+    let [mut stalled, mut quiet] =
+        ["a", "b"].map(|prefix| pollster::block_on(new.events_async(prefix, EventStart::Now)).unwrap());
+    assert_eq!(quiet.receive(Duration::ZERO), Err(Error::TimedOut));
+    thread::scope(|scope| {
+        let waiter = scope.spawn(|| next(&mut quiet));
+        ["a"; 30].into_iter().chain(["b"]).for_each(tick);
+        assert_eq!(waiter.join().unwrap(), Ok(33));
+    });
+    assert_eq!(next(&mut stalled), Err(Error::EventsLost));
+    assert_eq!(first.events("", EventStart::After(id), PATIENCE).unwrap_err(), Error::EventsLost);
+    let waiter = thread::spawn(move || pollster::block_on(quiet.receive_async()));
+    new.close().unwrap();
+    assert!(matches!(waiter.join().unwrap(), Err(Error::Ended(_))));
+}
+
+#[test]
+fn a_rejection_keeps_its_code_and_its_data() {
+    let (_cluster, [node]) = nodes::<1>();
+    let (ticker, empty) = (node.service(Ticker::default()).unwrap(), String::new());
+    let rejection = ticker.try_execute(&empty, PATIENCE).unwrap().unwrap_err();
+    assert_eq!((rejection.code(), rejection.data()), (Some("empty"), Ok([0])));
+    assert_eq!(
+        pollster::block_on(ticker.execute_once_async(request_id(), &empty).outcome()),
+        Ok(Err(rejection))
+    );
+    assert_eq!(
+        ticker.execute(&empty, PATIENCE),
+        Err(CallError::Refused(Error::Rejected("the key is empty".into())))
+    );
+}

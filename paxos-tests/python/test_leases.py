@@ -1,0 +1,200 @@
+"""The ready services, paxos.locks and paxos.queues."""
+
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import paxos
+import pytest
+from machines import LONG, configure, until
+from paxos.locks import LeaseLost, Lock, Locks
+from paxos.queues import Queue, Queues
+from paxos.remote import Remote
+from paxos.testing import Fixture, simulate
+
+IDS = (1, 2, 3)
+SECONDS = 3
+
+
+def test_a_lease_ends_unless_it_is_renewed():
+    fixture = Fixture(locks := Locks())
+    assert locks.acquire("door", "ada", 30) == 1
+    fixture.advance(29)
+    locks.renew("door", "ada", 30)
+    fixture.advance(29)
+    with pytest.raises(paxos.Rejected, match="ada holds door"):
+        locks.acquire("door", "bob", 30)
+    fixture.advance(1)
+    assert locks.acquire("door", "bob", 30) == 2
+    with pytest.raises(paxos.Rejected, match="ada does not hold door"):
+        locks.release("door", "ada")
+    assert locks.held() == {"door": ("bob", 2)}
+    assert [event.key for event in fixture.take_events()] == [
+        "door/acquired",
+        "door/released",
+        "door/acquired",
+    ]
+
+
+def test_no_job_is_lost_in_the_simulator():
+    def command(random):
+        queue, lease, id = random.choice("ab"), random.choice("xy"), random.randrange(9)
+        take = Queues.take.encode(queue, lease, random.choice([0.1, 60]))
+        ends = Queues.finish.encode(id, lease), Queues.release.encode(id, lease)
+        return random.choice([Queues.put.encode(queue, id), take, Queues.renew.encode(id, lease, 1), *ends])
+
+    def each_job_waits_or_has_a_timer(queues):
+        leased = [id for id in queues.jobs if queues.timers.remaining(str(id)) is not None]
+        return sorted([*leased, *(id for ids in queues.waiting.values() for id in ids)]) == list(queues.jobs)
+
+    simulate(Queues, command, invariants=[each_job_waits_or_has_a_timer], seeds=range(1, 2))
+
+
+def test_a_lock_renews_itself_and_passes_to_a_waiter(node):
+    lock = Lock(locks := node.service(Locks()), "door", seconds=SECONDS)
+    with ThreadPoolExecutor() as pool:
+        with lock as held:
+            waiter = pool.submit(lock.acquire, LONG)
+            for timeout in 0, SECONDS + 0.2:
+                with pytest.raises(paxos.TimedOut):
+                    lock.acquire(timeout)
+        with pytest.raises(LeaseLost), waiter.result() as second:
+            assert (held.is_valid, second.is_valid, second.token) == (False, True, held.token + 1)
+            locks.replica.close()
+            assert second.lost.wait(LONG)
+
+
+def test_a_job_returns_after_an_exception(node):
+    queue = Queue(queues := node.service(Queues()), "mails")
+    with pytest.raises(paxos.TimedOut):
+        queue.take(0.05)
+    assert [queue.put({"to": "ada"}, key="again") for _ in range(2)] == [1, 1]
+    with pytest.raises(KeyError), queue.take(LONG) as job:
+        job.payload["subject"]
+    with queue.take(LONG) as second:
+        assert (second.id, second.attempt, second.payload) == (1, 2, {"to": "ada"})
+        with pytest.raises(LeaseLost):
+            job.finish()
+    assert queues.replica.read(lambda state: not state.jobs)
+
+
+class Hosts:
+    """Three processes. Each has a node, a replica of both services, and a gateway for each."""
+
+    def __init__(self, program, port):
+        self.program, self.port = program, port
+        Path("paxos.conf").write_text(str(configure(port, nodes=3, heartbeat="500ms", suspect="2s")))
+        self.processes = {id: self.start(id) for id in IDS}
+
+    def start(self, id):
+        process = self.program(f"""
+            import logging, paxos.locks, paxos.queues
+            logging.basicConfig(filename="host-{id}.log", level="INFO")
+            locks = paxos.Node(conf, {id}, "node-{id}").service(paxos.locks.Locks())
+            paxos.Replica(conf, 1{id}, "queues-{id}", queues := paxos.queues.Queues())
+            paxos.serve(locks, "127.0.1.{id}:{self.port}")
+            paxos.serve(queues, "127.0.2.{id}:{self.port}")
+            print("serving")
+            sys.exit(locks.replica.wait_failure())
+        """)
+        assert process.stdout.readline(), process.stderr.read()
+        return process
+
+    def remotes(self, ids=IDS):
+        return [Remote(f"http://127.0.{service}.{id}:{self.port}" for id in ids) for service in (1, 2)]
+
+    @contextlib.contextmanager
+    def kill(self, id):
+        self.processes[id].kill()
+        self.processes[id].wait()
+        yield
+        shutil.rmtree(f"queues-{id}")  # This replica needs a state transfer, and the other one a replay.
+        self.processes[id] = self.start(id)
+
+    @contextlib.contextmanager
+    def pause(self, id):
+        self.processes[id].send_signal(signal.SIGSTOP)
+        yield
+        self.processes[id].send_signal(signal.SIGCONT)
+
+    @contextlib.contextmanager
+    def cut_off(self, id):
+        """Drops the host's packets. Its gateways stay reachable."""
+        own = os.readlink("/proc/self/ns/net")
+        assert os.environ.get("PAXOS_TESTS_OUTSIDE", own) != own, "this needs the private network of run.sh"
+        sockets = subprocess.check_output(["ss", "-Huanp"], text=True).splitlines()
+        ports = [
+            one.split()[3].rpartition(":")[2] for one in sockets if f"pid={self.processes[id].pid}," in one
+        ]
+        rule = ["INPUT", "-p", "udp", "-m", "multiport", "--ports", ",".join(ports), "-j", "DROP"]
+        subprocess.run(["iptables", "-A", *rule], check=True)
+        try:
+            yield
+        finally:
+            subprocess.run(["iptables", "-D", *rule], check=True)
+
+
+def pytest_generate_tests(metafunc):
+    if "number" in metafunc.fixturenames:
+        metafunc.parametrize("number", range(metafunc.config.getoption("faults")))
+
+
+def test_leases_and_events_outlast_the_fault_of_a_host(program, port, number):
+    hosts, victim = Hosts(program, port), IDS[number // 3 % 3]
+    for id in IDS:
+        hosts.remotes([id])[0].query("held")
+    # The first two reach only the victim. The others begin there, and fail over.
+    near_locks, near_queues = hosts.remotes([victim])
+    locks, queues = hosts.remotes(sorted(IDS, key=lambda id: id != victim))
+    streams, holders, put, done = [locks.events(), queues.events()], [], [], []
+    is_over, is_told = threading.Event(), threading.Event()
+    queue = Queue(queues, "work", seconds=SECONDS)
+
+    def contend():
+        while not is_over.wait(0.3):
+            with contextlib.suppress(LeaseLost), Lock(locks, "door", seconds=SECONDS).acquire(LONG) as held:
+                earlier = list(holders)
+                holders.append(held)
+                is_alone = all(not one.is_valid and one.token < held.token for one in earlier)
+                assert is_alone or not held.is_valid
+                put.append(queue.put(held.token, LONG))
+
+    def work():
+        while not is_over.is_set() or set(put) - set(done):
+            with contextlib.suppress(LeaseLost, paxos.TimedOut), queue.take(1) as job:
+                done.append(job.id)
+
+    put.append(queue.put("stranded", LONG))
+    stranded = Queue(near_queues, "work", seconds=SECONDS).take(LONG)
+    holders.append(Lock(near_locks, "door", seconds=SECONDS, on_lost=is_told.set).acquire(LONG))
+    with ThreadPoolExecutor() as pool:
+        tasks = [pool.submit(task) for task in (contend, contend, work)]
+        try:
+            with (hosts.kill, hosts.pause, hosts.cut_off)[number % 3](victim):
+                until(lambda: len(holders) > 5 and stranded.id in done)
+                assert is_told.wait(LONG) and not stranded.is_valid
+                is_over.set()
+            near_queues.query({"length": {"queue": "work"}})
+            with pytest.raises(LeaseLost):
+                stranded.finish()
+        finally:
+            is_over.set()
+    for task in tasks:
+        task.result()
+    work()
+    assert sorted(put) == sorted(set(done)) == list(range(1, len(put) + 1))
+
+    for service, query in enumerate(["held", {"length": {"queue": "work"}}]):
+        _, last = hosts.remotes()[service].query_with_event_id(query)
+        seen = [streams[service].receive(LONG)]
+        while seen[-1].id != last:
+            seen.append(streams[service].receive(LONG))
+        assert len({event.id for event in seen}) == len(seen) > 5
+        for id in IDS:
+            again = hosts.remotes([id])[service].events(after="start")
+            assert [again.receive(LONG) for _ in seen] == seen

@@ -1,0 +1,92 @@
+//! A service without a cluster, whose clock moves only on request. Unit tests of programs run on it.
+
+use super::{Changes, Machine, Service, Unsupported};
+use crate::limits::MS;
+use crate::protocol::Nanos;
+use crate::protocol::safety::value_list::{Position, ValueOrigin};
+use crate::replica::RequestId;
+use crate::replica::calls::Refusal;
+use crate::replica::envelope::{Declaration, Envelope};
+use crate::replica::events::EventRecord;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+/// The start of the year 2030 in UTC.
+const FIRST_TIME: Nanos = 1_893_456_000_000 * MS;
+
+pub struct Standalone<M> {
+    pub service: Service<M>,
+    /// All events that the test has not taken yet, also those that have left the tail.
+    pub events: Vec<Arc<EventRecord>>,
+    values: u64,
+}
+
+impl<M: Machine> Standalone<M> {
+    /// Begins with the lowest version, as a new service does.
+    pub fn new(machine: M) -> Result<Standalone<M>, Unsupported> {
+        // Nothing is stored, so a database needs no records for its time.
+        let service =
+            Service { now: FIRST_TIME, record_room: Some(0), lacks_records: None, ..Service::new(machine)? };
+        let mut standalone = Standalone { service, events: Vec::new(), values: 0 };
+        standalone.upgrade(standalone.service.identity.lowest)?;
+        Ok(standalone)
+    }
+
+    pub fn call(&mut self, id: Option<RequestId>, command: &[u8]) -> Result<Vec<u8>, Refusal> {
+        let (envelope, mut reply) =
+            (Envelope { id, command, time: Some(self.service.now), ..Envelope::default() }, Vec::new());
+        let verdict = self.step(|service, origin| {
+            service.apply_envelope(origin, envelope, &mut reply, &mut Changes::default())
+        });
+        verdict.unwrap_or_else(|reason| panic!("a replica would end here: {reason}")).map(|()| reply)
+    }
+
+    /// Fires each timer at exactly its deadline, also those that other timers set.
+    pub fn advance(&mut self, by: Nanos) {
+        let (mut earliest, end) = (self.service.now, self.service.now.saturating_add(by));
+        while let Some(due) = self.service.machine.timers().and_then(|timers| timers.first_deadline()) {
+            // A timer that sets itself again without a delay must not stop the clock.
+            let due = if due > self.service.now { due } else { earliest };
+            if due > end || due == Nanos::MAX {
+                break;
+            }
+            (self.service.now, earliest) = (due, due.saturating_add(MS));
+            self.step(|service, _| service.fire_timers(0));
+        }
+        self.service.now = end;
+        self.service.show_time(true);
+    }
+
+    /// Switches to this version unless the service is past it, and records its shape as a replica would.
+    pub fn upgrade(&mut self, version: u32) -> Result<(), Unsupported> {
+        self.service.identity.check_version(version)?;
+        self.step(|service, origin| {
+            if version > service.version {
+                service.switch_version(version)?;
+            }
+            let (Some(contract), identity) = (service.contract.clone(), service.identity) else {
+                return Ok(());
+            };
+            let declaration =
+                Declaration { service: identity.name, version, replaces: contract.recorded_hash() };
+            service.declare(
+                origin,
+                declaration,
+                if version == identity.highest { &contract.own } else { &[] },
+            )
+        })
+    }
+
+    /// Does the work of one value of the order.
+    fn step<T>(&mut self, work: impl FnOnce(&mut Service<M>, &ValueOrigin) -> T) -> T {
+        self.values += 1;
+        let position = Position { log_id: 1, instance: self.values, index: 0 };
+        let origin = ValueOrigin { position, client: 1, session: 1, sequence: self.values };
+        let last = self.service.events.last();
+        self.service.show_time(true);
+        let result = work(&mut self.service, &origin);
+        self.service.collect_events(&origin);
+        self.events.extend(self.service.events.after(last).into_iter().flatten().cloned());
+        result
+    }
+}

@@ -1,0 +1,43 @@
+"""Converts events and the data of rejections to JSON. Without annotations, each value's class decides."""
+
+from __future__ import annotations
+
+import collections
+import enum
+from typing import Any
+
+from ._classes import fields_of, is_record
+from ._logging import logger
+from ._messages import DEPTH_MAX, MISMATCH, converter, to_text
+
+_BITS_MAX = 1990
+"""About 600 digits. Python's limit for printing a number may differ between replicas."""
+
+
+def plain_or_explanation(value: object) -> Any:
+    """An exception would end every replica, perhaps for one NaN."""
+    try:
+        return _to_plain(value, DEPTH_MAX)
+    except MISMATCH as error:
+        logger.warning("JSON cannot hold an event or the data of a rejection: %s", error)
+        return {"unencodable": str(error)}
+
+
+def _to_plain(value: object, levels: int) -> Any:
+    if levels < 0:
+        raise ValueError(f"it is nested more than {DEPTH_MAX} levels deep")
+    if isinstance(value, enum.Enum):
+        return _to_plain(value.value, levels - 1)
+    if isinstance(value, int) and value.bit_length() > _BITS_MAX:
+        raise ValueError("a number has too many digits")
+    if value is None or isinstance(value, (str, int)):
+        return value
+    if is_record(type(value)):
+        return {name: _to_plain(getattr(value, name), levels - 1) for name in fields_of(type(value))}
+    if isinstance(value, dict):
+        return {_to_plain(key, 1): _to_plain(item, levels - 1) for key, item in value.items()}
+    if isinstance(value, (list, tuple, collections.deque)):
+        return [_to_plain(item, levels - 1) for item in value]
+    if isinstance(value, (set, frozenset)):
+        return sorted((_to_plain(item, levels - 1) for item in value), key=to_text)
+    return converter(type(value), to_json=True)(value)
