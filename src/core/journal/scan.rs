@@ -256,7 +256,10 @@ impl<S: SegmentSource> Scan<'_, S> {
     /// Hands out the records of a frame, and moves past it.
     fn deliver(&mut self, cursor: &mut Cursor, condition: Condition, length: usize) -> io::Result<()> {
         let place = cursor.place();
-        if !condition.padded {
+        let bytes = &cursor.segment.bytes[cursor.at..];
+        let header = FrameHeader::find(bytes, self.report.epoch).expect("it was looked at before");
+        // If the records end with zeros, they are whole even though the last sector was never written.
+        if !condition.padded && !header.torn(bytes) {
             self.find(place, LogFault::Padding);
         }
         // The summary was durable before the first frame.
@@ -264,8 +267,6 @@ impl<S: SegmentSource> Scan<'_, S> {
             self.find(LogPosition { offset: SECTOR as u64, ..place }, LogFault::Summary);
         }
         let mut contents = Contents::default();
-        let bytes = &cursor.segment.bytes[cursor.at..];
-        let header = FrameHeader::find(bytes, self.report.epoch).expect("it was looked at before");
         let mut taken = Ok(());
         let result = records(self.report.format, header, bytes, |at, record| {
             if taken.is_err() {
