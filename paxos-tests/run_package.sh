@@ -310,6 +310,19 @@ for id in 1 2 3; do
 done
 say "three nodes took over the acceptors' logs, one after the other"
 
+# --- the founders of a grown cluster lose their volume ---------------------------------------------------------------
+
+inside paxos upgrade /var/lib/paxos/acceptor-1 >>"$RESULTS/logs/member.log" 2>&1 || fail "paxos upgrade fails"
+inside paxos member add /var/lib/paxos/acceptor-1 127.0.0.1 >>"$RESULTS/logs/member.log" 2>&1 || fail "paxos member add fails"
+for id in 1 2 3; do
+    until_true 20 "node $id leaves no marker" compgen -G "$debian/etc/paxos/paxos-founded/node-$id-*" >/dev/null
+done
+inside systemctl stop 'paxos-*'
+inside find /var/lib/paxos -mindepth 1 -delete
+start_units node@{1,2,3}
+if inside paxos ready 1 /etc/paxos/paxos.conf --wait 8s 2>/dev/null; then problem "the empty founders have begun a second log"; fi
+say "after the loss of /var/lib/paxos, the founders of a grown cluster began no second log"
+
 # --- purge ----------------------------------------------------------------------------------------------------------
 
 inside dpkg -P paxos >>"$RESULTS/logs/dpkg.log" 2>&1 || problem "dpkg -P failed"
