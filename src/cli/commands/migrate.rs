@@ -109,7 +109,8 @@ fn advice(args: &MigrateArgs, new: &Conf) -> String {
     if new.continues {
         return format!(
             "Running nodes have switched automatically. Give them {} for their next start, with the same \
-             data directories. They then still serve the earlier values to learners that use the old file. \
+             data directories, unless they start from those or with --join. \
+             They then still serve the earlier values to learners that use the old file. \
              Stop a node that the new file does not list once the replicas of the others are ready and \
              have saved.",
             args.new.display()

@@ -64,7 +64,9 @@ impl Conf {
     pub fn use_key(&mut self, file: &Path) {
         let file = path::absolute(file).unwrap_or_else(|_| file.into());
         if self.key_file().is_some_and(|present| present != file) {
-            self.key = Some(file.to_string_lossy().into());
+            let name = file.file_name().and_then(|name| as_word(name.as_ref()));
+            self.key =
+                Some(as_word(&file).or(name).map_or_else(|| file.to_string_lossy().into(), Into::into));
             if as_word(&file).is_none() {
                 self.key_base = file.parent().map(Into::into);
             } else if self.node.is_some() && file.exists() {
@@ -130,6 +132,9 @@ mod tests {
                 );
                 assert_eq!(conf.nodes(), first.nodes(), "the node stays where it runs");
             }
+            let (mut rekeyed, key) = (first.clone(), top.path().join("other/b"));
+            rekeyed.use_key(&key);
+            assert!(rekeyed.key_file() == Some(key) && Conf::parse(&rekeyed.text(), "").is_ok());
             fs::copy(moved.join(FILE), &file).unwrap();
             assert_eq!(Conf::load(&file).unwrap().data_of(1), Some(data), "a copy is an ordinary file");
         }

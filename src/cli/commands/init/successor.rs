@@ -16,7 +16,7 @@ const NEW_FILE: &str = "paxos-new.conf";
 pub fn write(old_path: &Path, name: &str, hosts: &[String]) -> Result<String, CommandError> {
     let old = load(old_path)?;
     let new = successor(&old, name, hosts)?;
-    let path = old_path.with_file_name(NEW_FILE);
+    let path = old.home().map_or(old_path, |(_, home)| home).with_file_name(NEW_FILE);
     create(&path, &format!("{HEAD}{new}")).map_err(|error| match error.kind() {
         ErrorKind::AlreadyExists => {
             format!("{} exists, and a cluster may need it; rename it", path.display())
@@ -99,11 +99,14 @@ fn next_steps(old: &Conf, new: &Conf, path: &Path) -> String {
     };
     let starts: String = new.group(Role::Acceptor).members().iter().map(line).collect();
     let files = if new.key.is_some() { "it and the key" } else { "it" };
+    // A node updates the description in its directory by itself.
+    let replaced =
+        if old.home().is_some() { "the old configuration file".into() } else { old_path.to_string() };
     format!(
         "Wrote {path}. Copy {files} to every host, and let in the UDP ports that it lists, and TCP to the\n\
          learners' port. Then:\n\n\
          {starts}    paxos migrate {old_path} {path}\n\n\
-         When that has succeeded, replace {old_path} with {path} on every host. Keep the old file\n\
+         When that has succeeded, replace {replaced} with {path} on every host. Keep the old file\n\
          for learners that need the earlier values.\n"
     )
 }

@@ -18,7 +18,7 @@ pub fn alone(conf: &Conf, id: u16, host: Option<&str>) -> Result<Conf, CommandEr
         (node.host, node.ports) = (site.host, site.ports.unwrap_or(node.ports));
     }
     let single = conf.with_members(&MemberList { nodes, ..MemberList::default() });
-    if !single.is_acceptor(id) || Conf::parse(&single.text(), "").is_err() {
+    if !single.is_acceptor(id) || single.members().any(|(_, member)| member.port == 0) {
         let path = conf.path.display();
         return Err(CommandError::configuration(format!(
             "{path}: {id} cannot run alone, because it is not listed as both an acceptor and a proposer"
