@@ -88,7 +88,8 @@ fn a_state_that_is_ahead_of_the_log_is_recovered_backed_up_and_restored() {
 #[test]
 fn a_founder_whose_cluster_has_grown_begins_no_second_log_after_the_loss_of_its_volume() {
     let cluster = Cluster::with("1", SETTINGS);
-    let open = || Node::open(&Config::load(cluster.conf()).unwrap(), 1, path(&cluster, "volume/data")).unwrap();
+    let open =
+        || Node::open(&Config::load(cluster.conf()).unwrap(), 1, path(&cluster, "volume/data")).unwrap();
     let node = open();
     cluster.client(9, "a\n", &[]).succeeds();
     assert!(!node.could_found_again());

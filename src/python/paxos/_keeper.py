@@ -96,8 +96,8 @@ class Keeper:
                 _state.capture(stored, _state.Forms(schema))
             except TypeError as error:
                 raise ValueError(
-                    f"the snapshot holds a {' or '.join(stand_ins)}, which the service does not know; keep the "
-                    "class until on_upgrade() has converted its objects"
+                    f"the snapshot holds a {' or '.join(stand_ins)}, which the service does not know; "
+                    "keep the class until on_upgrade() has converted its objects"
                 ) from error
         initial = _state.read(self._initial, self._whole)
         for name in stored.pop(DELETED, ()):
@@ -157,7 +157,7 @@ class Keeper:
         """Code may still use what it has retired, so that data stays until a release deletes it. Digests
         leave it out, because a peer may run that release already."""
         schema, own = self._schema(service), self.release.state
-        kept = {path for path in schema.dropped if own.get(path, {}).get("retired") and path not in schema.new}
+        kept = {one for one in schema.dropped if own.get(one, {}).get("retired") and one not in schema.new}
         return dataclasses.replace(schema, dropped={*schema.dropped} - kept, retired=kept)
 
     def _stored(self, service: Service, schema: _state.Schema) -> dict[str, Any]:

@@ -181,7 +181,9 @@ class Forms:
         if (key := (kind, *keys)) not in self._layouts:
             name, schema = self._name(kind), self._schema
             fields = (
-                one for one in fields_of(kind) if f"{name}.{one}" not in schema.retired or hasattr(record, one)
+                one
+                for one in fields_of(kind)
+                if f"{name}.{one}" not in schema.retired or hasattr(record, one)
             )
             present = dict.fromkeys([*fields, *([] if is_tuple else keys)])
             names = tuple(one for one in present if f"{name}.{one}" not in schema.dropped)

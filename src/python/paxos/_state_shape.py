@@ -106,7 +106,7 @@ def check(recorded: Description, own: Description, mentioned: Collection[str]) -
             raise ValueError(f"this release changes {change}. {_keep(path)}")
         elif "default" in old and new.get("default", old["default"]) != old["default"]:
             if "type" not in old:
-                raise ValueError(f"this release changes the value of `{path}`. Keep it, and append new members")
+                raise ValueError(f"this release changes the value of `{path}`; append new members instead")
             raise ValueError(
                 f"this release changes the initial value or default of `{path}`, so a replay would give "
                 "another state. Keep it, and let on_upgrade() or the commands of a new version set the value"
