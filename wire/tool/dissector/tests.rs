@@ -81,7 +81,7 @@ fn shown(name: &str, value: &str, bytes: &[u8]) -> String {
         "magic" | "bytes" | "padding" | "conf" | "beyond" | "reserved" | "host" | "problem" | "list"
         | "reason" | "service" => raw(),
         "role" | "status" => number().to_string(),
-        "flags" | "heard" | "blank" | "state" | "terms" => {
+        "flags" | "heard" | "blank" | "state" | "terms" | "successors" => {
             format!("0x{:0width$x}", number(), width = bytes.len() * 2)
         }
         "ballot" | "refused" | "promised" => value.split('/').next().unwrap_or(value).into(),
