@@ -93,7 +93,8 @@ impl fmt::Display for ChangeRefusal {
             ChangeRefusal::NoMajority { silent } => write!(
                 f,
                 "no majority of the remaining nodes would run, because node {silent} does not answer, lags \
-                 behind, or has no space on a disk; repair it, or remove or replace it first"
+                 behind, has no space on a disk, or cannot reach the others; repair it, or remove or replace \
+                 it first"
             ),
             ChangeRefusal::LastState { id } => write!(
                 f,
