@@ -414,6 +414,7 @@ mod tests {
         let acceptor = scene.key(Role::Acceptor, 1);
         scene.change(acceptor, |status| {
             status.state = (state::MEMBER | state::DURABLE).into();
+            status.free = (1 << 50).into();
             (status.sync_p99_us, status.syncs, status.sync_total_us) =
                 (1500.into(), 10.into(), 20_000.into());
         });

@@ -341,6 +341,7 @@ mod tests {
         let acceptor = scene.key(Role::Acceptor, 1);
         scene.change(acceptor, |status| {
             status.state = (state::MEMBER | state::DURABLE).into();
+            status.free = (1 << 50).into();
             status.sync_p99_us = 1234.into();
             (status.kept_bytes, status.kept_ms) = ((1 << 30).into(), 7_200_000.into());
         });

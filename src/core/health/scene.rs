@@ -82,6 +82,7 @@ impl Scene {
                 scene.join((role, id, tag.stamp(0)), |status| {
                     (status.ballot, status.state) = (Ballot::new(1, 1, 11).into(), bits.into());
                     status.heard = (((1 << count) - 1) | HEARS_LEADER).into();
+                    status.free = (1 << 40).into();
                 });
             }
             scene.replica(id, |_| ());

@@ -55,6 +55,7 @@ impl ClusterView {
         let mut text = match tolerance.voters {
             _ if self.has_moved(now) => return "moved to another cluster".into(),
             None => return "down".into(),
+            Some(_) if self.leader(now).is_none() => return "down until a leader is elected".into(),
             Some(0) => "working, no spare".into(),
             Some(1) => format!("working, 1 more {one} may fail"),
             Some(count) => format!("working, {count} more {many} may fail"),

@@ -231,6 +231,20 @@ impl ClusterJudge<'_> {
     /// Acceptors whose logs will not fit.
     pub(super) fn filling(&mut self) {
         for process in self.cluster.live(Role::Acceptor, self.now) {
+            let free = process.last.status.free.get();
+            if process.is(state::DURABLE) && !process.is(state::FULL) && free < crate::limits::SEGMENT {
+                let message = format!(
+                    "{} has only {} free on its disk, so it votes only until the space that it has reserved is used",
+                    self.name(process),
+                    bytes(free)
+                );
+                self.findings.warning(
+                    "filling",
+                    message,
+                    "free space there before you stop or remove another one",
+                );
+                continue;
+            }
             let Some((most, time)) = process.is_full_after().filter(|(_, time)| *time < FILLS_SOON) else {
                 continue;
             };

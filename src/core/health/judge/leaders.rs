@@ -26,7 +26,9 @@ impl ClusterJudge<'_> {
         if !leaders.is_empty() {
             return self.rivals(leaders);
         }
-        if !self.has_majority() || self.findings.has("needs-recovery") {
+        let full = self.cluster.live(Role::Acceptor, self.now).filter(|one| one.is(state::FULL)).count();
+        let lacks_space = 2 * full >= self.cluster.conf.acceptors.len();
+        if !self.has_majority() || lacks_space || self.findings.has("needs-recovery") {
             return; // Nobody can lead then, and those findings say what to do.
         }
         let is_unanswered = live.iter().any(|process| process.is(state::PREPARING) && !self.is_deaf(process));

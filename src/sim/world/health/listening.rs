@@ -129,7 +129,7 @@ impl World {
         status.heartbeat_us = (view.conf.heartbeat.as_micros() as u32).into();
         status.suspect_us = ((self.conditions.suspect / US) as u32).into();
         status.version_minor = (u16::from(process.level) + 1).into();
-        status.dropped_s = NEVER.into();
+        (status.dropped_s, status.free) = (NEVER.into(), u64::MAX.into());
         status.mark(state::DURABLE, sender.driver.out.is_durable());
         sender.hearing.report(self.now, &mut status);
         actor.status(process.clock.local(self.now), &mut status);

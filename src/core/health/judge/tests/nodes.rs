@@ -133,3 +133,20 @@ fn a_cluster_that_needs_a_lagging_voter_is_not_down() {
     scene.kill(3);
     assert_eq!(verdict(&scene), "working, no spare [acceptor-missing]");
 }
+
+#[test]
+fn a_disk_without_free_space_is_named_before_it_stops_votes_and_the_network_is_not_blamed() {
+    use wire::status::state::{FULL, LEADING};
+    let mut scene = Scene::nodes(3);
+    scene.change(scene.key(Role::Acceptor, 3), |status| status.free = 0.into());
+    scene.pass(S);
+    assert_eq!(verdict(&scene), "working, 1 more node may fail [filling]");
+    scene.change(scene.key(Role::Proposer, 1), |status| status.mark(LEADING, false));
+    scene.pass(S);
+    assert_eq!(verdict(&scene), "down until a leader is elected [no-leader, filling]");
+    for id in [2, 3] {
+        scene.change(scene.key(Role::Acceptor, id), |status| status.mark(FULL, true));
+    }
+    scene.pass(S);
+    assert_eq!(verdict(&scene), "down [disk-full, disk-full]");
+}
