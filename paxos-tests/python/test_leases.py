@@ -83,6 +83,18 @@ def test_a_job_returns_after_an_exception(node):
     assert queues.replica.read(lambda state: not state.jobs)
 
 
+def test_a_queue_behaves_alike_through_a_gateway(node, port):
+    queues = node.service(Queues())
+    with paxos.serve(queues, f"127.0.1.1:{port}"):
+        local, remote = (Queue(one, "mails") for one in (queues, Remote(f"http://127.0.1.1:{port}")))
+        assert [one.put("é", LONG, key='"€"') for one in (local, remote)] == [1, 1]
+        assert Queue(queues, "others").put("é", LONG, key='"€"') == 2
+        with pytest.raises(paxos.Malformed):
+            remote.put({1: "a", "1": "b"})
+    with pytest.raises(ValueError, match="printable"):
+        Queue(queues, "\udce9")
+
+
 class Hosts:
     """Three processes. Each has a node, a replica of both services, and a gateway for each."""
 

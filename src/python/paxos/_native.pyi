@@ -31,6 +31,7 @@ __all__ = [
     "log_to",
     "new_request_id",
     "read_state",
+    "replay_archive",
     "reset_gate",
     "run_command",
     "shut_gate",

@@ -128,6 +128,13 @@ class Lease:
                     self._on_lost()
 
 
+def checked_name(name: str) -> str:
+    """Waiters put the name into a URL, to follow its events."""
+    if len(name) > 1000 or not name.isprintable():
+        raise ValueError("a name must be printable, and have at most 1,000 characters")
+    return name
+
+
 def now() -> float:
     """Unlike time.monotonic() on Linux, this goes on while the host is suspended."""
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))

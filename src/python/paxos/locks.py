@@ -14,7 +14,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 import paxos
-from paxos.leases import Lease, LeaseLost, Link, deadline_after
+from paxos.leases import Lease, LeaseLost, Link, checked_name, deadline_after
 from paxos.remote import Remote
 
 __all__ = ["HeldLock", "Holder", "LeaseLost", "Lock", "Locks"]
@@ -82,7 +82,7 @@ class Lock:
         seconds: float = 30,
         on_lost: Callable[[], object] | None = None,
     ) -> None:
-        self._link, self.name, self._on_lost = Link(service, seconds), name, on_lost
+        self._link, self.name, self._on_lost = Link(service, seconds), checked_name(name), on_lost
         self._entered = threading.local()
 
     def acquire(self, timeout: float | None = None) -> HeldLock:

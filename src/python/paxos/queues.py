@@ -8,13 +8,15 @@ with mails.take() as job:
 
 from __future__ import annotations
 
+import hashlib
+import json
 import uuid
 from collections import deque
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
 import paxos
-from paxos.leases import Lease, LeaseLost, Link, deadline_after
+from paxos.leases import Lease, LeaseLost, Link, checked_name, deadline_after
 from paxos.remote import Remote
 
 __all__ = ["Job", "LeaseLost", "Queue", "Queues"]
@@ -103,11 +105,14 @@ class Queue:
     """The client of one queue. Threads can share it. A dead worker's job returns after `seconds`."""
 
     def __init__(self, service: Queues | Remote, name: str, *, seconds: float = 30) -> None:
-        self._link, self.name = Link(service, seconds), name
+        self._link, self.name = Link(service, seconds), checked_name(name)
 
     def put(self, payload: Any, timeout: float | None = None, *, key: str | None = None) -> int:
         """Adds a job of plain JSON, and returns its id. With a `key` you can repeat it after TimedOut."""
         request = {"queue": self.name, "payload": payload}
+        Queues.put.encode(self.name, payload)  # A Remote would change what JSON cannot hold, so this raises.
+        if key is not None:  # A header cannot hold every string, and each queue has its own keys.
+            key = hashlib.sha256(json.dumps([self.name, key]).encode()).hexdigest()
         return int(self._link.call("put", request, deadline_after(timeout), key))
 
     def take(self, timeout: float | None = None) -> Job:

@@ -89,7 +89,7 @@ fn the_formats_of_snapshots_and_hashes_stay() {
     let odd = BTreeMap::from([((1_u8, Some(())), f32::INFINITY)]);
     assert_eq!(save(odd).unwrap(), "extended\n{\"value\":{[1,?null]:F2139095040}}");
     let [first, second, third] =
-        [r#"{"a":[1,2],"b":3}"#, r#"{ "b": 3, "a": [1, 2] }"#, r#"{"a":[2,1],"b":3}"#]
+        [r#"{"a":[1,2],"b":3}"#, r#"{ "\u0062": 3, "a": [1, 2] }"#, r#"{"a":[2,1],"b":3}"#]
             .map(|text| json::hash_unordered(text.as_bytes()));
     assert!(first == second && first != third);
 }

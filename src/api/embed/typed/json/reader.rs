@@ -29,6 +29,14 @@ pub fn hash_unordered(text: &[u8]) -> u64 {
     reader.hash().ok().filter(|_| reader.peek().is_none()).unwrap_or_else(|| XxHash3_64::oneshot(text))
 }
 
+/// Encoders differ in which characters of a string they escape.
+fn hash_scalar(text: &[u8]) -> u64 {
+    let decoded = text.contains(&b'\\').then(|| serde_json::from_slice::<String>(text).ok()).flatten();
+    XxHash3_64::oneshot(
+        decoded.and_then(|string| serde_json::to_vec(&string).ok()).as_deref().unwrap_or(text),
+    )
+}
+
 /// Combines two hashes in this order.
 pub fn chain(first: u64, second: u64) -> u64 {
     XxHash3_64::oneshot(&(u128::from(first) << 64 | u128::from(second)).to_le_bytes())
@@ -120,9 +128,9 @@ impl<'a> Reader<'a> {
                 self.each_element(|reader| reader.hash().map(|element| hash = chain(hash, element)))?
             }
             Some(b'{') => self.each_member(|reader, key| {
-                reader.hash().map(|value| hash = hash.wrapping_add(chain(XxHash3_64::oneshot(key), value)))
+                reader.hash().map(|value| hash = hash.wrapping_add(chain(hash_scalar(key), value)))
             })?,
-            _ => hash = XxHash3_64::oneshot(self.skip()?),
+            _ => hash = hash_scalar(self.skip()?),
         }
         Ok(hash)
     }
