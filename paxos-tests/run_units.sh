@@ -34,7 +34,10 @@ done
 systemd-analyze verify --man=no "$place"/units/*.service >"$RESULTS/logs/verify.log" 2>&1 || problem "systemd-analyze verify fails"
 if [[ -s $RESULTS/logs/verify.log ]]; then problem "systemd-analyze verify: $(head -n 3 "$RESULTS/logs/verify.log")"; fi
 for unit in "$place"/units/*.service; do
-    for line in Type=notify WatchdogSec=30 Restart=on-failure User=paxos StateDirectory=paxos ProtectSystem=strict CapabilityBoundingSet=; do
+    supervision=(Type=notify WatchdogSec=30)
+    # Verifying a large backup may outlast any watchdog. The alert on the archive's age notices a hung archiver.
+    [[ $unit != */paxos-archive@.service ]] || supervision=(Type=exec)
+    for line in "${supervision[@]}" Restart=on-failure User=paxos StateDirectory=paxos ProtectSystem=strict CapabilityBoundingSet=; do
         grep -qxF "$line" "$unit" || problem "${unit##*/} lacks $line"
     done
     grep -q '^RestrictAddressFamilies=.*AF_INET6' "$unit" || problem "${unit##*/} forbids IPv6"
