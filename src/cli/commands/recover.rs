@@ -135,10 +135,12 @@ fn perform(args: &RecoverArgs, acceptor: &StoppedAcceptor<'_>, file: &Conf) -> R
     if !survey.has_moved()
         && let Err(error) = acceptor.describe()
     {
-        complain(&format!(
-            "warning: {}: {error}. Start the node with its configuration file",
-            acceptor.data.display()
-        ));
+        let remedy = match Conf::load(&acceptor.data) {
+            Ok(_) => "The node starts without that, and updates the file once it can",
+            Err(_) => "Correct that, and run this command again before you start the node",
+        };
+        let data = acceptor.data.display();
+        complain(&format!("warning: cannot write the new members into {data}: {error}. {remedy}"));
     }
     if conf != *file
         && conf.home().is_none()
