@@ -16,7 +16,10 @@ use wire::Role;
 /// The directories of all logs that are not freed. Each comes after those that it continues.
 pub fn logs(data: &Path) -> Vec<PathBuf> {
     let mut logs = directories(data);
-    logs.retain(|log| !markers::is_freed(log) && Segments::of(log).owner().is_some());
+    // Damage may hide whose log it is.
+    logs.retain(|log| {
+        !markers::is_freed(log) && Segments::of(log).segments().is_ok_and(|all| !all.is_empty())
+    });
     logs.sort_by_cached_key(|log| Segments::of(log).owner().map(|owner| earlier(data, owner.cluster).len()));
     logs
 }
@@ -36,7 +39,8 @@ pub fn earlier(data: &Path, mut cluster: u32) -> Vec<PathBuf> {
 /// A log into which the order has moved, if `conf` is its file with an edited setting. Such a file still
 /// says `continues yes`, and would otherwise begin an empty log beside the real one.
 pub fn edited(data: &Path, conf: &Conf) -> Option<PathBuf> {
-    let (logs, cluster) = (logs(data), conf.layout().cluster);
+    let (mut logs, cluster) = (logs(data), conf.layout().cluster);
+    logs.retain(|log| Segments::of(log).owner().is_some());
     let is_known = |log: &PathBuf| {
         Segments::of(log).owner().is_some_and(|owner| owner.cluster == cluster)
             || cluster_in(markers::successor(log)) == Some(cluster)
@@ -90,4 +94,18 @@ fn parse(text: Option<String>) -> Option<Conf> {
 
 fn cluster_in(text: Option<String>) -> Option<u32> {
     parse(text).map(|conf| conf.layout().cluster)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_log_with_a_destroyed_header_is_not_passed_over() {
+        let data = tempfile::tempdir().unwrap();
+        let later = data.path().join("cluster-00000007");
+        fs::create_dir(&later).unwrap();
+        fs::write(path(&later, 1), [b'y'; 4096]).unwrap();
+        assert_eq!(logs(data.path()), [later]);
+    }
 }
