@@ -21,7 +21,7 @@ use paxos_core::replica::store::Directory;
 use std::io::{self, Cursor, Read};
 use wire::Role;
 
-pub(super) const ARCHIVER_ID: u16 = 61;
+pub(super) const ARCHIVER_ID: u16 = 63;
 pub(super) const ARCHIVER: Who = Who { role: Role::Learner, id: Some(ARCHIVER_ID) };
 /// How long the archive of a healthy cluster may take to become current.
 const TIME_MAX: Nanos = 120_000 * MS;
