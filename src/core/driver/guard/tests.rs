@@ -124,7 +124,7 @@ fn what_a_living_process_said_before_it_answered_is_not_accepted() {
     assert!(recording[..50].iter().all(|bytes| here.hears(bytes).is_err_and(Refusal::is_of_newcomer)));
     let is_replay = |result| matches!(result, Err(Refusal::Replayed { .. }));
     assert!(recording[..50].iter().all(|bytes| is_replay(here.hears(bytes))));
-    here.now += 500 * MS;
+    here.now += SUSPECT;
     assert!(recording.iter().all(|bytes| is_replay(here.hears(bytes))));
     assert_eq!(here.hears(&sender.speaks()), Ok(()));
 }
@@ -223,9 +223,9 @@ fn an_answer_counts_for_its_start_only_and_not_for_long() {
     let (_, question) = here.guard.presence().question(here.now).expect("it is new here");
     assert!(unanswered(here.hears(&new.says(question, 0, GROUP))), "another start runs");
     let held_back = old.says(question, 0, GROUP);
-    here.now = 1_000 * MS;
+    here.now = 2 * SUSPECT;
     assert!(unanswered(here.hears(&held_back)));
-    here.now = 999 * MS;
+    here.now = 2 * SUSPECT - MS;
     assert_eq!(here.hears(&held_back), Ok(()));
 }
 
