@@ -52,6 +52,11 @@ impl Adversary {
         }
     }
 
+    /// A migration would end the archiver, because an archive belongs to one log.
+    pub(super) fn is_archiving(&self) -> bool {
+        self.episodes.iter().any(|episode| matches!(episode, Episode::Archive(Archiving::Restore)))
+    }
+
     fn draw_archiving(&mut self) {
         let (mut episodes, catch_up) = (Vec::new(), Episode::Archive(Archiving::CatchUp));
         for round in 0..self.chance.between(2, 5) {

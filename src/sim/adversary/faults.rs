@@ -403,6 +403,7 @@ impl Adversary {
             && !self.cluster.is_mixed
             && !self.cluster.is_forked
             && !world.is_reshuffling()
+            && !self.is_archiving()
             && !self.episodes.iter().any(|episode| matches!(episode, super::Episode::Reshuffle(_)))
         {
             self.submit();
