@@ -83,6 +83,8 @@ impl SessionsHash {
 #[derive(Default)]
 pub struct Delivery {
     gate: Gate,
+    /// What a migration has brought into this log.
+    pub inherited: Legacy,
     /// By client.
     sessions: BTreeMap<u16, LatestStart>,
     /// Instances below are in `output`.
@@ -228,7 +230,7 @@ impl Delivery {
                 *legacy = Legacy { sessions: self.sessions.clone(), delivered: self.delivered.clone() };
             }
             (Some(3), Gate::Reserved) => {
-                self.gate = Gate::Open;
+                (self.gate, self.inherited) = (Gate::Open, legacy.clone());
                 let own = self.sessions.remove(&MIGRATION);
                 self.sessions.clone_from(&legacy.sessions);
                 self.sessions.remove(&MIGRATION);

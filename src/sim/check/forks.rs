@@ -26,6 +26,8 @@ impl Checker {
         let Some(source) = source.filter(|_| !self.suspended) else { return Ok(()) };
         self.logs[source..].iter_mut().for_each(|log| log.is_abandoned = true);
         let old = &self.logs[source];
+        // A backup may be older than the last migration, which the restore then undoes.
+        self.legacy = old.delivery.inherited.clone();
         let trimmed = (0..fork.first)
             .map_while(|at| Some((old.batches.chosen_in(at)?, old.batches.chosen(at)?.to_vec())));
         let (batches, controls): (Vec<_>, _) = (trimmed.chain(fork.batches).collect(), old.controls.clone());

@@ -136,12 +136,12 @@ fn a_cluster_that_needs_a_lagging_voter_is_not_down() {
 
 #[test]
 fn a_disk_without_free_space_is_named_before_it_stops_votes_and_the_network_is_not_blamed() {
-    use wire::status::state::{FULL, LEADING};
+    use wire::status::state::{FULL, READY};
     let mut scene = Scene::nodes(3);
     scene.change(scene.key(Role::Acceptor, 3), |status| status.free = 0.into());
     scene.pass(S);
     assert_eq!(verdict(&scene), "working, 1 more node may fail [filling]");
-    scene.change(scene.key(Role::Proposer, 1), |status| status.mark(LEADING, false));
+    scene.change(scene.key(Role::Proposer, 1), |status| status.state = READY.into());
     scene.pass(S);
     assert_eq!(verdict(&scene), "down until a leader is elected [no-leader, filling]");
     for id in [2, 3] {
