@@ -17,6 +17,7 @@ def test_a_node_joins_and_outlives_the_first(port: int) -> None:
         assert (added.id, [node.votes for node in added.nodes]) == (2, [True, False])
         with paxos.Node.join(added.seed, 2, "second", timeout=LONG):
             assert any(members.list(LONG).nodes[1].votes for _ in range(3000))
+            assert members.list(LONG).seeds == f"127.0.0.1:{port},127.0.0.1:{port + 2}"
             assert members.lead(2, LONG).leader == 2
             assert members.remove(1, LONG).nodes == (paxos.Member(2, f"127.0.0.1:{port + 2}", True),)
             assert paxos.Members(members.config()).list(LONG).leader == 2

@@ -117,7 +117,7 @@ fn follow(
     }
 }
 
-/// Where a new node asks for the configuration: the value of `--join`.
+/// Where a new node asks for the configuration, as a single address. Release 0.4.0 takes no more for `--join`.
 pub fn seed(conf: &Conf, outcome: &MemberOutcome) -> String {
     let voters = outcome.list.voters().chain(&outcome.predecessors);
     let node = voters.clone().find(|node| Some(node.id) == outcome.leader).or(voters.clone().next());
@@ -161,6 +161,7 @@ pub fn to_json(conf: &Conf, outcome: &MemberOutcome) -> Value {
         "id": outcome.id,
         "changed": outcome.has_changed,
         "join": seed(conf, outcome),
+        "seeds": seeds(conf, outcome),
     })
 }
 

@@ -18,7 +18,7 @@ use std::time::Duration;
 /// # let timeout = std::time::Duration::from_secs(30);
 /// let members = paxos::Members::new(&paxos::Config::load("paxos.conf")?);
 /// let added = members.add("db4", timeout)?;
-/// println!("start node {:?} with the seed {}", added.id, added.seed);
+/// println!("start node {:?} with the seeds {}", added.id, added.seeds);
 /// # Ok::<(), paxos::Error>(())
 /// ```
 #[derive(Debug)]
@@ -34,8 +34,10 @@ pub struct MemberList {
     pub leader: Option<u16>,
     /// The node that the call was about.
     pub id: Option<u16>,
-    /// What a new node passes to [`Config::join`].
+    /// A single address for [`Config::join`]. Prefer [`MemberList::seeds`].
     pub seed: String,
+    /// What a new node passes to [`Config::join`]. It works while any other voter runs.
+    pub seeds: String,
 }
 
 /// A node of a [`MemberList`].
@@ -123,8 +125,8 @@ impl Members {
             address: members::address(node),
             votes: node.seat.votes(),
         });
-        let seed = members::seed(&conf, &outcome);
-        Ok(MemberList { nodes: nodes.collect(), leader: outcome.leader, id: outcome.id, seed })
+        let (seed, seeds) = (members::seed(&conf, &outcome), members::seeds(&conf, &outcome));
+        Ok(MemberList { nodes: nodes.collect(), leader: outcome.leader, id: outcome.id, seed, seeds })
     }
 }
 
@@ -132,7 +134,7 @@ impl Config {
     /// Gets the configuration of a new node from its cluster, as `paxos node --join` does. Pass it to
     /// [`Node::open`](super::Node::open) with the same id and directory.
     ///
-    /// `seed` is the host of a running node, several hosts with commas, or [`MemberList::seed`]. The
+    /// `seed` is the host of a running node, several hosts with commas, or [`MemberList::seeds`]. The
     /// directory keeps the result, so later starts do not need that host.
     ///
     /// # Errors

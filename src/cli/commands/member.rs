@@ -115,10 +115,7 @@ pub fn run(command: &MemberCommand) -> Result<ExitCode, CommandError> {
         complain("The new node votes now.");
     }
     if cluster.json {
-        let mut json = members::to_json(&conf, &outcome);
-        // `join` stays a single address, because nodes of release 0.4.0 take no list.
-        json["seeds"] = members::seeds(&conf, &outcome).into();
-        print(format!("{json}\n").as_bytes())?;
+        print(format!("{}\n", members::to_json(&conf, &outcome)).as_bytes())?;
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -19,8 +19,8 @@ pub struct Members(Local<Arc<paxos::Members>>);
 #[derive(Default)]
 pub struct Answer(Arc<Mutex<(Option<MemberList>, Option<paxos::Config>)>>);
 
-/// The nodes as id, address and vote; the leader; the id of the call; and the seed.
-type ListFields = (Vec<(u16, String, bool)>, Option<u16>, Option<u16>, String);
+/// The nodes as id, address and vote; the leader; the id of the call; one seed; and all seeds.
+type ListFields = (Vec<(u16, String, bool)>, Option<u16>, Option<u16>, String, String);
 type Call = Result<(Pending, Answer), Fault>;
 
 impl Members {
@@ -89,8 +89,10 @@ impl Members {
 #[pymethods]
 impl Answer {
     fn list(&self) -> Result<ListFields, Fault> {
-        let MemberList { nodes, leader, id, seed, .. } = lock(&self.0).0.take().ok_or(Error::TimedOut)?;
-        Ok((nodes.into_iter().map(|node| (node.id, node.address, node.votes)).collect(), leader, id, seed))
+        let MemberList { nodes, leader, id, seed, seeds, .. } =
+            lock(&self.0).0.take().ok_or(Error::TimedOut)?;
+        let nodes = nodes.into_iter().map(|node| (node.id, node.address, node.votes));
+        Ok((nodes.collect(), leader, id, seed, seeds))
     }
 
     fn config(&self) -> Result<Config, Fault> {

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from . import _logging, _native
 from ._config import Config, native_config
@@ -33,7 +33,9 @@ class MemberList:
     id: int | None
     """The node that the call was about."""
     seed: str
-    """What a new node passes to Node.join."""
+    """A single address for Node.join. Prefer `seeds`."""
+    seeds: str = field(default="", compare=False)
+    """What a new node passes to Node.join. It works while any other voter runs."""
 
 
 class Members:
@@ -91,5 +93,5 @@ def _finish(pending: _native.Pending) -> None:
 
 def _list(pending: _native.Pending, answer: _native.Answer) -> MemberList:
     _finish(pending)
-    nodes, leader, id, seed = answer.list()
-    return MemberList(tuple(Member(*node) for node in nodes), leader, id, seed)
+    nodes, leader, id, seed, seeds = answer.list()
+    return MemberList(tuple(Member(*node) for node in nodes), leader, id, seed, seeds)
