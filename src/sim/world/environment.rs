@@ -108,10 +108,10 @@ impl Environment<Disk> for Surroundings<'_> {
         self.io.is_muted = true;
     }
 
-    /// A bundle would carry its packets past a fault that names their role or kind.
+    /// A bundle would carry its packets past a fault that names their role or kind. Partitions part whole nodes.
     fn takes_bundles(&self) -> bool {
         let network = &self.world.network;
-        network.cuts.is_empty() && network.holds.is_empty() && network.islands.is_empty()
+        network.cuts.is_empty() && network.holds.is_empty()
     }
 
     fn passed(&mut self, role: Role, _: SocketAddr, transmit: &Transmit<'_>) {
