@@ -31,6 +31,15 @@ fn a_replaced_node_votes_until_its_successor_can() {
 }
 
 #[test]
+fn a_leader_whose_host_drops_the_acceptors_group_seats_new_hosts() {
+    for change in [replace(3), add(4, 4)] {
+        run(&format!(
+            "{QUICK} {THREE} {HANDS_LEAD} acceptor 1 hears no group acceptors; pass 1s; {change} {SERVES}"
+        ));
+    }
+}
+
+#[test]
 fn a_replaced_host_that_returns_while_its_successor_restarts_ends() {
     for (network, how) in
         NETWORKS.iter().flat_map(|network| [(network, "starts"), (network, "loses its disk")])

@@ -40,6 +40,7 @@
 //! links carry 10 Mbit/s                                      (from each process, behind a queue of 1 MB)
 //! learner 1 hears nothing       proposer 1 hears no 2b       nobody hears acceptor 3
 //! acceptors hear no proposer 1  learner 1 hears again        group learners is deaf
+//! acceptor 1 hears no group acceptors                        (nor does any other role of its node)
 //! acceptor 1, proposer 2 are cut off                         (from all others, not from each other)
 //! nobody is cut off
 //! hold 1b from acceptor 1       hold all from proposer 2 to acceptor 1         release

@@ -183,6 +183,9 @@ impl Adversary {
                 self.say(format!("disk of acceptor {id} is full"));
                 self.next_client("200 values of 1400 bytes");
             }
+            4 if !self.cluster.unicast && self.chance.percent(50) => {
+                self.say(format!("acceptor {id} hears no group acceptors"));
+            }
             4 => {
                 ["2a", "value"].iter().for_each(|kind| self.say(format!("acceptor {id} hears no {kind}")));
             }

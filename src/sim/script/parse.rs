@@ -320,6 +320,9 @@ fn network(words: &[&str]) -> Understood<Option<Sentence>> {
         }
         [to @ .., "hear" | "hears", "again"] => return Ok(Some(Sentence::HearsAgain(who(to)?))),
         [to @ .., "hear" | "hears", "nothing"] => Cut { to: Some(who(to)?), ..Cut::default() },
+        [to @ .., "hear" | "hears", "no", "group", group] => {
+            Cut { to: Some(who(to)?), group: Some(role(group)?), ..Cut::default() }
+        }
         [to @ .., "hear" | "hears", "no", kind] if named_kind(kind).is_some() => {
             Cut { to: Some(who(to)?), kind: named_kind(kind), ..Cut::default() }
         }

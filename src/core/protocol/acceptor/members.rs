@@ -26,10 +26,20 @@ impl Acceptor {
         }
         self.update_identity();
         self.vote_timing.set_ballot(self.state.promised());
-        if packet.has(flags::ASK) && !self.identity.is_outsider {
-            // A newcomer gets its vote only once the other nodes hear it too.
-            let is_voter = self.state.membership().is_voter();
-            self.tell_members(if is_voter { To::Peer(from) } else { To::Group(Role::Acceptor) }, 0, out);
+        if packet.has(flags::ASK) {
+            self.answer_members(from, packet.sender.role == Role::Proposer, out);
+        }
+    }
+
+    fn answer_members(&self, asker: SocketAddr, is_leader: bool, out: &mut Outbox) {
+        let (membership, is_insider) = (self.state.membership(), !self.identity.is_outsider);
+        // A node can lead although its host drops the acceptors' group, so the leader gets an answer of its own.
+        if is_insider && (membership.is_voter() || is_leader) || membership.is_successor() && is_leader {
+            self.tell_members(To::Peer(asker), 0, out);
+        }
+        // A newcomer gets its vote only once the other nodes hear it too. They hear a successor when it polls.
+        if is_insider && !membership.is_voter() {
+            self.tell_members(To::Group(Role::Acceptor), 0, out);
         }
     }
 

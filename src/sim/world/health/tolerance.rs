@@ -60,7 +60,9 @@ impl World {
 
     /// The acceptor beside the leader gets no proposal over the network, so nobody can know that it would miss them.
     fn has_hidden_deafness(&self) -> bool {
-        let cuts = self.network.cuts.iter().filter(|cut| cut.kind == Some(wire::Kind::Phase2a));
+        let cuts = self.network.cuts.iter();
+        let cuts =
+            cuts.filter(|cut| cut.kind == Some(wire::Kind::Phase2a) || cut.group == Some(Role::Acceptor));
         let mut leaders =
             self.servers().filter(|server| server.node.proposer().is_some_and(|one| one.leads()));
         leaders.any(|leader| cuts.clone().any(|cut| cut.to.is_some_and(|deaf| leader.hosts(deaf))))
