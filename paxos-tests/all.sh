@@ -118,12 +118,15 @@ build_release() {
 }
 
 build_earlier_releases() {
-    local previous
+    local releases=${PAXOS_RELEASES:-$root/target/releases} previous last
     begin_step "build the earlier releases" "$NO_LIMIT" "$suite/compat/run.sh" build
     await_builds
     # Life cycles begin on the last release of protocol level 1, so that their upgrade raises the level.
-    previous=${PAXOS_RELEASES:-$root/target/releases}/$(awk '$1 == "0.2.0" { print $2 }' "$suite/compat/releases.txt")/target/release/paxos
+    previous=$releases/$(awk '$1 == "0.2.0" { print $2 }' "$suite/compat/releases.txt")/target/release/paxos
     if [[ -x $previous ]]; then export OLD_PAXOS_BIN=$previous; fi
+    # That release cannot change its members, so those runs begin on the latest one.
+    last=$releases/$(awk 'END { print $2 }' "$suite/compat/releases.txt")/target/release/paxos
+    if [[ -x $last ]]; then export LAST_PAXOS_BIN=$last; fi
 }
 
 install_cargo_tools() {
