@@ -34,15 +34,18 @@ fn main() {
     let schedules =
         std::env::args().nth(1).and_then(|count| count.parse().ok()).expect("run.sh passes a number");
     for (name, scenario) in SCENARIOS {
-        shuttle::check_random(move || check(scenario), schedules);
-        println!("{name}: {schedules} schedules");
+        // The alarm of a group commit causes turns, which could hide a lost wake-up.
+        for has_group_commit in [false, true] {
+            shuttle::check_random(move || check(scenario, has_group_commit), schedules);
+        }
+        println!("{name}: {schedules} schedules each without and with group commit");
     }
 }
 
 /// Each submitted command belongs to exactly one caller, who has its reply or its ticket.
-fn check(scenario: Scenario) {
+fn check(scenario: Scenario, has_group_commit: bool) {
     sync::reset();
-    let (hub, threads) = Hub::start();
+    let (hub, threads) = Hub::start(has_group_commit);
     let (outcomes, submitted) = (scenario(&hub), hub.stop());
     threads.into_iter().for_each(|thread| thread.join().expect("a panic ends the run"));
     let number = |outcome: &Outcome| match outcome {

@@ -12,7 +12,7 @@ use paxos_core::limits::MS;
 use paxos_core::protocol::client::Client;
 use paxos_core::protocol::safety::sessions::Session;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
-use paxos_core::protocol::{LogSizes, Outbox, Process, Setup};
+use paxos_core::protocol::{LogSizes, Nanos, Outbox, Process, Setup};
 use paxos_core::replica::calls::ReplyBatch;
 use shuttle::sync::mpsc::{self, Sender};
 use shuttle::thread::{self, JoinHandle};
@@ -28,16 +28,24 @@ pub struct Hub {
     pub callers: Arc<Callers>,
     state: Mutex<HubState>,
     lease: lease::Lease,
-    /// How many commands the cluster has decided.
-    decided: Arc<Mutex<u64>>,
+    reached: Arc<Mutex<Progress>>,
+}
+
+/// What the cluster's thread advances. It is also the reactor's alarm, which ends a hold of commands.
+#[derive(Clone, Copy, Default)]
+struct Progress {
+    commands: u64,
+    time: Nanos,
 }
 
 pub struct HubState {
     reactor: Result<Client, Failure>,
     wakers: Vec<Waker>,
-    /// Tells the cluster how many commands are submitted.
-    cluster: Option<Sender<u64>>,
+    /// Tells the cluster how many commands are submitted, and when the alarm is due.
+    cluster: Option<Sender<Progress>>,
     applied: u64,
+    now: Nanos,
+    alarm: Nanos,
 }
 
 pub type HubGuard<'a> = MutexGuard<'a, HubState>;
@@ -49,30 +57,35 @@ pub fn is_any_held_here() -> bool {
 
 impl Hub {
     /// Returns the hub with its thread and that of the cluster.
-    pub fn start() -> (Arc<Hub>, [JoinHandle<()>; 2]) {
-        let (cluster, submissions) = mpsc::channel();
+    pub fn start(has_group_commit: bool) -> (Arc<Hub>, [JoinHandle<()>; 2]) {
+        let (cluster, submissions) = mpsc::channel::<Progress>();
         let hub = Arc::new_cyclic(|hub| {
             let (callers, client) = (Callers::new(hub.clone()), client());
             callers.lock().calls.advance(&Session { incarnation: SESSION, ..Session::default() }, &client);
+            if !has_group_commit {
+                callers.lock().calls.disable_group_commit();
+            }
             let state = HubState {
                 reactor: Ok(client),
                 wakers: Vec::new(),
                 cluster: Some(cluster),
                 applied: 0,
+                now: 0,
+                alarm: 0,
             };
             Hub {
                 poller: Arc::default(),
                 callers,
                 state: Mutex::new(state),
                 lease: Default::default(),
-                decided: Arc::default(),
+                reached: Arc::default(),
             }
         });
-        let (own, decided, poller) = (Arc::clone(&hub), Arc::clone(&hub.decided), Arc::clone(&hub.poller));
+        let (own, reached, poller) = (Arc::clone(&hub), Arc::clone(&hub.reached), Arc::clone(&hub.poller));
         let decide = move || {
-            while let Ok(submitted) = submissions.recv() {
-                let mut decided = lock(&decided);
-                *decided = submitted;
+            while let Ok(goal) = submissions.recv() {
+                let mut reached = lock(&reached);
+                *reached = goal;
                 poller.set_readable(true);
             }
         };
@@ -102,20 +115,27 @@ impl Hub {
     fn take_turn(&self, state: &mut HubState, events: &Events) -> bool {
         let Ok(client) = &mut state.reactor else { return false };
         if events.0 {
-            let (decided, mut replies) = (lock(&self.decided), ReplyBatch::default());
+            let (reached, mut replies) = (lock(&self.reached), ReplyBatch::default());
             self.poller.set_readable(false);
-            for sequence in std::mem::replace(&mut state.applied, *decided)..*decided {
+            for sequence in std::mem::replace(&mut state.applied, reached.commands)..reached.commands {
                 let origin = ValueOrigin { position: Position::START, client: 1, session: SESSION, sequence };
                 replies.push(&origin, Ok(()), &(sequence + 1).to_be_bytes());
             }
-            drop(decided);
+            state.now = reached.time;
+            drop(reached);
             let mut callers = self.callers.lock();
             callers.calls.applied(&mut replies);
             callers.answer(&mut state.wakers);
         }
-        if self.callers.lock().submit(client, &|| 0) {
+        let (mut callers, now) = (self.callers.lock(), state.now);
+        let has_offered = callers.submit(client, &|| now);
+        let alarm = callers.calls.held_until().unwrap_or(0).max(state.alarm);
+        drop(callers);
+        if has_offered || alarm > state.alarm {
+            state.alarm = alarm;
+            let goal = Progress { commands: client.progress().offered, time: alarm };
             let cluster = state.cluster.as_ref().expect("it ends with the reactor");
-            cluster.send(client.progress().offered).expect("it runs until then");
+            cluster.send(goal).expect("it runs until then");
         }
         false
     }
