@@ -34,8 +34,10 @@ make_next() {
     sed -i "s/^pub const VERSION: u8 = .*/pub const VERSION: u8 = $((version + 1));/" "$copy/wire/codec/header.rs"
     sed -i '0,/^version = .*/s//version = "99.0.0"/' "$copy/Cargo.toml"
     sed -i '/path = /s/version = "=[^"]*"/version = "=99.0.0"/' "$copy"/{.,wire,wire/published,src/capi,src/python,paxos-tests}/Cargo.toml
+    # This program orders only a thousand values, so it needs no optimization.
     (cd "$copy" && unset CARGO_TARGET_DIR && CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
-        cargo build --release --bins && DEB_BUILT=1 scripts/deb.sh -o "$RESULTS/next.deb") >>"$RESULTS/logs/next.log" 2>&1 ||
+        CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CFLAGS=-O0 cargo build --release --bins &&
+        DEB_BUILT=1 scripts/deb.sh -o "$RESULTS/next.deb") >>"$RESULTS/logs/next.log" 2>&1 ||
         fail "the next version cannot be built"
 }
 
@@ -44,6 +46,8 @@ if (($# == 2)); then
     cp -- "$2" "$RESULTS/next.deb"
 else
     cargo deb --version >/dev/null 2>&1 || skip "cargo deb is missing: cargo install cargo-deb --locked"
+    # Another build would choose other features, and so replace the program under test.
+    if [[ ${PAXOS_BIN-} -ef ${CARGO_TARGET_DIR:-$root/target}/release/paxos && -x ${PAXOS_BIN%/*}/wire ]]; then export DEB_BUILT=1; fi
     "$root/scripts/deb.sh" -o "$RESULTS/first.deb" >>"$RESULTS/logs/deb.log" 2>&1 || fail "scripts/deb.sh failed"
     make_next
 fi

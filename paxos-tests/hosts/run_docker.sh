@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# run_docker.sh [N]: the Compose commands of docs/operate/containers.md, under Docker. N values (1,000) go through the gateway.
+# run_docker.sh [N [PROFILE]]: the Compose commands of docs/operate/containers.md, under Docker. N values (1,000) go through the gateway.
 # More follow while a container is killed, a network is disconnected, the nodes restart and a fourth one joins. Then a backup
 # is restored. After each step the gateway must return every value once and in order.
-# BUILD_IMAGE and BASE_IMAGE name the bases; base_images.sh makes them otherwise. PROFILE=demo builds without optimization.
-# long: building
+# BUILD_IMAGE and BASE_IMAGE name the bases; base_images.sh makes them otherwise. The PROFILE demo builds without optimization.
+# long: building 1000 demo
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
@@ -13,6 +13,7 @@ set -euo pipefail
 . "$suite/hosts/guide.sh"
 cd "$suite/.."
 n=${1:-1000}
+if [[ ${2-} ]]; then export PROFILE=$2; fi
 
 docker info >/dev/null 2>&1 || skip "no Docker engine answers"
 if ! docker compose version >/dev/null 2>&1; then

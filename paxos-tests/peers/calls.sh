@@ -20,7 +20,7 @@ case ${1-} in
     shift
     ;;
 --check)
-    profile=tune is_check=1
+    profile=smoke is_check=1
     set -- --rounds 1 --millis 20 --plot /dev/null "${@:2}"
     ;;
 esac
