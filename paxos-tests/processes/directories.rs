@@ -59,8 +59,13 @@ fn former_nodes_end_for_good_when_they_reach_the_survivor() {
     let cluster = crate::nodes::nodes(3, true, "");
     let nodes = [(1, "first"), (2, "second"), (3, "data")].map(|(id, name)| embed(&cluster, id, name));
     cluster.client(9, "a\n", &[]).succeeds();
-    cluster.role("ready", 3, &["--wait", "60s"]).succeeds();
-    drop(nodes);
+    cluster.role("ready", 3, &["--spare", "--wait", "60s"]).succeeds();
+    let [first, second, third] = nodes;
+    drop(third);
+    for options in [&["--alone"][..], &["--alone", "--yes"]] {
+        refuses(run(&cluster, &["recover"], "data", options).ends(), 1, "(1 and 2) still runs");
+    }
+    drop((first, second));
     run(&cluster, &["recover"], "data", &["--yes"]).succeeds();
     run(&cluster, &["recover"], "data", &["--alone", "--yes"]).succeeds();
     let survivor = embed(&cluster, 3, "data");

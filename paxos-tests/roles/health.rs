@@ -46,11 +46,11 @@ fn an_acceptor_that_misses_the_proposals_is_no_spare() {
 }
 
 #[test]
-fn the_only_replica_may_serve_although_nobody_hears_the_proposer_of_its_node() {
-    let world = run(
-        "nodes 1 2 3; 3 durable acceptors; 1 replicas with timers; nobody hears proposer 1; judge the verdicts",
+fn a_node_whose_proposer_nobody_hears_is_found() {
+    run(
+        "nodes 1 2 3; 3 durable acceptors; 1 replicas with timers; nobody hears proposer 1; judge the verdicts; \
+        expect status finds partly-heard; follow the advice",
     );
-    assert!(world.tally().contains_key("healthy"));
 }
 
 #[test]

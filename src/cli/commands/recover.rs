@@ -8,6 +8,7 @@ pub mod stopped;
 use super::node_name::load_node;
 use super::restore::owner::{FileOwner, hand_over};
 use super::{CommandError, complain, print};
+use crate::watch::listen::StatusListener;
 use clap::{Args, ValueEnum};
 use new_cluster::{alone, names, next_steps, with_voters};
 use paxos_core::journal::{Journal, Medium, OpenError, format2, scan};
@@ -19,15 +20,20 @@ use paxos_core::protocol::safety::recovery::{NoRecovery, Recovery};
 use paxos_engine::conf::{ACCEPTORS_MAX, Conf};
 use paxos_engine::disk::files::Segments;
 use paxos_engine::disk::recoveries;
-use paxos_engine::text::grouped;
+use paxos_engine::text::{grouped, list};
 use report::{MOVED, describe_choice, describe_log, describe_start, describe_states};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 use stopped::StoppedAcceptor;
+use wire::syntax::shell::quoted;
 use wire::{ListedNode, MemberList};
 
 const NEXT: &str = "Nothing was changed. Run this for every node that still has its data, and choose the one \
      with\nthe longest log. Stop all processes of the cluster. Then run the same command with --yes.\n";
+
+/// A long `status` period must not hold up a recovery.
+const LISTENING_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Args, Debug)]
 #[command(override_usage = "paxos recover [OPTIONS] <DIR>\n       paxos recover [OPTIONS] <ID> <CONF>")]
@@ -210,6 +216,15 @@ fn plan<M: Medium>(
     }
     let has_other_nodes = (args.alone || args.accept_members) && names(&remembered) != names(&conf.nodes());
     let is_done = is_repeated && start.is_none() && !has_other_nodes;
+    if !is_done
+        && remembered.len() > 1
+        && let Some(reason) = running_majority(acceptor, survey.recovery.remains.log)
+    {
+        if args.yes || args.alone {
+            return Err(format!("nothing was recovered, because {reason}").into());
+        }
+        objection = Some(reason);
+    }
     Ok(RecoveryPlan {
         survey,
         conf,
@@ -218,6 +233,28 @@ fn plan<M: Medium>(
         objection,
         is_done,
     })
+}
+
+/// Listens to the cluster, and says so if a majority still runs this log. A recovery must also work without a
+/// network or a key, so a failure to listen is no objection.
+fn running_majority(acceptor: &StoppedAcceptor<'_>, log: u32) -> Option<String> {
+    let listen = || -> Result<_, String> {
+        let mut listener = StatusListener::open(acceptor.conf)?;
+        listener.listen_for(listener.cluster.warm_up().min(LISTENING_MAX))?;
+        Ok(listener.cluster.intact_majority(log, listener.now()))
+    };
+    let tell =
+        |error: &String| log::info!(target: "paxos", "cannot check whether other nodes still run: {error}");
+    let voters = listen().inspect_err(tell).ok()??;
+    Some(format!(
+        "a majority of the nodes ({}) still runs log {log:08x}.\n\
+         A recovery would end those nodes, and could lose values that they have acknowledged.\n\
+         Start node {} as usual instead, and follow the advice of `paxos status {}`.\n\
+         If you do want to give up their log, stop them first",
+        list(&voters),
+        acceptor.id,
+        quoted(acceptor.conf.path.display())
+    ))
 }
 
 fn describe_done(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> String {

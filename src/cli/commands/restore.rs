@@ -8,7 +8,7 @@ use super::backup::{describe, file_error};
 use super::node_name::{load_node, read_id, refuse_usage};
 use super::recover::new_cluster::next_steps;
 use super::recover::stopped::StoppedAcceptor;
-use super::{CommandError, print};
+use super::{CommandError, complain, print};
 use clap::Args;
 use owner::{FileOwner, hand_over, make_directory};
 use paxos_broadcast::embed::state::SnapshotDirectory;
@@ -22,7 +22,7 @@ use paxos_engine::disk::files::{Files, create_private};
 use paxos_engine::disk::markers::UNFINISHED_RESTORE;
 use paxos_engine::stdio::output_file::sync_parent;
 use rustix::fs::{FlockOperation, flock};
-use settings::{SettingsArgs, former_cluster};
+use settings::{SettingsArgs, former_cluster, members_warning};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{self, Component, Path, PathBuf};
@@ -91,6 +91,8 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     let verified = verify(&mut file).map_err(file_error(path))?;
     let former = former_cluster(&verified, path);
     let former_ids = former.as_ref().map(|conf| conf.acceptor_ids.clone()).unwrap_or_default();
+    let both = former.as_ref().ok().zip(named.as_ref());
+    let warning = both.and_then(|(former, (_, file))| members_warning(former, file, &data));
     let (id, conf) = named.map_or_else(|| args.settings.apply(former?, &data, args.alone), Ok)?;
     let acceptor = StoppedAcceptor::find(&conf, id, Some(&data))?;
     let (mut services, mut states): (Vec<_>, Vec<_>) =
@@ -127,6 +129,9 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
         );
     }
     print(format!("{text}\nDone. {}", next_steps(&target.acceptor, founding.log_id)).as_bytes())?;
+    if let Some(warning) = warning {
+        complain(&warning);
+    }
     Ok(ExitCode::SUCCESS)
 }
 

@@ -6,6 +6,7 @@ use paxos_core::health::cluster::ObservedNode;
 use paxos_core::protocol::Nanos;
 use paxos_core::text::{bytes, grouped, span};
 use std::time::Duration;
+use wire::status::state;
 
 const COLUMNS: [TableColumn; 13] = [
     words("NODE", 9),
@@ -30,10 +31,11 @@ pub fn node_lines(nodes: &[ObservedNode<'_>], width: Option<usize>, now: Nanos) 
 fn cells(node: &ObservedNode<'_>, now: Nanos) -> [String; COLUMNS.len()] {
     let acceptor = node.acceptor.filter(|acceptor| !acceptor.is_silent(now));
     let status = acceptor.map(|acceptor| &acceptor.last.status);
+    let leads = node.proposer.is_some_and(|proposer| !proposer.is_silent(now) && proposer.is(state::LEADING));
     let cells = [
         Some(node.id.to_string()),
         node.address.clone(),
-        Some(node.state.into()),
+        Some(if leads && acceptor.is_none() { format!("leads, {}", node.state) } else { node.state.into() }),
         Some(node.vote.into()),
         node.replica.map(String::from),
         node.learner.and_then(|learner| service_cell(learner.replica.as_ref()?.service?)),
@@ -46,4 +48,18 @@ fn cells(node: &ObservedNode<'_>, now: Nanos) -> [String; COLUMNS.len()] {
         acceptor.and_then(key_cell),
     ];
     cells.map(|cell| cell.unwrap_or_else(|| "-".into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use paxos_core::health::scene::{S, Scene};
+
+    #[test]
+    fn a_leader_whose_acceptor_is_not_heard_still_leads() {
+        let mut scene = Scene::nodes(3);
+        scene.silence(scene.key(wire::Role::Acceptor, 1));
+        scene.pass(5 * S);
+        assert_eq!(cells(&scene.cluster.node(1, scene.now), scene.now)[2], "leads, partly heard");
+    }
 }

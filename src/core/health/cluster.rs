@@ -206,7 +206,11 @@ impl ClusterView {
             && self.observed.contains_key(&(role, id, incarnation))
         {
             let (sender, reason) = (packet.sender, printable(reason));
-            self.pulses.insert(id, ObservedPulse { at: now, sender, address: from, health: *health, reason });
+            let is_same =
+                |old: &&ObservedPulse| old.sender == sender && old.health.condition == health.condition;
+            let since = self.pulse(id).filter(is_same).map_or(now, |old| old.since);
+            self.pulses
+                .insert(id, ObservedPulse { at: now, since, sender, address: from, health: *health, reason });
         }
         if let Body::ProcessStatus(status) = packet.body {
             let lag = self.lag(packet.sender.role, log, status);

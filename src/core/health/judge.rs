@@ -11,6 +11,7 @@ mod members;
 mod moves;
 mod network;
 mod order;
+mod ports;
 mod pulses;
 mod redundancy;
 mod replicas;
@@ -69,6 +70,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("keys-conflict", Problem),
     ("successor-unhealthy", Problem),
     ("low-tolerance", Problem),
+    ("partly-heard", Problem),
     ("no-spare", Warning),
     ("could-found", Warning),
     ("address-differs", Warning),
@@ -120,6 +122,7 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.disks();
         judge.filling();
         judge.tolerance();
+        judge.ports();
         judge.spares();
         judge.moved();
         judge.level();

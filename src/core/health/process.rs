@@ -67,6 +67,8 @@ pub struct ObservedSeat {
 #[derive(Clone, Debug)]
 pub struct ObservedPulse {
     pub at: Nanos,
+    /// When this process first reported the present condition.
+    pub since: Nanos,
     pub sender: ProcessId,
     pub address: SocketAddr,
     pub health: ReplicaHealth,

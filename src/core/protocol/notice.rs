@@ -477,7 +477,7 @@ impl fmt::Display for Notice {
                 "the cluster has no node with this id; this node waits until you run `paxos member add`",
             ),
             Notice::ListedElsewhere => f.write_str(
-                "this node is empty, and the host that the cluster lists for its id does not lead here; check \
+                "this node is empty, and the address that the cluster lists for its id is not this host's; check \
                  that name in `paxos member list`, or run `paxos member replace` with this host's address",
             ),
             Notice::Succeeds => f.write_str(

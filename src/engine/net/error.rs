@@ -3,6 +3,7 @@
 use super::interface::{Interface, IpVersion};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::path::PathBuf;
 use wire::Role;
 
 /// Why a socket cannot be opened. Each message tells the user what to do.
@@ -48,8 +49,8 @@ pub enum NetError {
         .0.name, .0.address
     )]
     InterfaceGone(Interface),
-    #[error("this host does not have the address {0}; start the process there, or correct `{1}s`")]
-    OtherHost(IpAddr, Role),
+    #[error("this host does not have the address {ip}; start the process there, or correct {} in {}", lines_of(*role), .file.display())]
+    OtherHost { ip: IpAddr, role: Role, file: PathBuf },
     #[error(
         "cannot reach the other processes{}",
         .0.map_or(String::new(), |ip| format!(": this host has no route to {ip}"))
@@ -59,4 +60,12 @@ pub enum NetError {
     NoInterfaceUp,
     #[error("link-local addresses need an interface; write `interface NAME`")]
     AmbiguousLink,
+}
+
+/// The lines of a configuration that have the address of this role. A node's address is in two.
+fn lines_of(role: Role) -> String {
+    match role {
+        Role::Acceptor | Role::Proposer => "`acceptors` and `proposers`".into(),
+        _ => format!("`{role}s`"),
+    }
 }

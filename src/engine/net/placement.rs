@@ -41,7 +41,7 @@ impl Placement {
             Some((at, (_, member))) => match (survey.own(at)?, member.ip()) {
                 (Some(found), _) => found,
                 (None, None) => survey.outward()?,
-                (None, Some(ip)) => return Err(NetError::OtherHost(ip, role)),
+                (None, Some(ip)) => return Err(NetError::OtherHost { ip, role, file: conf.path.clone() }),
             },
             None if conf.uses_interface() => {
                 interface::find(&conf.interface, survey.version).or_else(|error| {

@@ -3,7 +3,7 @@
 use paxos_core::procedures::recover::{SavedState, Survey};
 use paxos_core::protocol::safety::lineage::Place;
 use paxos_core::protocol::safety::memory::Remains;
-use paxos_engine::text::grouped;
+use paxos_engine::text::{counted, grouped};
 use std::fmt::Write as _;
 
 pub const MOVED: &str = "\nThe order has moved from this log to another cluster. This log holds only the values before the move,\n\
@@ -13,15 +13,16 @@ pub const MOVED: &str = "\nThe order has moved from this log to another cluster.
 pub fn describe_log(id: u16, remains: &Remains) -> String {
     let Remains { log, decided_until, until, ref missing, .. } = *remains;
     let doubtful = until - decided_until - missing.iter().filter(|at| **at >= decided_until).count() as u64;
+    let instances = |count| counted(count, "instance", "instances");
     let mut text = format!(
         "Acceptor {id} holds log {log:08x} up to instance {}.\n\
-         kept      {} instances that it knows to be decided\n\
-         doubtful  {} instances that it accepted; from now on they count as decided, whether they were or not\n\
-         lost      {} instances in between",
+         kept      {} that it knows to be decided\n\
+         doubtful  {} that it accepted; from now on each counts as decided, whether it was or not\n\
+         lost      {} in between",
         grouped(until),
-        grouped(decided_until),
-        grouped(doubtful),
-        grouped(missing.len() as u64),
+        instances(decided_until),
+        instances(doubtful),
+        instances(missing.len() as u64),
     );
     if let Some(first) = missing.first() {
         let _ = write!(

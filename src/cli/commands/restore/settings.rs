@@ -7,6 +7,7 @@ use paxos_core::procedures::restore::VerifiedBackup;
 use paxos_engine::conf::{Conf, description};
 use paxos_engine::net::placement::is_here;
 use std::path::{Path, PathBuf};
+use wire::syntax::shell::quoted;
 use wire::{Keys, MemberList, Role};
 
 #[derive(Args, Debug)]
@@ -35,6 +36,25 @@ pub fn former_cluster(backup: &VerifiedBackup, path: &Path) -> Result<Conf, Comm
     Ok(match &backup.log.sessions.members {
         Some(list) => with_voters(&conf, None, &list.successor().unwrap_or_else(|| list.clone())),
         None => conf,
+    })
+}
+
+/// Warns if the file lists other nodes than the [`former_cluster`]. An outdated file brings removed nodes back.
+pub fn members_warning(former: &Conf, file: &Conf, data: &Path) -> Option<String> {
+    let (recorded, listed) = (names(&former.nodes()), names(&file.nodes()));
+    let (data, backup) = (quoted(data.display()), quoted(former.path.display()));
+    let key = file.key_file().map_or_else(|| "FILE".into(), |key| quoted(key.display()));
+    let key = if former.key.is_some() { format!(" --key {key}") } else { String::new() };
+    (recorded != listed).then(|| {
+        format!(
+            "warning: the restored cluster has the nodes of {}, but the backup records others.\n\
+             backup  {recorded}\n\
+             file    {listed}\n\
+             If the file is outdated, do not start the node. Move {data} aside, and run this command,\n\
+             adding any --before, --until or --state that you gave:\n\n    \
+             paxos restore {data} {backup}{key}",
+            file.path.display()
+        )
     })
 }
 
@@ -72,5 +92,25 @@ impl SettingsArgs {
         }
         conf.path = data.join(description::FILE);
         Ok((id, conf))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_with_other_members_than_the_backup_gets_a_warning() {
+        let conf = |node: &str, path: &str| {
+            let servers = format!("proposers unicast {node}:7001\nacceptors unicast {node}:7000\n");
+            Conf::parse(&format!("clients unicast\nlearners unicast\n{servers}"), path).unwrap()
+        };
+        let warn = |node| {
+            members_warning(&conf("4=127.0.0.4", "archive"), &conf(node, "paxos.conf"), "data".as_ref())
+        };
+        assert_eq!(warn("4=127.0.0.4"), None);
+        let warning = warn("1=127.0.0.1").unwrap();
+        assert!(warning.contains("backup  4=127.0.0.4:7000\nfile    1=127.0.0.1:7000\n"), "{warning}");
+        assert!(warning.ends_with("paxos restore data archive"), "{warning}");
     }
 }

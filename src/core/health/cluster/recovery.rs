@@ -5,6 +5,7 @@ use crate::health::process::ObservedProcess;
 use crate::protocol::Nanos;
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 use wire::Role;
 use wire::status::state;
 
@@ -35,7 +36,19 @@ impl ClusterView {
         best.map(|survivor| survivor.sender.id)
     }
 
-    /// What to do then.
+    /// The voters that run with all their data of this log, if they are a majority. The log then needs no recovery.
+    pub fn intact_majority(&self, log: u32, now: Nanos) -> Option<Vec<u16>> {
+        // The operator may have deleted nodes from the file, but a log without a member list has its founders.
+        let has_founders = self.members.is_none() && !self.local.founders.is_empty();
+        let voters = if has_founders { &self.local.founders } else { &self.conf.acceptors };
+        let running = voters.iter().filter_map(|id| self.running(Role::Acceptor, *id, now));
+        let intact =
+            running.filter(|one| one.last.log == log && one.is(state::MEMBER) && !one.is(state::BLIND));
+        let ids: Vec<u16> = intact.map(|one| one.sender.id).collect();
+        (ids.len() > voters.len() / 2).then_some(ids)
+    }
+
+    /// What to do if there is a [sole survivor](Self::sole_survivor).
     pub fn recovery_advice(&self, survivor: u16) -> String {
         format!(
             "if their disks are only not mounted, mount them and restart. Otherwise stop all processes, and run {}",
@@ -45,11 +58,7 @@ impl ClusterView {
 
     /// What to do if a majority of the hosts never returns. A member change needs a majority, so it cannot help.
     pub fn lost_hosts_advice(&self, now: Nanos) -> String {
-        let running = self.conf.acceptors.iter().filter_map(|id| self.running(Role::Acceptor, *id, now));
-        let best = running
-            .filter(|one| one.is(state::MEMBER) && one.is(state::DURABLE))
-            .max_by_key(|one| (!one.is(state::BLIND), one.last.status.decided_until.get()));
-        match best.map(|survivor| survivor.sender.id).filter(|id| self.is_node(*id)) {
+        match self.best_survivor(now).filter(|id| self.is_node(*id)) {
             Some(id) => format!(
                 "Only if their hosts are lost for good, stop the remaining nodes, and run {}",
                 self.recover_command(id, " --alone")
@@ -60,6 +69,21 @@ impl ClusterView {
                     .into()
             }
         }
+    }
+
+    /// The same for lost disks, while it is unclear whether they are lost. A survivor that has decided nothing looks
+    /// like the founder of a new log.
+    pub fn lost_disks_advice(&self, now: Nanos) -> Option<String> {
+        let command = self.recover_command(self.best_survivor(now)?, "");
+        Some(format!("Only if a majority has lost its disks for good, stop all processes, and run {command}"))
+    }
+
+    fn best_survivor(&self, now: Nanos) -> Option<u16> {
+        let running = self.conf.acceptors.iter().filter_map(|id| self.running(Role::Acceptor, *id, now));
+        let best = running
+            .filter(|one| one.is(state::MEMBER) && one.is(state::DURABLE))
+            .max_by_key(|one| (!one.is(state::BLIND), one.last.status.decided_until.get()));
+        best.map(|survivor| survivor.sender.id)
     }
 
     fn recover_command(&self, id: u16, options: &str) -> String {

@@ -79,9 +79,9 @@ impl ClusterJudge<'_> {
              `paxos restore`"
                 .into()
         } else {
-            "they rejoin once they hear the acceptors that still have the log. If that takes more than a \
-             minute, check the network, and read their logs"
-                .into()
+            let wait = "they rejoin once they hear the acceptors that still have the log. If that takes more \
+                        than a minute, check the network, and read their logs";
+            self.cluster.lost_disks_advice(self.now).map_or(wait.into(), |advice| format!("{wait}. {advice}"))
         };
         self.findings.problem("no-majority", message, advice);
         self.findings.suggest(absent.iter().map(|id| Remedy::Start(Role::Acceptor, *id)));

@@ -196,7 +196,7 @@ impl ClusterJudge<'_> {
                 StrangerReason::Refused(Refusal::Unanswered { .. } | Refusal::Replayed { .. }) => self.findings.warning(
                     "unanswered",
                     format!(
-                        "{packets} from {from} were ignored: their sender does not answer a liveness \
+                        "this tool has ignored {packets} from {from}: the sender does not answer a liveness \
                          check in time"
                     ),
                     "if a process of the cluster runs there, it is starved of processor time, or does not hear \

@@ -150,3 +150,66 @@ fn a_disk_without_free_space_is_named_before_it_stops_votes_and_the_network_is_n
     scene.pass(S);
     assert_eq!(verdict(&scene), "down [disk-full, disk-full]");
 }
+
+/// A new listener hears all but this role of node 3.
+fn listen_without(role: Role) -> Scene {
+    let mut scene = Scene::nodes(3);
+    scene.silence(scene.key(role, 3));
+    let local = scene.cluster.local.clone();
+    scene.cluster = ClusterView::new(scene.cluster.conf.clone(), scene.now);
+    scene.cluster.local = local;
+    scene
+}
+
+#[test]
+fn the_closed_port_of_a_proposer_is_named_unless_the_node_is_starting() {
+    let mut scene = listen_without(Role::Proposer);
+    scene.change(scene.key(Role::Acceptor, 3), |status| status.up_ms = 0.into());
+    scene.pass(3 * S);
+    assert_eq!(scene.findings(), []);
+    scene.pass(3 * S);
+    assert_eq!(scene.problems(), ["partly-heard"]);
+    contains(&scene.told("partly-heard").1, &["UDP port 4001"]);
+}
+
+#[test]
+fn the_closed_port_of_a_replica_is_named_unless_the_replica_is_absent_new_or_busy() {
+    let mut scene = listen_without(Role::Learner);
+    scene.pass(3 * S);
+    assert_eq!(scene.findings(), []);
+    for (age_ms, problems) in [(50, &[][..]), (3_000, &[]), (50, &["partly-heard"])] {
+        scene.pass(S);
+        let condition = wire::ReplicaCondition::Running as u8;
+        let health = wire::ReplicaHealth { age_ms: age_ms.into(), condition, refuses_transfers: 0 };
+        scene.detail(scene.key(Role::Proposer, 3), &health, b"");
+        assert_eq!(scene.problems(), problems);
+    }
+    contains(&scene.told("partly-heard").1, &["UDP port 4000"]);
+}
+
+#[test]
+fn a_survivor_that_has_decided_nothing_is_offered_a_recovery_as_the_last_resort() {
+    let mut scene = Scene::nodes(3);
+    for id in 1..=3 {
+        scene.change(scene.key(Role::Acceptor, id), |status| {
+            status.decided_until = 0.into();
+            if id != 3 {
+                status.state.zero();
+                status.ballot.zero();
+            }
+        });
+    }
+    scene.pass(2 * S);
+    assert!(!scene.problems().contains(&"needs-recovery"));
+    contains(&scene.told("no-majority").1, &["they rejoin", "Only if", "`paxos recover 3 paxos.conf`"]);
+}
+
+#[test]
+fn an_intact_majority_has_the_same_log_and_all_its_data() {
+    let (mut scene, log) = (Scene::nodes(3), crate::health::scene::LOG);
+    scene.kill(3);
+    assert_eq!(scene.cluster.intact_majority(log, scene.now), Some(vec![1, 2]));
+    assert_eq!(scene.cluster.intact_majority(log + 1, scene.now), None);
+    scene.say(scene.key(Role::Acceptor, 2), |status| status.mark(wire::status::state::BLIND, true));
+    assert_eq!(scene.cluster.intact_majority(log, scene.now), None);
+}
