@@ -40,6 +40,16 @@ fn a_leader_whose_host_drops_the_acceptors_group_seats_new_hosts() {
 }
 
 #[test]
+fn a_removal_does_not_rely_on_an_acceptor_that_only_its_own_leader_hears() {
+    for network in NETWORKS {
+        run(&format!(
+            "{network} {QUICK} {THREE} {HANDS_LEAD} nobody hears acceptor 1; acceptor 1 hears no acceptors; pass 1s; \
+             node 2 is removed; expect the change refused within 2s; {SERVES}"
+        ));
+    }
+}
+
+#[test]
 fn a_replaced_host_that_returns_while_its_successor_restarts_ends() {
     for (network, how) in
         NETWORKS.iter().flat_map(|network| [(network, "starts"), (network, "loses its disk")])

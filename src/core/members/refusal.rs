@@ -103,8 +103,9 @@ impl fmt::Display for ChangeRefusal {
             ),
             ChangeRefusal::NoNode { id } => write!(
                 f,
-                "members change only in a cluster of nodes, and id {id} runs as a separate role; run `paxos node \
-                 {id}` in its place"
+                "members change only in a cluster of nodes, and only one role of id {id} is heard. If it runs as a \
+                 separate role, run `paxos node {id}` in its place. If it is a node, open the proposers' UDP port on \
+                 its host, or stop it"
             ),
             ChangeRefusal::Silent { id } => write!(f, "node {id} does not answer; start it first"),
             ChangeRefusal::Unknown { id } => write!(f, "there is no node {id}; `paxos member list` shows the ids"),
