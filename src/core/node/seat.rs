@@ -24,10 +24,11 @@ impl<M> Node<M> {
     #[inline]
     pub(super) fn follow_acceptor(&mut self, now: Nanos, slot: &mut RoleSlot) {
         if let HostedRole::Acceptor(acceptor) = &slot.role
-            && acceptor.tenancy() != self.tenancy
+            && let tenancy = acceptor.tenancy(slot.driver.out.is_durable())
+            && tenancy != self.tenancy
         {
-            self.share_tenancy(now, acceptor.tenancy(), acceptor.state().membership().list());
-            slot.driver.host_mut().home_log = self.tenancy.home_log;
+            self.share_tenancy(now, tenancy, acceptor.state().membership().list());
+            tenancy.tell(slot.driver.host_mut());
         }
     }
 
@@ -40,7 +41,7 @@ impl<M> Node<M> {
 
 impl RoleSlot {
     fn follow(&mut self, now: Nanos, tenancy: Tenancy, list: Option<&MemberList>) {
-        self.driver.host_mut().home_log = tenancy.home_log;
+        tenancy.tell(self.driver.host_mut());
         if let Some(list) = list {
             self.driver.out.follow_members(list);
         }

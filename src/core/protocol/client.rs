@@ -473,6 +473,9 @@ impl Process for Client {
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
         self.attendance.hears_hello(from, packet);
         if self.identity.admit(now, from, packet, out) {
+            if out.refuses_log(packet) {
+                return;
+            }
             if let wire::Body::Admission(body) = packet.body
                 && self.attendance.hears_verdict(now, packet.sender, body, out)
             {

@@ -4,7 +4,7 @@
 //! asking for the list, and the other roles of its node wait. So two hosts can run under one id.
 
 use super::super::notice::{Notice, Stop};
-use super::super::outbox::{Outbox, To};
+use super::super::outbox::{HostFacts, Outbox, To};
 use super::super::safety::epochs::Listing;
 use super::{Acceptor, JOIN, Nanos};
 use crate::limits::MS;
@@ -19,12 +19,20 @@ const POLL: Nanos = 100 * MS;
 /// What the other roles of a node take from its acceptor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tenancy {
-    /// See [`crate::protocol::outbox::HostFacts::home_log`].
+    /// See [`HostFacts::home_log`].
     pub home_log: u32,
     /// `None`: it is empty, and has no list.
     pub listing: Option<Listing>,
     /// Their id may belong to another host, so they must not use it yet.
     pub must_wait: bool,
+}
+
+impl Tenancy {
+    /// Makes it known to one role.
+    pub fn tell(&self, host: &mut HostFacts) {
+        host.home_log = self.home_log;
+        host.is_listed = self.home_log != 0 && self.listing.is_some_and(|listing| listing.version > 0);
+    }
 }
 
 #[derive(Default)]
@@ -60,11 +68,11 @@ impl Acceptor {
     }
 
     #[inline]
-    pub fn tenancy(&self) -> Tenancy {
+    pub fn tenancy(&self, is_durable: bool) -> Tenancy {
         let membership = self.state.membership();
         let (log_id, has_list) = (membership.bound_log(), membership.list().is_some());
         Tenancy {
-            home_log: log_id.filter(|_| has_list).unwrap_or(0),
+            home_log: log_id.filter(|_| has_list || is_durable).unwrap_or(0),
             listing: (has_list || log_id.is_some()).then(|| membership.listing()),
             must_wait: self.identity.is_outsider || self.identity.awaits_list,
         }

@@ -9,7 +9,7 @@ use super::super::flow::cost;
 use super::*;
 use crate::limits::{PIPELINE, VALUE_MAX};
 use crate::protocol::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
-use crate::protocol::tests::{Driver, LAYOUT, setup};
+use crate::protocol::tests::{Driver, LAYOUT, LOG, setup};
 use wire::{Ack, BEYOND_BITS, Body, Entry, ProcessId};
 use zerocopy::IntoBytes;
 
@@ -493,5 +493,16 @@ fn what_is_not_decided_goes_over_to_a_cluster_with_other_packets() {
         assert!(bytes == [&before.0[..], b" a value\n"].concat(), "packets of {packet} bytes");
         assert_eq!((before.1, values), (3, 4));
         assert_eq!((next.session, next.moves()), (bench.role.session, 1));
+    }
+}
+
+#[test]
+fn the_client_of_a_node_follows_no_leader_of_another_log_than_its_acceptor_has() {
+    for (home_log, leader) in [(LOG, 1), (LOG + 1, 0)] {
+        let mut bench = Bench::told();
+        bench.out.host_mut().home_log = home_log;
+        bench.ack(ballot(1, 1), 0, 0, PLENTY);
+        bench.offers(1, ROOM);
+        assert_eq!(bench.submits(), [(0, leader)]);
     }
 }

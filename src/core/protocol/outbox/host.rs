@@ -22,8 +22,11 @@ pub struct HostFacts {
     pub settings: String,
     /// Where an acceptor runs. `None`: it passes for any host.
     pub whereabouts: Option<Whereabouts>,
-    /// The log in whose member list the node's acceptor has a place; 0 for none. No other log counts here.
+    /// The log that the node's acceptor has on its disk, or whose member list has a place for it; 0 for none. No
+    /// other log counts here, so only the acceptor ends the node because of one.
     pub home_log: u32,
+    /// The member list of that log has a place for the acceptor.
+    pub is_listed: bool,
     /// The recoveries that were begun on the acceptor's disk.
     pub recoveries: Vec<Supersession>,
     /// The acceptor's disk has no space for another segment.
@@ -63,6 +66,7 @@ impl HostFacts {
             settings: String::new(),
             whereabouts: None,
             home_log: 0,
+            is_listed: false,
             recoveries: Vec::new(),
             is_disk_full: false,
             is_disk_low: false,
@@ -87,6 +91,11 @@ impl Outbox {
     #[inline]
     pub fn host(&self) -> &HostFacts {
         &self.host
+    }
+
+    #[cfg(test)]
+    pub fn host_mut(&mut self) -> &mut HostFacts {
+        &mut self.host
     }
 }
 

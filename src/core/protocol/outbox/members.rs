@@ -33,6 +33,17 @@ impl Outbox {
             && MemberList::parse(bytes).is_some_and(|list| self.follow_members(&list))
     }
 
+    /// Whether a packet names another log than the [node's own](super::HostFacts::home_log). Counts it if so.
+    #[inline]
+    pub fn refuses_log(&mut self, packet: &Packet<'_>) -> bool {
+        let home_log = self.host().home_log;
+        let is_foreign = home_log != 0 && ![0, home_log].contains(&packet.header.log.get());
+        if is_foreign {
+            self.count_packet_of_other_log();
+        }
+        is_foreign
+    }
+
     /// That list, if it is one of this log and newer than `known`.
     pub fn newer_members(&self, log_id: u32, known: Option<&MemberList>) -> Option<MemberList> {
         let version = known.map_or(0, |known| known.version);

@@ -164,7 +164,7 @@ impl IdentityCheck {
             return self.me.role == Role::Acceptor;
         }
         // A namesake of a second log, or of none, ends no role of a listed node.
-        let is_of_home = [0, packet.header.log.get()].contains(&out.host().home_log);
+        let is_of_home = !out.host().is_listed || packet.header.log.get() == out.host().home_log;
         if let Body::Hello(hello, ..) = packet.body
             && !self.is_outsider
         {

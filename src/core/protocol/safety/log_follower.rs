@@ -11,7 +11,8 @@
 //! later one has been silent for the suspicion time: no packet of the network is that late.
 //!
 //! Once the members have changed, former hosts with outdated files may found a second log under the same ids.
-//! So the roles of a listed node follow their own acceptor, and others stay with a log that is still heard.
+//! After a recovery, former hosts may go on with the old one. So the roles of a durable or listed node follow their
+//! own acceptor, and others stay with a log that is still heard.
 
 use super::quorum::Acceptors;
 use crate::limits::ACCEPTORS_MAX;
@@ -95,9 +96,7 @@ impl LogFollower {
         has_delivered: bool,
         out: &mut Outbox,
     ) -> PacketAdmission {
-        let home_log = out.host().home_log;
-        if home_log != 0 && ![0, home_log].contains(&packet.header.log.get()) {
-            out.count_packet_of_other_log();
+        if out.refuses_log(packet) {
             return PacketAdmission::Refused;
         }
         if let Body::Members(..) = packet.body {
