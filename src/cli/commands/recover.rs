@@ -216,7 +216,8 @@ fn plan<M: Medium>(
     }
     let has_other_nodes = (args.alone || args.accept_members) && names(&remembered) != names(&conf.nodes());
     let is_done = is_repeated && start.is_none() && !has_other_nodes;
-    if !is_done
+    // With the same nodes, a running majority outvotes the recovered one, and comes to no harm.
+    if has_other_nodes
         && remembered.len() > 1
         && let Some(reason) = running_majority(acceptor, survey.recovery.remains.log)
     {
