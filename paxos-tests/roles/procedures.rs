@@ -139,3 +139,10 @@ fn a_restore_to_a_point_before_an_earlier_restore_keeps_the_positions_of_the_fir
         )
     });
 }
+
+#[test]
+fn a_restore_undoes_a_migration_after_which_a_replica_has_restarted() {
+    run("nodes 1; 1 durable acceptor; 1 replica; replicas get 3 calls; expect replicas answer within 9s; \
+         back up; the cluster moves; expect the cluster moved within 60s; restart acceptor 1; pass 1s; \
+         restore; revive acceptor 1; expect replicas answer within 60s");
+}

@@ -55,7 +55,7 @@ use promises::Promises;
 use retention::ChosenControls;
 use std::collections::BTreeMap;
 use wire::judge::{self, Judge, Place};
-use wire::{Body, MemberList, Packet};
+use wire::{Body, MemberList, Packet, Role};
 
 /// What a check says.
 pub type Checked = Result<(), Failure>;
@@ -230,7 +230,10 @@ impl Checker {
         }
         let id = packet.header.log.get();
         let at = self.place(id);
-        self.logs[at].cluster = packet.header.cluster.get();
+        // After a migration, a replica that starts from its snapshot names the old log in the new cluster.
+        if packet.sender.role == Role::Acceptor {
+            self.logs[at].cluster = packet.header.cluster.get();
+        }
         // A retired founder with its first file may begin a second log, which does not replace the cluster's.
         let is_second =
             self.current().cluster == self.logs[at].cluster && self.current().epochs.last().is_some();
