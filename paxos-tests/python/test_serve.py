@@ -87,6 +87,8 @@ def test_sighup_reloads_a_served_replica_and_sigterm_drains_it(program):
     old, new = "o" * 16, "n" * 16
     Path("tokens").write_text(f"write {old}")
     process = program("""
+        import signal
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)  # Under nohup it is ignored, and serve respects that.
         replica = paxos.Node(conf, 1, "node").replica(Counter())
         replica.wait_ready(LONG)
         server = paxos.serve(replica, "127.0.0.1:0", tokens="tokens", allow_origins="*")
