@@ -65,7 +65,8 @@ struct State {
     ballots: [Ballot; BALLOTS],
     chosen: [Option<Value>; 2],
     has_two_values: bool,
-    /// Those that have ever reported that they hold instance 0.
+    /// Those that have ever reported that they hold instance 0. Whichever acceptor or proposer counts the reports,
+    /// it has some of these.
     reported: Set,
     lost: Set,
     /// By instance and epoch: the voters that have told a reader a top that misses the instance, since it was chosen.

@@ -40,11 +40,24 @@ fn a_leader_whose_host_drops_the_acceptors_group_seats_new_hosts() {
 }
 
 #[test]
-fn a_removal_does_not_rely_on_an_acceptor_that_only_its_own_leader_hears() {
+fn a_change_needs_no_link_between_acceptors() {
+    let filters =
+        ["acceptor 3 hears no acceptors", "acceptors hear no acceptor 3", "acceptors hear no acceptors"];
+    let removal = |id| format!("node {id} is removed; expect the members changed within 2s;");
+    let changes = [removal(1), removal(2), format!("crash acceptor 2; {}", removal(2))];
+    sweep(18, |seed| {
+        let seed = seed as usize;
+        let (network, filter, change) = (NETWORKS[seed % 2], filters[seed % 3], &changes[seed / 6 % 3]);
+        format!("{network} {QUICK} {THREE} {filter}; pass 1s; {change} {SERVES}")
+    });
+}
+
+#[test]
+fn a_removal_succeeds_although_only_its_own_leader_hears_an_acceptor() {
     for network in NETWORKS {
         run(&format!(
             "{network} {QUICK} {THREE} {HANDS_LEAD} nobody hears acceptor 1; acceptor 1 hears no acceptors; pass 1s; \
-             node 2 is removed; expect the change refused within 2s; {SERVES}"
+             node 2 is removed; expect the members changed within 2s; {SERVES}"
         ));
     }
 }

@@ -175,7 +175,7 @@ impl Adversary {
         self.everybody_returns(world);
         self.say("expect clients done within 120s");
         let (id, count) = (self.acceptor(), self.cluster.acceptors);
-        match self.chance.below(if count > 2 { 6 } else { 1 }) {
+        match self.chance.below(if count > 2 { 9 } else { 1 }) {
             0 => {}
             1 => self.say(format!("crash acceptor {id}")),
             2 => self.say(format!("acceptor {id} is cut off")),
@@ -189,6 +189,13 @@ impl Adversary {
             4 => {
                 ["2a", "value"].iter().for_each(|kind| self.say(format!("acceptor {id} hears no {kind}")));
             }
+            // A decision needs none of these links, so a change must not either.
+            5 | 6 => {
+                let (one, all) = (format!("acceptor {id}"), "acceptors".to_owned());
+                let [to, from] = self.chance.pick(&[[&one, &all], [&all, &one], [&all, &all]]);
+                self.say(format!("{to} hear no {from}"));
+            }
+            7 => self.say(format!("nobody hears acceptor {id}")),
             // Only one firewall knows the next host.
             _ => {
                 for other in (1..=count).filter(|other| *other != id) {

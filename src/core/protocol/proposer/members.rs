@@ -56,6 +56,9 @@ impl Proposer {
         }
         match packet.body {
             Body::Members(..) => {
+                if let Some(list) = self.proposals.pass_seal(packet) {
+                    self.adopt(now, list, out);
+                }
                 self.hears_report(now, from, packet);
                 self.answer_members(now, from, packet, out);
                 self.advance_members(now);

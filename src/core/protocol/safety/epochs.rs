@@ -9,7 +9,8 @@
 //!    after its seal, and no leader proposes further ahead of what it has applied. So it always knows. Nothing
 //!    of the old epoch is ever accepted after its end, and no process has to take anything back.
 //! 3. **The next epoch begins once a majority of its voters holds the old one on their disks.** So a node that
-//!    leaves takes nothing with it. From then on anybody who has the new list may pass it on.
+//!    leaves takes nothing with it. Any acceptor or proposer may count their reports, and anybody who has the new
+//!    list may pass it on.
 //! 4. **The seal names the life of each voter.** Only that life enters the epoch without help, because it
 //!    cannot have voted there and forgotten it. Any other life is blank there, and gets help from the voters
 //!    of that epoch alone. So each epoch is a fixed set to [`super::membership`], whose proof holds unchanged.
@@ -25,7 +26,7 @@
 use super::sessions::{EntryVerdict, Sessions};
 use super::succession::LogPhase;
 use crate::protocol::round_limit;
-use wire::{Body, Entry, ListedNode, MemberList, Packet, Seat};
+use wire::{Body, Entry, ListedNode, MemberList, Packet, Role, Seat, flags};
 
 /// A node as its acceptor knows it. Both numbers are 0 before the first list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,6 +35,42 @@ pub struct Listing {
     pub version: u32,
     /// See [`wire::ListedNode::since`].
     pub since: u32,
+}
+
+/// Counts who holds the whole of a sealed epoch (rule 3). Bit i stands for the i-th voter after the seal, so each
+/// list needs a new tally.
+///
+/// Proposers count as well as acceptors. So a seal needs only the links that a decision needs, and a filter between
+/// acceptors cannot stop a cluster that serves (invariant 25).
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub struct SealTally(u16);
+
+impl SealTally {
+    /// Counts a packet if it is the report of an acceptor that has this very list.
+    pub fn count(&mut self, list: &MemberList, packet: &Packet<'_>) {
+        if let Body::Members(body, bytes) = packet.body
+            && packet.sender.role == Role::Acceptor
+            && MemberList::identify(bytes) == Some((list.log, list.version))
+        {
+            self.note(list, packet.sender.id, packet.has(flags::WAITING), body.holds_until.get());
+        }
+    }
+
+    /// The acceptor with this id has this list, and holds the log below this instance.
+    pub fn note(&mut self, list: &MemberList, id: u16, is_successor: bool, holds_until: u64) {
+        let is_sender = |node: &ListedNode| (node.id, node.seat == Seat::Succeeded) == (id, is_successor);
+        if list.ends.is_some_and(|ends| holds_until >= ends)
+            && let Some(at) = list.next_voters().position(is_sender)
+        {
+            self.0 |= 1 << at;
+        }
+    }
+
+    /// The first list of the next epoch, once that may begin.
+    pub fn next_list(self, list: &MemberList) -> Option<MemberList> {
+        let is_held = 2 * self.0.count_ones() as usize > list.next_voters().count();
+        is_held.then(|| list.successor()).flatten()
+    }
 }
 
 /// The epoch that a packet speaks of. It is 0 for packets that mean the same in all of them.

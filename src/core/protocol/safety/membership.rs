@@ -66,6 +66,7 @@ mod witnesses;
 
 pub use packets::MembershipChange;
 
+use super::epochs::SealTally;
 use super::quorum::{Acceptors, Lives};
 use crate::journal::LogMembership;
 use crate::limits::{ACCEPTORS_MAX, MS};
@@ -139,8 +140,7 @@ pub struct Membership {
     list: Option<MemberList>,
     /// The cluster has a list, so it needs no new log.
     expects_list: bool,
-    /// Bit i: the i-th voter after the seal holds all of this epoch.
-    holders: u16,
+    holders: SealTally,
     /// The place of this acceptor among them.
     at: usize,
     id: u16,
@@ -218,7 +218,7 @@ impl Membership {
             is_successor,
             list: standing.members.clone(),
             expects_list: standing.members.is_some(),
-            holders: 0,
+            holders: SealTally::default(),
             at,
             id: setup.me.id,
             random: Random::new(setup.seed ^ 0x5265_6A6F_696E),

@@ -21,6 +21,7 @@ use super::ballots::{Ballots, Stage};
 use super::batch_copy::BatchCopy;
 use super::checkpoint::{CheckpointReader, CheckpointWriter};
 use super::digest::Digest;
+use super::epochs::SealTally;
 use super::log_state::LogState;
 use super::phase1::Phase1;
 use super::quorum::{Acceptors, Lives, lives};
@@ -95,6 +96,7 @@ pub struct Proposals {
     /// window holds the instances with the pieces, and it must not lead.
     reader: Option<CheckpointReader>,
     members: Option<MemberList>,
+    holders: SealTally,
     /// The log is at its bound, and takes no entries of clients until a replica saves.
     pub holds_clients: bool,
     /// Meanwhile this one instance takes entries of the replicas whose save is awaited.
@@ -136,6 +138,7 @@ impl Proposals {
             writer,
             reader: None,
             members: None,
+            holders: SealTally::default(),
             holds_clients: false,
             exempt_instance: None,
         }

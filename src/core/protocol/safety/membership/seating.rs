@@ -2,13 +2,13 @@
 //! [`super::super::epochs`] for why that is safe.
 
 use super::super::acceptor_state::AcceptorState;
-use super::super::epochs::{Listing, epoch_of};
+use super::super::epochs::{Listing, SealTally, epoch_of};
 use super::super::quorum::Acceptors;
 use super::{Membership, MembershipChange};
 use crate::journal::LogMembership;
 use crate::members::SeatClaim;
 use crate::protocol::{MembershipOrigin, Nanos, Outbox, Setup, Stop, To};
-use wire::{Ballot, Body, MemberList, Members, Packet, Role, Seat, flags};
+use wire::{Ballot, Body, MemberList, Members, Packet, Role, flags};
 use zerocopy::{FromZeros, IntoBytes};
 
 impl Membership {
@@ -113,18 +113,6 @@ impl Membership {
             && self.is_member()
             && ![0, self.log_id].contains(&packet.header.log.get())
     }
-
-    /// The acceptor with this id has the same list as this one, and holds the log below this instance.
-    fn note_holder(&mut self, id: u16, is_successor: bool, holds_until: u64) {
-        if let Some(list) =
-            self.list.as_ref().filter(|list| list.ends.is_some_and(|ends| holds_until >= ends))
-            && let Some(at) = list
-                .next_voters()
-                .position(|node| (node.id, node.seat == Seat::Succeeded) == (id, is_successor))
-        {
-            self.holders |= 1 << at;
-        }
-    }
 }
 
 impl AcceptorState {
@@ -164,7 +152,9 @@ impl AcceptorState {
         let is_same = self.membership.list().is_some_and(|own| (own.log, own.version) == (log_id, version));
         if is_same && packet.sender.role == Role::Acceptor {
             self.hears_complete(body.holds_until.get());
-            self.membership.note_holder(packet.sender.id, packet.has(flags::WAITING), body.holds_until.get());
+        }
+        if let Some(list) = &self.membership.list {
+            self.membership.holders.count(list, packet);
         }
         if is_same && self.membership.is_successor {
             self.hears_decided(body.holds_until.get()); // it gets no proposals
@@ -174,13 +164,10 @@ impl AcceptorState {
 
     /// Enters the next epoch if a majority of its voters holds this one.
     pub fn pass_seal(&mut self, now: Nanos, setup: &Setup, out: &mut Outbox) -> MembershipChange {
-        self.membership.note_holder(setup.me.id, self.membership.is_successor, self.holds_until());
-        let is_held = |list: &&MemberList| {
-            2 * self.membership.holders.count_ones() as usize > list.next_voters().count()
-        };
-        let Some(next) = self.membership.list().filter(is_held).and_then(MemberList::successor) else {
-            return MembershipChange::None;
-        };
+        let (holds_until, own) = (self.holds_until(), &mut self.membership);
+        let Some(list) = &own.list else { return MembershipChange::None };
+        own.holders.note(list, setup.me.id, own.is_successor, holds_until);
+        let Some(next) = own.holders.next_list(list) else { return MembershipChange::None };
         let claim = self.membership.claim(&next, out);
         self.adopt(now, setup, next, claim, out).unwrap_or(MembershipChange::None)
     }
@@ -221,7 +208,7 @@ impl AcceptorState {
             None => !old.is_voter && old.is_member() && old.epoch() == list.epoch,
         };
         if keeps_seat && old.is_successor == is_successor {
-            (old.list, old.holders) = (Some(list), 0);
+            (old.list, old.holders) = (Some(list), SealTally::default());
             if old.remembered().is_some() {
                 self.remember(out);
             }

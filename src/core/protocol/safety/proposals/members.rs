@@ -1,9 +1,10 @@
 //! How a proposer follows the member list, and proposes the next one. See [`super::super::epochs`].
 
+use super::super::epochs::SealTally;
 use super::super::phase1::Phase1;
 use super::super::quorum::{Acceptors, VoteTally};
 use super::Proposals;
-use wire::MemberList;
+use wire::{MemberList, Packet};
 
 impl Proposals {
     /// The newest list that this proposer knows to be decided. It may be ahead of what it has applied.
@@ -22,6 +23,13 @@ impl Proposals {
         self.sessions().members.as_ref().filter(|list| list.log == log_id && list.version > known)
     }
 
+    /// Counts an acceptor's report. Returns the list after the seal, once its epoch may begin.
+    pub fn pass_seal(&mut self, packet: &Packet<'_>) -> Option<MemberList> {
+        let list = self.members.as_ref()?;
+        self.holders.count(list, packet);
+        self.holders.next_list(list)
+    }
+
     /// Takes a newer list. Returns its voters if it begins another epoch, which ends this proposer's ballot.
     pub fn adopt(&mut self, list: MemberList) -> Option<Acceptors> {
         let voters = (list.epoch != self.epoch()).then(|| Acceptors::of(&list));
@@ -31,7 +39,7 @@ impl Proposals {
             self.phase1 = Phase1::new(voters, self.pipeline);
             self.window.tally = VoteTally::new(voters);
         }
-        self.members = Some(list);
+        (self.members, self.holders) = (Some(list), SealTally::default());
         voters
     }
 
