@@ -70,6 +70,18 @@ fn reads_overtake_calls_that_wait_for_a_full_log_or_full_disks() {
 }
 
 #[test]
+fn a_replica_that_restarts_beside_full_disks_answers_reads() {
+    for saves in ["", "replica 2 saves; pass 1s;"] {
+        let opening = format!(
+            "replica 2 gets 3 calls; pass 100ms; replica 2 saves; pass 1s; replica 2 gets 3 calls; pass 100ms; \
+             disk of acceptors is full; client 12 submits 400 values of 1200 bytes; pass 2s; {saves} \
+             restart replica 2; pass 2s"
+        );
+        reads_write_nothing("segments of 128 KiB;", &opening);
+    }
+}
+
+#[test]
 fn a_read_gets_the_votes_that_its_replica_has_missed() {
     let opening = "replica 2 hears no 2b; replica 2 hears no watermark; replica 1 gets 1 call; pass 20ms; \
                    crash proposers; pass 1ms; replica 2 hears again";

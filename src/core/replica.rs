@@ -127,8 +127,10 @@ pub struct Replica {
     tries_older: bool,
     /// The saved position that the present learner knows.
     reported: Option<Position>,
-    /// The log has recorded a saved position of this run.
+    /// The log has a saved position from which this replica could restart.
     is_registered: bool,
+    /// The first command that this run has applied.
+    first_applied: Option<Position>,
     /// The protocol level of the log. Level 1 records nothing, and every log begins there.
     level: u8,
     /// The first attempt to save a peer's state is not over. Once a replacement answers, its
@@ -163,6 +165,7 @@ impl Replica {
             tries_older: false,
             reported: None,
             is_registered: false,
+            first_applied: None,
             level: 0,
             awaits_save: false,
             reopen: None,
@@ -230,6 +233,7 @@ impl Replica {
     /// The service has applied a value of this length. Ask [`Replica::wants_digest`] next.
     #[inline]
     pub fn applied(&mut self, position: Position, length: usize) {
+        self.first_applied.get_or_insert(position);
         self.digests.applied(self.prefix.last, position);
         if self.needs.contract.is_some() {
             self.comparison.outcomes.applied(self.prefix.last, position);
@@ -269,7 +273,9 @@ impl Replica {
             return Some(action);
         }
         let is_recorded = self.reported.is_some() && learner.is_save_recorded();
-        self.is_registered |= is_recorded && learner.position().is_some();
+        self.is_registered = self.is_registered
+            || is_recorded && learner.position().is_some()
+            || self.has_former_record(learner);
         // A paused learner still makes the acceptors keep what follows the peer's state.
         let pauses = matches!(self.phase, Phase::Restoring(_));
         if core::mem::replace(&mut learner.is_paused, pauses) != pauses || self.report(learner) {
@@ -441,6 +447,21 @@ impl Replica {
         if matches!(learner.phase(), LogPhase::Ended { .. }) {
             self.saves.request();
         }
+    }
+
+    /// Whether the position that an earlier run has recorded keeps all that the stored state lacks. A new record
+    /// needs disk space, so otherwise a restarted replica would answer no read while the disks are full.
+    fn has_former_record(&self, learner: &Learner) -> bool {
+        let is_kept = |until| {
+            self.first_applied.is_none_or(|first| first.log_id == learner.log_id() && until <= first.instance)
+        };
+        let mut records = learner.sessions().saved.of(self.needs.identity.name);
+        // A confirmed read shows that the learner has the last record from before this run.
+        learner.confirmed_reads() > 0
+            && self.reported.is_some()
+            && !self.has_fetched
+            && self.is_current(learner)
+            && records.any(|(id, until)| id == learner.id() && is_kept(until))
     }
 
     /// Looks for a peer if that can replace the missing log. Otherwise returns the reason to fail.
