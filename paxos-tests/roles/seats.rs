@@ -53,6 +53,19 @@ fn a_change_needs_no_link_between_acceptors() {
 }
 
 #[test]
+fn a_seal_does_not_wait_for_instances_that_only_unheard_acceptors_hold() {
+    for network in NETWORKS {
+        // The leader accepts the removal by a report that is a hundred instances old.
+        run(&format!(
+            "{network} {QUICK} {THREE} {HANDS_LEAD} hold members from acceptor 3; node 2 is removed; \
+             wait for request at most 1s; pass 5ms; acceptor 3 hears nothing; client 31 submits 100 values of 1400 bytes; \
+             expect clients done within 200ms; acceptor 3 hears again; acceptor 3 hears no acceptors; release; \
+             expect the members changed within 9s; {SERVES}"
+        ));
+    }
+}
+
+#[test]
 fn a_removal_succeeds_although_only_its_own_leader_hears_an_acceptor() {
     for network in NETWORKS {
         run(&format!(

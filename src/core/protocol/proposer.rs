@@ -447,6 +447,7 @@ impl Process for Proposer {
                     self.catch_up.repaired(instance);
                     self.outranked(now, ballot, false, out);
                     self.proposals.learn(packet);
+                    self.forward_repair(packet, out);
                 } else if self.proposals.accepted_elsewhere(instance, ballot, batch) {
                     self.candidate.progress = now;
                 }

@@ -5,6 +5,7 @@
 
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
+use super::super::safety::batch_copy::BatchCopy;
 use super::super::safety::ranges::RangeSet;
 use super::{HeardAcceptor, NEARLY, Nanos, Proposer};
 use crate::limits::{ACCEPTORS_MAX, CATCH_UP_MAX, MS, REPAIR_BURST};
@@ -69,6 +70,8 @@ pub(super) struct Repairs {
     singles: heapless::HistoryBuf<(u64, Nanos), 64>,
     /// The latest repairs for a crowd: to whom, of which instance, and when.
     served: heapless::HistoryBuf<((To, u64), Nanos), 64>,
+    /// The acceptor that gets the answers of other acceptors through this leader.
+    forwards_to: Option<SocketAddr>,
 }
 
 impl Repairs {
@@ -254,8 +257,29 @@ impl Proposer {
             && (!is_crowded || self.repairs.admits(now, (To::Peer(from), missing.first), queued_since))
         {
             self.repairs.hand_on(asker, first);
-            self.delegate(now, from, packet, missing.first, &elsewhere, out);
+            let helper = self.delegate(now, from, packet, missing.first, &elsewhere, out);
+            // A seal may wait for this acceptor, which perhaps hears no other acceptor (invariant 25).
+            if let Some(helper) = helper.filter(|_| keeps && asker.0 == Role::Acceptor && self.awaits_seal())
+            {
+                self.repairs.forwards_to = Some(from);
+                let body = Fetch::new(Ballot::ZERO, self.setup.address);
+                out.send(To::Peer(helper), &body, &[elsewhere.records().as_bytes()]);
+            }
         }
+    }
+
+    /// Passes on what this leader has fetched for an acceptor.
+    pub(super) fn forward_repair(&mut self, packet: &Packet<'_>, out: &mut Outbox) {
+        self.repairs.forwards_to = self.repairs.forwards_to.filter(|_| self.awaits_seal());
+        if let Some((to, copy)) = self.repairs.forwards_to.zip(BatchCopy::decided_in(packet))
+            && out.room() >= 128
+        {
+            copy.send(To::Peer(to), out);
+        }
+    }
+
+    fn awaits_seal(&self) -> bool {
+        self.stage() == Stage::Leading && self.proposals.members().is_some_and(|list| list.ends.is_some())
     }
 
     /// Acceptors that can be asked for what the sender of this packet lacks, another one first each
@@ -305,7 +329,7 @@ impl Proposer {
         }
     }
 
-    /// Hands a request for older instances to an acceptor, another one each time.
+    /// Hands a request for older instances to an acceptor, another one each time. Returns its address.
     fn delegate(
         &mut self,
         now: Nanos,
@@ -314,7 +338,7 @@ impl Proposer {
         first: u64,
         ranges: &RangeSet,
         out: &mut Outbox,
-    ) {
+    ) -> Option<SocketAddr> {
         let sure = self.helpers(now, packet).find(|said| said.complete_until > first);
         // The acceptor of this node shares its link with the proposals, so it helps only on a second request.
         let is_first = self.repairs.is_handed_once((packet.sender.role, packet.sender.id));
@@ -326,10 +350,8 @@ impl Proposer {
         let helper = sure.or_else(|| self.helpers(now, packet).next());
         self.repairs.next_source();
         self.repairs.watch(now, (packet.sender.role, packet.sender.id), first, sure.is_some());
-        if let Some(helper) = helper {
-            let helper = self.repairs.choose_helper((packet.sender.role, packet.sender.id), helper.address);
-            let body = Fetch::new(Ballot::ZERO, from);
-            out.send(To::Peer(helper), &body, &[ranges.records().as_bytes()]);
-        }
+        let helper = self.repairs.choose_helper((packet.sender.role, packet.sender.id), helper?.address);
+        out.send(To::Peer(helper), &Fetch::new(Ballot::ZERO, from), &[ranges.records().as_bytes()]);
+        Some(helper)
     }
 }

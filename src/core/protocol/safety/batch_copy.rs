@@ -4,7 +4,7 @@
 //! counting votes, so only the files of this directory make copies.
 
 use crate::protocol::outbox::{Outbox, To};
-use wire::{Ballot, Repair, flags};
+use wire::{Ballot, Body, Packet, Repair, flags};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchCopy<'a> {
@@ -14,7 +14,14 @@ pub struct BatchCopy<'a> {
     pub(super) batch: &'a [u8],
 }
 
-impl BatchCopy<'_> {
+impl<'a> BatchCopy<'a> {
+    /// The copy in a packet, if it says that its batch is decided.
+    pub fn decided_in(packet: &Packet<'a>) -> Option<BatchCopy<'a>> {
+        let Body::Repair(body, batch) = packet.body else { return None };
+        let (instance, ballot, batch) = (body.instance.get(), body.ballot.get(), batch.as_bytes());
+        packet.has(flags::DECIDED).then_some(BatchCopy { instance, ballot, decided: true, batch })
+    }
+
     pub fn is_decided(&self) -> bool {
         self.decided
     }

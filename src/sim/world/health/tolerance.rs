@@ -52,7 +52,7 @@ impl World {
         let (serves, frontier) = (self.is_value_decided()?, self.frontier());
         self.until(self.now + self.conditions.suspect, World::has_caught_up)?;
         self.health.probed = self.true_tolerance(frontier).filter(|_| serves);
-        if self.has_hidden_deafness() {
+        if self.has_hidden_deafness() || self.has_parted_acceptors() {
             self.health.probed = self.health.probed.min(Some(0));
         }
         Ok(())
@@ -66,6 +66,12 @@ impl World {
         let mut leaders =
             self.servers().filter(|server| server.node.proposer().is_some_and(|one| one.leads()));
         leaders.any(|leader| cuts.clone().any(|cut| cut.to.is_some_and(|deaf| leader.hosts(deaf))))
+    }
+
+    /// An acceptor that hears no other one keeps up only until it misses an instance that the leader no longer holds.
+    fn has_parted_acceptors(&self) -> bool {
+        let is_acceptor = |who: Option<Who>| who.is_some_and(|who| who.role == Role::Acceptor);
+        self.network.cuts.iter().any(|cut| is_acceptor(cut.from) && is_acceptor(cut.to))
     }
 
     /// A cluster that served at the probe still does. Only a removal may have lowered its tolerance.
