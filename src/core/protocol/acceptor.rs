@@ -60,7 +60,8 @@ const HEAL: usize = 6;
 /// votes in that one's name.
 const SETTLE_TIME: Nanos = 20 * MS;
 /// How long after its last frame an idle acceptor writes an empty one, which proves the last to
-/// have been durable.
+/// have been durable. The timer runs in two halves, and the first cannot end before the write does. So even
+/// on a slow disk, a caller that returns at once finds no empty frame in its way.
 const CONFIRM_AFTER: Nanos = 20 * MS;
 /// How often an acceptor reads a part of its log that it did not read at its start, until it has seen
 /// all of it. At 256 instances each time, 20 GiB take a quarter of an hour.
@@ -95,6 +96,8 @@ pub struct Acceptor {
     announce_due: bool,
     /// How far the log was complete at the end of the last turn.
     completed: u64,
+    /// The first half of [`CONFIRM_AFTER`] has passed.
+    is_idle: bool,
     /// It has asked the others how far they have come since its last heartbeat.
     asked_how_far: bool,
     /// How many bytes of accepted batches this turn's frame may still take.
@@ -127,6 +130,7 @@ impl Acceptor {
         let identity = IdentityCheck::remembering(&setup, state.promised());
         Acceptor {
             completed: state.complete_until(),
+            is_idle: false,
             unread,
             told_lost: false,
             healing: CatchUpTimer::new(setup.seed ^ 1),
@@ -512,6 +516,9 @@ impl Process for Acceptor {
             }
             JOIN if !self.has_log() => out.arm(JOIN, self.state.ask_again(now)),
             SCRUB => self.scrub(now, out),
+            CONFIRM if !core::mem::replace(&mut self.is_idle, true) => {
+                out.arm(CONFIRM, now + CONFIRM_AFTER / 2)
+            }
             CONFIRM => {
                 if let Some(journal) = out.journal() {
                     journal.mark();
@@ -559,7 +566,8 @@ impl Process for Acceptor {
         let complete = self.state.complete_until();
         let has_advanced = core::mem::replace(&mut self.completed, complete) < complete;
         if self.state.write_progress(out) || has_advanced && out.is_durable() {
-            out.arm(CONFIRM, now + CONFIRM_AFTER);
+            self.is_idle = false;
+            out.arm(CONFIRM, now + CONFIRM_AFTER / 2);
         }
         self.review_members(now, out);
     }
@@ -637,6 +645,7 @@ impl Hash for Acceptor {
             told_lost: _,
             unread: _,
             completed: _,
+            is_idle: _,
             frame_room: _,
             refused: _,
             stays_full: _,

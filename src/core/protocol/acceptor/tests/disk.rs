@@ -65,7 +65,7 @@ impl Durable {
     }
 
     fn confirm(&mut self) {
-        self.bench.role.timer(0, CONFIRM, &mut self.bench.out);
+        (0..2).for_each(|_| self.bench.role.timer(0, CONFIRM, &mut self.bench.out));
         self.turn();
     }
 }
@@ -226,4 +226,19 @@ fn a_decision_that_comes_long_after_the_last_vote_reaches_the_disk() {
     durable.bench.watermark(ballot(1, P1), 1);
     idle(&mut durable, 20 * CONFIRM_AFTER);
     assert_eq!(durable.restarted().bench.role.state.complete_until(), 1);
+}
+
+#[test]
+fn an_empty_frame_does_not_follow_a_slow_write_at_once() {
+    let mut durable = Durable::new();
+    durable.bench.propose(ballot(1, P1), 0, 0, "a");
+    durable.turn();
+    let written = durable.bench.now + 2 * CONFIRM_AFTER;
+    let mut asks_for_frame = |now: Nanos| {
+        durable.bench.now = now;
+        while durable.bench.fire_next_timer(now).is_some() {}
+        durable.bench.out.journal().unwrap().wanted()
+    };
+    assert!(!asks_for_frame(written));
+    assert!(asks_for_frame(written + CONFIRM_AFTER));
 }
