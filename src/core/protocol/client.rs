@@ -51,6 +51,8 @@ const SETTLE_TIME: Nanos = 10 * MS;
 const FIRST_CREDIT: u64 = 2;
 /// After this many timeouts in a row the client no longer addresses the leader directly.
 const DIRECT_FAILURES: u32 = 3;
+/// It tries again after this long. That costs one timeout if the path is still blocked.
+const DETOUR_TIME: Nanos = 10_000 * MS;
 
 /// Bytes that each end takes in the list of an entry.
 const END: usize = size_of::<u16>();
@@ -152,6 +154,8 @@ pub struct Client {
     /// No leader has answered since the last timeout.
     is_overdue: bool,
     direct_failures: u32,
+    /// Until then those failures make it address the group.
+    detour_ends: Nanos,
     /// One past the sequence number of the last entry that went to the group. A leader that has heard a
     /// later one can be reached directly.
     detoured_until: u64,
@@ -211,6 +215,7 @@ impl Client {
             direct: None,
             is_overdue: false,
             direct_failures: 0,
+            detour_ends: 0,
             detoured_until: 0,
             heard: None,
             settled: false,

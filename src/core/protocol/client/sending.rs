@@ -3,7 +3,7 @@
 use super::super::flow::cost;
 use super::super::outbox::{Outbox, To};
 use super::super::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
-use super::{Client, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos};
+use super::{Client, DETOUR_TIME, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos};
 use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
 /// The client backs off after it has sent an entry this often. The leader is then refusing it, not losing it.
@@ -24,8 +24,9 @@ impl Client {
 
     /// Sends an entry straight to the leader, unless that path is in doubt.
     fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
+        let is_blocked = self.direct_failures >= DIRECT_FAILURES && now < self.detour_ends;
         let to = match self.direct {
-            Some(leader) if !self.is_overdue && self.direct_failures < DIRECT_FAILURES => To::Peer(leader),
+            Some(leader) if !self.is_overdue && !is_blocked => To::Peer(leader),
             _ => {
                 self.detoured_until = out.sequence() + 1;
                 To::Group(Role::Proposer)
@@ -95,6 +96,7 @@ impl Client {
         // A lone entry gets no ack before its decision, so a slow disk looks like a blocked path. The
         // answer to one last direct packet tells them apart.
         if let Some(leader) = leader.filter(|_| self.direct_failures >= DIRECT_FAILURES) {
+            self.detour_ends = now + DETOUR_TIME;
             self.send_to(now, first, leader, out);
         }
     }

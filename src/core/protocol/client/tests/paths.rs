@@ -15,6 +15,11 @@ enum Fate {
 
 /// Submits lone entries that meet these fates. Returns whether the next one goes to the leader alone.
 fn goes_direct_after(fates: &[Fate]) -> bool {
+    goes_direct_later(fates, 0)
+}
+
+/// The same, if the next entry comes after this pause.
+fn goes_direct_later(fates: &[Fate], pause: Nanos) -> bool {
     let (mut bench, mut heard_until) = (Bench::led(), 0);
     for (number, &fate) in (0..).zip(fates) {
         let mut arrives = |bench: &mut Bench| {
@@ -38,6 +43,7 @@ fn goes_direct_after(fates: &[Fate]) -> bool {
         let record = Bench::record_heard(number + 1, &[], heard);
         bench.acks(ballot(1, 1), &[AckRecord { decided_until: (number + 1).into(), ..record }]);
     }
+    bench.now += pause;
     bench.offers(1, 10);
     let [(_, to)] = bench.submits()[..] else { panic!("one entry leaves") };
     to != 0
@@ -61,4 +67,10 @@ fn a_slow_disk_is_not_taken_for_a_blocked_path() {
 #[test]
 fn the_next_timeout_finds_that_the_path_is_open_again() {
     assert!(goes_direct_after(&[&[Fate::Blocked; TIMES][..], &[Fate::SlowDisk]].concat()));
+}
+
+#[test]
+fn a_client_without_timeouts_tries_a_blocked_path_again() {
+    assert!(!goes_direct_later(&[Fate::Blocked; TIMES], DETOUR_TIME / 2));
+    assert!(goes_direct_later(&[Fate::Blocked; TIMES], DETOUR_TIME));
 }
