@@ -226,7 +226,7 @@ impl Calls {
     /// How many more commands would end that wait.
     #[inline]
     pub fn awaited_callers(&self) -> Option<usize> {
-        self.group_commit.awaited(self.unapplied)
+        self.group_commit.awaited(self.unapplied, self.queued.len())
     }
 
     fn offer_all(&mut self, client: &mut Client, now: &dyn Fn() -> Nanos) -> bool {

@@ -5,6 +5,9 @@
 //!
 //! That only delays independent arrivals, and callers that take longer than a sync to return. Both show within a
 //! few rounds. Then nothing is held for a while. A lone caller is never held, and reads no clock.
+//!
+//! Hundreds of callers may take about as long to return as a sync does. They then go in two halves, so that one
+//! half returns while the disk writes for the other.
 
 use crate::limits::MS;
 use crate::protocol::Nanos;
@@ -19,6 +22,10 @@ const BYTES_MAX: usize = 512 << 10;
 /// After this many more bad rounds than good ones, nothing is held for a pause. That doubles while it does not help.
 const MISSES_MAX: u8 = 4;
 const PAUSE: Range<Nanos> = 16 * MS..512 * MS;
+/// Fewer callers gain less from two halves than the second set of packets and wake-ups costs.
+const HALVED_MIN: usize = 128;
+/// After this long, one whole round shows whether halves still pay.
+const HALVED_TIME: Nanos = 256 * MS;
 
 /// Where a replica's commands are.
 #[derive(Clone, Copy)]
@@ -46,12 +53,16 @@ pub(super) struct GroupCommit {
     misses: u8,
     pause: Nanos,
     paused_until: Nanos,
+    /// Until then a hold waits only for half of the callers.
+    halved_until: Option<Nanos>,
 }
 
 struct Round {
     /// `None`: its commands are decided.
     begun: Option<Nanos>,
     deadline: Nanos,
+    /// Callers that are not back by then keep the disk idle for half as long as the decision took.
+    slow_from: Nanos,
 }
 
 impl GroupCommit {
@@ -74,8 +85,8 @@ impl GroupCommit {
 
     /// How many callers the present hold still waits for.
     #[inline]
-    pub fn awaited(&self, unapplied: usize) -> Option<usize> {
-        self.round.as_ref().filter(|_| !self.is_deserted).map(|_| unapplied + self.returning)
+    pub fn awaited(&self, unapplied: usize, queued: usize) -> Option<usize> {
+        self.round.as_ref().filter(|_| !self.is_deserted).map(|_| self.missing(unapplied, queued))
     }
 
     /// Whether the queued commands should wait.
@@ -89,21 +100,35 @@ impl GroupCommit {
         self.holds_several(backlog, now())
     }
 
+    #[inline]
+    fn missing(&self, unapplied: usize, queued: usize) -> usize {
+        let away = unapplied + self.returning;
+        if self.halved_until.is_some() { away.saturating_sub(queued).div_ceil(2) } else { away }
+    }
+
     fn holds_several(&mut self, backlog: Backlog, now: Nanos) -> bool {
-        let away = backlog.unapplied + self.returning;
-        if away > 0 && now >= self.paused_until && !self.is_deserted {
-            let round = self.round.get_or_insert(Round { begun: Some(now), deadline: now + FLIGHT_MAX });
+        self.halved_until.take_if(|until| now >= *until);
+        let missing = self.missing(backlog.unapplied, backlog.queued);
+        if missing > 0 && now >= self.paused_until && !self.is_deserted {
+            let deadline = now + FLIGHT_MAX;
+            let round = self.round.get_or_insert(Round { begun: Some(now), deadline, slow_from: Nanos::MAX });
             if let Some(begun) = round.begun.take_if(|_| backlog.is_decided) {
                 round.deadline = now + (2 * (now - begun)).min(RETURN_MAX);
+                round.slow_from = now + (now - begun) / 2;
             }
             if now < round.deadline && backlog.queued_bytes < BYTES_MAX && !backlog.has_reader {
                 return true;
             }
         }
-        if self.round.take().is_some() {
-            self.judge(now, away == 0 && self.strangers == 0);
+        if let Some(round) = self.round.take() {
+            let are_looping = self.strangers == 0;
+            if are_looping && now >= round.slow_from && backlog.queued >= HALVED_MIN {
+                self.halved_until.get_or_insert(now + HALVED_TIME);
+            }
+            self.judge(now, missing == 0 && are_looping);
         }
-        (self.returning, self.strangers) = (0, 0);
+        // The other half is still expected, unless the hold has failed.
+        (self.returning, self.strangers) = (if missing == 0 { self.returning } else { 0 }, 0);
         false
     }
 
@@ -169,10 +194,16 @@ mod tests {
 
     #[test]
     fn callers_in_a_loop_wait_for_one_sync_instead_of_two() {
-        for callers in [2, 32] {
+        for callers in [2, 32, 256] {
             let time = relative_time(callers, 100 * US, 0);
             assert!(time < 0.6, "{callers} callers: {time}");
         }
+    }
+
+    #[test]
+    fn many_callers_that_take_as_long_as_a_sync_to_return_leave_no_disk_idle() {
+        let time = relative_time(256, 1_800 * US, 0);
+        assert!(time < 1.05, "{time}");
     }
 
     #[test]
