@@ -45,7 +45,7 @@ pub struct HostLink {
     pub loopback: bool,
     /// Longest IP packet, bytes.
     pub mtu: Option<u32>,
-    /// Its other IPv4 addresses.
+    /// Its other addresses of the same family.
     pub more: Vec<IpAddr>,
     /// All interfaces that reach other hosts, with their addresses.
     pub choices: Vec<(String, IpAddr)>,

@@ -50,6 +50,7 @@ pub fn link(via: &Interface, mtu: Option<u32>) -> HostLink {
         .filter_map(|interface| Some((interface.name.clone(), interface.address?)))
         .collect();
     choices.sort();
+    let is_other = |one: &IpAddr| *one != via.address && one.is_ipv4() == via.address.is_ipv4();
     HostLink {
         name: via.name.clone(),
         index: via.index,
@@ -57,7 +58,7 @@ pub fn link(via: &Interface, mtu: Option<u32>) -> HostLink {
         mask: listed.and_then(|interface| interface.mask),
         loopback: via.loopback,
         mtu,
-        more: of_it().filter_map(|interface| interface.address).filter(|one| *one != via.address).collect(),
+        more: of_it().filter_map(|interface| interface.address).filter(is_other).collect(),
         choices,
     }
 }

@@ -41,7 +41,7 @@ fn interface(facts: &Facts, findings: &mut Findings) {
         findings.warning(
             "several-addresses",
             format!(
-                "{} has several IPv4 addresses; packets carry {}, not {}",
+                "{} has several addresses; packets carry {}, not {}",
                 link.name,
                 link.address,
                 list(&link.more)
