@@ -140,7 +140,9 @@ impl ClusterJudge<'_> {
             if is_blind && !self.findings.has("needs-recovery") {
                 self.findings.warning(
                     "acceptor-blind",
-                    format!("{name} lost its data and has not yet recovered everything that it had accepted"),
+                    format!(
+                        "{name} still lacks a part of the log, after a loss of data or a change of members"
+                    ),
                     "it catches up by itself; do not restart another acceptor before it has",
                 );
             }
