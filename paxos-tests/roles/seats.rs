@@ -66,11 +66,21 @@ fn a_seal_does_not_wait_for_instances_that_only_unheard_acceptors_hold() {
 }
 
 #[test]
-fn a_removal_succeeds_although_only_its_own_leader_hears_an_acceptor() {
+fn a_leader_does_not_leave_by_reports_from_before_a_link_broke() {
+    for network in NETWORKS {
+        run(&format!(
+            "{network} {QUICK} {THREE} {HANDS_LEAD} pass 1s; proposer 2 hears no acceptor 3; proposer 3 hears no acceptor 2; \
+             node 1 is removed; expect the change refused within 2s; {SERVES}; heal; expect the members changed within 3s"
+        ));
+    }
+}
+
+#[test]
+fn a_removal_does_not_rely_on_an_acceptor_that_only_its_own_leader_hears() {
     for network in NETWORKS {
         run(&format!(
             "{network} {QUICK} {THREE} {HANDS_LEAD} nobody hears acceptor 1; acceptor 1 hears no acceptors; pass 1s; \
-             node 2 is removed; expect the members changed within 2s; {SERVES}"
+             node 2 is removed; expect the change refused within 2s; {SERVES}"
         ));
     }
 }

@@ -105,6 +105,12 @@ impl Proposer {
         trusts: bool,
     ) -> Quorums {
         let hosts = || list.next_voters().map(HostId::next);
+        // Watchers and readers must hear a majority too, so it is not enough that the leader hears its own acceptor.
+        let own = HostId { id: self.setup.me.id, is_successor: false };
+        let mut others = list.nodes.iter().map(HostId::holder).filter(|other| *other != own);
+        let is_heard =
+            hosts().count() == 1 || others.any(|other| self.link(now, other, own).unwrap_or(trusts));
+        let counts = |host| counts(host) && (host != own || is_heard);
         let mut quorums = Quorums::new(hosts().map(|host| (host.id, counts(host))));
         for from in hosts() {
             let hears = |id| hosts().any(|to| to.id == id && self.link(now, from, to).unwrap_or(trusts));

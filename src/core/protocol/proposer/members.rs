@@ -252,12 +252,18 @@ impl Proposer {
         let inquiry = Inquiry { version: list.version, since, last: now, decided_until, is_over };
         self.members.inquiry = Some(inquiry);
         if self.spare_running_node(&mut list, inquiry) {
+            // Without this leader the links between the others decide. A report of links covers the last suspicion
+            // time, so only a later one proves that they have worked since the command began.
+            let leaves = list.next_voters().all(|node| node.id != self.setup.me.id);
+            let links_from = if leaves { since + self.setup.suspect } else { 0 };
+            self.survey.forget_links_before(links_from);
             let Some(refusal) = self.objection(&list, inquiry) else {
                 return self.members.wanted = Some(list);
             };
             let is_final = match refusal {
                 ChangeRefusal::Moved | ChangeRefusal::IdTaken { .. } => true,
                 ChangeRefusal::LastState { .. } => is_over && now >= since + REPLICA_SILENCE / 2,
+                ChangeRefusal::NoMajority { .. } => is_over && now >= links_from + self.patience(),
                 // A low level is not final at once, because the command may see a raise before the leader applies it.
                 _ => is_over,
             };

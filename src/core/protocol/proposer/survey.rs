@@ -88,6 +88,10 @@ impl NodeSurvey {
         }
     }
 
+    pub fn forget_links_before(&mut self, time: Nanos) {
+        self.links.retain(|(_, at, _)| *at >= time);
+    }
+
     pub fn forget_replica(&mut self, id: u16) {
         self.replicas.retain(|(known, ..)| *known != id);
     }
