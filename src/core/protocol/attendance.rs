@@ -11,6 +11,7 @@
 use super::outbox::GuestState;
 use super::random::Random;
 use super::safety::identity::IdentityCheck;
+use super::safety::identity::has_several_hosts;
 use super::{Nanos, Outbox, Setup, Stop, To};
 use crate::limits::{ACCEPTORS_MAX, GUEST_BEAT, GUEST_PERIOD, MS};
 use core::net::SocketAddr;
@@ -144,8 +145,13 @@ impl Attendance {
                 }
             }
             IdVerdict::Pending => self.hurried = now,
-            IdVerdict::Taken if is_newcomer => out.stop(Stop::SameId { at: body.holder() }),
-            // Both were admitted, by different leaders or around a pause. They settle it between them.
+            IdVerdict::Taken
+                if is_newcomer && !out.members().is_some_and(|list| has_several_hosts(list, self.me.id)) =>
+            {
+                out.stop(Stop::SameId { at: body.holder() })
+            }
+            // Both were admitted, by different leaders or around a pause. Or the holder is on a retired host,
+            // which ends as soon as it hears the list. They settle it between them.
             IdVerdict::Taken => out.send(To::Peer(body.holder()), &out.greeting(), &[]),
             IdVerdict::Full if is_newcomer => out.stop(Stop::Full { limit: body.limit.get() }),
             IdVerdict::Full => {}
@@ -245,5 +251,29 @@ impl Attendance {
     fn is_crowded(&self) -> Option<bool> {
         let told = self.admitted.map(|(_, terms)| terms & Admission::CROWDED != 0);
         told.or(self.has_old_servers.then_some(false))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{LAYOUT, address, setup};
+    use super::*;
+    use wire::{ListedNode, MemberList};
+
+    /// Why the new learner of node 2 ends when the leader refuses it. The node has had its id since this version.
+    fn is_refused(since: u32) -> Option<Stop> {
+        let (learner, leader) = (setup(Role::Learner, 2, 9), setup(Role::Proposer, 1, 5).me);
+        let nodes = alloc::vec![ListedNode { since, ..crate::members::founder(2, "db5".into(), [0, 0]) }];
+        let mut out = Outbox::new(LAYOUT, learner.me);
+        out.follow_members(&MemberList { log: 7, version: 4, nodes, ..MemberList::default() });
+        let verdict = Admission::new(learner.me, IdVerdict::Taken, address(Role::Learner, 2), 10);
+        Attendance::new(&learner, 0).hears_verdict(0, leader, &verdict, &mut out);
+        out.stopping()
+    }
+
+    #[test]
+    fn a_learner_on_a_retired_host_does_not_end_the_one_of_its_successor() {
+        assert_eq!(is_refused(4), None);
+        assert_eq!(is_refused(0), Some(Stop::SameId { at: address(Role::Learner, 2) }));
     }
 }

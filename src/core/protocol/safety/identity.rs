@@ -86,7 +86,7 @@ impl IdentityCheck {
     fn give_way(&mut self, now: Nanos, at: SocketAddr, out: &mut Outbox) {
         let may_be_other_host = match self.tenure {
             Some(own) => own != self.rival_tenure,
-            None => self.awaits_list || out.members().is_some_and(|list| self.has_several_hosts(list)),
+            None => self.awaits_list || out.members().is_some_and(|list| has_several_hosts(list, self.me.id)),
         };
         self.tell_namesake(at, out);
         // A server with the same right to the seat would have shown the list that says so.
@@ -102,13 +102,10 @@ impl IdentityCheck {
         }
     }
 
-    fn has_several_hosts(&self, list: &MemberList) -> bool {
-        list.node(self.me.id).is_some_and(|node| node.tenure() > 0 || node.successor.is_some())
-    }
-
     /// The other start may be the host that had this id before, or will have it. The list tells it so.
     fn tell_namesake(&self, to: SocketAddr, out: &mut Outbox) {
-        let list = out.members().filter(|list| list.log == out.log_id() && self.has_several_hosts(list));
+        let list =
+            out.members().filter(|list| list.log == out.log_id() && has_several_hosts(list, self.me.id));
         let list = list.and_then(MemberList::to_bytes);
         if let Some(list) = list.filter(|_| matches!(self.me.role, Role::Acceptor | Role::Proposer)) {
             out.send(To::Peer(to), &Members::new_zeroed(), &[list.as_bytes()]);
@@ -185,6 +182,11 @@ impl IdentityCheck {
         }
         false
     }
+}
+
+/// Whether another host had this node's id before, or will have it.
+pub fn has_several_hosts(list: &MemberList, id: u16) -> bool {
+    list.node(id).is_some_and(|node| node.tenure() > 0 || node.successor.is_some())
 }
 
 #[cfg(test)]

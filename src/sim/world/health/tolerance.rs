@@ -52,6 +52,11 @@ impl World {
         let (serves, frontier) = (self.is_value_decided()?, self.frontier());
         self.until(self.now + self.conditions.suspect, World::has_caught_up)?;
         self.health.probed = self.true_tolerance(frontier).filter(|_| serves);
+        // An acceptor with a full disk has room for a moment after each trim, and still counts as failed.
+        if self.processes.iter_mut().flatten().any(|host| host.disk().is_some_and(|disk| disk.full)) {
+            let spare = (self.voter_count().saturating_sub(1) / 2).saturating_sub(1);
+            self.health.probed = self.health.probed.min(Some(spare));
+        }
         if self.has_hidden_deafness() || self.has_parted_acceptors() {
             self.health.probed = self.health.probed.min(Some(0));
         }
@@ -112,10 +117,14 @@ impl World {
         awake.filter(|process| process.roles().any(|role| !role.me.role.is_guest()))
     }
 
+    fn voter_count(&self) -> usize {
+        self.member_list().map_or(self.founders().len(), |list| list.voters().count())
+    }
+
     /// Tries every set of failures on the network as it is. It shares no code with the product's function.
     fn true_tolerance(&self, frontier: u64) -> Option<usize> {
         let (servers, list) = (self.servers().collect::<Vec<_>>(), self.member_list());
-        let voters = list.map_or(self.founders().len(), |list| list.voters().count());
+        let voters = self.voter_count();
         let decides = |failed: &u32| {
             let left = servers.iter().enumerate().filter(|(at, _)| failed & 1 << at == 0);
             let roles = |role| {
