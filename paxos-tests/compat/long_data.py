@@ -245,6 +245,9 @@ class Data(unittest.TestCase):
             cluster.stop(how=signal.SIGKILL)
             self.refuses(cluster, PREVIOUS)
             (cluster.path / "paxos.conf").write_text(ALONE + "keep 16MiB\n")
-            store(cluster, CURRENT, 1_400_000)
-            self.assertFalse((cluster.path / "d1/00000003.log").exists(), "the raise is trimmed")
+            cluster.serve(CURRENT, [1])
+            submit(cluster, CURRENT, 1_400_000)
+            # A thread deletes trimmed segments, and may still be at work when the client exits.
+            wait_for(lambda: not (cluster.path / "d1/00000003.log").exists(), "the trimming of the raise")
+            cluster.stop(how=signal.SIGKILL)
             self.refuses(cluster, PREVIOUS)
