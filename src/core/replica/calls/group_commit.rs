@@ -22,7 +22,7 @@ const BYTES_MAX: usize = 512 << 10;
 /// After this many more bad rounds than good ones, nothing is held for a pause. That doubles while it does not help.
 const MISSES_MAX: u8 = 4;
 const PAUSE: Range<Nanos> = 16 * MS..512 * MS;
-/// Fewer callers gain less from two halves than the second set of packets and wake-ups costs.
+/// With fewer callers, the second set of packets and wake-ups costs more than the halves gain.
 const HALVED_MIN: usize = 128;
 /// After this long, one whole round shows whether halves still pay.
 const HALVED_TIME: Nanos = 256 * MS;
