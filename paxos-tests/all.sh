@@ -138,6 +138,14 @@ install_cargo_tools() {
     wait_for_steps 0
 }
 
+# Prints a temporary directory that is in memory, if there is room. Test clusters have a `suspect` below a second, and
+# each acceptor that starts writes 128 MiB. On a disk that they share, a sync can outlast `suspect`, and then nobody leads.
+quick_directory() {
+    local free
+    free=$(df -k --output=avail /dev/shm 2>/dev/null | tail -n 1) || true
+    if [[ -w /dev/shm ]] && ((free >= 8 << 20)); then echo /dev/shm; else echo "${TMPDIR:-/tmp}"; fi
+}
+
 cargo_test=(env "${test_build[@]}" cargo test --workspace --no-fail-fast)
 quick_tests=(--lib --bins --test roles)
 # The program under test is known only after its build.
@@ -170,7 +178,7 @@ if [[ ! $shell ]]; then
         behind "other Rust tests without real processes" $suite_limit "${cargo_test[@]}" \
             --test allocations --test check --test fuzz --test kit --test model --test roles --bench codec --bench turns
         # These tests keep all processors busy, which would starve the clusters of other steps.
-        alone "Rust tests with real processes" $suite_limit "${cargo_test[@]}" --test processes
+        alone "Rust tests with real processes" $suite_limit env TMPDIR="$(quick_directory)" "${cargo_test[@]}" --test processes
         beside "examples in the API reference" "$NO_LIMIT" "${cargo_test[@]}" --doc
         beside "tests of planted.sh" $step_limit python3 -B -m unittest discover "$suite/planted"
     fi

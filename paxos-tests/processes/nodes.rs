@@ -79,6 +79,7 @@ fn serve(conf: &Path, id: u16) -> Replica<Counter> {
     open(conf, id).replica(Counter { is_nonblocking: id % 2 == 1, ..Counter::default() }).unwrap()
 }
 
+#[track_caller]
 fn count(replica: &Replica<Counter>) -> u64 {
     String::from_utf8(replica.call(b"count", PATIENCE).unwrap()).unwrap().parse().unwrap()
 }

@@ -11,7 +11,9 @@ pub mod values;
 
 pub use process::{Ended, Proc};
 
+use log::LevelFilter;
 use paxos_cli::bench::files::ClusterFiles;
+use simple_logger::SimpleLogger;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -53,7 +55,13 @@ impl Cluster {
     /// A configuration with the four required lines and `more`. `ids` are the acceptors, or "" for the
     /// default.
     pub fn with(ids: &str, more: &str) -> Cluster {
-        let files = ClusterFiles::create(ids, more).expect("the temporary directory can be written");
+        Cluster::of(ClusterFiles::create(ids, more).expect("the temporary directory can be written"))
+    }
+
+    fn of(files: ClusterFiles) -> Cluster {
+        // Nodes inside this program log to the output of their test, which is shown if it fails.
+        // Only the first call sets the logger.
+        let _ = SimpleLogger::new().with_level(LevelFilter::Info).env().init();
         Cluster { groups: files.groups, files, started: AtomicU16::new(0) }
     }
 
@@ -66,8 +74,7 @@ impl Cluster {
     pub fn listing(members: [(Role, u16); 2], host: &str, more: &str) -> Cluster {
         let members = members.map(|(role, count)| (1..=count).map(move |id| (role, id, host.to_string())));
         let members: Vec<_> = members.into_iter().flatten().collect();
-        let files = ClusterFiles::unicast(&members, more).expect("the temporary directory can be written");
-        Cluster { groups: files.groups, files, started: AtomicU16::new(0) }
+        Cluster::of(ClusterFiles::unicast(&members, more).expect("the temporary directory can be written"))
     }
 
     /// A configuration with nothing but the four required lines.
