@@ -4,7 +4,7 @@
 # ci: plain --sample -- --rate 10
 # ci: plain restart-700ms leader -- --rate 10 --layout nodes --disks memory
 # long: plain --runs 1x -- --rate 10
-# long: plain --runs 1x -- --layout nodes --disks memory
+# long: alone --runs 1x -- --layout nodes --disks memory
 [[ " $* " == *" -- "* ]] || set -- "$@" --
 if [[ ${INTERVAL-} ]]; then set -- "$@" --rate "$(awk -v s="$INTERVAL" 'BEGIN { printf "%d", 1 / s + 0.5 }')"; fi
 exec "$(dirname "$(readlink -f "$0")")/harness/run.sh" mishaps ${JOBS:+--jobs "$JOBS"} "$@"

@@ -229,6 +229,7 @@ declared() {
         case $kind in
         scenario | checked) "$kind" "$script" "${options[@]}" ;;
         plain) beside "$name" "$suite_limit" "$suite/$script" "${options[@]}" ;;
+        alone) alone "$name" "$suite_limit" "$suite/$script" "${options[@]}" ;;
         building) beside "$name" $NO_LIMIT "$suite/$script" "${options[@]}" ;;
         *) beside "$script: unknown kind of step '$kind'" 10 false ;;
         esac
