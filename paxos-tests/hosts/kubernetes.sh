@@ -134,7 +134,7 @@ cni.conf_dir = "$WORK/cni"
 END
     daemon containerd --config containerd.toml
     echo 'int pause(void); int main(void) { for (;;) pause(); }' | cc -static -x c -o pause/pause -
-    cp /bin/{sh,bash,cat,mv,ls,mkdir,sleep,seq,sed,grep,timeout,tar} "$(command -v curl)" "$(command -v jq)" image/bin
+    cp /bin/{sh,bash,cat,mv,ls,mkdir,sleep,seq,sed,grep,head,timeout,tar} "$(command -v curl)" "$(command -v jq)" image/bin
     cp "$paxos" image/usr/local/bin/paxos
     xargs -r cp -t image/usr/local/bin <<<"${PROGRAMS-}"
     ldd image/{,usr/local/}bin/* | grep -o '\s/[^ ]*' | sort -u | xargs cp --parents -t image
