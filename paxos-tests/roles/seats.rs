@@ -220,6 +220,18 @@ fn a_node_can_be_removed_right_after_it_has_stopped() {
 }
 
 #[test]
+fn a_change_waits_for_a_slow_node_until_it_is_suspected() {
+    let cluster = format!("within what is claimed; suspicion after 4s; {THREE} {HANDS_LEAD}");
+    for change in ["node 2 takes the lead", "node 3 is removed"] {
+        let world = run(&format!(
+            "{cluster} pause acceptor 2 for 2500ms; {change}; expect the members changed within 9s"
+        ));
+        assert_eq!(world.tally().get("member change refused"), None, "{change}");
+        run(&format!("{cluster} crash acceptor 2; {change}; expect the change refused within 4500ms"));
+    }
+}
+
+#[test]
 fn without_a_preference_the_lowest_id_leads_again() {
     run(&format!(
         "{QUICK} {THREE} node 3 takes the lead; expect the members changed within 2s; any node takes the lead; \

@@ -262,6 +262,11 @@ impl Proposer {
             };
             let is_final = match refusal {
                 ChangeRefusal::Moved | ChangeRefusal::IdTaken { .. } => true,
+                ChangeRefusal::Silent { id } | ChangeRefusal::NoMajority { silent: id }
+                    if self.may_be_slow(id, inquiry) =>
+                {
+                    false
+                }
                 ChangeRefusal::LastState { .. } => is_over && now >= since + REPLICA_SILENCE / 2,
                 ChangeRefusal::NoMajority { .. } => is_over && now >= links_from + self.patience(),
                 // A low level is not final at once, because the command may see a raise before the leader applies it.
@@ -280,6 +285,13 @@ impl Proposer {
 
     fn patience(&self) -> Nanos {
         INQUIRY.max(self.setup.suspect / 2)
+    }
+
+    /// A node says nothing during a sync or a pause, and its first reports afterwards may be outdated. So one that
+    /// is not suspected gets the whole suspicion time.
+    fn may_be_slow(&self, id: u16, inquiry: Inquiry) -> bool {
+        inquiry.last < inquiry.since + self.setup.suspect
+            && self.hears_host(inquiry.last, HostId { id, is_successor: false })
     }
 
     /// If the list replaces a node that runs, makes the new host its successor instead. Returns false while it is
