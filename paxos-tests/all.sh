@@ -246,7 +246,7 @@ wait_for_steps 0
 # A thousand processes start in time only if no other step takes processors from them.
 alone "run_crowd.sh 1000" $step_limit "$suite/run_crowd.sh" "$scripts" 1000
 alone "run_crowd.sh 1000 unicast" $step_limit "$suite/run_crowd.sh" "$scripts" 1000 unicast
-behind "scenarios with $((20 * scale)) seeds each" $suite_limit env PAXOS_SEEDS=$((20 * scale)) "${cargo_test[@]}" --test roles
+behind "scenarios with at least $((20 * scale)) seeds each" $suite_limit env PAXOS_SEEDS=$((20 * scale)) "${cargo_test[@]}" --test roles
 # Each run tries seeds that no run has tried. The step's log begins with the first one, and FIRST_SEED chooses it.
 behind "paxos sim with $((4000 * scale)) new seeds" $suite_limit \
     "${simulate[@]}" --from "${FIRST_SEED:-$((EPOCHSECONDS * 100000))}" --seeds $((4000 * scale))

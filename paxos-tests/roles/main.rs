@@ -2,7 +2,7 @@
 //! `src/sim/script.rs`. The simulator checks the invariants of the protocol at every packet. A
 //! failure prints the one command that replays it.
 //!
-//! `PAXOS_SEED=7` runs a single seed, and `PAXOS_SEEDS=5000` that many of each sweep.
+//! `PAXOS_SEED=7` runs a single seed, and `PAXOS_SEEDS=5000` at least that many of each sweep.
 
 mod acceptors;
 mod calm;
@@ -29,12 +29,21 @@ mod storms;
 mod warnings;
 
 use paxos_sim::{Script, Story, World};
+use std::ops::Range;
 use std::sync::Once;
 
 fn env(name: &str) -> Option<u64> {
     std::env::var(name)
         .ok()
         .map(|value| value.parse().unwrap_or_else(|_| panic!("{name}={value} is no number")))
+}
+
+/// The seeds of a sweep. `PAXOS_SEEDS` can only add seeds, because a sweep may need all of its own to reach a rare event.
+fn seeds_from(first: u64, count: u64) -> Range<u64> {
+    match env("PAXOS_SEED") {
+        Some(seed) => seed..seed + 1,
+        None => first..first + count.max(env("PAXOS_SEEDS").unwrap_or(0)),
+    }
 }
 
 /// Only the first call in the process counts, so a test can choose before it runs a script.
@@ -61,18 +70,14 @@ fn run(script: &str) -> World {
     run_seed(env("PAXOS_SEED").unwrap_or(1), script)
 }
 
-/// Runs this many scripts, or as many as `PAXOS_SEEDS` says, each with a seed of its own.
+/// Runs this many scripts, or more if `PAXOS_SEEDS` says so, each with a seed of its own.
 fn sweep(seeds: u64, script: impl Fn(u64) -> String) {
     sweep_and(seeds, script, |_| ());
 }
 
 /// Like [`sweep`], and judges each world afterwards.
 fn sweep_and(seeds: u64, script: impl Fn(u64) -> String, judge: impl Fn(&World)) {
-    let seeds = match env("PAXOS_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 1..env("PAXOS_SEEDS").unwrap_or(seeds) + 1,
-    };
-    for seed in seeds {
+    for seed in seeds_from(1, seeds) {
         let world = run_seed(seed, &script(seed));
         judge(&world);
     }

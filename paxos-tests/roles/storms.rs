@@ -1,17 +1,13 @@
 //! Everything goes wrong at once.
 
-use crate::env;
+use crate::{env, seeds_from};
 use paxos_sim::{Explorer, Layout, Scope, Story, SweepCoverage, Watch};
 
 /// Lets the adversary act on this many clusters. `option` makes `paxos sim` draw the same ones.
 fn explore(seeds: u64, scope: Scope, option: &str) -> SweepCoverage {
     crate::tune_heap(paxos_engine::heap::keep_freed_blocks);
-    let seeds = match env("PAXOS_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 0..env("PAXOS_SEEDS").unwrap_or(seeds),
-    };
     let (mut explorer, mut coverage) = (Explorer::new(scope), SweepCoverage::default());
-    for seed in seeds {
+    for seed in seeds_from(0, seeds) {
         let explored = explorer.explore(seed, Story::Untold, Watch::default());
         assert_eq!(explored.run.result, Ok(()), "to see it again:  paxos sim {option} --seed {seed}");
         coverage.add(&explored.coverage);
