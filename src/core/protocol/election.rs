@@ -273,6 +273,11 @@ impl Election {
 
     /// Only the voters of this list lead, and its leader goes first.
     pub fn follow_members(&mut self, list: &MemberList) {
+        // An operator who names a leader vouches for it, so its earlier failures no longer count.
+        let named = list.leader.filter(|id| self.preferred != Some(*id));
+        if let Some(peer) = self.peers.iter_mut().find(|peer| Some(peer.id) == named) {
+            peer.distrust = Backoff::default();
+        }
         self.preferred = list.leader;
         let former =
             core::mem::replace(&mut self.voters, list.voters().map(|node| (node.id, node.since)).collect());

@@ -39,6 +39,13 @@ pub(super) struct Fitness {
     first_contact: FirstContact,
 }
 
+impl Fitness {
+    /// An operator has named this proposer as the leader, so it tries again at once.
+    pub fn forget_lapses(&mut self) {
+        self.lapse = Backoff::default();
+    }
+}
+
 impl Proposer {
     pub(super) fn judge_self(&mut self, now: Nanos, out: &mut Outbox) {
         let suspect = self.setup.suspect;

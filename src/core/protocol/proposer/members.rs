@@ -158,6 +158,10 @@ impl Proposer {
             self.guests.retire(node.id);
             self.survey.forget_replica(node.id);
         }
+        let is_preferred = |list: &MemberList| list.leader == Some(self.setup.me.id);
+        if is_preferred(&list) && !self.proposals.members().is_some_and(is_preferred) {
+            self.fitness.forget_lapses();
+        }
         out.follow_members(&list);
         self.log.follow_members(&list);
         self.election.follow_members(&list);
