@@ -232,6 +232,31 @@ fn a_change_waits_for_a_slow_node_until_it_is_suspected() {
 }
 
 #[test]
+fn a_node_that_has_failed_often_leads_as_soon_as_an_operator_names_it() {
+    // The others distrust a node after either fault. After a pause it also distrusts itself.
+    for fault in ["proposer 1 is cut off; pass 1s; heal", "pause proposer 1 for 1s; pass 1100ms"] {
+        let relapses: String = (0..6).map(|round| format!("pass {}ms; {fault}; ", 800 << round)).collect();
+        run(&format!(
+            "{QUICK} {THREE} {relapses} pass 1s; expect proposer 2 leads within 1ms; {HANDS_LEAD} \
+             expect proposer 1 leads within 1ms"
+        ));
+    }
+}
+
+#[test]
+fn the_tolerance_holds_when_the_lead_moves_out_of_an_acceptors_reach() {
+    // With a key, acceptor 2 refuses the packets of the restarted proposer, which never hears its challenge.
+    sweep(3, |seed| {
+        format!(
+            "packets are sealed; {QUICK} {THREE} node 2 takes the lead; expect the members changed within 2s; \
+             nobody hears acceptor 2; pass 1300ms; restart proposer 1; pass 1s; probe the cluster; {HANDS_LEAD} \
+             judge the change; crash acceptor {}; {SERVES}",
+            seed % 3 + 1
+        )
+    });
+}
+
+#[test]
 fn without_a_preference_the_lowest_id_leads_again() {
     run(&format!(
         "{QUICK} {THREE} node 3 takes the lead; expect the members changed within 2s; any node takes the lead; \

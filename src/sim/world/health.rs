@@ -38,6 +38,8 @@ pub(super) struct HealthState {
     failed: BTreeSet<usize>,
     /// How many nodes could fail when the cluster was last probed. `None`: it did not serve.
     probed: Option<usize>,
+    /// How far the log was decided then.
+    probed_frontier: u64,
 }
 
 impl World {

@@ -9,7 +9,7 @@ use crate::process::{Actor, Process, RoleView};
 use crate::script::MemberStep;
 use paxos_core::protocol::Process as _;
 use wire::status::state;
-use wire::{ProcessStatus, Role, level};
+use wire::{ProcessId, ProcessStatus, Role, level};
 use zerocopy::FromZeros;
 
 impl World {
@@ -18,12 +18,12 @@ impl World {
         self.keep_lasting_faults()?;
         let (serves, frontier) = (self.is_value_decided()?, self.frontier());
         self.until(self.now + self.conditions.suspect, |_| false)?;
-        let (was_settled, before) = (self.is_settled(), self.true_tolerance(frontier));
+        let (was_settled, before) = (self.is_settled(), self.true_tolerance(|_| frontier));
         let shown = self.listen(Vantage::Outside)?.tolerance(self.now).voters;
         if serves
             && was_settled
             && self.is_settled()
-            && (frontier, before) == (self.frontier(), self.true_tolerance(frontier))
+            && (frontier, before) == (self.frontier(), self.true_tolerance(|_| frontier))
         {
             self.count("tolerance exact");
             hold!(shown == before, Tolerance, "status shows a tolerance of {shown:?}, and it is {before:?}");
@@ -51,7 +51,8 @@ impl World {
     pub(super) fn probe(&mut self) -> Checked {
         let (serves, frontier) = (self.is_value_decided()?, self.frontier());
         self.until(self.now + self.conditions.suspect, World::has_caught_up)?;
-        self.health.probed = self.true_tolerance(frontier).filter(|_| serves);
+        self.health.probed = self.true_tolerance(|_| frontier).filter(|_| serves);
+        self.health.probed_frontier = frontier;
         // An acceptor with a full disk has room for a moment after each trim, and still counts as failed.
         if self.processes.iter_mut().flatten().any(|host| host.disk().is_some_and(|disk| disk.full)) {
             let spare = (self.voter_count().saturating_sub(1) / 2).saturating_sub(1);
@@ -90,16 +91,25 @@ impl World {
         let frontier = self.frontier();
         let may_fall = matches!(self.members.step, Some(MemberStep::Remove(_)))
             || !self.has_log_state(|log| log.level >= level::SEATS);
-        let is_kept = may_fall
-            || self
-                .until(self.now + self.call_time(), |world| world.true_tolerance(frontier) >= Some(before))?;
-        hold!(
-            is_kept,
-            Tolerance,
-            "the change has lowered the tolerance from {before} to {:?}",
-            self.true_tolerance(frontier)
-        );
+        // The lead may have moved out of an acceptor's reach. That acceptor then lags, and still votes for the
+        // proposers that it does reach.
+        let after = |world: &World| {
+            let needed = |acceptor| {
+                if world.misses_leader(acceptor) { world.health.probed_frontier } else { frontier }
+            };
+            world.true_tolerance(needed)
+        };
+        let is_kept =
+            may_fall || self.until(self.now + self.call_time(), |world| after(world) >= Some(before))?;
+        hold!(is_kept, Tolerance, "the change has lowered the tolerance from {before} to {:?}", after(self));
         Ok(())
+    }
+
+    /// Whether somebody leads, and this acceptor is linked to no leader.
+    fn misses_leader(&self, acceptor: ProcessId) -> bool {
+        let leaders = self.servers().filter(|server| server.node.proposer().is_some_and(|one| one.leads()));
+        let mut leaders = leaders.filter_map(|server| server.role(Role::Proposer)).peekable();
+        leaders.peek().is_some() && leaders.all(|leader| !self.are_linked(acceptor, leader.me))
     }
 
     /// Whether every packet arrives, and all servers that run have the whole log.
@@ -122,7 +132,8 @@ impl World {
     }
 
     /// Tries every set of failures on the network as it is. It shares no code with the product's function.
-    fn true_tolerance(&self, frontier: u64) -> Option<usize> {
+    /// An acceptor counts if it has the log up to the instance that `needed` gives for it.
+    fn true_tolerance(&self, needed: impl Fn(ProcessId) -> u64) -> Option<usize> {
         let (servers, list) = (self.servers().collect::<Vec<_>>(), self.member_list());
         let voters = self.voter_count();
         let decides = |failed: &u32| {
@@ -133,7 +144,7 @@ impl World {
             };
             roles(Role::Proposer).any(|leader| {
                 let votes = roles(Role::Acceptor)
-                    .filter(|one| self.are_linked(one.me, leader.me) && can_vote(*one, frontier));
+                    .filter(|one| self.are_linked(one.me, leader.me) && can_vote(*one, needed(one.me)));
                 2 * votes.count() > voters
             })
         };
