@@ -47,11 +47,10 @@ pub fn change(
     awaits_vote: bool,
     timeout: Duration,
 ) -> Result<MemberOutcome, MemberError> {
-    let only_lists = change == MemberChange::None;
-    if let Some(problem) = conf.member_problem().filter(|_| !only_lists) {
+    if let Some(problem) = conf.member_problem().filter(|_| change != MemberChange::None) {
         return Err(MemberError::Configuration(problem.into()));
     }
-    let mut command = MemberCommand::new(change, conf.nodes());
+    let mut command = MemberCommand::new(change.clone(), conf.nodes());
     command.awaits_vote = awaits_vote;
     let learner = |setup: Setup| {
         let mut learner = Box::new(Learner::new(setup, ValueFormat::Value, Some(HEAD)));
@@ -62,14 +61,14 @@ pub fn change(
     let id = MIGRATION - 1 - (random() % (1 << 14)) as u16;
     let mut reactor = Reactor::open(id, ReactorOwner::Embedder).map_err(MemberError::system)?;
     reactor.add(conf, Role::Learner, learner).map_err(MemberError::system)?;
-    let result = follow(&mut reactor, only_lists, conf.suspect, timeout);
+    let result = follow(&mut reactor, &change, conf.suspect, timeout);
     reactor.finish();
     result
 }
 
 fn follow(
     reactor: &mut Reactor,
-    only_lists: bool,
+    change: &MemberChange,
     suspect: Duration,
     timeout: Duration,
 ) -> Result<MemberOutcome, MemberError> {
@@ -89,7 +88,7 @@ fn follow(
         }
         // Operators need the list most when nobody leads. After a leader's answer, reading the log may take longer.
         let wait = if learner.told_end().is_some() { timeout } else { timeout.min(2 * suspect) };
-        let is_leaderless = only_lists && begun.elapsed() >= wait;
+        let is_leaderless = *change == MemberChange::None && begun.elapsed() >= wait;
         if let Some(list) = learner.members().filter(|_| is_leaderless) {
             return Ok(MemberOutcome::of(list));
         }
@@ -102,6 +101,10 @@ fn follow(
                 }
                 _ if !learner.has_read_to_end() => {
                     "the command is still reading the log; give it a longer timeout"
+                }
+                Some(list) if list.leader.is_some_and(|id| *change == MemberChange::Lead { id }) => {
+                    "the node is preferred, but does not lead yet. If `paxos status` finds it healthy, it waits because \
+                     of its earlier failures. To end that wait, run this command with `any`, and then again with the id"
                 }
                 Some(list)
                     if list.planned().nodes.iter().any(|node| !node.seat.votes()) && list.ends.is_none() =>
