@@ -4,6 +4,7 @@
 #undef NDEBUG
 #include <assert.h>
 #include <paxos.h>
+#include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -211,6 +212,37 @@ static void a_client_and_a_learner_share_the_node(paxos_node *node) {
     paxos_learner_close(learner);
 }
 
+static pthread_t caller_thread, replica_thread;
+static int apply_slowly(void *context, const paxos_value *command, paxos_buffer *reply) {
+    replica_thread = pthread_self();
+    if (command->length == 4 && !memcmp(command->bytes, "slow", 4)) usleep(10000);
+    return apply(context, command, reply);
+}
+static void done_in_its_thread(void *argument, int result, const uint8_t *reply, size_t length) {
+    assert(pthread_equal(pthread_self(), replica_thread) || pthread_equal(pthread_self(), caller_thread));
+    done(argument, result, reply, length);
+}
+
+/* Quick calls give the replica's thread the node's turns, and a slow command makes the node's thread take them back. */
+static void a_slow_command_moves_no_callback_to_another_thread(void) {
+    state s;
+    paxos_service service = service_of(&s);
+    service.machine.apply = apply_slowly;
+    paxos_node *node = paxos_node_open_text(CONF, 1, "slow");
+    paxos_replica *replica = paxos_node_replica(node, &service);
+    assert(replica);
+    progress p = {0};
+    sem_init(&p.done, 0, 0);
+    caller_thread = pthread_self();
+    for (int round = 0; round < 20; round++) {
+        for (int i = 0; i < 50; i++) p.last = call(replica, NULL, "fast");
+        for (int i = 0; i < 10; i++) OK(paxos_call_async(replica, NULL, i < 9 ? "fast" : "slow", 4, done_in_its_thread, &p));
+        for (int i = 0; i < 10; i++) sem_wait(&p.done);
+        assert(p.result == PAXOS_OK && p.last == 60u * (round + 1));
+    }
+    paxos_replica_close(replica), paxos_node_close(node);
+}
+
 static void closing_completes_pending_calls(void) {
     FILE *file = fopen("silent.conf", "w");
     assert(file && fputs(CONF, file) >= 0 && fclose(file) == 0);
@@ -260,6 +292,7 @@ int main(void) {
     a_service_has_all_of_it(node);
     a_client_and_a_learner_share_the_node(node);
     paxos_node_close(node);
+    a_slow_command_moves_no_callback_to_another_thread();
     closing_completes_pending_calls();
     a_new_node_joins();
     paxos_set_logger(0, NULL, NULL);

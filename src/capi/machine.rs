@@ -194,6 +194,10 @@ impl StateMachine for Machine {
         *reply = buffer.bytes;
     }
 
+    fn has_callbacks() -> bool {
+        true
+    }
+
     fn snapshot(&self) -> Option<Snapshot> {
         if self.service.capture.is_some() {
             return self.capture();

@@ -234,9 +234,9 @@ impl Applier {
         if origin.client == self.id && self.is_nonblocking {
             self.replies.push(origin, verdict, &self.reply);
         } else if origin.client == self.id {
-            // The next command may take long. Only the end of a lease is sure to bring a turn then. Without a
-            // lease, the hub's thread must not find the reply, or it would run wakers beside this thread.
-            if self.core.may_answer() && node.is_some_and(Hub::is_leased) {
+            // The next command may take long. Only the end of a lease is sure to bring a turn then, in which
+            // the hub's thread finds the reply and runs its waker.
+            if !M::has_callbacks() && self.core.may_answer() && node.is_some_and(Hub::is_leased) {
                 lock(&shared.replies).push(origin, verdict, &self.reply);
             } else {
                 self.replies.push(origin, verdict, &self.reply);

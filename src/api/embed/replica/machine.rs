@@ -163,6 +163,16 @@ pub trait StateMachine: Send + 'static {
         work();
     }
 
+    /// Whether the wakers of calls run a program's callbacks. Then only the replica's thread hands out replies,
+    /// each before the next command, so that the callbacks neither overlap nor pass each other.
+    #[doc(hidden)]
+    fn has_callbacks() -> bool
+    where
+        Self: Sized,
+    {
+        false
+    }
+
     /// Whether `apply`, `on_timer` and `digest` never wait, and may run in any thread. A [node](crate::Node)
     /// then runs them in its reactor, which makes calls quicker. While they run, the node does not vote.
     /// They must not use the node or its client, which return [`crate::Error::Reentrant`].
