@@ -2,9 +2,9 @@
 # measure.sh [--all] DIR: writes the tables and plots of docs/reference/performance.md into DIR.
 # It needs root for its network namespaces. Leave the machine idle meanwhile.
 #
-# By default it measures calls, streaming, options, failover and catch-up. That takes about twelve
-# minutes after the builds. --all measures the whole page in half an hour. It needs valgrind, wrk,
-# iptables and Python's venv, and it downloads etcd, NATS and PySyncObj.
+# By default it measures calls, streaming, options, failover and catch-up. --all measures the whole page,
+# in about half an hour after the builds. It needs wrk, iptables and Python's venv, and it downloads etcd,
+# NATS and PySyncObj.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 root=$(dirname "$here")
@@ -22,16 +22,11 @@ fi
 mkdir -p "$1"
 results=$(readlink -f "$1")
 
-cargo_in_root() { (cd "$root" && CARGO_TARGET_DIR=$target cargo "$@"); }
-
 if [[ $wants_all ]]; then
-    for tool in valgrind wrk iptables python3; do
+    for tool in wrk iptables python3; do
         PATH=$PATH:/usr/sbin:/sbin command -v "$tool" >/dev/null || { echo "measure.sh: $tool is missing; install it" >&2 && exit 2; }
     done
-    cargo_in_root build --release --workspace --exclude paxos-tests
-    cargo_in_root bench -p paxos-tests --bench typed --bench services --no-run # This also builds the harness.
-    # Link-time optimization would hide which function an instruction belongs to.
-    CARGO_PROFILE_RELEASE_LTO=off target=$target/without-lto cargo_in_root build --release -p paxos-tests --features system --bin counts
+    (cd "$root" && cargo build --release --target-dir "$target" -p paxos -p paxos-python)
     python3 -m venv --clear "$target/measure"
     "$target/measure/bin/pip" install --quiet --disable-pip-version-check pysyncobj
     BUILT=$target/release "$suite/python/assemble.sh" "$target"/measure/lib/python*/site-packages
@@ -40,11 +35,15 @@ elif [[ -z ${PAXOS_BIN-} ]]; then
 fi
 export PAXOS_BIN=${PAXOS_BIN:-$target/release/paxos}
 
-# bench NAME ARGUMENT...
-bench() {
-    echo "paxos bench ${*:2}" | tee "$results/$1.txt"
-    "$PAXOS_BIN" -q bench "${@:2}" >>"$results/$1.txt"
+failures=()
+# section NAME COMMAND...: records a failure instead of exiting, so later sections still run.
+section() {
+    echo "${*:2}" | tee "$results/$1.txt"
+    "${@:2}" >>"$results/$1.txt" 2>&1 || failures+=("$1")
 }
+
+# bench NAME ARGUMENT...
+bench() { section "$1" "$PAXOS_BIN" -q bench "${@:2}"; }
 
 { git -C "$here" describe --always --dirty || true; uname -sr; nproc; grep -m 1 'model name' /proc/cpuinfo; } >"$results/machine.txt"
 # A busy host lowers the figures of a virtual machine, so the results include the steal time.
@@ -54,9 +53,11 @@ note_steal_time() {
         END { printf "steal time: %.0f %%\n", all ? 100 * steal / all : 0 }' <<<"$ticks_at_start"$'\n'"$(head -n 1 /proc/stat)" >>"$results/machine.txt"
 }
 trap note_steal_time EXIT
-"$suite/peers/calls.sh" --only production,stalls --rounds 11 >"$results/production.md"
-"$suite/peers/calls.sh" --only production --rounds 11 --disk 1000 --round-trip 200 >"$results/simulated-disks.md"
-"$suite/peers/calls.sh" --only calls,floor,streaming,slow-disk,idle --plot "$results/calls.svg" >"$results/calls.md"
+simulated=(--only production --disk 1000 --round-trip 200)
+section production "$suite/peers/calls.sh" --only production,stalls --rounds 11
+section simulated-disks "$suite/peers/calls.sh" "${simulated[@]}" --rounds 11
+section calls "$suite/peers/calls.sh" --only calls,idle --systems multicast,omnipaxos,openraft --at leader \
+    --plot "$results/calls.svg"
 
 short=(--runs 3 --duration 1 --no-raw)
 bench volatile "${short[@]}" --size 64,1024,32768 --reserve 1GiB
@@ -72,31 +73,18 @@ bench link link --runs 3 --duration 2
 bench link-unicast link --runs 3 --duration 2 --unicast
 bench failover failover --kills 10
 bench catch-up catch-up --runs 3 --rate 200000
-[[ $wants_all ]] || exit 0
 
-failures=()
-# section NAME COMMAND...: records a failure instead of exiting, so later sections still run.
-section() {
-    echo "${*:2}" | tee "$results/$1.txt"
-    "${@:2}" >>"$results/$1.txt" 2>&1 || failures+=("$1")
-}
-
-# The benchmark fails if it misses its goal, but its figures are still valid.
-# shellcheck disable=SC2317,SC2329 # called by section
-typed_calls() { cargo_in_root bench -p paxos-tests --bench typed || grep -q 'the goal is missed' "$results/typed.txt"; }
-
-section default-profile "$suite/peers/calls.sh" --default-profile --only calls --systems multicast,omnipaxos --storage volatile --at leader
-section python "$target/measure/bin/python" "$suite/python/compare.py" 7
-section counts env COUNTS_BIN="$target/without-lto/release/counts" "$suite/cost/counts.sh" --causes
-section typed typed_calls
-section keys cargo_in_root bench -p paxos-tests --bench services -- keys
-section members env HARNESS_BIN="$target/release/harness" "$suite/harness/run.sh" members 2
-section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 3 --seconds 2
-# The later sections use the NATS and etcd that compare.sh has unpacked.
-PATH+=:$target/peers-programs/bin:$target/peers-programs/usr/bin
-section fanout "$here/fanout.sh" --runs 3 --results "$results/fanout"
-section crowd env RESULTS="$results/crowd" "$suite/system/run_crowd.sh" "$here" 1000
-section gateway "$suite/gateway/run.sh" bench
-section stalled-readers "$suite/gateway/run.sh" long_limits -k stalled_readers
+if [[ $wants_all ]]; then
+    section default-profile "$suite/peers/calls.sh" --default-profile "${simulated[@]}" --rounds 5
+    section python "$target/measure/bin/python" "$suite/python/compare.py" 7
+    section large-state "$target/measure/bin/python" "$suite/python/large_state.py" 1000000 1
+    section archive env RESULTS="$results/archive" "$suite/cost/run_archive_link.sh" "$here" 40
+    section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 3 --seconds 2
+    # The later sections use the NATS and etcd that compare.sh has unpacked.
+    PATH+=:$target/peers-programs/bin:$target/peers-programs/usr/bin
+    section fanout "$here/fanout.sh" --runs 3 --results "$results/fanout"
+    section crowd env RESULTS="$results/crowd" "$suite/system/run_crowd.sh" "$here" 1000
+    section gateway "$suite/gateway/run.sh" bench
+fi
 for name in "${failures[@]}"; do echo "measure.sh: the section $name has failed; see $results/$name.txt" >&2; done
 ((${#failures[@]} == 0))
