@@ -3,7 +3,7 @@
 # It needs root for its network namespaces. Leave the machine idle meanwhile.
 #
 # By default it measures calls, streaming, options, failover and catch-up. --all measures the whole page,
-# in about half an hour after the builds. It needs wrk, iptables and Python's venv, and it downloads etcd,
+# in about 25 minutes after the builds. It needs wrk, iptables and Python's venv, and it downloads etcd,
 # NATS and PySyncObj.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
