@@ -29,7 +29,7 @@ version=$(sed -n 's/^pub const VERSION: u8 = \([0-9]*\);$/\1/p' "$root/wire/code
 make_next() {
     local copy=$root/target/next
     mkdir -p "$copy"
-    tar -C "$root" --exclude='target*' --exclude='results*' -cf - Cargo.toml Cargo.lock src wire scripts docs README.md LICENSE-* paxos-tests |
+    tar -C "$root" --exclude='target*' --exclude='results*' -cf - Cargo.toml Cargo.lock src wire scripts docs README.md LICENSE-{APACHE,MIT} paxos-tests |
         tar -C "$copy" -xf -
     sed -i "s/^pub const VERSION: u8 = .*/pub const VERSION: u8 = $((version + 1));/" "$copy/wire/codec/header.rs"
     sed -i '0,/^version = .*/s//version = "99.0.0"/' "$copy/Cargo.toml"
