@@ -27,6 +27,28 @@ fn the_ballot_that_a_rejoining_acceptor_causes_delays_no_burst() {
     });
 }
 
+/// The leader's next 1a overtakes the request for a fence on its way to acceptor 2.
+#[test]
+fn an_acceptor_rejoins_over_a_slow_link_to_a_helper() {
+    let losses = [
+        ("3 acceptors", "restart acceptor 3"),
+        ("nodes 1 2 3; 3 durable acceptors", "restart acceptor 3 with an empty disk"),
+        ("there is no multicast; nodes 1 2 3; 3 durable acceptors", "restart acceptor 3 with an empty disk"),
+        ("5 acceptors", "crash acceptor 5; restart acceptor 3"),
+    ];
+    for (cluster, loss) in losses {
+        for delay in [3, 20, 150] {
+            let slow_link = format!("release; hold join from acceptor 3 to acceptor 2; pass {delay}ms; ");
+            run(&format!(
+                "{cluster}; 3 proposers; 1 learner; client 8 submits 5 values; expect all delivered within 5s; \
+                 pass 10s; begin counting; client 9 submits 200 values at 100/s; {loss}; {} \
+                 expect acceptors whole within 1ms; expect all delivered within 1ms; expect at most 10 campaigns",
+                slow_link.repeat(4000 / delay)
+            ));
+        }
+    }
+}
+
 #[test]
 fn acceptors_that_lose_their_memory_one_after_the_other_under_load_lose_no_value() {
     sweep(4, |seed| {

@@ -4,7 +4,7 @@
 //! here decide only when the proposer campaigns, sends and asks:
 //!
 //! - [`follower`]: follows a leader, and judges whether that one serves the clients and learners.
-//! - [`candidate`]: runs phase 1.
+//! - [`candidate`]: runs phase 1. `fences` delays it while an acceptor rejoins.
 //! - [`leader`]: takes values through phase 2. `resend` and `repair` send again what others miss.
 //! - [`controls`], [`levels`], [`retention`]: raise the level, and record what replicas have saved.
 //! - [`forwarding`]: sends clients on after a migration.
@@ -22,6 +22,7 @@ mod askers;
 mod candidate;
 mod controls;
 mod disk_patience;
+mod fences;
 mod fitness;
 mod follower;
 mod forwarding;

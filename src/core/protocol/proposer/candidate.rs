@@ -5,6 +5,7 @@ use super::super::outbox::{Outbox, To};
 use super::super::random::Random;
 use super::super::safety::proposals::{Preparation, PromiseNews};
 use super::super::safety::ranges::RangeSet;
+use super::fences::FenceBackoff;
 use super::{CAMPAIGN, HeardAcceptor, Nanos, Proposer, RETRANSMIT};
 use crate::limits::MS;
 use core::net::SocketAddr;
@@ -37,6 +38,7 @@ pub(super) struct CampaignState {
     /// of the last one; and when it last did.
     failures: u32,
     failed_at: Nanos,
+    pub fences: FenceBackoff,
     /// How often promises were asked for in this campaign.
     asks: u32,
     /// Batches of instances below were asked for in this span.
@@ -58,6 +60,7 @@ impl CampaignState {
             starts_at: 0,
             failures: 0,
             failed_at: 0,
+            fences: FenceBackoff::default(),
             asks: 0,
             fetched_until: 0,
             progress: 0,
@@ -74,14 +77,10 @@ impl CampaignState {
         now.saturating_sub(self.progress) > STALE && self.timeouts.1 >= STALE_TIMEOUTS
     }
 
-    /// Puts the next campaign off, unless a `fence` ended this one. Two proposers that depose each
-    /// other again and again wait longer each time.
-    pub fn put_off(&mut self, now: Nanos, suspect: Nanos, fence: bool) {
+    /// Puts the next campaign off. Two proposers that depose each other again and again wait longer
+    /// each time.
+    pub fn put_off(&mut self, now: Nanos, suspect: Nanos) {
         let wait = self.random.between(5 * MS, 30 * MS);
-        if fence {
-            self.starts_at = now;
-            return;
-        }
         self.failures = if now < self.failed_at + suspect { (self.failures + 1).min(6) } else { 0 };
         self.failed_at = now;
         self.starts_at = now + (wait << self.failures);

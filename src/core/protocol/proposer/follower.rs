@@ -46,7 +46,7 @@ impl Proposer {
 
     /// An acceptor or another leader showed this ballot. If that ends this proposer's own ballot,
     /// it follows. A `fence` is no rival, only an acceptor that comes back, so the proposer may try
-    /// again at once.
+    /// again sooner.
     pub(super) fn outranked(&mut self, now: Nanos, by: Ballot, fence: bool, out: &mut Outbox) {
         if !self.proposals.outranked(by) {
             return;
@@ -56,7 +56,12 @@ impl Proposer {
             true => Notice::Fenced { acceptor: by.proposer(), own },
             false => Notice::Deposed { own, by },
         });
-        self.candidate.put_off(now, self.setup.suspect, fence);
+        let (candidate, suspect) = (&mut self.candidate, self.setup.suspect);
+        if fence {
+            candidate.starts_at = now + candidate.fences.wait_after(by, &self.acceptors.set, suspect);
+        } else {
+            candidate.put_off(now, suspect);
+        }
         self.give_way(now, out);
         if !fence {
             self.election.claims(now, by);
@@ -65,7 +70,7 @@ impl Proposer {
 
     /// Gives up the lead, or a campaign, and lets others try first.
     pub(super) fn step_down(&mut self, now: Nanos, out: &mut Outbox) {
-        self.candidate.put_off(now, self.setup.suspect, false);
+        self.candidate.put_off(now, self.setup.suspect);
         self.give_way(now, out);
     }
 
