@@ -4,7 +4,7 @@ use super::Checked;
 use crate::failure::hold;
 use paxos_core::limits::{AHEAD_MAX, MS};
 use paxos_core::protocol::Nanos;
-use wire::{Packet, Phase2a, ProcessId};
+use wire::{Ballot, Body, Packet, Phase2a, ProcessId};
 
 /// A leader proposes no further beyond its watermark than an acceptor accepts.
 ///
@@ -34,12 +34,48 @@ impl Pace {
     /// # Errors
     /// When that is a storm.
     pub fn send(&mut self, now: Nanos, packet: &Packet<'_>) -> Checked {
+        hold!(self.count(now) <= SENDS_MAX, Bounds, "{packet}: sent {SENDS_MAX} times in a second");
+        Ok(())
+    }
+
+    /// Counts one more, and returns the count of this second.
+    fn count(&mut self, now: Nanos) -> u32 {
         let second = (now / (1000 * MS)) as u32;
         if second != self.second {
             (self.second, self.sends) = (second, 0);
         }
         self.sends += 1;
-        hold!(self.sends <= SENDS_MAX, Bounds, "{packet}: sent {SENDS_MAX} times in a second");
+        self.sends
+    }
+}
+
+/// How quickly processes outbid each other. A duel makes so many packets that a run would take hours
+/// to reach its next expectation.
+#[derive(Default)]
+pub struct BallotPace {
+    highest: Ballot,
+    pace: Pace,
+}
+
+/// A deposed proposer waits at least 5 ms, so more new ballots in a second are a duel without backoff.
+const BALLOTS_MAX: u32 = 200;
+
+impl BallotPace {
+    /// Counts the packet if it asks for the promise of a new ballot.
+    ///
+    /// # Errors
+    /// When ballots rise too quickly.
+    pub fn sent(&mut self, now: Nanos, packet: &Packet<'_>) -> Checked {
+        let ballot = match packet.body {
+            Body::Phase1a(body) => body.ballot.get(),
+            Body::Join(body) => body.ballot.get(),
+            _ => return Ok(()),
+        };
+        if ballot > self.highest {
+            self.highest = ballot;
+            let count = self.pace.count(now);
+            hold!(count <= BALLOTS_MAX, Bounds, "{packet}: the ballot rose {count} times in a second");
+        }
         Ok(())
     }
 }
@@ -59,7 +95,19 @@ mod tests {
     use super::super::forge::{self, acceptor, broken, proposer, seen};
     use super::*;
     use crate::failure::Rule;
-    use wire::Body;
+    use wire::Phase1a;
+
+    #[test]
+    fn ballots_that_rise_without_a_pause_are_a_violation() {
+        let mut pace = BallotPace::default();
+        let mut asks = |round: u32| {
+            let body = Phase1a { ballot: forge::ballot(round.into(), 1).into(), from: 0.into() };
+            seen(&forge::packet(proposer(1), 0, &body, &[]), |packet| pace.sent(0, packet))
+        };
+        (1..=BALLOTS_MAX).for_each(|round| asks(round).unwrap());
+        asks(BALLOTS_MAX).expect("a repeated ballot does not count");
+        assert_eq!(broken(asks(BALLOTS_MAX + 1)), Rule::Bounds);
+    }
 
     #[test]
     fn a_packet_that_is_sent_again_and_again_is_a_violation() {

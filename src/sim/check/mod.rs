@@ -70,6 +70,7 @@ pub struct CheckedLog {
     pub batches: Batches,
     pub delivery: Delivery,
     controls: ChosenControls,
+    ballots: bounds::BallotPace,
     pub epochs: epochs::Epochs,
     /// By the id and the [`wire::ListedNode::since`] of a node.
     records: BTreeMap<(u16, u32), VotingRecord>,
@@ -244,6 +245,7 @@ impl Checker {
         }
         let id = packet.header.log.get();
         let at = self.place(id);
+        self.logs[at].ballots.sent(now, packet)?;
         // After a migration, a replica that starts from its snapshot names the old log in the new cluster.
         if packet.sender.role == Role::Acceptor {
             self.logs[at].cluster = packet.header.cluster.get();
