@@ -133,6 +133,15 @@ mod tests {
     }
 
     #[test]
+    fn an_acceptor_that_waits_despite_enough_helpers_names_a_remedy() {
+        let waiting =
+            |blank, helpers| Notice::StillBlank { others: 2, blank, helpers, needed: 2, with_past: None };
+        assert!(waiting(0, 2).to_string().contains("raise `suspect`"));
+        assert!(waiting(0, 1).to_string().ends_with("have answered"));
+        assert!(waiting(1, 2).to_string().contains("`paxos recover`"), "a helper has lost its log since");
+    }
+
+    #[test]
     fn warnings_without_an_end_do_not_pile_up() {
         let mut log = NoticeLog::default();
         for client in 0..100 {

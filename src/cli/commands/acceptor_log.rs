@@ -204,7 +204,8 @@ fn json(report: &ScanReport, findings: &[Finding]) -> Value {
 
 /// `acceptor 1 of cluster 0a1b2c3d: 9 records in 1 segment, 0.1 MiB, 4 frames; clean`
 fn summary(report: &ScanReport) -> String {
-    let owner = report.owner.map_or("nobody yet".to_string(), |owner| owner.to_string());
+    let nobody = if report.is_clean() { "nobody yet" } else { "unknown acceptor" };
+    let owner = report.owner.map_or(nobody.to_string(), |owner| owner.to_string());
     let verdict = match report {
         report if report.is_clean() => "clean",
         report if report.lost() => "records are lost, so the acceptor would start with an empty log",

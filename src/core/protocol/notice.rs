@@ -449,6 +449,11 @@ impl fmt::Display for Notice {
             Notice::StillBlank { others: 1.., blank: 0, helpers: 0, .. } => f.write_str(
                 "this acceptor still has no log and cannot vote, because no other acceptor has answered",
             ),
+            Notice::StillBlank { others, blank, helpers, needed, .. } if helpers >= needed && blank + needed <= others => f.write_str(
+                "this acceptor still has no log and cannot vote, although enough acceptors have offered \
+                 their help. Check that they still run and can write. If a link to one of them is slow, \
+                 raise `suspect` on all servers to more than twice its round trip",
+            ),
             Notice::StillBlank { blank: 0, helpers, needed, with_past: None, .. } => write!(
                 f,
                 "this acceptor still has no log and cannot vote: {helpers} of the {needed} acceptors that \

@@ -100,6 +100,18 @@ fn a_loss_is_told_with_what_it_means() {
 }
 
 #[test]
+fn a_log_without_its_header_is_not_called_unused() {
+    let directory = tempdir().unwrap();
+    drop(log(&directory));
+    let path = directory.path().join("00000001.log");
+    let mut bytes = fs::read(&path).unwrap();
+    bytes[..512].fill(0);
+    fs::write(&path, bytes).unwrap();
+    let (clean, text) = verified(&directory);
+    assert!(!clean && text.contains("\nunknown acceptor: "), "{text}");
+}
+
+#[test]
 fn a_dump_has_a_line_for_each_record_from_an_instance_on() {
     let directory = tempdir().unwrap();
     drop(log(&directory));
