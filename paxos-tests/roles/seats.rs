@@ -52,6 +52,18 @@ fn a_change_needs_no_link_between_acceptors() {
     });
 }
 
+/// The seal names the successor's former life, so it is blank in the next epoch, and writes no list there.
+#[test]
+fn a_successor_that_lost_its_disk_passes_the_seal_only_with_a_durable_log() {
+    for network in NETWORKS {
+        run(&format!(
+            "{network} {QUICK} {THREE} node 3 is replaced; expect the members changed within 2s; node 3 joins; \
+             wait for 2a at most 1s; the other host of node 3 loses its disk; crash acceptor 2; \
+             disk of acceptor 3 takes 20ms; pass 2s; revive acceptor 2; expect 3 voters within 5s; {SERVES}"
+        ));
+    }
+}
+
 #[test]
 fn a_seal_does_not_wait_for_instances_that_only_unheard_acceptors_hold() {
     for network in NETWORKS {

@@ -27,6 +27,9 @@ impl<M> Node<M> {
             && let tenancy = acceptor.tenancy(slot.driver.out.is_durable())
             && tenancy != self.tenancy
             && slot.driver.out.is_membership_durable()
+            // An acceptor that becomes blank in a new epoch records no list. It may still have counted its own
+            // unwritten instances for the seal.
+            && (acceptor.state().membership().is_member() || !slot.driver.out.is_ahead_of_disk())
         {
             self.share_tenancy(now, tenancy, acceptor.state().membership().list());
             tenancy.tell(slot.driver.host_mut());
