@@ -65,6 +65,20 @@ fn a_successor_that_lost_its_disk_passes_the_seal_only_with_a_durable_log() {
 }
 
 #[test]
+fn a_removal_does_not_count_on_a_voter_that_trimming_has_overtaken() {
+    for network in NETWORKS {
+        // Acceptor 2 falls behind while the leader waits for the reports of the links.
+        run(&format!(
+            "{network} {QUICK} checkpoints every 16 instances; acceptors keep 30 KiB; segments of 32 KiB; {THREE} \
+             {HANDS_LEAD} acceptors hear no acceptors; node 1 is removed; wait for request at most 1s; pass 20ms; \
+             acceptor 2 hears no 2a; acceptor 2 hears no value; client 31 submits 200 values of 1400 bytes; \
+             expect clients done within 300ms; acceptor 2 hears again; pass 2s; {SERVES}; heal; \
+             expect the members changed within 9s"
+        ));
+    }
+}
+
+#[test]
 fn a_seal_does_not_wait_for_instances_that_only_unheard_acceptors_hold() {
     for network in NETWORKS {
         // The leader accepts the removal by a report that is a hundred instances old.

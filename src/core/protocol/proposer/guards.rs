@@ -49,9 +49,12 @@ impl Proposer {
         {
             return Some(ChangeRefusal::Silent { id });
         }
+        // A voter may have fallen behind since. If it hears no other acceptor, the leader can fetch instances
+        // for it, but no checkpoint.
+        let needed = inquiry.decided_until.max(self.survey.kept_from()).max(self.wanted_trim(now));
         let is_sound = |host: HostId| {
             self.answer(host.id, inquiry)
-                .is_some_and(|report| report.has_space && report.holds_until >= inquiry.decided_until)
+                .is_some_and(|report| report.has_space && report.holds_until >= needed)
         };
         let after = self.quorums(now, list, is_sound, !self.has_seats(present));
         if list.needs_seal() && after.tolerance().is_none() {
@@ -133,14 +136,19 @@ impl Proposer {
         alone.or((!list.votes(me)).then_some(me))
     }
 
+    /// The instance up to which some acceptor will trim once the replicas have saved.
+    fn wanted_trim(&self, now: Nanos) -> u64 {
+        self.recent_pressures(now).map(|pressure| pressure.wanted.get()).max().unwrap_or(0)
+    }
+
     /// Whether a service would lose its state with this node. If the node `runs`, another replica must answer now,
     /// because the disk of a recorded save may be gone.
     fn has_last_state(&self, now: Nanos, leaver: u16, runs: bool) -> bool {
         let saved = &self.proposals.sessions().saved;
-        let kept_from = self.survey.acceptors.iter().map(|report| report.kept_from).max().unwrap_or(0);
+        let kept_from = self.survey.kept_from();
         // Until the list is decided, acceptors may trim up to the leaver's position, and an undecided entry may raise
         // that. They trim past another state only at four times `keep`, so a state within `keep` has a margin.
-        let wanted = self.recent_pressures(now).map(|pressure| pressure.wanted.get()).max().unwrap_or(0);
+        let wanted = self.wanted_trim(now);
         let may_rise = self.frontier() < self.leader.controls.proposed_until;
         saved.services().any(|service| {
             saved.of(service).find(|(replica, _)| *replica == leaver).is_some_and(|(_, own)| {

@@ -81,6 +81,11 @@ impl NodeSurvey {
         self.acceptors.iter().find(|report| report.host == host)
     }
 
+    /// Some acceptor has trimmed the instances below.
+    pub fn kept_from(&self) -> u64 {
+        self.acceptors.iter().map(|report| report.kept_from).max().unwrap_or(0)
+    }
+
     pub fn hears_replica(&mut self, now: Nanos, id: u16, report: &ServiceReport) {
         if tolerance::of_service([&report.replica]).is_some() {
             self.replicas.retain(|(known, _, at)| *known != id && now < at + REPLICA_SILENCE);
