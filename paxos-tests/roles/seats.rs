@@ -220,6 +220,19 @@ fn without_a_member_list_an_outdated_copy_at_another_address_still_ends() {
 }
 
 #[test]
+fn a_clone_relays_no_proposals() {
+    for id in [1, 2] {
+        run(&format!(
+            "{} {QUICK} {THREE} {HANDS_LEAD} crash acceptor {id}; the other host of node {id} is a clone; \
+             revive acceptor {id}; {SERVES}; pass 1s; crash acceptor {id}; pass 1s; acceptor {id} hears no acceptors; \
+             the other host of node {id} starts; pass 1s; client 31 submits 300 values of 1400 bytes; \
+             expect clients done within 2s; heal; expect the other host of node {id} ended within 2s",
+            NETWORKS[1]
+        ));
+    }
+}
+
+#[test]
 fn a_clone_that_hears_no_majority_waits() {
     run(&format!(
         "{} {QUICK} {THREE} {HANDS_LEAD} crash acceptor 1; the other host of node 1 is a clone; revive acceptor 1; \

@@ -345,8 +345,9 @@ impl Roster {
             }
             Body::Relay(relay, to) if packet.has(flags::ASK) => {
                 self.meet(now, to, out);
-                // Nobody can have values sent to strangers.
-                if to.iter().all(|one| self.knows(one.at())) {
+                // Nobody can have values sent to strangers. A possible clone must not stand between the
+                // leader and a voter.
+                if !out.host().may_lack_seat && to.iter().all(|one| self.knows(one.at())) {
                     self.forwarding.asked(now, (sender, address), relay, to, out);
                 }
             }

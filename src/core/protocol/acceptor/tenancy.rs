@@ -31,6 +31,7 @@ impl Tenancy {
     /// Makes it known to one role.
     pub fn tell(&self, host: &mut HostFacts) {
         host.home_log = self.home_log;
+        host.may_lack_seat = self.must_wait;
         host.is_listed = self.home_log != 0 && self.listing.is_some_and(|listing| listing.version > 0);
     }
 }

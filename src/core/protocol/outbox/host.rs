@@ -27,6 +27,8 @@ pub struct HostFacts {
     pub home_log: u32,
     /// The member list of that log has a place for the acceptor.
     pub is_listed: bool,
+    /// The id of its node may belong to another host.
+    pub may_lack_seat: bool,
     /// The recoveries that were begun on the acceptor's disk, and that its log could not record.
     pub recoveries: Vec<Supersession>,
     /// The acceptor's disk has no space for another segment.
@@ -67,6 +69,7 @@ impl HostFacts {
             whereabouts: None,
             home_log: 0,
             is_listed: false,
+            may_lack_seat: false,
             recoveries: Vec::new(),
             is_disk_full: false,
             is_disk_low: false,
