@@ -289,3 +289,14 @@ fn a_candidate_that_reads_the_log_stops_asking_an_acceptor_that_has_died() {
          wait for fetch at most 2s; crash acceptor 2; client 2 submits 1 value; expect clients done within 1s",
     );
 }
+
+#[test]
+fn an_idle_leader_does_not_blame_its_firewall_for_a_client_that_was_served_late() {
+    for wait in [1200, 1400] {
+        run(&format!(
+            "suspicion after 400ms; 3 acceptors; 2 proposers; 1 learner; pass 2s; begin counting; clients hear no ack; \
+             client 1 submits 5 values; pass {wait}ms; heal; expect all delivered within 1s; pass 3s; \
+             expect at most 0 campaigns"
+        ));
+    }
+}

@@ -50,7 +50,8 @@ pub(super) enum Service {
 }
 
 pub(super) struct Askers {
-    patience: Nanos,
+    /// How long somebody may wait before the service counts as slow.
+    pub patience: Nanos,
     askers: heapless::Vec<Asker, ASKERS_MAX>,
     /// A bit for the low byte of each id that has asked since that time.
     seen: ([u128; 2], Nanos),
