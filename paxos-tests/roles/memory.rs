@@ -333,3 +333,14 @@ fn an_acceptor_whose_life_is_over_is_not_whole_before_it_hears_that() {
          acceptor 2 hears no over; pass 1s; after 1s acceptor 2 hears again; expect acceptors whole within 60s; \
          acceptor 1 is cut off; client 2 submits 9 values; expect all delivered within 20s");
 }
+
+/// Acceptor 2 hears of the new log late, and writes without a pause until acceptor 1 has voted.
+#[test]
+fn a_founder_that_is_busy_writing_does_not_count_as_lost() {
+    run_seed(
+        179_875_582_300_949,
+        "waits end after 1500 events; within what is claimed; there is no multicast; nodes 1 2 3; suspicion after \
+         400ms; packets are sealed; clocks drift 5%; 3 durable acceptors; 3 replicas; wait for found at most 1s; \
+         acceptor 1 is cut off; wait 6s; restart acceptor 3; wait 700ms; heal; expect acceptors whole within 60s",
+    );
+}

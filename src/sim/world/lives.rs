@@ -166,12 +166,22 @@ impl World {
         }
     }
 
-    /// Notes whether an acceptor still has its memory.
+    /// Notes whether an acceptor has accepted something, and whether it still has its memory.
     pub(super) fn account(&mut self, role: RoleView<'_>) -> Checked {
+        self.may_have_begun(self.acceptor_at(role.me).and(Some(role)));
+        self.account_memory(role)
+    }
+
+    /// A founder has a memory once its disk names the log, even if it writes without a pause from then on.
+    pub(super) fn account_founder(&mut self, role: RoleView<'_>) -> Checked {
+        let is_known = !self.budget.has_begun() && role.driver.out.is_membership_durable();
+        if is_known { self.account_memory(role) } else { Ok(()) }
+    }
+
+    fn account_memory(&mut self, role: RoleView<'_>) -> Checked {
         let (Actor::Acceptor(acceptor), Some(at)) = (role.actor, self.acceptor_at(role.me)) else {
             return Ok(());
         };
-        self.may_have_begun(Some(role));
         // Who founded another log while nothing had been chosen anywhere has yet to join this one.
         let (own, current) = (acceptor.log_id(), self.checker.current().id);
         let elsewhere = current != 0 && own != current && !self.checker.is_suspended();

@@ -218,6 +218,9 @@ impl World {
         self.note_submissions(process);
         for role in READ_ORDER {
             let is_writing = role == Role::Acceptor && process.is_acceptor_ahead();
+            if let Some(acceptor) = process.role(role).filter(|_| is_writing && !process.io.host.is_other) {
+                self.account_founder(acceptor)?;
+            }
             if process.io.role(role).is_some_and(|state| state.is_unchecked)
                 && !is_writing
                 && !process.io.host.is_copy
