@@ -190,6 +190,14 @@ fn of_two_recovered_survivors_the_later_one_stays() {
 }
 
 #[test]
+fn a_former_node_with_a_damaged_log_ends_too() {
+    let damage =
+        "client 30 submits 50 values of 1400 bytes; pass 1s; restart acceptor 3 with 1 flipped bit; pass 1s;";
+    let recovered = RECOVERED.replace("pass 1s;", damage);
+    run(&format!("{} {QUICK} {recovered} {RETURN} {BOTH_END} {SERVES}", NETWORKS[1]));
+}
+
+#[test]
 fn clones_end_whether_their_originals_run_or_not() {
     let clones: String = (1..=3)
         .map(|id| {

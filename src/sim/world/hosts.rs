@@ -256,13 +256,13 @@ impl World {
         self.stop_everything()?;
         let (mut former, nodes) = (Vec::new(), self.current_file());
         for node in nodes.iter().filter(|node| node.id != survivor) {
-            let (mut host, mut disk) = (self.host_for(node.id, true), self.storage.take(node.id)?);
+            let (mut host, mut detached) = (self.host_for(node.id, true), self.storage.take(node.id)?);
             if rival == Some(node.id) {
-                (disk.0, host.recovery) = self.fork_alone(node.clone(), Some(&nodes))?;
+                (detached.disk, host.recovery) = self.fork_alone(node.clone(), Some(&nodes))?;
                 (host.file, host.names_founders) = (vec![node.clone()], true);
                 self.count("two survivors recovered");
             }
-            former.push((node.id, host, disk));
+            former.push((node.id, host, detached));
         }
         self.members.founders = Some((self.cluster, self.founders().to_vec()));
         self.acceptors = vec![survivor];

@@ -86,14 +86,19 @@ impl Storage {
     }
 
     /// Returns a copy of the disk of an acceptor that is down, and takes the record of what it holds.
-    pub(super) fn take(&mut self, id: u16) -> Result<(Disk, Shadow), Failure> {
-        Ok((self.shelved(id)?.clone(), self.shadows.remove(&id).unwrap_or_default()))
+    pub(super) fn take(&mut self, id: u16) -> Result<DetachedDisk, Failure> {
+        Ok(DetachedDisk {
+            disk: self.shelved(id)?.clone(),
+            shadow: self.shadows.remove(&id).unwrap_or_default(),
+            damaged: self.damaged.get(&id).copied(),
+        })
     }
 
     /// Gives a host what [`Storage::take`] has returned.
-    pub(super) fn give(&mut self, key: u16, (disk, shadow): (Disk, Shadow)) {
+    pub(super) fn give(&mut self, key: u16, DetachedDisk { disk, shadow, damaged }: DetachedDisk) {
         self.disks.insert(key, disk);
         self.shadows.insert(key, shadow);
+        self.damaged.extend(damaged.map(|is_fresh| (key, is_fresh)));
     }
 
     /// The disks of two hosts change places.
@@ -117,6 +122,13 @@ impl Storage {
         self.shadows.extend(self.shadows.get(&from).map(|shadow| (to, shadow.clone())));
         self.damaged.extend(self.damaged.get(&from).map(|is_fresh| (to, *is_fresh)));
     }
+}
+
+/// A disk on its way to another key, with what [`Storage`] knows about it.
+pub(super) struct DetachedDisk {
+    pub disk: Disk,
+    shadow: Shadow,
+    damaged: Option<bool>,
 }
 
 /// A disk that is not mounted, and what it holds for good.
