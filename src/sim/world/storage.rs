@@ -124,7 +124,7 @@ impl Storage {
     }
 }
 
-/// A disk on its way to another key, with what [`Storage`] knows about it.
+/// A disk that moves to another host, with what [`Storage`] knows about it.
 pub(super) struct DetachedDisk {
     pub disk: Disk,
     shadow: Shadow,

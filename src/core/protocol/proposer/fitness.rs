@@ -143,7 +143,7 @@ impl Proposer {
 
     /// A follower says that clients ask in vain. A leader that hears no client at all is deaf.
     pub(super) fn clients_wait(&mut self, now: Nanos, out: &mut Outbox) {
-        // The follower goes on saying so for a while after the last client was served.
+        // A follower still reports a waiting client for a second after its last request.
         if self.leads() && now.saturating_sub(self.leader.client_heard) >= self.follower.askers.patience {
             self.become_unfit(now, Notice::Deaf, out);
             if !self.should_lead(now) {

@@ -49,8 +49,8 @@ impl Proposer {
         {
             return Some(ChangeRefusal::Silent { id });
         }
-        // A voter may have fallen behind since. If it hears no other acceptor, the leader can fetch instances
-        // for it, but no checkpoint.
+        // A voter may have fallen behind since the command began. If it hears no other acceptor,
+        // the leader can fetch instances for it, but no checkpoint.
         let needed = inquiry.decided_until.max(self.survey.kept_from()).max(self.wanted_trim(now));
         let is_sound = |host: HostId| {
             self.answer(host.id, inquiry)

@@ -81,7 +81,7 @@ impl NodeSurvey {
         self.acceptors.iter().find(|report| report.host == host)
     }
 
-    /// Some acceptor has trimmed the instances below.
+    /// The highest instance up to which an acceptor has trimmed its log.
     pub fn kept_from(&self) -> u64 {
         self.acceptors.iter().map(|report| report.kept_from).max().unwrap_or(0)
     }
