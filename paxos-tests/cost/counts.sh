@@ -19,7 +19,7 @@ if [[ $mode == --check || $mode == --record ]]; then
     [[ $mode == --record || -f $baseline ]] || die "$baseline is missing; write it with --record"
     set -- 1x64 256x64 256x1024
 elif [[ -z ${COUNTS_BIN-} ]]; then
-    (cd "$suite" && cargo build --release --features system --bin counts)
+    (cd "$suite" && cargo build --release --workspace --bin counts)
     export COUNTS_BIN=$suite/../target/release/counts
 fi
 [[ $mode != --causes ]] || shift

@@ -2,12 +2,9 @@
 # The build that all tests share. Sourced, never run. It has debug assertions, and goes into target/debug.
 
 workspace=$(readlink -f "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..")
-test_build=("CARGO_TARGET_DIR=$workspace/target" CARGO_INCREMENTAL=0 CFLAGS=-O0 CARGO_PROFILE_DEV_DEBUG=0
-    CARGO_PROFILE_DEV_CODEGEN_UNITS=1 "RUSTC_WORKSPACE_WRAPPER=$workspace/paxos-tests/lib/rustc.sh")
-# With the examples, Cargo chooses the same features as for the tests, so no crate is compiled twice.
-build_programs=(cargo build --workspace --profile test --keep-going --lib --bins --examples)
-build_system_programs=(cargo build --workspace --profile test --features paxos-tests/system --example readme
-    --bin harness --bin forge --bin counts --bin ballast)
+# Each command selects the whole workspace, as `cargo test --workspace` does, so no crate is compiled twice.
+shared_build=(--workspace --target-dir "$workspace/target")
+build_programs=(cargo build "${shared_build[@]}" --keep-going --lib --bins --examples)
 lint_rust=$(sed -n 's/^lint-rust-version = "\(.*\)"$/\1/p' "$workspace/Cargo.toml")
 
 # is_lint_rust RUSTC: whether this is the compiler whose warnings fail the tests. Other versions have other lints.
@@ -29,10 +26,7 @@ quick_directory() {
 need_programs() {
     local file is_built=${PAXOS_BIN-}
     for file; do [[ -e $file ]] || is_built=''; done
-    if [[ ! $is_built ]]; then
-        env -C "$workspace" "${test_build[@]}" "${build_programs[@]}" </dev/null >&2 || exit 2
-        (($# == 0)) || env -C "$workspace" "${test_build[@]}" "${build_system_programs[@]}" </dev/null >&2 || exit 2
-    fi
+    [[ $is_built ]] || env -C "$workspace" "${build_programs[@]}" </dev/null >&2 || exit 2
     PAXOS_BIN=$(readlink -m -- "${PAXOS_BIN:-$workspace/target/debug/paxos}")
     WIRE_BIN=$(readlink -m -- "${WIRE_BIN:-${PAXOS_BIN%/*}/wire}")
     export PAXOS_BIN WIRE_BIN

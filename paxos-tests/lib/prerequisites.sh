@@ -23,7 +23,6 @@ prepare_for() {
         return
     fi
     once build_tests
-    if [[ $level != default && ! $quick ]]; then once build_system_programs; fi
     # These steps use the program that users have.
     if [[ $shell || ($level == long && ! $2 =~ cargo_test|shellcheck) ]]; then once build_release; fi
     # A run of all long steps builds these before the first cluster starts, because a build would starve it.
@@ -80,17 +79,12 @@ install_for_release() {
 # One build serves the Rust tests and the shell suite, so each crate is compiled once.
 build_tests() {
     command -v cargo >/dev/null || die "cargo is missing; install Rust, or set PAXOS_BIN and pass --shell"
-    begin_step "build the programs and the tests" "$NO_LIMIT" env "${test_build[@]}" "${build_programs[@]}" --tests
+    begin_step "build the programs and the tests" "$NO_LIMIT" "${build_programs[@]}" --tests
     await_builds
     # The steps run copies, so that another build in this checkout does not change them.
     install -D -t target/tested target/debug/{paxos,wire,libpaxos_c.so,libpaxos_python.so,api,api_0_3}
     ln -sfn ../debug/examples target/tested/examples
     export PAXOS_BIN=$workspace/target/tested/paxos WIRE_BIN=$workspace/target/tested/wire
-}
-
-build_system_programs() {
-    begin_step "build the harness" "$NO_LIMIT" env "${test_build[@]}" "${build_system_programs[@]}"
-    await_builds
 }
 
 build_release() {

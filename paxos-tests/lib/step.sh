@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$workspace/paxos-tests"
 
 cargo_test() {
-    env "${test_build[@]}" cargo test --workspace --no-fail-fast "$@"
+    cargo test "${shared_build[@]}" --no-fail-fast "$@"
 }
 
 # simulate OPTION...: prints its command first, so that the log says how to repeat the seeds.

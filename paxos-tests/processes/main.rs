@@ -1,11 +1,42 @@
 //! Real processes on loopback: what a user sees.
 //!
 //! Each test starts a cluster of its own, on groups of its own, and ends all that it started. The sentences
-//! of the tests are the promises of the README. `cargo test -p paxos-tests --test processes` runs them; half a million
+//! of the tests are the promises of the README. `cargo test --workspace --test processes` runs them; half a million
 //! hostile datagrams instead of twenty thousand come with `PAXOS_SPRAY=500000`, or with `--
 //! --include-ignored`.
 
+mod attack;
+mod bench;
+mod call_groups;
+mod clients;
 mod cluster;
-
-// Every file in this folder is a module. Cargo does not notice a new one until you touch this file.
-automod::dir!("processes");
+mod crashes;
+mod data;
+mod directories;
+mod disk_faults;
+mod embedded;
+mod events;
+mod hostile;
+mod init;
+mod learners;
+mod log_lines;
+mod moves;
+mod nodes;
+mod order;
+mod outsiders;
+mod overload;
+mod ready;
+mod recovery;
+mod releases;
+mod replicas;
+mod retention;
+mod sealed;
+mod sentences;
+mod services;
+mod strangers;
+mod supervised;
+mod survivors;
+mod trace;
+mod typed;
+mod unicast;
+mod watching;

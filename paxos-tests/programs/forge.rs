@@ -1,7 +1,7 @@
 //! Changes one packet of a capture, tag included, so that `wire check` has something to find:
 //!
 //! ```text
-//! cargo run -p paxos-tests --features system --bin forge -- payload run.pcap >forged.pcapng && wire check forged.pcapng
+//! cargo run -p paxos-tests --bin forge -- payload run.pcap >forged.pcapng && wire check forged.pcapng
 //! ```
 //!
 //! `payload`: a 2a that is sent again gets another value the second time. `vote`: a 2b votes for a

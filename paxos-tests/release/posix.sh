@@ -8,10 +8,10 @@ cd "$suite/.."
 n=${1:-2000}
 fresh_results "${RESULTS:-$suite/results-posix}"
 
-# The harness and the simulator would take longer to optimize than to run.
-build=(--locked --target-dir target/posix --features posix --config=profile.dev.package.paxos-{sim,tests}.opt-level=0)
-export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CFLAGS=-O0
-cargo build "${build[@]}" -p paxos -p paxos-tests --features paxos-tests/system --bin paxos --bin harness
+# The simulator would take longer to optimize than to run.
+build=(--locked --target-dir target/posix --features posix --config=profile.dev.package.paxos-sim.opt-level=0)
+export CARGO_INCREMENTAL=0 CFLAGS=-O0
+cargo build "${build[@]}" -p paxos -p paxos-tests --bin paxos --bin harness
 # The harness has replicas of its own, so it must be of this build, too.
 export PAXOS_BIN=$PWD/target/posix/debug/paxos HARNESS_BIN=$PWD/target/posix/debug/harness
 
