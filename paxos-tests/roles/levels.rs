@@ -13,11 +13,11 @@ const FLOOD: &str = "client 2 submits 500 values of 1200 bytes at 1000/s";
 #[test]
 fn a_new_log_has_the_highest_level_that_its_founders_share() {
     sweep(10, |_| {
-        "lose 20%; 3 acceptors; 1 proposer; client 1 submits 1 value; expect level 5 within 30s".into()
+        "lose 20%; 3 acceptors; 1 proposer; client 1 submits 1 value; expect level 6 within 30s".into()
     });
-    for older in [1, 2, 3, 4] {
+    for older in [1, 2, 3, 4, 5] {
         run(&format!(
-            "3 acceptors without 3; programs have level {older}; start acceptor 3; programs have level 5; 1 proposer; \
+            "3 acceptors without 3; programs have level {older}; start acceptor 3; programs have level 6; 1 proposer; \
              1 learner; {USED}; restart acceptor 3; pass 20s; expect level {older} within 0s"
         ));
     }
@@ -27,7 +27,7 @@ fn a_new_log_has_the_highest_level_that_its_founders_share() {
 fn the_level_rises_only_when_no_older_process_is_heard() {
     for (old, (from, to)) in ["acceptor 3", "proposer 2", "learner 2"]
         .into_iter()
-        .flat_map(|old| [(old, (1, 2)), (old, (2, 3)), (old, (3, 4)), (old, (4, 5))])
+        .flat_map(|old| [(old, (1, 2)), (old, (2, 3)), (old, (3, 4)), (old, (4, 5)), (old, (5, 6))])
     {
         run(&format!(
             "programs have level {from}; 3 durable acceptors; 2 proposers; 2 learners; {USED}; programs have level {to}; \
@@ -61,7 +61,7 @@ fn older_processes_that_come_after_the_raise_do_not_stop_the_cluster() {
     {
         run(&format!(
             "3 acceptors; start proposer 2; 1 learner; {USED}; begin counting; programs have level 1; {old}; \
-             programs have level 5; start proposer 3; client 2 submits 100 values at 4/s; \
+             programs have level 6; start proposer 3; client 2 submits 100 values at 4/s; \
              expect clients done within 26s; expect at most {campaigns} campaigns"
         ));
     }

@@ -18,6 +18,8 @@ const PIECE_OF_LEVEL_3: u16 = CONTROL | 5;
 const PIECE_OF_LEVEL_4: u16 = CONTROL | 0x40;
 /// The same at level 5. A program of level 4 knows no type from this one on.
 const PIECE_OF_LEVEL_5: u16 = CONTROL | 0x60;
+/// The same at level 6. A program of level 5 knows no type from this one on.
+const PIECE_OF_LEVEL_6: u16 = CONTROL | 0x70;
 
 /// The [`EntryHeader::ends`] of a piece of a checkpoint. Only programs of the log's level can parse it.
 /// Otherwise an older one could begin at a checkpoint, and skip the entry that raised the level.
@@ -27,13 +29,18 @@ pub fn piece_marker(level: u8) -> u16 {
         level::CONTROLS => CONTROL,
         level::MEMBERS => PIECE_OF_LEVEL_3,
         level::SHAPES => PIECE_OF_LEVEL_4,
-        _ => PIECE_OF_LEVEL_5,
+        level::RECOVERIES => PIECE_OF_LEVEL_5,
+        _ => PIECE_OF_LEVEL_6,
     }
 }
 
 /// Whether an entry with this [`EntryHeader::ends`] is a [`Control`], and no piece of a checkpoint.
 pub fn is_control(ends: u16) -> bool {
-    ends > CONTROL && !matches!(ends, PIECE_OF_LEVEL_3 | PIECE_OF_LEVEL_4 | PIECE_OF_LEVEL_5)
+    ends > CONTROL && !is_piece(ends)
+}
+
+fn is_piece(ends: u16) -> bool {
+    matches!(ends, CONTROL | PIECE_OF_LEVEL_3 | PIECE_OF_LEVEL_4 | PIECE_OF_LEVEL_5 | PIECE_OF_LEVEL_6)
 }
 
 /// The level that a program needs to parse an entry whose `ends` is at least [`CONTROL`].
@@ -44,7 +51,8 @@ pub(crate) fn level_of(ends: u16, fields: &[u8]) -> u8 {
         _ if ends < PIECE_OF_LEVEL_3 => level::CONTROLS,
         _ if ends < PIECE_OF_LEVEL_4 => level::MEMBERS,
         _ if ends < PIECE_OF_LEVEL_5 => level::SHAPES,
-        _ => level::RECOVERIES,
+        _ if ends < PIECE_OF_LEVEL_6 => level::RECOVERIES,
+        _ => level::RULES,
     }
 }
 
@@ -179,8 +187,7 @@ impl Control {
 /// Whether an entry is a well-formed control entry, or a piece of a checkpoint above level 1.
 pub(crate) fn is_well_formed(entry: &Entry<'_>) -> bool {
     (entry.client, entry.incarnation) == (0, CHECKPOINT)
-        && (matches!(entry.ends, CONTROL | PIECE_OF_LEVEL_3 | PIECE_OF_LEVEL_4 | PIECE_OF_LEVEL_5)
-            || Control::of(entry).is_some())
+        && (is_piece(entry.ends) || Control::of(entry).is_some())
 }
 
 fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {

@@ -29,8 +29,10 @@ pub const DOORS: u8 = RECOVERIES;
 pub const SERVICES: u8 = RECOVERIES;
 /// It also lets an acceptor report while it waits for its disk.
 pub const BUSY_DISKS: u8 = RECOVERIES;
+/// The level of release 0.7.
+pub const RULES: u8 = 6;
 /// The highest level that this program supports.
-pub const HIGHEST: u8 = RECOVERIES;
+pub const HIGHEST: u8 = RULES;
 
 /// The highest level that this program shares with the release `major.minor`.
 pub fn of_release(major: u16, minor: u16) -> u8 {
@@ -39,7 +41,8 @@ pub fn of_release(major: u16, minor: u16) -> u8 {
         (0, 3) => CONTROLS,
         (0, 4) => MEMBERS,
         (0, 5) => SHAPES,
-        _ => RECOVERIES,
+        (0, 6) => RECOVERIES,
+        _ => RULES,
     }
 }
 

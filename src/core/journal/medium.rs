@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVEL_5, Trim};
+use super::{FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVEL_5, FORMAT_LEVEL_6, Trim};
 use crate::pure_std::io;
 use wire::Batch;
 
@@ -17,6 +17,8 @@ pub struct Features {
     pub level_4: bool,
     /// Batches of protocol level 5, which release 0.5.0 does not know.
     pub level_5: bool,
+    /// Batches of protocol level 6, which release 0.6.0 does not know.
+    pub level_6: bool,
     /// Batches that release 0.1.0 decided: see [`wire::converted`].
     pub converted: bool,
 }
@@ -30,6 +32,7 @@ impl Features {
             level_3: batch.level() >= wire::level::MEMBERS,
             level_4: batch.level() >= wire::level::SHAPES,
             level_5: batch.level() >= wire::level::RECOVERIES,
+            level_6: batch.level() >= wire::level::RULES,
             converted: wire::converted::is_converted(batch.as_bytes()),
         }
     }
@@ -40,6 +43,7 @@ impl Features {
             level_3: self.level_3 || other.level_3,
             level_4: self.level_4 || other.level_4,
             level_5: self.level_5 || other.level_5,
+            level_6: self.level_6 || other.level_6,
             converted: self.converted || other.converted,
         }
     }
@@ -47,6 +51,7 @@ impl Features {
     /// The format of a log that has these features.
     pub fn format(self) -> u32 {
         match self {
+            Features { level_6: true, .. } => FORMAT_LEVEL_6,
             Features { level_5: true, .. } => FORMAT_LEVEL_5,
             Features { level_4: true, .. } => FORMAT_LEVEL_4,
             Features { level_3: true, .. } => FORMAT_LEVEL_3,

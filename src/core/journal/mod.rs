@@ -94,8 +94,8 @@ pub use report::{Damage, LogFault, LogPosition, Loss, OpenError, ScanReport};
 pub use reuse::{Reuse, Trim};
 pub use scan::{LogEnd, scan};
 pub use segment::{
-    FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVEL_5, format_marker, format_of,
-    is_readable, owner_of,
+    FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVEL_5, FORMAT_LEVEL_6, format_marker,
+    format_of, is_readable, owner_of,
 };
 pub use stamp::Stamp;
 

@@ -62,6 +62,7 @@ impl<M: Medium> Journal<M> {
             level_3: report.level_3,
             level_4: report.level_4,
             level_5: report.level_5,
+            level_6: report.level_6,
             converted: false,
         })?;
         match end {

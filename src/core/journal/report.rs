@@ -30,6 +30,8 @@ pub struct ScanReport {
     pub level_4: bool,
     /// Whether the log has ever stored a batch of protocol level 5.
     pub level_5: bool,
+    /// Whether the log has ever stored a batch of protocol level 6.
+    pub level_6: bool,
     /// The number that seeds the checks, drawn anew for each use of the directory. 0: none yet.
     pub epoch: u64,
     /// Segments that belong to the log. A segment that was made and not used yet does not count.
@@ -198,11 +200,11 @@ impl fmt::Display for OpenError {
                 "this directory holds the log of {found}, but this process is {expected}; name another \
                  directory, or go back to the groups, acceptors and mtu that it was written with"
             ),
-            OpenError::Version { found } if *found > super::FORMAT_LEVEL_5 => write!(
+            OpenError::Version { found } if *found > super::FORMAT_LEVEL_6 => write!(
                 f,
                 "a newer release wrote this log: it has format {found}, and this program knows formats up to {}; \
                  nothing was changed, so install the newer release again",
-                super::FORMAT_LEVEL_5
+                super::FORMAT_LEVEL_6
             ),
             OpenError::Version { found } => write!(
                 f,

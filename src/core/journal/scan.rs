@@ -331,6 +331,7 @@ impl<S: SegmentSource> Scan<'_, S> {
         self.report.level_3 |= self.report.format >= super::FORMAT_LEVEL_3;
         self.report.level_4 |= self.report.format >= super::FORMAT_LEVEL_4;
         self.report.level_5 |= self.report.format >= super::FORMAT_LEVEL_5;
+        self.report.level_6 |= self.report.format >= super::FORMAT_LEVEL_6;
         let Some(header) = &segment.header else { return Ok(Closing::Unsupported) };
         let end = LogPosition { segment: segment.number, offset: segment.length as u64 };
         if header.length.get() > end.offset {
@@ -371,6 +372,7 @@ impl<S: SegmentSource> Scan<'_, S> {
                 self.report.level_3 |= features.level_3;
                 self.report.level_4 |= features.level_4;
                 self.report.level_5 |= features.level_5;
+                self.report.level_6 |= features.level_6;
             }
             contents.note(&record);
             taken = (self.each)(place, record);

@@ -230,7 +230,7 @@ impl Adversary {
         let (mut oldest, mut is_late) = (level::HIGHEST, false);
         if self.cluster.is_mixed {
             // Members change only from level 3 on.
-            let levels = [level::BASE, level::CONTROLS, level::MEMBERS, level::SHAPES];
+            let levels = [level::BASE, level::CONTROLS, level::MEMBERS, level::SHAPES, level::RECOVERIES];
             oldest = self.chance.pick(&levels[if self.cluster.changes_members { 2 } else { 0 }..]);
             self.say(format!("programs have level {oldest}"));
         }

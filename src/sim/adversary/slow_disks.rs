@@ -22,7 +22,7 @@ impl Adversary {
         cluster.durable
             && !cluster.beyond
             && !cluster.is_mixed
-            && world.has_log_state(|log| log.level >= level::HIGHEST)
+            && world.has_log_state(|log| log.level >= level::BUSY_DISKS)
             && !cluster.changes_members
             && !cluster.awaits_saves()
     }

@@ -183,7 +183,7 @@ fn a_log_has_format_8_until_its_first_batch_of_level_2_and_remembers_that_after_
 
 #[test]
 fn a_log_keeps_the_format_of_its_level_after_the_raise_is_trimmed() {
-    for (level, format) in [(3, 10), (4, 11)] {
+    for (level, format) in [(3, 10), (4, 11), (5, 12), (6, 13)] {
         let mut disk = written(MemoryDisk::new(SEGMENT), 12);
         let (mut journal, ..) = open(&mut disk, 0);
         let (raise, mut raised) = (wire::Control::Raise { level }.to_batch(), Frame::with_capacity(0));
