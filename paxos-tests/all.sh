@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # all.sh [OPTION...]: builds the programs once, and runs the steps that steps.txt lists for a level.
-# The default level needs Rust, a C compiler and Python. The others need root, and install their packages.
+# The default level needs Rust, a C compiler and Python. --system, --long and --release need root.
 #   --system        lints, namespaces, power cuts, the browser, outside tools and the guides
-#   --long          the default level, --system, and then new seeds, the large models, planted bugs and earlier releases
+#   --long          the default level, --system, and then longer faults and earlier releases, all with fixed seeds
+#   --search [MIN]  planted bugs, the large models, the peers and new seeds, for this many minutes (default: 30)
 #   --release       packages, other platforms, Docker and Kubernetes
 #   --quick         only what everyday work needs: format, Rust tests without real processes, two plain runs
 #   --shell         the default level and --system without the Rust tests, on the release program
-#   --scale N       multiply the counts of the long steps by N
+#   --scale N       multiply the counts of --long and --search by N
 #   --list          print the steps, and run nothing
 #   --only PATTERN  run only the steps whose name or command matches this extended regular expression
 #   --resume        leave out the steps that have passed on this very source; --resume=any accepts any source
@@ -22,18 +23,26 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib/prerequisites.sh
 . "$suite/lib/prerequisites.sh"
 
-levels='' quick='' shell='' list='' only='' resume='' scale=1
+levels='' quick='' shell='' list='' only='' resume='' scale=1 minutes=''
 while (($#)); do
     case $1 in
     --system) levels+=' system' ;;
     --long) levels+=' default system long' ;;
+    --search)
+        levels+=' search' minutes=30
+        if [[ ${2--} != -* ]]; then
+            [[ $2 =~ ^[1-9][0-9]{0,4}$ ]] || die "--search takes a whole number of minutes, from 1 to 99999"
+            minutes=$2
+            shift
+        fi
+        ;;
     --release) levels+=' release' ;;
     --quick) quick=1 ;;
     --shell) shell=1 ;;
     --list) list=1 ;;
     --resume) resume=same ;;
     --resume=any) resume=any ;;
-    --only=* | --scale=*) set -- "$1" "${1%%=*}" "${1#*=}" "${@:2}" ;;
+    --only=* | --scale=* | --search=*) set -- "$1" "${1%%=*}" "${1#*=}" "${@:2}" ;;
     --only)
         [[ ${2-} ]] || die "--only needs a pattern"
         grep -qE -- "$2" /dev/null || (($? == 1)) || die "'$2' is not an extended regular expression"
@@ -50,12 +59,14 @@ while (($#)); do
     esac
     shift
 done
-[[ $levels == *long* || $scale == 1 ]] || die "--scale applies only to --long"
+[[ $levels =~ long|search || $scale == 1 ]] || die "--scale applies only to --long and --search"
 [[ ! $levels || ! $quick ]] || die "choose either --quick or a level"
 if [[ ! $levels ]]; then
     # A pattern finds its steps in both levels that CI runs.
     if [[ $quick || $shell || $only ]]; then levels='default system'; else levels=default; fi
 fi
+# With --long, a pattern also finds the searches. They have no time budget then.
+if [[ $levels == *long* && $only ]]; then levels+=' search'; fi
 quick_steps='^(rustfmt|unit-tests|scenarios|run|run-kill-leader)$'
 
 cd "$workspace"
@@ -78,6 +89,10 @@ enter_level() {
         jobs=${STEPS:-$(($(nproc) + 1))} limit=$((3600 * scale)) SCALE=$scale
         ((scale == 1)) || label="long x$scale: "
         ;;
+    search)
+        limit=$((3600 * scale + 60 * minutes)) SCALE=$scale
+        ((scale == 1)) || label="search x$scale: "
+        ;;
     esac
 }
 
@@ -94,7 +109,7 @@ level=''
 mapfile -t lines < <(grep '^[^#]' "$suite/steps.txt")
 for line in "${lines[@]}"; do
     read -r its_level place name command <<<"$line"
-    [[ $its_level =~ ^(default|system|long|release)$ && $place =~ ^(beside|behind|alone|building)$ && $command ]] ||
+    [[ $its_level =~ ^(default|system|long|search|release)$ && $place =~ ^(beside|behind|alone|building)$ && $command ]] ||
         die "steps.txt has a wrong line: $line"
     [[ " $levels " == *" $its_level "* ]] || continue
     [[ ! $quick || $name =~ $quick_steps ]] || continue

@@ -2,7 +2,7 @@
 # run.sh TEST...: tests the promises to users of earlier releases. A TEST is a module in this directory, or one of
 # its tests, such as long_rolling.From03.test_nodes.
 # run.sh record VERSION: writes the fixtures of a release in releases.txt, once.
-# run.sh build: only builds the releases.
+# run.sh build [VERSION]: only builds the releases, or that one.
 #
 # PAXOS_BIN names the program under test; harness.py says what must lie beside it. long_data, long_rolling and `record` run
 # the releases in PAXOS_RELEASES/COMMIT/target/release, and first build the missing ones from git. With
@@ -11,7 +11,7 @@ set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$here/../lib/run.sh"
-(($#)) || die "usage: run.sh TEST... | run.sh record VERSION | run.sh build"
+(($#)) || die "usage: run.sh TEST... | run.sh record VERSION | run.sh build [VERSION]"
 [[ ${SCALE-1} =~ ^[1-9][0-9]*$ ]] || die "SCALE must be a whole number of at least 1"
 root=$(dirname "$suite")
 PAXOS_RELEASES=$(realpath -m -- "${PAXOS_RELEASES:-$root/target/releases}")
@@ -42,7 +42,7 @@ build_releases() {
 
 # all.sh runs `build` before the program under test exists.
 if [[ $1 == build ]]; then
-    build_releases
+    build_releases "${2-}"
     exit
 fi
 need_programs

@@ -7,7 +7,6 @@ harness=${HARNESS_BIN:-$workspace/target/debug/harness}
 # The processes run in the results directory.
 KV_BIN=$(readlink -m "${KV_BIN:-${EXAMPLES:-$workspace/target/debug/examples}/kv}")
 if [[ " $* " == *[\ =]"kv "* ]]; then need_programs "$harness" "$KV_BIN"; else need_programs "$harness"; fi
-if [[ ${1-} == members && ${LAST_PAXOS_BIN-} ]]; then export OLD_PAXOS_BIN=$LAST_PAXOS_BIN; fi
 if [[ ${OLD_PAXOS_BIN-} ]]; then OLD_PAXOS_BIN=$(readlink -m "$OLD_PAXOS_BIN"); fi
 export KV_BIN LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 exec "$harness" "$@"

@@ -12,6 +12,18 @@ is_lint_rust() {
     [[ $("$1" --version) == "rustc $lint_rust "* ]]
 }
 
+# earlier_releases all|last|VERSION: prints the versions of those releases.
+earlier_releases() {
+    awk -v wanted="$1" 'wanted == "all" || wanted == $1 { print $1 } END { if (wanted == "last") print $1 }' "$workspace/paxos-tests/compat/releases.txt"
+}
+
+# program_of_release VERSION: prints where compat/run.sh builds it.
+program_of_release() {
+    local commit
+    commit=$(awk -v version="$1" '$1 == version { print $2 }' "$workspace/paxos-tests/compat/releases.txt")
+    env -C "$workspace" realpath -m -- "${PAXOS_RELEASES:-target/releases}/$commit/target/release/paxos"
+}
+
 # Prints a temporary directory that is in memory, if there is room.
 quick_directory() {
     local free

@@ -15,6 +15,10 @@ once() {
 
 # prepare_for PLACE COMMAND: provides what this step of the current level needs, unless an earlier step has done so.
 prepare_for() {
+    if [[ $level == search ]]; then
+        once build_tests start_budget
+        return
+    fi
     if [[ $level != default && ! $quick ]]; then once "install_for_$level"; fi
     if [[ $level == release ]]; then once build_release; fi
     [[ $1 != building ]] || return 0
@@ -23,10 +27,17 @@ prepare_for() {
         return
     fi
     once build_tests
-    # These steps use the program that users have.
-    if [[ $shell || ($level == long && ! $2 =~ cargo_test|shellcheck) ]]; then once build_release; fi
-    # A run of all long steps builds these before the first cluster starts, because a build would starve it.
-    if [[ $level == long && (! $only || $2 =~ ^(harness|compat)/) ]]; then once build_earlier_releases; fi
+    if [[ $shell ]]; then once build_release; fi
+    local version versions
+    [[ $2 =~ ^with_releases\ ([^ ]+) ]] || return 0
+    versions=${BASH_REMATCH[1]}
+    for version in $(earlier_releases "$versions"); do build_earlier_release "$version"; done
+}
+
+# The budget of --search begins after the test build. The new seeds get at least its last third.
+start_budget() {
+    [[ $minutes ]] || return 0
+    export SEEDS_BEGIN=$((EPOCHSECONDS + 40 * minutes)) SEARCH_ENDS=$((EPOCHSECONDS + 60 * minutes))
 }
 
 # install_packages PROGRAM:PACKAGE...: begins to install the Debian packages of the programs and files that are missing.
@@ -90,20 +101,16 @@ build_tests() {
 build_release() {
     wait_for_steps 0
     begin_step "build the release" "$NO_LIMIT" cargo build --release --target-dir target \
-        --workspace --exclude paxos-tests --lib --bins --example typed --example api_0_5
+        --workspace --exclude paxos-tests --exclude paxos-counts --lib --bins --example typed --example api_0_5
     await_builds
     export PAXOS_BIN=$workspace/target/release/paxos WIRE_BIN=$workspace/target/release/wire
 }
 
-build_earlier_releases() {
-    local releases=${PAXOS_RELEASES:-$workspace/target/releases} previous last
+# build_earlier_release VERSION: waits for the running steps first, because a build would starve their clusters.
+build_earlier_release() {
+    [[ ! -x $(program_of_release "$1") && ! ${is_done[$1]-} ]] || return 0
+    is_done[$1]=1
     wait_for_steps 0
-    begin_step "build the earlier releases" "$NO_LIMIT" "$suite/compat/run.sh" build
+    begin_step "build release $1" "$NO_LIMIT" "$suite/compat/run.sh" build "$1"
     await_builds
-    # Life cycles begin on the last release of protocol level 1, so that their upgrade raises the level.
-    previous=$releases/$(awk '$1 == "0.2.0" { print $2 }' "$suite/compat/releases.txt")/target/release/paxos
-    if [[ -x $previous ]]; then export OLD_PAXOS_BIN=$previous; fi
-    # That release cannot change its members, so those runs begin on the latest one.
-    last=$releases/$(awk 'END { print $2 }' "$suite/compat/releases.txt")/target/release/paxos
-    if [[ -x $last ]]; then export LAST_PAXOS_BIN=$last; fi
 }

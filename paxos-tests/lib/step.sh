@@ -16,6 +16,34 @@ simulate() {
     "$PAXOS_BIN" -qq sim "$@"
 }
 
+# new_seeds COUNT: runs seeds from the clock until the budget of --search ends. Without a budget it runs COUNT of them.
+new_seeds() {
+    local bound=(--seeds "$1") begin
+    if [[ ${SEARCH_ENDS-} ]]; then
+        begin=$((EPOCHSECONDS < SEEDS_BEGIN ? EPOCHSECONDS : SEEDS_BEGIN))
+        bound=(--minutes "$(LC_ALL=C awk -v seconds=$((SEARCH_ENDS - begin)) 'BEGIN { print seconds / 60 }')")
+    fi
+    simulate --from "${FIRST_SEED:-$((EPOCHSECONDS * 100000))}" "${bound[@]}"
+}
+
+# within_budget COMMAND...: skips the rest of a search when the new seeds are due. What it has found by then still fails the step.
+within_budget() {
+    [[ ${SEEDS_BEGIN-} ]] || exec lib/step.sh "${*@Q}"
+    local left=$((SEEDS_BEGIN - EPOCHSECONDS)) status=124
+    if ((left > 0)); then timeout --foreground "$left" lib/step.sh "${*@Q}" && return || status=$?; fi
+    ((status == 124)) || exit "$status"
+    printf '\nskipped: the time budget has run out; continue with --search --resume\n'
+    exit 77
+}
+
+# with_releases all|last|VERSION COMMAND...: all.sh builds those releases first. OLD_PAXOS_BIN names the newest of them.
+with_releases() {
+    local program
+    program=$(program_of_release "$(earlier_releases "$1" | tail -n 1)")
+    if [[ -x $program ]]; then export OLD_PAXOS_BIN=$program; fi
+    "${@:2}"
+}
+
 # scenario SCRIPT ARGUMENT...: a run that takes the directory of the role scripts.
 scenario() {
     "./$1" "$workspace/scripts" "${@:2}"

@@ -3,6 +3,7 @@
 # shellcheck disable=SC2154 # lib/run.sh and all.sh set what is not set here
 
 NO_LIMIT=100000000 # seconds for a step that compiles, which takes as long as the machine needs
+FAILURE='^(FAILED|FAIL:|ERROR:?)( |$)|^test [^ ]+ \.\.\. FAILED' # how the tests report one in their logs
 record=$workspace/target/passed-steps # a line for each step that has passed: the source's fingerprint, a tab, and the name
 label='' # goes before the names of the steps
 passed=0 failures=0 skips=0 number=0 selected=0 table=''
@@ -106,12 +107,14 @@ end_step() {
     if [[ -s ${log%.log}/summary ]]; then
         detail=$(grep -v '^peak memory' "${log%.log}/summary" | awk '{ printf "%s%s", (NR > 1 ? "; " : ""), $0 }') || true
     else
-        detail=$(grep -E '^(demo.sh: [0-9]+ values|check_|[0-9]+ runs, |[0-9]+ passed|Ran [0-9]+ tests)' "$log" | tail -n 1) || true
+        detail=$(grep -E '^(demo.sh: [0-9]+ values|check_|[0-9]+ runs, |[0-9]+ passed|Ran [0-9]+ tests|[0-9]+ of [0-9]+ (found|tests catch))' "$log" | tail -n 1) || true
     fi
     if [[ $level == default ]] && has_skipped "$code" "$log"; then
         echo "all.sh: a test was skipped, but the default level must run whole" >>"$log"
         code=1
     fi
+    # A search may have found something before its time ran out.
+    if [[ $level == search && $code == "$SKIPPED" ]] && grep -qE "$FAILURE" "$log"; then code=1; fi
     case $code in
     0)
         passed=$((passed + 1))
@@ -124,7 +127,7 @@ end_step() {
         ;;
     *)
         failures=$((failures + 1))
-        detail=$(grep -E -m 3 '^(FAILED|FAIL:|ERROR:?) |^test [^ ]+ \.\.\. FAILED' "$log" | tr '\n' ' ') || true
+        detail=$(grep -E -m 3 "$FAILURE" "$log" | tr '\n' ' ') || true
         row FAILED "$seconds" "$name" "$(cut -c 1-300 <<<"$detail")status $code; $log; it ended with: $(tail -n 1 -- "$log" | cut -c 1-300)"
         tail -n 60 -- "$log" | cut -c 1-400 | sed 's/^/        | /'
         ;;

@@ -266,7 +266,7 @@ fn a_read_sees_what_was_chosen_although_a_voter_has_lost_its_memory() {
     }
 }
 
-// These shapes take minutes and gigabytes: `cargo test --release -p paxos-tests --test model -- --ignored
+// These shapes take minutes and gigabytes: `cargo test --workspace --test model -- --ignored
 // --test-threads 1 --nocapture`.
 
 #[test]

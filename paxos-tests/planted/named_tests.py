@@ -110,7 +110,7 @@ def run_tests(copy: OuterCopy, tests: dict[str, NamedTest], wanted: list[str]) -
     for bug in bugs:
         test, begun = tests[bug], time.monotonic()
         if problem := runner.problem(bug, test):
-            print(f"{bug}: {test.name} {problem}", file=sys.stderr)
+            print(f"FAILED {bug}: {test.name} {problem}", file=sys.stderr)
         else:
             print(f"{bug} is caught by {test.file} ({time.monotonic() - begun:.1f} s)", flush=True)
             caught += 1

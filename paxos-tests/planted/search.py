@@ -25,7 +25,7 @@ RESULTS = HERE / "results.tsv"
 def run_scenarios(paxos: Path, scenarios: list[Scenario]) -> bool:
     problems = [(scenario.bug, problem) for scenario in scenarios if (problem := scenario.problem(paxos))]
     for bug, problem in problems:
-        print(f"the scenario of {bug} {problem}", file=sys.stderr)
+        print(f"FAIL: the scenario of {bug} {problem}", file=sys.stderr)
     print(f"{len(scenarios) - len(problems)} of {len(scenarios)} scenarios catch their bugs\n")
     return not problems
 

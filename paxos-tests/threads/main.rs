@@ -36,7 +36,7 @@ fn main() {
     for (name, scenario) in SCENARIOS {
         // The alarm of a group commit causes turns, which could hide a lost wake-up.
         for has_group_commit in [false, true] {
-            shuttle::check_random(move || check(scenario, has_group_commit), schedules);
+            shuttle::check_random_with_seed(move || check(scenario, has_group_commit), 1, schedules);
         }
         println!("{name}: {schedules} schedules each without and with group commit");
     }
