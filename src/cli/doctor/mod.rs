@@ -13,7 +13,7 @@
 //!
 //! In networks without multicast a doctor examines the way to each listed process: see [`members`].
 //!
-//! [`live`], [`host`] and [`igmp`] use the system, the rest is pure. `docs/operate/networks.md` explains
+//! [`live`], [`host`] and [`igmp`] use the system, the rest is pure. `docs/reference/doctor.md` explains
 //! every finding.
 
 pub mod clocks;

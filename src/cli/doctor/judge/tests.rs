@@ -17,7 +17,7 @@ use paxos_engine::net::batch::SendMode;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use wire::{Hello, Layout, PACKET_MAX, Packet, ProcessId, Refusal, Role, Stamp, Tally, host_field};
 
-const DOCS: &str = include_str!("../../../../docs/operate/networks.md");
+const DOCS: &str = include_str!("../../../../docs/reference/doctor.md");
 const CONF: &str = "clients 239.0.0.1 5000\nproposers 239.0.0.1 6000\nacceptors 239.0.0.1 7000\n\
                     learners 239.0.0.1 8000\ninterface eth0\n";
 const BROADCAST: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 0, 0, 255)), 5000);
@@ -137,7 +137,7 @@ impl World {
 
 fn names_of(findings: &[Finding]) -> (Vec<&'static str>, String) {
     for Finding { kind, .. } in findings {
-        assert!(DOCS.contains(&format!("\n| `{kind}` |")), "operate/networks.md does not explain {kind}");
+        assert!(DOCS.contains(&format!("\n| `{kind}` |")), "reference/doctor.md does not explain {kind}");
     }
     let message = findings.first().map_or(String::new(), |finding| finding.message.clone());
     (findings.iter().map(|finding| finding.kind).collect(), message)

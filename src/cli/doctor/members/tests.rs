@@ -8,7 +8,7 @@ use paxos_engine::net::batch::SendMode;
 use std::net::{IpAddr, Ipv4Addr};
 use wire::{Layout, ProcessId, Stamp};
 
-const DOCS: &str = include_str!("../../../../docs/operate/networks.md");
+const DOCS: &str = include_str!("../../../../docs/reference/doctor.md");
 const CONF: &str = "clients unicast 5000\nproposers unicast 1=10.0.0.1:6000 2=10.0.0.2:6000\n\
                     acceptors unicast 1=10.0.0.1:7000 2=10.0.0.2:7000 3=10.0.0.3:7000\nlearners unicast 8000\n";
 /// IP and UDP headers.
