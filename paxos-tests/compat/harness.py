@@ -31,6 +31,8 @@ acceptors 239.0.0.1 7000
 learners 239.0.0.1 8000
 """
 DURABLE = MULTICAST + "data d%i\n"
+# The name of a mount marker depends on this path, which is the same wherever a fixture is unpacked.
+DATA_ON_VOLUME = "/proc/self/cwd/volume/data-1"
 TIMEOUT = 180
 # Multiplies the counts of the long modules.
 SCALE = int(os.environ.get("SCALE", "1"))

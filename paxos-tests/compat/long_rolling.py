@@ -303,3 +303,7 @@ class From05(From04):
                     compare()
             self.upgrade(cluster)
             compare()
+
+
+class From06(From05):
+    previous, level = RELEASES["0.6.0"], 5

@@ -17,6 +17,7 @@ from unittest import mock
 import gateway_surface
 import surface
 from harness import (
+    DATA_ON_VOLUME,
     DURABLE,
     FIXTURES,
     HERE,
@@ -29,7 +30,7 @@ from harness import (
     source,
     wait_for,
 )
-from service import LANGUAGES, Service, await_archived, event_services, typed_services
+from service import LANGUAGES, Service, TicketService, await_archived, event_services, typed_services
 
 SEALED = "key keys\nencrypt yes\n"
 ODD_VALUES = b"\n\0\xff\r\n" + b"long" * 5000 + b"\n"
@@ -47,7 +48,7 @@ def pack(cluster, archive, *patterns):
     for segment in cluster.path.rglob("*.log"):
         subprocess.run(["fallocate", "--dig-holes", segment], check=True)
     # A node has stored where its key is. This path is valid wherever a fixture is unpacked.
-    for description in cluster.path.glob("*/cluster.conf"):
+    for description in cluster.path.rglob("cluster.conf"):
         description.write_text(description.read_text().replace(str(cluster.path), "/proc/self/cwd"))
     patterns += ("paxos.conf", "paxos-founded")
     names = sorted(path.name for pattern in patterns for path in cluster.path.glob(pattern))
@@ -386,6 +387,69 @@ def database(build, archive):
         pack(cluster, archive, "paxos.key", "data-1", "database.json")
 
 
+@years_ago()
+def late(build: Path, archive: Path) -> None:
+    """A service with marked commands, which has begun in a trimmed log, and an archive of it.
+
+    Its snapshot and the full backup hold the first ticket. Only the log and the segments hold the second.
+    """
+    with Cluster() as cluster:
+        cluster.init(build, 1)
+        (cluster.path / "paxos.conf").write_bytes(cluster.read("paxos.conf") + b"keep 16MiB\n")
+        cluster.start(build, "node", 1)
+        while True:
+            cluster.submit(build, 5, b"x" * (1 << 20) + b"\n")
+            if not (cluster.path / "data-1/00000001.log").exists():
+                break
+        service = TicketService(cluster, build, 11)
+        service.ask("look")
+        service.file(1)
+        service.expect("save", "saved")
+        start_archiver(cluster, build)
+        service.file(2)
+        (cluster.path / "state.json").write_text(service.ask("look"))
+        cluster.submit(build, 4, b"last\n")
+        await_archived(cluster, build, b"last\n")
+        cluster.stop(how=signal.SIGKILL)
+        pack(cluster, archive, "paxos.key", "data-1", "replica-11", "archive", "state.json")
+
+
+def recovery(build: Path, archive: Path) -> None:
+    """Node 1 was recovered alone, and its log records that. The former nodes 2 and 3 have not heard of it."""
+    with Cluster() as cluster:
+        cluster.init(build, 3)
+        for number in 1, 2, 3:
+            cluster.start(build, "node", number)
+        cluster.submit(build, 4, b"before\n")
+        for number in 1, 2, 3:
+            cluster.run(build, f"paxos ready {number} paxos.conf --spare --wait 60s")
+        cluster.stop()
+        cluster.run(build, "paxos recover data-1 --alone --yes")
+        cluster.spawn("node1", [build / "paxos", "node", "data-1"])
+        cluster.run(build, "paxos client 4 data-1", input=b"after\n")
+        cluster.stop()
+        assert not any(cluster.path.glob("data-1/recovered-*")), "the log does not record the recovery"
+        pack(cluster, archive, "paxos.key", "data-?")
+
+
+def volume(build: Path, archive: Path) -> None:
+    """A node whose data lay on a volume at /mnt, with its mount marker. `unmounted` is a copy of that volume."""
+    with Cluster() as cluster:
+        cluster.init(build, 1)
+        # run.sh has made a mount namespace for this.
+        subprocess.run(["mount", "-t", "tmpfs", "volume", "/mnt"], check=True)
+        try:
+            (cluster.path / "volume").symlink_to("/mnt")
+            cluster.start(build, "node", 1, "--data", DATA_ON_VOLUME)
+            cluster.submit(build, 4, b"stored\n")
+            cluster.stop()
+            shutil.copytree("/mnt", cluster.path / "unmounted")
+        finally:
+            subprocess.run(["umount", "--lazy", "/mnt"], check=True)
+        assert any(cluster.path.glob("paxos-founded/*.mount")), "the node has left no marker"
+        pack(cluster, archive, "paxos.key", "unmounted")
+
+
 def all_kinds(build):
     """A capture of the release's example packets, which cover every kind."""
     capture = struct.pack("<IHHIIII", 0xA1B2C3D4, 2, 4, 0, 0, 65535, 101)  # pcap, raw IP
@@ -469,6 +533,7 @@ WRITERS = {
         "calls.txt": listing(gateway_surface.calls),
     },
     "0.5.0": {"events.tar.gz": events, "events.json": event_states},
+    "0.6.0": {"late.tar.gz": late, "recovery.tar.gz": recovery, "volume.tar.gz": volume},
     # Last, because some of these compile against the header.
     "0.1.0": {
         "stopped.tar.gz": stopped,

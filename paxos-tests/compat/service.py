@@ -161,6 +161,20 @@ def event_services(cluster: Cluster, build: Path) -> list[EventService]:
     return [EventService(cluster, build, number, kind) for number, kind in EVENT_KINDS.items()]
 
 
+class TicketService(Program):
+    """A replica of programs/marked.py, with the library of `build`."""
+
+    def __init__(self, cluster: Cluster, build: Path, number: int) -> None:
+        command = [*cluster.python(build), HERE / "programs/marked.py", "paxos.conf", str(number)]
+        super().__init__(cluster, number, command)
+
+    def file(self, count: int) -> None:
+        """Posts a ticket, or repeats that request. It must be the one with this number."""
+        body, key = json.dumps({"file": {"ticket": {"title": f" {count} "}}}), {"Idempotency-Key": str(count)}
+        answer = http_request(self.ask("url"), "POST /v1/commands", body, key).text
+        assert json.loads(answer) == count, answer
+
+
 def await_archived(cluster: Cluster, build: Path, line: bytes) -> None:
     """Waits until the directory `archive` holds this value."""
     command = "paxos history archive --format value"

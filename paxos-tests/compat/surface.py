@@ -110,6 +110,7 @@ ENDINGS = [
     "paxos restore empty keys --key keys",
     "paxos restore empty none --until nonsense",
     "paxos backup bad.conf archive --follow",
+    "paxos backup bad.conf archive --follow --keep-for all --keep-size all",
     "paxos history none",
     "paxos history keys",
     "paxos status paxos.conf --roles --wait 100ms",

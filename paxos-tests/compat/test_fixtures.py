@@ -4,7 +4,18 @@ import json
 import shutil
 import unittest
 
-from harness import CURRENT, FIXTURES, RELEASES, TIMEOUT, Cluster, lines, objects, since, wait_for
+from harness import (
+    CURRENT,
+    DATA_ON_VOLUME,
+    FIXTURES,
+    RELEASES,
+    TIMEOUT,
+    Cluster,
+    lines,
+    objects,
+    since,
+    wait_for,
+)
 from service import EVENT_KINDS, Service, await_archived
 
 
@@ -295,6 +306,30 @@ class Nodes(unittest.TestCase):
             self.assertEqual(new, old)
 
         self.each("events", check, "0.5.0")
+
+    def test_a_recorded_recovery_ends_the_former_nodes(self):
+        def check(cluster):
+            cluster.spawn("node1", [CURRENT / "paxos", "node", "data-1"])
+            self.assertEqual(cluster.order(CURRENT, conf="data-1"), b"before\nafter\n")
+            for former in [cluster.start(CURRENT, "node", number) for number in (2, 3)]:
+                self.assertNotEqual(former.wait(TIMEOUT), 0)
+            self.assertEqual(len(list(cluster.path.glob("data-[23]/superseded-*"))), 2)
+
+        self.each("recovery", check, "0.6.0")
+
+    def test_a_mount_marker_holds_a_node_back_until_its_data_is_there(self):
+        def check(cluster):
+            (cluster.path / "volume").mkdir()
+            cluster.start(CURRENT, "node", 1, "--data", DATA_ON_VOLUME)
+            cluster.says("node1", b"/mnt")
+            cluster.run(CURRENT, "paxos ready 1 paxos.conf --wait 2s", 1)
+            cluster.stop()
+            shutil.rmtree(cluster.path / "volume")
+            (cluster.path / "unmounted").rename(cluster.path / "volume")
+            cluster.start(CURRENT, "node", 1, "--data", DATA_ON_VOLUME)
+            self.assertEqual(cluster.order(CURRENT), b"stored\n")
+
+        self.each("volume", check, "0.6.0")
 
     def test_learners_and_a_client_resume(self):
         self.each("positions", self.resumes)

@@ -12,7 +12,15 @@ from collections.abc import Callable
 import gateway_surface
 import surface
 from harness import CURRENT, FIXTURES, HERE, TIMEOUT, Cluster, since
-from service import COMMANDS_AFTER_SNAPSHOT, EVENT_KINDS, KINDS, LANGUAGES, event_services, typed_services
+from service import (
+    COMMANDS_AFTER_SNAPSHOT,
+    EVENT_KINDS,
+    KINDS,
+    LANGUAGES,
+    TicketService,
+    event_services,
+    typed_services,
+)
 
 
 class Services(unittest.TestCase):
@@ -110,3 +118,26 @@ class Events(unittest.TestCase):
             cluster.run(CURRENT, f"paxos restore 1 paxos.conf archive {states}")
 
         self.continue_after(restore, is_restored=True)
+
+
+class MarkedCommands(unittest.TestCase):
+    """A service that began late, and whose commands must not be validated again."""
+
+    def continue_after(self, restore: str = "", without: tuple[str, ...] = ()) -> None:
+        for version in since("0.6.0"):
+            with self.subTest(version), Cluster(fixture=f"{version}/late", without=without) as cluster:
+                if restore:
+                    cluster.run(CURRENT, restore)
+                cluster.start(CURRENT, "node", 1)
+                service = TicketService(cluster, CURRENT, 11)
+                service.expect("look", cluster.read("state.json").decode())
+                for count in 1, 2, 3:
+                    service.file(count)
+                service.expect("save", "saved")
+
+    def test_a_snapshot_and_the_commands_after_it_give_the_same_state(self) -> None:
+        self.continue_after(without=("archive",))
+
+    def test_an_archive_gives_the_same_state(self) -> None:
+        restore = "paxos restore 1 paxos.conf archive --state tickets=replica-11"
+        self.continue_after(restore, without=("data-1", "replica-11"))
