@@ -250,7 +250,11 @@ class From04(From03):
                 for service in services.values():
                     service.expect(request, count)
                 self.assertEqual(services[number].look()["applied"], 0, "it has loaded its snapshot")
-                self.agree(services.values())
+                if language == "rust" and number < len(services):
+                    # Since release 0.7 a state with hidden fields has another scheme, so the test compares.
+                    self.assertEqual(len({one.look()["digest"] for one in services.values()}), 1)
+                else:
+                    self.agree(services.values())
             self.upgrade(cluster)
             for service in services.values():
                 service.check_history()
@@ -287,10 +291,15 @@ class From05(From04):
                     service.ask("more")
                 return all(service.look()["agrees"] for service in services.values())
 
-            def compare() -> None:
-                wait_for(have_compared, "equal digests")
+            def compare(is_mixed: bool = False) -> None:
+                # The ledger has hidden fields, so only this test compares the digests of two builds.
+                if is_mixed and kind == "ledger":
+                    have_compared()
+                else:
+                    wait_for(have_compared, "equal digests")
                 first, second = (service.look() for service in services.values())
                 self.assertEqual((first["state"], first["events"]), (second["state"], second["events"]))
+                self.assertEqual(first["digest"], second["digest"])
                 for service in services.values():
                     self.assertEqual(json.loads(service.ask("retry")), replies)
 
@@ -300,7 +309,7 @@ class From05(From04):
                 for number in services:
                     services[number].close()
                     services[number] = EventService(cluster, build, number, kind)
-                    compare()
+                    compare(is_mixed=number != max(services))
             self.upgrade(cluster)
             compare()
 

@@ -303,6 +303,17 @@ fn an_addition_without_a_version_takes_effect_once_all_replicas_have_it() {
 }
 
 #[test]
+fn a_default_that_differs_between_hosts_holds_no_deploy_back() {
+    release!(Here, command MoreCommands<Deposit>);
+    release!(There, command MoreCommands<Deposit<u64, 50>>);
+    let mut bank = Bank::new();
+    (0..3).for_each(|at| bank.deploy(at, if at == 0 { start::<There> } else { start::<Here> }));
+    until(|| bank.teller(0).send(&json!({"Bonus": 0})).map_err(|error| error.to_string()));
+    bank.serve();
+    bank.await_agreement(0);
+}
+
+#[test]
 fn a_harmful_release_is_refused_with_its_disk_with_a_peers_state_and_in_a_replay() {
     macro_rules! table {
         ($($part:ident $type:ty => $reason:literal,)*) => {[$({

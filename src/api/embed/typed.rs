@@ -8,6 +8,8 @@ mod assumptions;
 mod binary;
 mod calls;
 mod codec;
+mod defaults;
+mod difference;
 mod digest;
 mod door;
 pub(super) mod json;

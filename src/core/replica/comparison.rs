@@ -5,7 +5,7 @@
 //! compares a running hash of which commands took effect. That costs the same for a state of any size.
 
 use super::digests::Digests;
-use super::service::Needs;
+use super::service::{Needs, ShapeId};
 use super::{Action, Phase, Replica};
 use crate::limits::MS;
 use crate::protocol::Nanos;
@@ -113,7 +113,7 @@ impl Replica {
     }
 
     pub(super) fn hears_comparison(&mut self, now: Nanos, peer: u16, report: &ComparisonReport) {
-        self.rollout.hears_shape(now, peer, report.shape.get());
+        self.rollout.hears_shape(now, peer, ShapeId(report.shape.get()));
         let Some(active) = self.needs.active_shape() else { return };
         for (digests, scheme, heard) in [
             (&mut self.digests, active.rules.digest_scheme(), &report.states),
@@ -165,7 +165,7 @@ impl Replica {
         let unchecked = now.saturating_sub(self.comparison.checked_at.unwrap_or(now));
         Some(ComparisonReport {
             service: self.needs.identity.name,
-            shape: contract.own_hash.into(),
+            shape: contract.own_id.0.into(),
             is_uncompared: (unchecked > PATIENCE + 4 * self.digests.interval).into(),
             states: recent(&self.digests, active.map(|active| active.rules.digest_scheme())),
             outcomes: recent(&self.comparison.outcomes, active.map(|active| active.origin)),

@@ -6,7 +6,7 @@
 
 use super::Replica;
 use super::envelope::Declaration;
-use super::service::{Identity, Needs};
+use super::service::{ActiveShape, Identity, Needs, ShapeId};
 use crate::limits::{MS, REPLICAS};
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
@@ -27,7 +27,7 @@ pub(super) struct Rollout {
     /// The other replicas of the service: when each was heard, and its versions.
     peers: BTreeMap<u16, (Nanos, RangeInclusive<u32>)>,
     /// The same with a hash of each one's shape.
-    shapes: BTreeMap<u16, (Nanos, u64)>,
+    shapes: BTreeMap<u16, (Nanos, ShapeId)>,
     listens_since: Option<Nanos>,
     report_at: Nanos,
     /// The version to switch to, and until when.
@@ -87,7 +87,7 @@ impl Rollout {
         !self.peers.is_empty()
     }
 
-    pub fn hears_shape(&mut self, now: Nanos, peer: u16, shape: u64) {
+    pub fn hears_shape(&mut self, now: Nanos, peer: u16, shape: ShapeId) {
         self.shapes.remove(&peer);
         if self.shapes.len() < REPLICAS {
             self.shapes.insert(peer, (now, shape));
@@ -135,12 +135,17 @@ impl Replica {
         // The types of a release describe its highest version.
         let is_own = version == identity.highest;
         let shapes = &self.rollout.shapes;
+        // Equal code may have other defaults on each host, so those must not hold new types back (invariant 33).
+        let objects = |active: &ActiveShape, peer: ShapeId| match active.rules.has_recorded_types() {
+            true => peer != contract.own_id,
+            false => peer.types() != contract.own_id.types(),
+        };
         let is_certain = match &contract.active {
             _ if self.level < level::SHAPES || version < identity.lowest => return ShapeNeed::Settled,
             None => true,
             Some(active) if !is_own || active.hash == contract.own_hash => return ShapeNeed::Settled,
             Some(active) if active.shape.is_empty() => true,
-            Some(_) if shapes.values().any(|(_, shape)| *shape != contract.own_hash) => {
+            Some(active) if shapes.values().any(|(_, peer)| objects(active, *peer)) => {
                 return ShapeNeed::Settled;
             }
             Some(_) => {

@@ -9,7 +9,7 @@ mod identity;
 mod late_start;
 mod standalone;
 
-pub use contract::{ActiveShape, CommandOutcome, CommandRules, Contract, Translation};
+pub use contract::{ActiveShape, CommandOutcome, CommandRules, Contract, ShapeId, Translation};
 pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of};
 pub use standalone::Standalone;
 
@@ -73,6 +73,10 @@ pub trait Machine {
 
     /// `Some`: the state machine is typed. See [`Contract`].
     fn shape(&self) -> Option<Arc<[u8]>> {
+        None
+    }
+    /// A hash of the shape without the values in it, if it may have any.
+    fn types_hash(&self) -> Option<u64> {
         None
     }
     /// A typed command in the form that releases without shapes can decode.
@@ -206,7 +210,7 @@ impl<M: Machine> Service<M> {
         service.load_records()?;
         // The records of a database have no place for the hash of outcomes.
         let shape = service.machine.shape().filter(|_| service.record_room.is_none());
-        service.contract = shape.map(|shape| Arc::new(Contract::new::<M>(shape)));
+        service.contract = shape.map(|shape| Arc::new(Contract::new(shape, &service.machine)));
         service.ask_position()?;
         service.lacks_records.take_if(|lacks| !*lacks);
         Ok(service)

@@ -274,6 +274,10 @@ impl<M: StateMachine> Machine for Hosted<M> {
         self.0.command_shape().map(|shape| shape.text().as_bytes().into())
     }
 
+    fn types_hash(&self) -> Option<u64> {
+        self.0.command_shape().map(|shape| shape.types_hash())
+    }
+
     fn base_form(command: &[u8]) -> Cow<'_, [u8]> {
         typed::Codec::json_of(command)
     }

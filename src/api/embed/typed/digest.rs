@@ -2,8 +2,12 @@
 //!
 //! The hash of a map, a set or a struct is a sum, so the order of the items does not count. An empty value,
 //! such as zero or `None`, has the hash 0, and an empty field counts as absent.
+//!
+//! A digest errs on the side of equality (invariant 33). Serde presents a hash map that is stored as pairs
+//! as it does a vector, so order counts only in a sequence that is known to have one.
 
 use super::json::{self, DEPTH_MAX, Form, chain};
+use super::shape::trace::bare;
 use super::shape::{Field, Schema, Type, UnknownFields};
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Result};
@@ -11,17 +15,24 @@ use sha2::{Digest, Sha256};
 use std::any::type_name;
 use twox_hash::XxHash3_64;
 
-/// Change this with the algorithm.
-pub const SCHEME: u64 = u64::from_be_bytes(*b"rust-xx1");
+/// Change this with the algorithm. Releases 0.5 and 0.6 compute the same digest of a plain state.
+pub fn scheme(schema: &Schema) -> u64 {
+    u64::from_be_bytes(if schema.has_plain_state() { *b"rust-xx1" } else { *b"rust-xx2" })
+}
 
 /// The digest that replicas compare. It leaves out the fields that the schema lacks or has retired.
-pub fn of_shape(state: &impl Serialize, schema: &Schema) -> Result<u64> {
-    state.serialize(StateHasher::new(schema, Purpose::Compare))
+pub fn of_shape<S: Serialize>(state: &S, schema: &Schema) -> Result<u64> {
+    StateHasher::new(schema, Purpose::Compare).hash(&schema.state, state)
+}
+
+/// A hash of all fields of any value. Only hashes from the same release can be compared.
+pub fn of_value(value: &impl Serialize) -> Result<u64> {
+    of_shape(value, &Schema::default())
 }
 
 /// A hash of all data that a snapshot must restore, in any order. A collection need not keep its order.
 pub fn of_content(state: &impl Serialize, schema: &Schema) -> Result<u64> {
-    state.serialize(StateHasher::new(schema, Purpose::ReadBack))
+    StateHasher::new(schema, Purpose::ReadBack).hash(&schema.state, state)
 }
 
 /// The digest of release 0.4, which replicas compare until a shape is recorded.
@@ -41,6 +52,12 @@ struct StateHasher<'a> {
     schema: &'a Schema,
     purpose: Purpose,
     part: &'a Type,
+    /// The name of the part's type in this release.
+    kind: &'static str,
+    /// See [`Schema::has_plain_state`].
+    is_plain: bool,
+    /// The part lies within a [custom](Schema::is_custom) one.
+    is_custom: bool,
     depth: usize,
 }
 
@@ -63,18 +80,38 @@ fn of_bytes(bytes: &[u8]) -> u64 {
 
 impl<'a> StateHasher<'a> {
     fn new(schema: &'a Schema, purpose: Purpose) -> StateHasher<'a> {
-        StateHasher { schema, purpose, part: schema.resolve(&schema.state), depth: 0 }
+        let is_plain = schema.has_plain_state();
+        StateHasher { schema, purpose, part: &Type::Any, kind: "", is_plain, is_custom: false, depth: 0 }
     }
 
     fn at(self, part: &'a Type) -> StateHasher<'a> {
-        StateHasher { part: self.schema.resolve(part), ..self }
+        let is_custom = self.is_custom || !self.is_plain && self.schema.is_custom(part);
+        StateHasher { part: self.schema.resolve(part), is_custom, ..self }
+    }
+
+    fn hash<T: Serialize + ?Sized>(self, part: &'a Type, value: &T) -> Result<u64> {
+        value.serialize(StateHasher { kind: type_name::<T>(), ..self.at(part) })
+    }
+
+    /// Whether a string or a float may stand for another type here.
+    fn may_be_decimal(self) -> bool {
+        self.is_custom || !self.is_plain && matches!(self.part, Type::Any)
+    }
+
+    /// The recorded shape decides wherever it can, so that all releases agree.
+    fn has_known_order(self) -> bool {
+        match self.part {
+            _ if self.is_custom => false,
+            Type::Any if !self.is_plain => json::is_ordered(bare(self.kind.trim_start_matches('&'))),
+            _ => true,
+        }
     }
 
     fn hash_part<T: Serialize + ?Sized>(self, part: &'a Type, value: &T) -> Result<u64> {
         if self.depth == DEPTH_MAX {
             return Err(json::too_deep());
         }
-        value.serialize(StateHasher { depth: self.depth + 1, ..self.at(part) })
+        StateHasher { depth: self.depth + 1, ..self }.hash(part, value)
     }
 
     fn payload(self, variant: &str) -> &'a Type {
@@ -186,11 +223,12 @@ impl<'a> Serializer for StateHasher<'a> {
 
     /// The bits of a computed NaN depend on the processor.
     fn serialize_f64(self, value: f64) -> Result<u64> {
+        let value = if value == 0.0 && self.may_be_decimal() { 0.0 } else { value }; // without its sign
         Ok(if value.is_nan() { u64::MAX } else { value.to_bits() })
     }
 
     fn serialize_str(self, value: &str) -> Result<u64> {
-        Ok(of_bytes(value.as_bytes()))
+        Ok(of_bytes(if self.may_be_decimal() { json::unsigned_zero(value) } else { value }.as_bytes()))
     }
 
     fn serialize_bytes(self, value: &[u8]) -> Result<u64> {
@@ -203,7 +241,7 @@ impl<'a> Serializer for StateHasher<'a> {
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<u64> {
         let inner = if let Type::Option(inner) = self.part { inner } else { &Type::Any };
-        Ok(chain(1, value.serialize(self.at(inner))?))
+        Ok(chain(1, self.hash(inner, value)?))
     }
 
     fn serialize_unit(self) -> Result<u64> {
@@ -219,7 +257,7 @@ impl<'a> Serializer for StateHasher<'a> {
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Result<u64> {
-        value.serialize(self)
+        self.hash(self.part, value)
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -233,7 +271,8 @@ impl<'a> Serializer for StateHasher<'a> {
     }
 
     fn serialize_seq(self, _: Option<usize>) -> Result<ItemHasher<'a>> {
-        self.open(None)
+        let items = self.open(None)?;
+        Ok(ItemHasher { is_ordered: items.is_ordered && self.has_known_order(), ..items })
     }
 
     fn serialize_tuple(self, _: usize) -> Result<ItemHasher<'a>> {
@@ -273,7 +312,7 @@ impl<'a> Serializer for StateHasher<'a> {
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Result<u64> {
-        let mut items = self.open(None)?;
+        let mut items = self.serialize_seq(None)?;
         items.is_ordered = items.is_ordered && !json::is_set(type_name::<I>());
         elements.into_iter().try_for_each(|element| items.element(&element))?;
         items.close()

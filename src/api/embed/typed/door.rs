@@ -5,12 +5,13 @@
 //! draws the defaults that each replica would draw anew. The shape's limits do the rest.
 
 use super::calls::{decode_command, encode_with};
-use super::json::{self, Reader};
-use super::losses::LossFinder;
+use super::defaults::Defaults;
+use super::json::{self, Form, Reader};
+use super::losses::{Loss, LossFinder, hidden_names};
 use super::machine::{MALFORMED, refuse};
 use super::shape::Type;
 use super::shape::trace::shape_of;
-use super::{Codec, Service};
+use super::{Codec, Service, digest};
 use crate::embed::RequestId;
 use paxos_core::replica::calls::Command;
 pub use paxos_core::replica::door::Ruling;
@@ -58,8 +59,51 @@ pub fn judge<S: Service>(bytes: &[u8]) -> Judgement {
     Judgement { is_validated, ruling, is_transient: false }
 }
 
-/// Fails unless this release decodes all the data of a command.
-pub fn validate<S: Service>(bytes: &[u8]) -> Result<(), String> {
+/// What only the serde code of a service can tell about a command.
+#[derive(Clone, Copy)]
+pub struct SerdeCommands {
+    /// Fails unless this release decodes all the data of a command.
+    pub validate: fn(&[u8]) -> Result<(), String>,
+    /// Decodes JSON without an address.
+    pub interpret: fn(&[u8]) -> Option<Meaning>,
+    /// [Flags](super::defaults) the hidden defaults in such JSON, if it has any.
+    pub flag_defaults: fn(&[u8]) -> Option<Vec<u8>>,
+}
+
+/// A command with all its defaults filled in.
+pub struct Meaning {
+    pub digest: u64,
+    pub json: Vec<u8>,
+}
+
+impl SerdeCommands {
+    pub fn of<S: Service>() -> SerdeCommands {
+        SerdeCommands {
+            validate: validate::<S>,
+            interpret: interpret::<S>,
+            flag_defaults: flag_defaults::<S>,
+        }
+    }
+}
+
+fn interpret<S: Service>(body: &[u8]) -> Option<Meaning> {
+    let command = serde_json::from_slice::<S::Command>(body).ok()?;
+    Some(Meaning {
+        digest: digest::of_value(&command).ok()?,
+        json: json::encode(&command, Form::Exact).ok()?,
+    })
+}
+
+fn flag_defaults<S: Service>(body: &[u8]) -> Option<Vec<u8>> {
+    let schema = &shape_of::<S>().schema;
+    let names = hidden_names(schema, &schema.commands, body).ok().filter(|names| !names.is_empty())?;
+    let survey = json::survey(&serde_json::from_slice::<S::Command>(body).ok()?, Form::Exact).ok()?;
+    let digest = |text: &[u8]| digest::of_value(&serde_json::from_slice::<S::Command>(text).ok()?).ok();
+    let expected = digest(&survey.text)?;
+    Defaults::find(survey, &names, |text| digest(text) == Some(expected)).flag(body)
+}
+
+fn validate<S: Service>(bytes: &[u8]) -> Result<(), String> {
     let again = encode_again::<S>(bytes).map_err(|error| error.to_string())?;
     again.map_or(Ok(()), |again| find_loss::<S>(bytes, &again))
 }
@@ -78,7 +122,9 @@ fn find_loss<S: Service>(bytes: &[u8], again: &[u8]) -> Result<(), String> {
     let lost = finder
         .find(root, &Codec::json_of(bytes), || Ok(Codec::json_of(again).into()))
         .map_err(|error| error.to_string())?;
-    lost.map_or(Ok(()), |name| Err(format!("no field takes `{name}`")))
+    let Some(Loss { name, path, value }) = lost else { return Ok(()) };
+    let path = S::NAME.and(path.strip_prefix("[1]")).unwrap_or(&path);
+    Err(format!("`command{path}` is {value}, and no field takes `{name}`"))
 }
 
 /// A caller may also use its replica to submit values for other services and for learners.

@@ -7,18 +7,22 @@
 //! Snapshots may need the [extended form](Form::Extended). CBOR and MessagePack would not do, because they
 //! also lose `Some(None)`.
 
+mod fields;
 mod reader;
 
-pub use reader::{Reader, chain, hash_unordered, name};
+pub use fields::{Survey, survey};
+pub use reader::{Reader, chain, hash_content, hash_unordered, name};
 
+use fields::FieldLog;
 use serde::de::DeserializeOwned;
 use serde::ser::{self, Error as _, Serialize, Serializer};
 use serde_json::{Error, Result};
 use std::any::type_name;
+use twox_hash::XxHash3_64;
 
 /// Reading recurses, so a deeper value might overflow the stack of every replica that restores it.
 pub const DEPTH_MAX: usize = 400;
-/// What a digest leaves out of a struct, so that a release can add a field.
+/// Releases before 0.7 [flag](super::defaults) no defaults, and take these values for no data instead.
 pub const EMPTY: [&[u8]; 7] = [b"null", b"false", b"0", b"0.0", b"\"\"", b"[]", b"{}"];
 /// A snapshot leaves a longer collection unsorted, because sorting copies its text.
 const SORTED_MAX: usize = 1 << 16;
@@ -43,11 +47,13 @@ pub enum Form {
     /// For a snapshot that JSON cannot hold. A key is any value, `?null` is `Some(None)`, `#[1,2]` are bytes,
     /// and a float that is not finite has `F` or `D` before its bits.
     Extended,
+    /// For outlines. It is exact, except that a field with `skip_serializing_if` is null instead of absent.
+    Outline,
 }
 
 impl Form {
     fn is_json(self) -> bool {
-        matches!(self, Form::Exact | Form::Stored)
+        matches!(self, Form::Exact | Form::Stored | Form::Outline)
     }
 
     fn sorts<Collection>(self, items: &impl Iterator) -> bool {
@@ -64,7 +70,7 @@ pub fn encode<T: Serialize + ?Sized>(value: &T, form: Form) -> Result<Vec<u8>> {
 
 #[inline]
 pub fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T, form: Form) -> Result<()> {
-    value.serialize(Writer { out, form, depth: 0 })
+    value.serialize(Writer { out, form, depth: 0, log: None })
 }
 
 /// Reads what [`write()`] has written, which may be deeper than `serde_json` allows for a stranger's bytes.
@@ -92,10 +98,24 @@ pub fn is_set(name: &str) -> bool {
         && name != "LinkedHashSet"
 }
 
+/// Whether the order of this collection's elements is known to be a part of its value.
+pub fn is_ordered(name: &str) -> bool {
+    const KINDS: [&str; 8] =
+        ["Vec", "VecDeque", "LinkedList", "Vector", "GenericVector", "SmallVec", "ArrayVec", "TinyVec"];
+    name.starts_with('[') || name == type_name::<serde_json::Value>() || KINDS.contains(&base_name(name))
+}
+
+/// Removes the sign from a decimal zero. A type may write that sign, and ignore it when it reads or compares.
+pub fn unsigned_zero(text: &str) -> &str {
+    let is_zero = |rest: &&str| rest.starts_with('0') && rest.bytes().all(|byte| matches!(byte, b'0' | b'.'));
+    text.strip_prefix('-').filter(is_zero).unwrap_or(text)
+}
+
 struct Writer<'a> {
     out: &'a mut Vec<u8>,
     form: Form,
-    depth: usize,
+    depth: u32,
+    log: Option<&'a FieldLog>,
 }
 
 /// An open array or object. A comma follows each item, and `close` removes the last one.
@@ -105,21 +125,25 @@ struct Items<'a> {
     starts: Option<Vec<usize>>,
     /// Empty for a struct in which `serde_json` passes text that is JSON already.
     closing: &'static [u8],
+    /// See [`FieldLog`].
+    identity: u64,
 }
 
 impl<'a> Writer<'a> {
     #[inline]
     fn nested(&mut self) -> Result<Writer<'_>> {
-        if self.depth == DEPTH_MAX {
+        if self.depth as usize == DEPTH_MAX {
             return Err(too_deep());
         }
-        Ok(Writer { out: self.out, form: self.form, depth: self.depth + 1 })
+        Ok(Writer { out: self.out, form: self.form, depth: self.depth + 1, log: self.log })
     }
 
     #[inline]
     fn open(self, opening: u8, closing: &'static [u8], is_sorted: bool) -> Result<Items<'a>> {
         self.out.push(opening);
-        Ok(Items { writer: self, starts: is_sorted.then(Vec::new), closing })
+        // Sorting would move the fields that the log points to.
+        let starts = (is_sorted && self.log.is_none()).then(Vec::new);
+        Ok(Items { writer: self, starts, closing, identity: 0 })
     }
 
     #[inline]
@@ -150,7 +174,27 @@ impl<'a> Writer<'a> {
 }
 
 impl Items<'_> {
-    fn skip(&mut self, _: &str) {}
+    #[inline]
+    fn named(mut self, name: &str) -> Self {
+        if self.writer.log.is_some() {
+            self.identity = XxHash3_64::oneshot(name.as_bytes());
+        }
+        self
+    }
+
+    fn skip(&mut self, name: &str) {
+        if self.writer.form == Form::Outline {
+            let _ = self.field(name, &()); // only a value that is too deep for an outline fails
+        }
+    }
+
+    /// Tells the log of the field that was written last. Its key and its value begin at these offsets.
+    #[inline]
+    fn note<T: ?Sized>(&mut self, key: usize, value: usize) {
+        if let Some(log) = self.writer.log {
+            log.note(&mut self.identity, self.writer.out, key..value - 1, type_name::<T>());
+        }
+    }
 
     #[inline]
     fn begin(&mut self) -> usize {
@@ -183,6 +227,7 @@ impl Items<'_> {
         self.writer.key(name)?;
         let content = self.writer.out.len();
         self.value(value).map_err(|error| Error::custom(format_args!("{name}: {error}")))?;
+        self.note::<T>(start, content);
         let out = &mut *self.writer.out;
         if let Some(starts) = &mut self.starts
             && EMPTY.contains(&&out[content..out.len() - 1])
@@ -272,9 +317,9 @@ impl<'a> Serializer for Writer<'a> {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
-        let Writer { out, form, depth } = self;
+        let Writer { out, form, depth, log } = self;
         let start = out.len();
-        value.serialize(Writer { out, form, depth })?;
+        value.serialize(Writer { out, form, depth, log })?;
         match &out[start..] {
             b"null" if form.is_json() => {
                 return Err(Error::custom("JSON cannot tell `Some` of a null from `None`; use an enum"));
@@ -305,7 +350,7 @@ impl<'a> Serializer for Writer<'a> {
         variant: &'static str,
         value: &T,
     ) -> Result<()> {
-        let mut items = Items { writer: self.variant(variant)?, starts: None, closing: b"}" };
+        let mut items = Items { writer: self.variant(variant)?, starts: None, closing: b"}", identity: 0 };
         items.value(value).and_then(|()| items.close())
     }
 
@@ -344,9 +389,9 @@ impl<'a> Serializer for Writer<'a> {
     #[inline]
     fn serialize_struct(self, name: &'static str, _: usize) -> Result<Items<'a>> {
         if name.starts_with(RAW) {
-            return Ok(Items { writer: self, starts: None, closing: b"" });
+            return Ok(Items { writer: self, starts: None, closing: b"", identity: 0 });
         }
-        self.serialize_map(None)
+        Ok(self.serialize_map(None)?.named(name))
     }
 
     #[inline]
@@ -358,7 +403,7 @@ impl<'a> Serializer for Writer<'a> {
         _: usize,
     ) -> Result<Items<'a>> {
         let is_sorted = self.form == Form::Comparable;
-        self.variant(variant)?.open(b'{', b"}}", is_sorted)
+        Ok(self.variant(variant)?.open(b'{', b"}}", is_sorted)?.named(variant))
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Result<()> {
@@ -408,6 +453,22 @@ impl ser::SerializeMap for Items<'_> {
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
         self.value(value)
+    }
+
+    fn serialize_entry<K: Serialize + ?Sized, V: Serialize + ?Sized>(
+        &mut self,
+        key: &K,
+        value: &V,
+    ) -> Result<()> {
+        let start = self.writer.out.len();
+        self.serialize_key(key)?;
+        let content = self.writer.out.len();
+        self.value(value)?;
+        // Serde writes a flattened struct as a map. No real map has keys of an unsized type.
+        if type_name::<K>() == "str" {
+            self.note::<V>(start, content);
+        }
+        Ok(())
     }
 
     fn end(self) -> Result<()> {

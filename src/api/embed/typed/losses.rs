@@ -1,14 +1,17 @@
 //! Finds the data that serde has dropped without an error, because no field took it (invariant 23).
 //!
 //! Where the shape cannot vouch for a field, its name is counted before decoding and after encoding again.
-//! That also sees into tagged enums and flattened structs, where `serde_ignored` is blind.
+//! That also sees into tagged enums and flattened structs, where `serde_ignored` is blind. A field that
+//! its writer has [flagged](super::defaults) holds no data.
 
+use super::defaults::is_flagged;
+use super::difference::quote;
 use super::json::{self, EMPTY, Reader, SOME};
 use super::shape::trace::is_retired;
 use super::shape::{Schema, Type, UnknownFields};
 use serde_json::Result;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub struct LossFinder<'a> {
     pub schema: &'a Schema,
@@ -18,19 +21,63 @@ pub struct LossFinder<'a> {
     pub fits_recorded_shape: bool,
 }
 
-/// How often each name has data. The name of its struct comes first, if that is known.
-type Census<'a> = BTreeMap<(&'static str, Cow<'a, str>), usize>;
+#[derive(Default)]
+struct Census<'a> {
+    /// How often each name has data. The name of its struct comes first, if that is known.
+    counts: BTreeMap<(&'static str, Cow<'a, str>), usize>,
+    /// An empty object counts in the output, where it may be a struct that has dropped only defaults.
+    is_output: bool,
+}
+
+/// A field whose data a release drops.
+pub struct Loss {
+    /// As [`super::Service::RETIRED`] lists it, if its struct is known.
+    pub name: String,
+    /// Where the field is, such as `.orders[2].fee`.
+    pub path: String,
+    pub value: String,
+}
+
+/// The names with data in this text that the schema does not describe.
+pub fn hidden_names<'t>(schema: &Schema, root: &Type, text: &'t [u8]) -> Result<BTreeSet<Cow<'t, str>>> {
+    let (finder, mut census) =
+        (LossFinder { schema, retired: &[], fits_recorded_shape: true }, Census::default());
+    finder.count(&mut Reader::new(text), root, &mut census)?;
+    Ok(census.counts.into_iter().filter(|(_, count)| *count > 0).map(|((_, name), _)| name).collect())
+}
+
+/// Finds the path and the value of a field with this name that only the input has.
+fn locate<'t>(name: &str, input: &'t [u8], output: &[u8]) -> Option<(String, &'t [u8])> {
+    let within =
+        |step: String, input, output| locate(name, input, output).map(|(path, value)| (step + &path, value));
+    if let Ok(elements) = Reader::new(input).elements() {
+        let kept = Reader::new(output).elements().unwrap_or_default();
+        let kept = |at: usize| kept.get(at).copied().unwrap_or_default();
+        return (0..elements.len()).find_map(|at| within(format!("[{at}]"), elements[at], kept(at)));
+    }
+    let kept = Reader::new(output).members().unwrap_or_default();
+    let kept: BTreeMap<_, _> = kept.into_iter().map(|(key, value)| (json::name(key), value)).collect();
+    Reader::new(input).members().ok()?.into_iter().find_map(|(key, value)| {
+        let member = json::name(key);
+        match kept.get(&member) {
+            None if is_flagged(key) || EMPTY.contains(&value) => None,
+            None if member == name => Some((format!(".{name}"), value)),
+            kept => within(format!(".{member}"), value, kept.copied().unwrap_or_default()),
+        }
+    })
+}
 
 impl LossFinder<'_> {
-    /// Names a field that has data in the `input`, and lacks it in the `output`.
+    /// Finds a field that has data in the `input`, and lacks it in the `output`.
     pub fn find(
         &self,
         root: &Type,
         input: &[u8],
         output: impl FnOnce() -> Result<Vec<u8>>,
-    ) -> Result<Option<String>> {
-        let (mut before, mut after) = (Census::new(), Census::new());
+    ) -> Result<Option<Loss>> {
+        let (mut before, mut after) = (Census::default(), Census { is_output: true, ..Census::default() });
         self.count(&mut Reader::new(input), root, &mut before)?;
+        let mut before = before.counts;
         before.retain(|_, count| *count > 0);
         if before.is_empty() {
             return Ok(None);
@@ -38,12 +85,15 @@ impl LossFinder<'_> {
         let output = output()?;
         self.count(&mut Reader::new(&output), root, &mut after)?;
         // A struct that writes a field without taking it has `skip_deserializing`, and drops it on purpose.
-        before.retain(|name, _| name.0.is_empty() || !after.contains_key(name));
+        before.retain(|name, _| name.0.is_empty() || !after.counts.contains_key(name));
         // A name with a known struct sorts last, and is the outermost of those that are lost with it.
-        let lost = before.iter().rfind(|(name, count)| after.get(*name) < Some(count));
-        Ok(lost.map(
-            |((owner, name), _)| if owner.is_empty() { name.to_string() } else { format!("{owner}.{name}") },
-        ))
+        let lost = before.iter().rfind(|(name, count)| after.counts.get(*name) < Some(count));
+        Ok(lost.map(|((owner, name), _)| {
+            let (path, value) =
+                locate(name, input, &output).unwrap_or_else(|| (format!("..{name}"), b"not empty"));
+            let name = if owner.is_empty() { name.to_string() } else { format!("{owner}.{name}") };
+            Loss { name, path, value: quote(value) }
+        }))
     }
 
     /// Reads a value, and returns whether it holds any data.
@@ -56,10 +106,13 @@ impl LossFinder<'_> {
                 items += 1;
                 self.count(reader, part.element(items - 1), census).map(drop)
             })?,
-            (_, Some(b'{')) => reader.each_member(|reader, key| {
-                items += 1;
-                self.count_member(reader, (part, key), census)
-            })?,
+            (_, Some(b'{')) => {
+                items += usize::from(census.is_output);
+                reader.each_member(|reader, key| {
+                    items += 1;
+                    self.count_member(reader, (part, key), census)
+                })?
+            }
             _ => return Ok(!EMPTY.contains(&reader.skip()?)),
         }
         Ok(items > 0)
@@ -79,13 +132,16 @@ impl LossFinder<'_> {
         let name = json::name(key);
         if let Some(field) = parent.fields().and_then(|fields| fields.get(&*name)) {
             self.count(reader, &field.content, census)?;
-        } else if is_described && self.fits_recorded_shape || is_retired(self.retired, owner, &name) {
+        } else if is_flagged(key)
+            || is_described && self.fits_recorded_shape
+            || is_retired(self.retired, owner, &name)
+        {
             reader.skip()?;
         } else {
             // Where the struct is known, its field stands for all the names within.
-            let within = if owner.is_empty() { &mut *census } else { &mut Census::new() };
+            let within = if owner.is_empty() { &mut *census } else { &mut Census::default() };
             let has_data = self.count(reader, &Type::Any, within)? && !matches!(key[0], b'[' | b'{');
-            *census.entry((owner, name)).or_default() += usize::from(has_data);
+            *census.counts.entry((owner, name)).or_default() += usize::from(has_data);
         }
         Ok(())
     }

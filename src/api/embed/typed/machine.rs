@@ -3,7 +3,7 @@
 use super::calls::decode_command;
 use super::json::{self, Form};
 use super::losses::LossFinder;
-use super::shape::{Recorded, Schema, Shape, trace};
+use super::shape::{Recorded, Schema, Shape, hash_types, trace};
 use super::{Context, Service, SideEffects, digest, snapshot};
 use crate::embed::{DigestJob, Emission, Position, Snapshot, StateMachine, Timers, Value};
 use std::io::{self, Read};
@@ -28,6 +28,8 @@ pub struct Typed<S> {
     version: u32,
     shape: Arc<Shape>,
     active: ActiveSchema,
+    /// The recorded shape is that of another release, which may lack some of the hidden fields.
+    flags_defaults: bool,
 }
 
 /// What [`Recorded`] has said.
@@ -49,6 +51,7 @@ impl<S: Service> Typed<S> {
             version: *S::VERSIONS.start(),
             shape,
             active: ActiveSchema::Nothing,
+            flags_defaults: false,
         }
     }
 
@@ -134,9 +137,12 @@ impl<S: Service> StateMachine for Typed<S> {
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
-        let (state, shape) = (self.state.clone(), Arc::clone(&self.shape));
+        let (state, shape, flags_defaults) =
+            (self.state.clone(), Arc::clone(&self.shape), self.flags_defaults);
         Some(Box::new(move |to| {
-            to.write_all(&snapshot::encode(state, &shape.schema).map_err(io::Error::other)?)
+            let bytes = snapshot::encode(state, &shape.schema).map_err(io::Error::other)?;
+            let flagged = flags_defaults.then(|| snapshot::flag_defaults::<S>(&bytes, &shape.schema));
+            to.write_all(&flagged.flatten().unwrap_or(bytes))
         }))
     }
 
@@ -164,16 +170,15 @@ impl<S: Service> StateMachine for Typed<S> {
 
     fn digest_scheme(&self) -> u64 {
         // Where no shape describes the fields, only equal releases are sure to have the same.
-        let release =
-            json::chain(XxHash3_64::oneshot(self.shape.text().as_bytes()), (*S::VERSIONS.end()).into());
-        let scope = match &self.active {
+        let release = json::chain(self.shape.release_hash(), (*S::VERSIONS.end()).into());
+        let (schema, scope) = match &self.active {
             ActiveSchema::Known(schema, hash) if schema.has_opaque_part(&schema.state) => {
-                json::chain(*hash, release)
+                (&**schema, json::chain(*hash, release))
             }
-            ActiveSchema::Known(_, hash) => *hash,
-            _ => release,
+            ActiveSchema::Known(schema, hash) => (&**schema, *hash),
+            _ => (&self.shape.schema, release),
         };
-        json::chain(digest::SCHEME, scope)
+        json::chain(digest::scheme(schema), scope)
     }
 
     fn command_shape(&self) -> Option<Arc<Shape>> {
@@ -181,6 +186,8 @@ impl<S: Service> StateMachine for Typed<S> {
     }
 
     fn set_recorded_shape(&mut self, recorded: Recorded<'_>) -> Result<(), String> {
+        self.flags_defaults = self.shape.schema.has_opaque_part(&self.shape.schema.state)
+            && matches!(recorded, Recorded::Shape(text) if hash_types(text) != self.shape.types_hash());
         self.active = match recorded {
             Recorded::Nothing => ActiveSchema::Nothing,
             Recorded::Unknown => ActiveSchema::Unknown,

@@ -4,12 +4,15 @@
 //! a shape from annotations, and [`trace`] derives one from `Deserialize`.
 
 mod changes;
+mod outline;
 mod rules;
 pub mod trace;
 
 pub(crate) use rules::adopt;
 
 use super::Judgement;
+use super::door::SerdeCommands;
+use super::json;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,16 +26,14 @@ const TEXT_MAX: usize = 512 << 10;
 const RUST: &str = "rust";
 
 type Door = Box<dyn Fn(&[u8]) -> Judgement + Send + Sync>;
-/// Fails unless the release decodes all the data of a command.
-type Validator = fn(&[u8]) -> Result<(), String>;
 
 /// The shape of the running release, with its decoder of commands.
 pub struct Shape {
     text: String,
     pub(super) schema: Schema,
     door: Door,
-    /// Only serde drops data without an error.
-    validate: Option<Validator>,
+    /// `None` unless the service is written in Rust.
+    serde: Option<SerdeCommands>,
 }
 
 /// What the log has recorded for the active version.
@@ -46,7 +47,7 @@ pub enum Recorded<'a> {
     Shape(&'a str),
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Schema {
     language: String,
     pub commands: Type,
@@ -60,12 +61,29 @@ pub struct Schema {
     /// The door has work that the types do not show, because release 0.5 described them without it.
     #[serde(default, skip_serializing_if = "Not::not")]
     door: bool,
+    /// Those of `types` that serde presents as lists, and that are not known to have an order.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    unordered: BTreeSet<usize>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hidden: Option<HiddenParts>,
 }
 
+/// What tells releases apart whose types have opaque parts. Releases before 0.7 ignore it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+struct HiddenParts {
+    /// The highest version, with which even the parts that have no outline may change.
+    version: u32,
+    /// The [`outline`] of the commands.
+    commands: Type,
+    /// A hash of the state's outline.
+    state: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Type {
     /// It is not described, as with an untagged enum.
+    #[default]
     Any,
     Scalar(String),
     /// The program's own code may refuse a value of this form.
@@ -150,12 +168,22 @@ impl Shape {
             text: json.into(),
             schema: Schema::parse(json)?,
             door: Box::new(door),
-            validate: None,
+            serde: None,
         }))
     }
 
     pub(crate) fn text(&self) -> &str {
         &self.text
+    }
+
+    pub(crate) fn types_hash(&self) -> u64 {
+        hash_types(&self.text)
+    }
+
+    /// Differs between releases whose states may have other fields, as far as a shape can tell.
+    pub(super) fn release_hash(&self) -> u64 {
+        let initial = self.schema.initial.as_deref().unwrap_or_default();
+        json::chain(self.types_hash(), json::hash_content(initial.as_bytes()))
     }
 
     /// This runs the program's validators, so no lock may be held.
@@ -164,7 +192,7 @@ impl Shape {
     }
 
     pub(crate) fn validate(&self, command: &[u8]) -> Result<(), String> {
-        self.validate.map_or(Ok(()), |validate| validate(command))
+        self.serde.map_or(Ok(()), |serde| (serde.validate)(command))
     }
 
     /// Whether the shape alone decides which commands the release can decode.
@@ -172,6 +200,28 @@ impl Shape {
         let is_inexact = |part: &Type| part.is_opaque() || matches!(part, Type::Checked(_));
         !self.schema.door && !self.schema.contains(&self.schema.commands, is_inexact)
     }
+}
+
+/// Hashes the text of a shape without its defaults and its initial state. Those may differ between processes
+/// that run the same code, so only types decide whether shapes are equal (invariant 33).
+pub(super) fn hash_types(text: &str) -> u64 {
+    fn remove_values(part: &mut Value) {
+        match part {
+            Value::Object(members) => {
+                // A program's field with such a name has an object here.
+                members
+                    .retain(|name, value| !(value.is_string() && ["default", "initial"].contains(&&**name)));
+                members.values_mut().for_each(remove_values);
+            }
+            Value::Array(elements) => elements.iter_mut().for_each(remove_values),
+            _ => {}
+        }
+    }
+    let mut shape = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
+    remove_values(&mut shape);
+    // Whether a default is drawn anew shows only in its values.
+    shape.as_object_mut().and_then(|members| members.remove("door"));
+    json::hash_unordered(shape.to_string().as_bytes())
 }
 
 // A validator keeps no state, and `Typed` has always had these traits.
@@ -204,6 +254,20 @@ impl Schema {
     /// Whether a value of this type may have fields that the schema does not describe.
     pub fn has_opaque_part(&self, root: &Type) -> bool {
         self.contains(root, Type::is_opaque)
+    }
+
+    /// Whether the program's own code, or an unknown collection, writes this part. A list within it may then
+    /// stand for a hash map.
+    pub fn is_custom(&self, part: &Type) -> bool {
+        self.layers(part).any(|layer| match layer {
+            Type::Ref(index) => self.unordered.contains(index),
+            _ => matches!(layer, Type::Checked(_)),
+        })
+    }
+
+    /// Whether the state has neither opaque nor custom parts.
+    pub fn has_plain_state(&self) -> bool {
+        !self.contains(&self.state, |part| part.is_opaque() || self.is_custom(part))
     }
 
     pub fn contains(&self, root: &Type, holds: impl Fn(&Type) -> bool) -> bool {
@@ -258,6 +322,10 @@ impl Limits {
 }
 
 impl Field {
+    fn new(content: Type) -> Field {
+        Field { content, optional: false, default: None, retired: false, aliases: Vec::new(), limits: None }
+    }
+
     /// Whether the release has widened the recorded limits, and the value needs that.
     fn exceeds(&self, recorded: &Field, value: &[u8]) -> bool {
         let Some(limits) = recorded.limits.filter(|_| recorded.limits != self.limits) else { return false };
@@ -299,7 +367,7 @@ impl Type {
         self.fields()?.get(name).filter(|field| !field.retired)
     }
 
-    fn is_opaque(&self) -> bool {
+    pub fn is_opaque(&self) -> bool {
         matches!(self, Type::Any | Type::Record(Record { others: UnknownFields::Kept, .. }))
     }
 }

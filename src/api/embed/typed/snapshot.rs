@@ -3,8 +3,10 @@
 //! It is plain JSON whenever that holds the state, because release 0.4 and Python read only that.
 //! Otherwise it has the [extended form](Form::Extended).
 
+use super::defaults::Defaults;
+use super::difference::{self, Difference};
 use super::json::{self, Form, Reader};
-use super::losses::LossFinder;
+use super::losses::{Loss, LossFinder, hidden_names};
 use super::shape::{Schema, Type};
 use super::{Service, digest};
 use paxos_engine::heap;
@@ -44,6 +46,21 @@ pub fn encode<S: Service>(state: S, schema: &Schema) -> std::result::Result<Vec<
     verified
 }
 
+/// [Flags](super::defaults) the hidden defaults in a snapshot, if it has any, so that a rollback can load it.
+pub fn flag_defaults<S: Service>(bytes: &[u8], schema: &Schema) -> Option<Vec<u8>> {
+    let (form, text) = split(bytes);
+    let names = hidden_names(schema, &schema.state, text).ok().filter(|names| !names.is_empty())?;
+    let (survey, expected) = {
+        let state = read::<S>(bytes).ok()?;
+        (json::survey(&state, form).ok()?, digest::of_content(&state, schema).ok()?)
+    };
+    let digest = |text: &[u8]| digest::of_content(&read_text::<S>(form, text)?, schema);
+    let mut flagged =
+        Defaults::find(survey, &names, |text| digest(text).ok() == Some(expected)).flag(text)?;
+    flagged.splice(..0, bytes[..bytes.len() - text.len()].iter().copied());
+    Some(flagged)
+}
+
 /// Decodes a snapshot, unless that would drop data.
 pub fn decode<S: Service>(bytes: &[u8], finder: &LossFinder<'_>) -> std::result::Result<S, String> {
     let unfit = |error| {
@@ -57,31 +74,47 @@ pub fn decode<S: Service>(bytes: &[u8], finder: &LossFinder<'_>) -> std::result:
     if finder.fits_recorded_shape && !finder.schema.has_opaque_part(root) {
         return Ok(state);
     }
-    let text = bytes.strip_prefix(EXTENDED).unwrap_or(bytes);
-    match finder.find(root, text, || json::encode(&state, Form::Extended)).map_err(unfit)? {
+    match finder.find(root, split(bytes).1, || json::encode(&state, Form::Extended)).map_err(unfit)? {
         None => Ok(state),
-        Some(name) => Err(format!(
-            "the snapshot has data in `{name}`, which this release would drop. If the field is renamed, keep its \
-             stored name with `#[serde(rename)]`. To drop the data, list the field in `RETIRED` as \"Type.field\""
+        Some(Loss { name, path, value }) => Err(format!(
+            "`state{path}` is {value} in the snapshot, and this release would drop `{name}`. If the field is \
+             renamed, keep its stored name with `#[serde(rename)]`. To drop the data, list the field in `RETIRED` \
+             as \"Type.field\""
         )),
     }
 }
 
+fn split(bytes: &[u8]) -> (Form, &[u8]) {
+    bytes.strip_prefix(EXTENDED).map_or((Form::Stored, bytes), |text| (Form::Extended, text))
+}
+
 fn read<S: Service>(bytes: &[u8]) -> Result<S> {
-    bytes
-        .strip_prefix(EXTENDED)
-        .map_or_else(|| json::decode(bytes), |text| S::deserialize(&mut Reader::new(text)))
+    let (form, text) = split(bytes);
+    read_text(form, text)
+}
+
+fn read_text<S: Service>(form: Form, text: &[u8]) -> Result<S> {
+    if form == Form::Extended { S::deserialize(&mut Reader::new(text)) } else { json::decode(text) }
 }
 
 fn read_back<S: Service>(bytes: &[u8], schema: &Schema, expected: Option<u64>) -> Result<()> {
     let state = read::<S>(bytes)?;
-    match expected {
-        Some(expected) if digest::of_content(&state, schema)? != expected => Err(Error::custom(
-            "it restores another state. `Deserialize` must take all that `Serialize` writes; a field that is no \
-             part of the state needs `#[serde(skip)]`",
-        )),
-        _ => Ok(()),
+    if expected.is_none() || expected == Some(digest::of_content(&state, schema)?) {
+        return Ok(());
     }
+    let (form, text) = split(bytes);
+    let again = json::encode(&state, form)?;
+    // A field that is only written is the cause only if all others come back.
+    let found = difference::find(schema, &schema.state, [text, &again])
+        .or_else(|| difference::find(schema, &Type::Any, [text, &again]));
+    // The status shows only the last 256 bytes.
+    let place = found.map(|Difference { path, before, now }| {
+        format!(": `state{path}` is {before}, and comes back as {now}")
+    });
+    Err(Error::custom(format_args!(
+        "it restores another state{}. Let `Deserialize` take all that `Serialize` writes, or use `#[serde(skip)]`",
+        place.unwrap_or_default()
+    )))
 }
 
 /// JSON turns keys into strings and bytes into lists, which only some types undo.

@@ -1,3 +1,5 @@
+mod guesses;
+
 use super::*;
 use crate::embed::StateMachine;
 use paxos_core::replica::door::pass;
@@ -16,15 +18,16 @@ impl<T: Serialize + DeserializeOwned + Clone + Debug + Send + 'static> Data for 
 
 /// Its state and its commands have the same type.
 #[derive(Clone, Serialize, Deserialize)]
-struct Holder<T> {
+struct Holder<T, const VERSION: u32 = 1> {
     value: Option<T>,
     #[serde(skip)]
     restores: u32,
 }
 
-impl<T: Data> Service for Holder<T> {
+impl<T: Data, const VERSION: u32> Service for Holder<T, VERSION> {
     type Command = T;
     type Reply = ();
+    const VERSIONS: RangeInclusive<u32> = 1..=VERSION;
     const RETIRED: &'static [&'static str] = &["Plain.retired"];
 
     fn apply(&mut self, value: T, _: &mut Context<'_, Self>) -> Result<(), Rejection> {

@@ -53,6 +53,10 @@ pub trait CommandRules: Send + Sync {
     fn find_other_start(&self, _compared: &mut BTreeSet<String>) -> Option<String> {
         None
     }
+    /// Whether the two shapes differ at most in their defaults and initial values.
+    fn has_recorded_types(&self) -> bool {
+        false
+    }
     /// Only digests of the same scheme can be compared.
     fn digest_scheme(&self) -> u64;
 }
@@ -69,10 +73,22 @@ pub enum CommandOutcome {
 pub struct Contract {
     pub own: Arc<[u8]>,
     pub own_hash: u64,
+    pub own_id: ShapeId,
     /// `None` until the log has recorded a shape.
     pub active: Option<ActiveShape>,
     /// See [`Machine::base_form`].
     base_form: fn(&[u8]) -> Cow<'_, [u8]>,
+}
+
+/// How a replica names its shape to others. The upper half is a hash of the types, and the lower half also
+/// covers the defaults and initial values. Releases 0.5 and 0.6 send one hash of everything.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShapeId(pub u64);
+
+impl ShapeId {
+    pub fn types(self) -> u32 {
+        (self.0 >> u32::BITS) as u32
+    }
 }
 
 pub struct ActiveShape {
@@ -92,8 +108,10 @@ pub(super) struct ShapeRecord {
 }
 
 impl Contract {
-    pub(super) fn new<M: Machine>(own: Arc<[u8]>) -> Contract {
-        Contract { own_hash: XxHash3_64::oneshot(&own), own, active: None, base_form: M::base_form }
+    pub(super) fn new<M: Machine>(own: Arc<[u8]>, machine: &M) -> Contract {
+        let own_hash = XxHash3_64::oneshot(&own);
+        let own_id = ShapeId(machine.types_hash().unwrap_or(own_hash) << u32::BITS | own_hash >> u32::BITS);
+        Contract { own_hash, own_id, own, active: None, base_form: M::base_form }
     }
 
     /// Prepares a call of this release for the log. Until a shape is recorded, peers may run release 0.4.

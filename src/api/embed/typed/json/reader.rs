@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use twox_hash::XxHash3_64;
 
 /// Finds the structure of a text, and leaves its scalars to `serde_json`.
+#[derive(Clone)]
 pub struct Reader<'a> {
     rest: &'a [u8],
     /// How many arrays and objects are being taken apart.
@@ -25,8 +26,18 @@ pub fn name(text: &[u8]) -> Cow<'_, str> {
 
 /// A hash that ignores white space and the order of an object's members. Snapshots store such hashes.
 pub fn hash_unordered(text: &[u8]) -> u64 {
+    hash_text(text, chain)
+}
+
+/// A hash that also ignores the order of an array's elements.
+pub fn hash_content(text: &[u8]) -> u64 {
+    hash_text(text, |sum, element| sum.wrapping_add(chain(0, element)))
+}
+
+/// `append` combines the hash of an array with that of its next element.
+fn hash_text(text: &[u8], append: impl Fn(u64, u64) -> u64 + Copy) -> u64 {
     let mut reader = Reader::new(text);
-    reader.hash().ok().filter(|_| reader.peek().is_none()).unwrap_or_else(|| XxHash3_64::oneshot(text))
+    reader.hash(append).ok().filter(|_| reader.peek().is_none()).unwrap_or_else(|| XxHash3_64::oneshot(text))
 }
 
 /// Encoders differ in which characters of a string they escape.
@@ -58,6 +69,10 @@ impl<'a> Reader<'a> {
 
     /// Returns the text of the next value.
     pub fn skip(&mut self) -> Result<&'a [u8]> {
+        self.skip_to_delimiter().map(<[u8]>::trim_ascii_end)
+    }
+
+    fn skip_to_delimiter(&mut self) -> Result<&'a [u8]> {
         self.peek();
         let (mut at, mut depth, mut is_quoted) = (0, 0_usize, false);
         while let Some(byte) = self.rest.get(at) {
@@ -73,7 +88,7 @@ impl<'a> Reader<'a> {
             at += 1;
         }
         let text = self.rest.split_off(..at).filter(|text| !text.is_empty());
-        text.map(<[u8]>::trim_ascii_end).ok_or_else(|| Error::custom("a value is missing"))
+        text.ok_or_else(|| Error::custom("a value is missing"))
     }
 
     /// Reads an array. `each` must read one element.
@@ -81,10 +96,10 @@ impl<'a> Reader<'a> {
         self.each_item(*b"[]", each)
     }
 
-    /// Reads an object. `each` gets the text of a key, and must read its value.
+    /// Reads an object. `each` gets the text of a key up to its colon, and must read its value.
     pub fn each_member(&mut self, mut each: impl FnMut(&mut Self, &'a [u8]) -> Result<()>) -> Result<()> {
         self.each_item(*b"{}", |reader| {
-            let key = reader.skip()?;
+            let key = reader.skip_to_delimiter()?;
             reader.expect(b':')?;
             each(reader, key)
         })
@@ -120,15 +135,16 @@ impl<'a> Reader<'a> {
         self.expect(closing)
     }
 
-    fn hash(&mut self) -> Result<u64> {
+    fn hash(&mut self, append: impl Fn(u64, u64) -> u64 + Copy) -> Result<u64> {
         let first = self.peek();
         let mut hash = first.map_or(0, u64::from);
         match first {
             Some(b'[') => {
-                self.each_element(|reader| reader.hash().map(|element| hash = chain(hash, element)))?
+                self.each_element(|reader| reader.hash(append).map(|element| hash = append(hash, element)))?
             }
             Some(b'{') => self.each_member(|reader, key| {
-                reader.hash().map(|value| hash = hash.wrapping_add(chain(hash_scalar(key), value)))
+                let key = hash_scalar(key.trim_ascii_end());
+                reader.hash(append).map(|value| hash = hash.wrapping_add(chain(key, value)))
             })?,
             _ => hash = hash_scalar(self.skip()?),
         }

@@ -1,6 +1,7 @@
 //! Which differences between a recorded shape and that of a release would lose data.
 
 use super::{RUST, Schema, Type};
+use crate::embed::typed::difference::{self, Difference};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, HashSet};
 use std::ptr;
@@ -22,11 +23,17 @@ pub fn check(recorded: &Schema, own: &Schema) -> Result<(), String> {
 pub fn compare_starts(recorded: &Schema, own: &Schema) -> BTreeMap<String, Option<String>> {
     let starts = [recorded, own].map(|schema| serde_json::from_str::<Value>(schema.initial.as_ref()?).ok());
     let [Some(before), Some(now)] = starts else { return BTreeMap::new() };
+    let own_text = now.to_string();
     let problem = |before: &Value| {
-        let path = find_difference(recorded, &recorded.state, before, &now)?;
+        let Difference { path, before, now } = difference::find(
+            recorded,
+            &recorded.state,
+            [before.to_string().as_bytes(), own_text.as_bytes()],
+        )?;
         Some(format!(
-            "this release has changed the initial value of `state{path}`, so a replay of the log would give another \
-             state. Start it while another replica runs, or put the former value back and set the new one in `on_upgrade`"
+            "this release has changed the initial value of `state{path}` from {before} to {now}, so a replay of \
+             the log would give another state. Start it while another replica runs, or put the former value back \
+             and set the new one in `on_upgrade`"
         ))
     };
     match (recorded.resolve(&recorded.state), before) {
@@ -36,40 +43,6 @@ pub fn compare_starts(recorded: &Schema, own: &Schema) -> BTreeMap<String, Optio
             kept.map(|(name, value)| (name.clone(), problem(&json!({name: value})))).collect()
         }
         (_, whole) => [(String::new(), problem(&whole))].into(),
-    }
-}
-
-/// Returns the path of a part that differs. Fields that the recorded shape lacks do not count.
-fn find_difference(schema: &Schema, part: &Type, before: &Value, now: &Value) -> Option<String> {
-    let part = schema.resolve(part);
-    let within = |step: String, part, before, now| Some(step + &find_difference(schema, part, before, now)?);
-    match (part, before, now) {
-        (Type::Option(inner), ..) if !matches!(schema.resolve(inner), Type::Option(_)) => {
-            find_difference(schema, inner, before, now)
-        }
-        (Type::Set(_), Value::Array(before), Value::Array(now)) => {
-            let is_kept =
-                |old| now.iter().any(|new| within(String::new(), part.element(0), old, new).is_none());
-            (before.len() != now.len() || !before.iter().all(is_kept)).then(String::new)
-        }
-        (_, Value::Array(before), Value::Array(now)) if before.len() == now.len() => {
-            (0..now.len()).find_map(|at| within(format!("[{at}]"), part.element(at), &before[at], &now[at]))
-        }
-        (Type::Map(parts), Value::Object(old), Value::Object(new)) if old.len() == new.len() => {
-            old.iter().find_map(|(key, value)| within(format!("[{key}]"), &parts[1], value, &now[key]))
-        }
-        (Type::Record(_) | Type::Choice(_) | Type::Any, Value::Object(old), Value::Object(_)) => {
-            old.iter().find_map(|(name, value)| {
-                let content = part.live_field(name).map(|field| &field.content);
-                within(
-                    format!(".{name}"),
-                    content.or(part.is_opaque().then_some(&Type::Any))?,
-                    value,
-                    &now[name],
-                )
-            })
-        }
-        _ => (before != now).then(String::new),
     }
 }
 

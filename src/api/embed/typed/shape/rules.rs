@@ -3,20 +3,27 @@
 //! That is needed only while the two differ, as during a deploy. It works on the JSON alone, so it serves
 //! every language and every codec.
 
-use super::{Field, RUST, Recorded, Schema, Shape, Type, UnknownFields, changes};
+use super::{Field, RUST, Recorded, Schema, Shape, Type, UnknownFields, changes, hash_types};
+use crate::embed::typed::defaults::{span, try_without};
+use crate::embed::typed::difference::{self, Difference, quote};
+use crate::embed::typed::door::SerdeCommands;
 use crate::embed::typed::json::{self, Reader};
 use crate::embed::typed::machine::{MALFORMED, REJECTED, refuse};
-use crate::embed::{Codec, StateMachine};
+use crate::embed::{Codec, StateMachine, lock};
+use paxos_core::limits::VALUE_MAX;
+use paxos_core::replica::envelope::OVERHEAD_MAX;
 use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use std::{panic, ptr};
 
 /// Deeper parts of a command stay as they are.
 const DEPTH_MAX: usize = 128;
 /// A retry is recognized if its command has gained at most this many arguments since the first try.
 const ADDED_ARGUMENTS_MAX: usize = 8;
+const FINISH_DEPLOY: &str = "finish the deploy, and upgrade the service if the release has a new version";
 
 /// See [`paxos_core::replica::service::Machine::adopt_shape`].
 pub fn adopt(
@@ -38,6 +45,8 @@ pub fn adopt(
     let is_opaque = schema.is_none() || own.schema.has_opaque_part(&own.schema.commands);
     Ok(Some(Box::new(JsonRules {
         needs_validation: schema.is_none() || !own.is_exact(),
+        recorded_types: hash_types(&text),
+        own_types: own.types_hash(),
         needs_json: own.schema.language != RUST,
         may_ignore_data: is_opaque && own.schema.language == RUST,
         starts: schema
@@ -47,6 +56,7 @@ pub fn adopt(
         recorded: schema.filter(|schema| text != own.text || schema.contains(&schema.commands, has_retired)),
         name: machine.service_name().map(String::from),
         digest_scheme: machine.digest_scheme(),
+        defaults: Mutex::default(),
         own,
     })))
 }
@@ -55,6 +65,9 @@ struct JsonRules {
     own: Arc<Shape>,
     /// `None`: commands need no translation.
     recorded: Option<Schema>,
+    /// See [`hash_types`].
+    recorded_types: u64,
+    own_types: u64,
     name: Option<String>,
     needs_validation: bool,
     /// Only services in Rust decode binary commands themselves.
@@ -64,7 +77,11 @@ struct JsonRules {
     /// See [`changes::compare_starts`].
     starts: BTreeMap<String, Option<String>>,
     digest_scheme: u64,
+    defaults: ProvenDefaults,
 }
+
+/// A hash of each default that a trial has proved, by the address of its [`Field`]. It saves further trials.
+type ProvenDefaults = Mutex<BTreeMap<usize, u64>>;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Direction {
@@ -122,6 +139,10 @@ impl CommandRules for JsonRules {
             .find_map(|(part, problem)| compared.insert(part.clone()).then(|| problem.clone())?)
     }
 
+    fn has_recorded_types(&self) -> bool {
+        self.own_types == self.recorded_types
+    }
+
     fn digest_scheme(&self) -> u64 {
         self.digest_scheme
     }
@@ -133,8 +154,7 @@ impl JsonRules {
         let Some(recorded) = &self.recorded else { return Ok(command.into()) };
         let json = Codec::json_of(command);
         let Some(body) = self.body(&json) else { return Ok(command.into()) };
-        let rewriter = Rewriter { recorded, own: &self.own.schema, direction };
-        match rewriter.value(body, [&recorded.commands, &rewriter.own.commands], 0) {
+        match self.rewrite(body, recorded, direction) {
             Ok(None) => Ok(command.into()),
             Ok(Some(body)) => Ok(self.addressed(body).into()),
             Err(reason) => {
@@ -143,6 +163,24 @@ impl JsonRules {
                 Err(reply)
             }
         }
+    }
+
+    fn rewrite(&self, body: &[u8], recorded: &Schema, direction: Direction) -> Rewritten {
+        let (own, serde) = (&self.own.schema, self.own.serde);
+        let follow = |body: &[u8], roots: [&Type; 2]| {
+            Rewriter { recorded, own, direction, serde, body, defaults: &self.defaults }.value(body, roots, 0)
+        };
+        let mut new = follow(body, [&recorded.commands, &own.commands])?;
+        let may_hide_news =
+            direction == Direction::ToLog && self.may_ignore_data && !self.has_recorded_types();
+        let Some(serde) = serde.filter(|_| may_hide_news) else { return Ok(new) };
+        if let (Some(before), Some(now)) = (&recorded.hidden, &own.hidden) {
+            new = follow(new.as_deref().unwrap_or(body), [&before.commands, &now.commands])?.or(new);
+        }
+        let flagged = panic::catch_unwind(|| (serde.flag_defaults)(new.as_deref().unwrap_or(body)));
+        // A binary command may be too long as JSON.
+        let room = VALUE_MAX - OVERHEAD_MAX - self.addressed(Vec::new()).len();
+        Ok(flagged.ok().flatten().filter(|flagged| flagged.len() <= room).or(new))
     }
 
     fn addressed(&self, body: Vec<u8>) -> Vec<u8> {
@@ -163,6 +201,10 @@ struct Rewriter<'a> {
     recorded: &'a Schema,
     own: &'a Schema,
     direction: Direction,
+    serde: Option<SerdeCommands>,
+    /// The whole command.
+    body: &'a [u8],
+    defaults: &'a ProvenDefaults,
 }
 
 /// The new JSON, `None` if it stays as it is, or why the command is refused.
@@ -261,8 +303,8 @@ impl Rewriter<'_> {
         let is_from_log = self.direction == Direction::FromLog;
         match (recorded, own) {
             (Some(field), Some(own)) if !is_from_log && own.exceeds(field, value) => Err(format!(
-                "only this release accepts that value of `{name}`; finish the deploy, and upgrade the service if \
-                 the release has a new version"
+                "only this release accepts that value of `{name}`, {}; {FINISH_DEPLOY}",
+                quote(value)
             )),
             (Some(field), Some(own)) if !field.retired => {
                 match own.implied_option(field).filter(|_| self.own.language != RUST) {
@@ -274,21 +316,55 @@ impl Rewriter<'_> {
                     Some(_) => Ok(Some(Vec::new())),
                 }
             }
+            // Only an outline may lack a recorded field.
+            (Some(field), None) if !field.retired => Ok(None),
             (Some(retired), _) if is_default(value, retired) => Ok(Some(Vec::new())),
             (Some(_), _) => Err(format!("the active version of the service has retired `{name}`")),
             (None, _) if is_from_log && others == Some(UnknownFields::Ignored) => Ok(Some(Vec::new())),
             (None, Some(_)) if is_from_log && others == Some(UnknownFields::Kept) => Ok(Some(Vec::new())),
             (None, Some(own)) if !is_from_log && is_default(value, own) => Ok(Some(Vec::new())),
-            (None, Some(_)) => Err(format!(
-                "`{name}` is new in this release, and the active version of the service lacks it; finish the \
-                 deploy, and upgrade the service if the release has a new version"
-            )),
+            (None, Some(own)) if !is_from_log && others.is_some() => self.omit_default((key, value), own),
+            (None, Some(_)) => Err(refuse_new(&name, "")),
             (None, None) if is_from_log && others == Some(UnknownFields::Refused) => {
                 Err(format!("the service cannot decode the command: `{name:.40}` is unknown"))
             }
             (None, None) => Ok(None),
         }
     }
+
+    /// Leaves out a new field whose default the shape does not tell, if the command then means the same.
+    fn omit_default(&self, (key, value): (&[u8], &[u8]), field: &Field) -> Rewritten {
+        let (name, address, hash) =
+            (json::name(key), ptr::from_ref(field).addr(), json::hash_unordered(value));
+        if lock(self.defaults).get(&address) == Some(&hash) {
+            return Ok(Some(Vec::new()));
+        }
+        let meanings = self.serde.and_then(|SerdeCommands { interpret, .. }| {
+            let member = span(self.body, key).start..span(self.body, value).end;
+            try_without(&mut self.body.to_vec(), member, |rest| interpret(self.body).zip(interpret(rest)))?
+        });
+        let detail = match meanings {
+            Some((given, without)) if given.digest == without.digest => {
+                lock(self.defaults).insert(address, hash);
+                return Ok(Some(Vec::new()));
+            }
+            Some((given, without)) => difference::find_in_field(&name, [&given.json, &without.json]).map(
+                |Difference { path, before, now }| {
+                    format!(" (`command{path}` is {before}, and its default is {now})")
+                },
+            ),
+            None => field.default.as_ref().map(|default| {
+                format!(" (it is {}, and its default is {})", quote(value), quote(default.as_bytes()))
+            }),
+        };
+        Err(refuse_new(&name, &detail.unwrap_or_default()))
+    }
+}
+
+fn refuse_new(name: &str, detail: &str) -> String {
+    format!(
+        "`{name}` is new in this release, and the active version of the service lacks it{detail}; {FINISH_DEPLOY}"
+    )
 }
 
 /// The fields of the variant that this object names, if the type is an internally tagged enum.

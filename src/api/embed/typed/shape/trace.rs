@@ -9,11 +9,14 @@ mod limits;
 mod probe;
 mod tagged;
 
-use super::{Field, Fields, RUST, Record, Schema, Shape, TEXT_MAX, Type, UnknownFields};
+use super::{
+    Field, Fields, HiddenParts, RUST, Record, Schema, Shape, TEXT_MAX, Type, UnknownFields, outline,
+};
 use crate::embed::lock;
 use crate::embed::typed::json::{self, Form};
 use crate::embed::typed::{Service, door};
 use probe::{Observation, PathStep, Request};
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 use std::any::TypeId;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -24,7 +27,7 @@ const DEPTH_MAX: usize = 48;
 /// A shape holds no longer initial state, in bytes of JSON.
 const INITIAL_MAX: usize = 64 << 10;
 /// No type has a field or a variant with this name.
-const STRANGER: &str = "\u{1}";
+pub(super) const STRANGER: &str = "\u{1}";
 /// Common types that parse a string accept one of these.
 const STRINGS: [&str; 11] = [
     "1",
@@ -55,12 +58,13 @@ pub fn shape_of<S: Service>() -> Arc<Shape> {
     let commands = tracer.trace(&[], None);
     let door = tracer.find_defaults();
     tracer.find_limits();
-    let state = Tracer::new(probe::observe::<S>, S::RETIRED, &mut types).trace(&[], None);
-    let mut schema = Schema { language: RUST.into(), commands, state, types, initial: None, door };
+    let mut tracer = Tracer::new(probe::observe::<S>, S::RETIRED, &mut types);
+    let (state, unordered) = (tracer.trace(&[], None), tracer.unordered);
+    let mut schema = Schema { language: RUST.into(), commands, state, types, door, ..Schema::default() };
     if write(&schema).len() > TEXT_MAX {
         schema = Schema { commands: Type::Any, state: Type::Any, types: Vec::new(), ..schema };
     }
-    let shape = with_door::<S>(schema);
+    let shape = with_door::<S>(Schema { unordered, hidden: outline_hidden_parts::<S>(&schema), ..schema });
     Arc::clone(lock(&SHAPES).entry(TypeId::of::<S>()).or_insert(shape))
 }
 
@@ -73,12 +77,31 @@ pub fn shape_with_start<S: Service>(state: &S) -> Arc<Shape> {
     with_door::<S>(Schema { initial, ..shape_of::<S>().schema.clone() })
 }
 
-fn with_door<S: Service>(schema: Schema) -> Arc<Shape> {
-    let (door, validate) = (Box::new(door::judge::<S>), Some(door::validate::<S> as _));
-    Arc::new(Shape { text: write(&schema), schema, door, validate })
+fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
+    let (commands, gaps) = schema.has_opaque_part(&schema.commands).then(outline::of::<S::Command>).unzip();
+    if let Some(gaps) = gaps.filter(|gaps| !gaps.is_empty()) {
+        let paths: Vec<_> =
+            gaps.iter().take(8).map(|gap| format!("`command{}`", gap.replace('/', "."))).collect();
+        log::info!(
+            target: "paxos",
+            "serde hides the fields within {}; a new one must keep its default there until the upgrade",
+            paths.join(", ")
+        );
+    }
+    let state = schema.has_opaque_part(&schema.state).then(|| outline::of::<S>().0);
+    (commands.is_some() || state.is_some()).then(|| HiddenParts {
+        version: *S::VERSIONS.end(),
+        commands: commands.filter(|outline| write(&(schema, outline)).len() <= TEXT_MAX).unwrap_or_default(),
+        state: json::hash_unordered(write(&state).as_bytes()),
+    })
 }
 
-fn write(schema: &Schema) -> String {
+fn with_door<S: Service>(schema: Schema) -> Arc<Shape> {
+    let (door, serde) = (Box::new(door::judge::<S>), Some(door::SerdeCommands::of::<S>()));
+    Arc::new(Shape { text: write(&schema), schema, door, serde })
+}
+
+fn write(schema: &impl Serialize) -> String {
     serde_json::to_string(schema).expect("JSON holds any schema")
 }
 
@@ -97,6 +120,8 @@ struct Tracer<'a> {
     samples: HashMap<Vec<PathStep>, Value>,
     /// Those of `types` that the program's own code checks as a whole.
     checked: BTreeSet<usize>,
+    /// See [`Schema::unordered`].
+    unordered: BTreeSet<usize>,
     /// The step from a path to each of its fields or variants.
     steps: HashMap<(Vec<PathStep>, String), PathStep>,
 }
@@ -112,6 +137,7 @@ impl<'a> Tracer<'a> {
             paths: BTreeMap::new(),
             samples: HashMap::new(),
             checked: BTreeSet::new(),
+            unordered: BTreeSet::new(),
             steps: HashMap::new(),
         }
     }
@@ -168,11 +194,16 @@ impl<'a> Tracer<'a> {
                 self.find_sample(path, [json!([])]);
                 let (element, _) = self.trace_part(path, PathStep::Element(Vec::new()));
                 let is_set = json::is_set(seen.made);
+                self.unordered.extend((!is_set && !json::is_ordered(seen.made)).then_some(index));
                 if is_set { Type::Set(element.into()) } else { Type::List(element.into()) }
             }
             _ => {
                 let (inner, sample) = self.trace_part(path, PathStep::Inner);
                 self.find_sample(path, sample);
+                // Serde does not name the field of a newtype, so only its size shows that it is converted.
+                let read = (self.observe)(&extended(path, PathStep::Inner), None);
+                let is_converted = read.request == Request::Sequence && read.made_size != seen.made_size;
+                self.unordered.extend(is_converted.then_some(index));
                 inner
             }
         };
@@ -258,14 +289,13 @@ impl<'a> Tracer<'a> {
     }
 
     fn field(&self, owner: &str, name: &str, content: Type) -> Field {
-        let retired = is_retired(self.retired, owner, name);
-        Field { content, optional: false, default: None, retired, aliases: Vec::new(), limits: None }
+        Field { retired: is_retired(self.retired, owner, name), ..Field::new(content) }
     }
 
     /// Offers a value. If serde's error begins with these words, this returns the names that it quotes.
     fn complaint(&self, path: &[PathStep], value: &Value, kind: &str) -> Vec<String> {
         let error = (self.observe)(path, Some(value)).verdict.and_then(Result::err).unwrap_or_default();
-        error.strip_prefix(kind).unwrap_or("").split('`').skip(1).step_by(2).map(String::from).collect()
+        quoted_names(&error, kind)
     }
 
     fn find_sample(&mut self, path: &[PathStep], candidates: impl IntoIterator<Item = Value>) {
@@ -310,6 +340,11 @@ pub fn is_retired(retired: &[&str], owner: &str, name: &str) -> bool {
     listed.any(|entry| entry.1 == name && (owner.is_empty() || entry.0 == owner))
 }
 
+/// The names in an error of serde, if it begins with these words.
+pub(super) fn quoted_names(error: &str, kind: &str) -> Vec<String> {
+    error.strip_prefix(kind).unwrap_or("").split('`').skip(1).step_by(2).map(String::from).collect()
+}
+
 /// Returns a whole value that has this part at the end of the path.
 fn embed(samples: &HashMap<Vec<PathStep>, Value>, path: &[PathStep], part: Value) -> Option<Value> {
     let Some((step, parent)) = path.split_last() else { return Some(part) };
@@ -344,12 +379,12 @@ fn extended(path: &[PathStep], step: PathStep) -> Vec<PathStep> {
     [path, &[step]].concat()
 }
 
-fn scalars() -> impl Iterator<Item = Value> {
+pub(super) fn scalars() -> impl Iterator<Item = Value> {
     [json!(1), json!(0), json!(false), Value::Null, json!([])].into_iter().chain(STRINGS.map(Value::from))
 }
 
 /// The name of a type without the wrappers and the spellings that accept the same values.
-fn bare(name: &str) -> &str {
+pub fn bare(name: &str) -> &str {
     match ["Box", "Arc", "Rc"].iter().find_map(|pointer| unwrap(name, pointer)) {
         Some(inner) => bare(inner),
         None if name == "usize" => "u64",

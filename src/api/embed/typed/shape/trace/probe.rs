@@ -50,6 +50,7 @@ pub struct Observation {
     /// The type of the visitor, and the type that it makes.
     pub visitor: &'static str,
     pub made: &'static str,
+    pub made_size: usize,
     /// Identifies the last field or variant of the path. Its aliases have the same number.
     pub member: u64,
     /// What the type said to the offered value.
@@ -111,6 +112,7 @@ impl Prober<'_> {
             ([], None, _) => {
                 (self.seen.request, self.seen.visitor, self.seen.made) =
                     (request, type_name::<V>(), type_name::<V::Value>());
+                self.seen.made_size = size_of::<V::Value>();
                 stop()
             }
             // Only the payload of a variant gets here. It has no seed.
