@@ -98,7 +98,7 @@ const REPLICA_GAUGES: [ReplicaGauge; 7] = [
     ("paxos_replica_snapshot_failing", "Whether the last save failed.", |r| flag(r.snapshot_error.is_some())),
     ("paxos_replica_differs", "Whether the replica is disputed or has diverged.", |r| flag(r.differs())),
     ("paxos_replica_uncompared", "Whether the state was not compared for over a minute.", |r| {
-        flag(r.is_uncompared)
+        flag(r.is_uncompared())
     }),
 ];
 

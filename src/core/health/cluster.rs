@@ -173,9 +173,9 @@ impl ClusterView {
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
         {
             let service = process.replica.as_ref().and_then(|replica| replica.service);
-            let is_uncompared = process.replica.as_ref().is_some_and(|replica| replica.is_uncompared);
+            let comparison = process.replica.as_ref().and_then(|replica| replica.comparison);
             process.replica =
-                Some(ObservedReplica { service, is_uncompared, ..ObservedReplica::new(*report, problem) });
+                Some(ObservedReplica { service, comparison, ..ObservedReplica::new(*report, problem) });
             process.unready_reports =
                 if report.is_ready == 1 { 0 } else { process.unready_reports.saturating_add(1) };
         }
@@ -189,7 +189,7 @@ impl ClusterView {
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
             && let Some(replica) = &mut process.replica
         {
-            replica.is_uncompared = report.is_uncompared == 1;
+            replica.comparison = Some(*report);
         }
         if let Body::KeyList(list, accepted) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))

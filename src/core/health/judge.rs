@@ -87,6 +87,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("moved", Warning),
     ("no-cluster-time", Warning),
     ("state-not-compared", Warning),
+    ("deploy-unfinished", Warning),
     ("no-learner", Warning),
     ("no-standby", Warning),
     ("unanswered", Warning),
@@ -130,6 +131,7 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.level();
         judge.saves();
         judge.replicas();
+        judge.deploys();
         judge.pulses();
         judge.service();
     }

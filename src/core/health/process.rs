@@ -121,8 +121,8 @@ pub struct ObservedReplica {
     pub snapshot_error: Option<String>,
     /// `None` below protocol level 3.
     pub service: Option<ServiceReport>,
-    /// See [`wire::ComparisonReport`].
-    pub is_uncompared: bool,
+    /// `None` below protocol level 4, and for a service without types.
+    pub comparison: Option<wire::ComparisonReport>,
 }
 
 impl ObservedReplica {
@@ -131,7 +131,7 @@ impl ObservedReplica {
         ObservedReplica {
             report,
             service: None,
-            is_uncompared: false,
+            comparison: None,
             snapshot_error: Some(text).filter(|text| !text.is_empty()),
         }
     }
@@ -144,6 +144,10 @@ impl ObservedReplica {
 
     pub fn agreement(&self) -> Agreement {
         self.report.agreement()
+    }
+
+    pub fn is_uncompared(&self) -> bool {
+        self.comparison.is_some_and(|report| report.is_uncompared == 1)
     }
 
     pub fn differs(&self) -> bool {

@@ -3,6 +3,8 @@
 use super::ClusterJudge;
 use crate::health::finding::Remedy;
 use crate::health::process::{ObservedProcess, ObservedReplica};
+use crate::replica::service::ShapeId;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -46,7 +48,7 @@ impl ClusterJudge<'_> {
             );
             self.findings.suggest([Remedy::FreeSpace(Role::Learner, process.sender.id)]);
         }
-        let uncompared = those(|replica| replica.is_uncompared);
+        let uncompared = those(ObservedReplica::is_uncompared);
         if !uncompared.is_empty() {
             self.findings.warning(
                 "state-not-compared",
@@ -66,13 +68,39 @@ impl ClusterJudge<'_> {
             );
         }
     }
+
+    /// A new version, or a new shape, takes effect only once all running replicas of its service have it.
+    pub(super) fn deploys(&mut self) {
+        let mut services = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
+        for process in self.cluster.live(Role::Learner, self.now) {
+            if let Some(ObservedReplica { service: Some(report), comparison: Some(typed), .. }) =
+                &process.replica
+            {
+                let release = (report.highest.get(), ShapeId(typed.shape.get()).types());
+                services.entry(report.service).or_default().entry(release).or_default().push(process);
+            }
+        }
+        for (name, releases) in services.into_iter().filter(|(_, releases)| releases.len() > 1) {
+            let releases = releases.into_iter().map(|((version, types), replicas)| {
+                format!("version {version} with types {types:08x} on {}", self.labels(replicas))
+            });
+            let service = if name.is_named() { format!("service {name}") } else { "the service".into() };
+            let releases = releases.collect::<Vec<_>>().join("; ");
+            self.findings.warning(
+                "deploy-unfinished",
+                format!("a deploy of {service} cannot finish while its replicas run different releases: {releases}"),
+                "restart all its replicas with the same release of your program and of the library, or stop the \
+                 others. Until then, calls that use something new are refused",
+            );
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use crate::health::process::ObservedReplica;
     use crate::health::scene::{ID, LOG, Scene};
-    use wire::{Agreement, ComparisonReport, ProcessId, ReplicaReport, Role};
+    use wire::{Agreement, ComparisonReport, ProcessId, ReplicaReport, Role, ServiceReport};
     use zerocopy::FromZeros;
 
     #[test]
@@ -95,6 +123,30 @@ mod tests {
         scene.packet(ProcessId { role, id, incarnation }, ID, LOG, &report);
         scene.replica(1, |_| ());
         assert_eq!(scene.warnings(), ["state-not-compared"]);
+    }
+
+    #[test]
+    fn other_types_hold_a_deploy_back_and_other_defaults_or_services_do_not() {
+        let warnings = |service: &str, shape: u64| {
+            let mut scene = Scene::healthy();
+            for (id, service, shape) in [(1, "bank", 0), (2, service, shape)] {
+                scene.replica(id, |_| ());
+                let (role, id, incarnation) = scene.key(Role::Learner, id);
+                let (sender, service) = (ProcessId { role, id, incarnation }, service.parse().unwrap());
+                scene.packet(
+                    sender,
+                    ID,
+                    LOG,
+                    &ServiceReport { service, ..ReplicaReport::new_zeroed().into() },
+                );
+                let report =
+                    ComparisonReport { service, shape: shape.into(), ..ComparisonReport::new_zeroed() };
+                scene.packet(sender, ID, LOG, &report);
+            }
+            scene.warnings()
+        };
+        assert_eq!(warnings("bank", 1 << 32), ["deploy-unfinished"]);
+        assert!(warnings("bank", 1).is_empty() && warnings("locks", 1 << 32).is_empty());
     }
 
     #[test]
