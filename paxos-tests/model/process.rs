@@ -93,11 +93,16 @@ pub struct Process<'a> {
 
 const HEARTBEAT: u64 = 2_000_000_000;
 
+/// These acceptors match no logs. One that does only ignores packets meanwhile, which the model may lose anyway.
+fn outbox(setup: &Setup) -> Outbox {
+    Outbox::new(LAYOUT, setup.me).with_host(|host| host.level = wire::level::LOG_DIGESTS - 1)
+}
+
 impl<'a> Process<'a> {
     /// Starts an acceptor. Only a blank one sends packets now, because the others know all members.
     pub fn new(shape: &'a Shape, packets: &'a Packets, start: Start) -> (Process<'a>, Vec<PacketId>) {
         let setup = start.setup(shape);
-        let mut out = Outbox::new(LAYOUT, setup.me);
+        let mut out = outbox(&setup);
         if shape.durable {
             out = out.durable();
         }
@@ -272,7 +277,7 @@ impl<'a> Process<'a> {
             Plant::VotesForgotten => self.memory(|record| !matches!(record, LogRecord::Accepted { .. })),
             _ => self.memory(|_| true),
         };
-        (self.out, self.writing) = (Outbox::new(LAYOUT, setup.me).durable(), None);
+        (self.out, self.writing) = (outbox(&setup).durable(), None);
         self.acceptor = Acceptor::remembering(setup, memory);
     }
 

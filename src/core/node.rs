@@ -424,6 +424,15 @@ impl<M> Node<M> {
         }
     }
 
+    /// Whether the acceptor serves its log, in a life that its disk has. From then on a restart needs no
+    /// [`Memory::is_outdated`](crate::protocol::safety::memory::Memory::is_outdated).
+    pub fn is_log_confirmed(&self) -> bool {
+        self.slot(Role::Acceptor).is_some_and(|slot| {
+            matches!(&slot.role, HostedRole::Acceptor(acceptor) if acceptor.serves_log())
+                && slot.driver.out.is_membership_durable()
+        })
+    }
+
     /// The protocol level of the log, as far as this node knows. The acceptor counts too, because
     /// it hears the level even while the proposer cannot catch up.
     pub fn log_level(&self) -> u8 {

@@ -1,6 +1,7 @@
 //! An acceptor's disk: the files that hold its journal.
 
 pub mod acceptor_start;
+pub mod contradicted;
 pub mod conversion;
 pub(crate) mod direct_file;
 pub mod files;

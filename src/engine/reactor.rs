@@ -26,7 +26,7 @@ pub use guests::{Departure, LearnerIdentity};
 
 use crate::conf::{Conf, Diagnostics};
 use crate::disk::acceptor_start::AcceptorStart;
-use crate::disk::recoveries;
+use crate::disk::{contradicted, recoveries};
 use crate::event_loop::{EventLoop, OUTPUT, SIGNALS};
 use crate::net::interface;
 use crate::poller::{Events, Poller};
@@ -304,6 +304,11 @@ impl Reactor {
                 && let Some(directory) = &self.clusters[at].directory
             {
                 recoveries::mark_superseded(directory, own);
+            }
+            if let Some(Stop::Contradicted { .. }) = stop(Role::Acceptor)
+                && let Some(directory) = &self.clusters[at].directory
+            {
+                contradicted::mark(directory);
             }
             if let Some(stop) = stop(Role::Acceptor).or(stop(Role::Proposer))
                 && let Some(end) = self.fail(at, Ok(End::Role(stop)))?

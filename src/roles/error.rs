@@ -61,6 +61,7 @@ impl CommandError {
         let status = match stop {
             Stop::OtherLog { .. }
             | Stop::Recovered { .. }
+            | Stop::LiveLog { .. }
             | Stop::Misplaced { .. }
             | Stop::Conflict { .. }
             | Stop::Forgotten { .. } => ExitStatus::OrderOver,
@@ -70,6 +71,7 @@ impl CommandError {
             | Stop::Moved
             | Stop::SameId { .. }
             | Stop::Full { .. }
+            | Stop::Contradicted { .. }
             | Stop::Numbers
             | Stop::Superseded
             | Stop::Ended => ExitStatus::Failed,

@@ -50,6 +50,8 @@ pub enum Rule {
     OneOrder = 30,
     /// An archive that is called current restores the cluster as it runs now.
     Archive = 31,
+    /// A node confirms only what its next start will read, and serves only the order that its peers hold.
+    PeersOrder = 34,
 }
 
 impl Rule {
@@ -67,6 +69,7 @@ impl Rule {
             Rule::Bytes => "bytes parse or are refused",
             Rule::Procedures => "backups restore",
             Rule::Archive => "a current archive restores",
+            Rule::PeersOrder => "a node serves only the order that its peers and its next start hold",
             Rule::Epochs => "no quorum mixes two sets",
             Rule::Seats => "a seat belongs to one host",
             Rule::OneOrder => "a cluster has one live order, and a seat has one disk",

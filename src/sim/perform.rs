@@ -15,7 +15,6 @@ impl World {
     /// # Errors
     /// The failure.
     pub fn run(&mut self, script: &Script) -> Result<(), Failure> {
-        self.storage.remembers = script.mentions_older_disks();
         for (text, sentence) in &script.sentences {
             self.tell(format_args!("--- {text}"));
             let before = self.now();
@@ -70,6 +69,7 @@ impl World {
             Sentence::KillBackup => self.kill_backup()?,
             Sentence::StickReplica => self.backups.has_stuck_replica = true,
             Sentence::BackUpDisk(id) => self.back_up_disk(*id)?,
+            Sentence::Snapshot(id) => self.take_snapshot(*id)?,
             Sentence::Restore => self.restore()?,
             Sentence::Start { one: (role, id), another } => {
                 if !another && self.is_running(*role, Some(*id)) {
@@ -248,6 +248,7 @@ impl World {
                 self.until(now + within, |world| world.members.refusal.is_some())?
             }
             Expectation::Voters { count, within } => self.await_voters(count.into(), now + within)?,
+            Expectation::OneOrder { within } => self.await_one_order(now + within)?,
             Expectation::NothingDelivered => self.frontier() == 0,
             Expectation::Delivered { values, within } => {
                 self.until(now + within, |world| world.lines() >= values)?

@@ -19,7 +19,8 @@
 //! restart acceptor 2 with its newest segment missing         (or its oldest or middle one, or its spare)
 //! restart replica 2 with its previous snapshot cut           (also: empty, unreadable)
 //! restart replica 2 with its snapshot zeroed in its last block   (also: garbage, stale; first, middle)
-//! restart acceptor 2 with an older disk                      (nothing at all is claimed from then on)
+//! acceptor 2 takes a snapshot   restart acceptor 2 with an older disk   (then only one order is claimed)
+//! expect one order within 9s                                 (restarts the servers that end meanwhile)
 //! restart acceptor 2 without its disk                        (it is not mounted: it starts with an empty one)
 //! restart acceptor 2 with its former disk                    (it is mounted again; the other one is gone)
 //! disk of acceptor 2 is full    disk of acceptor 2 has space   disk of acceptor 2 fails
@@ -90,6 +91,7 @@
 //! node 2 is renumbered          any node takes the lead      expect the other host of node 2 ended within 5s
 //! the other host of node 2 starts   (its successor, or its retired host; also: stops, loses its disk, loses its volume)
 //! the other host of node 2 is a clone    recover node 1 alone    recover node 1 alone after node 2
+//! the other host of node 2 restores a copy                   (or recovers one, from the stopped node's disk)
 //! probe the cluster             judge the change             judge the tolerance
 //! expect the members changed within 9s                       expect the change refused within 9s
 //! expect 5 voters within 9s     the cluster has a name       (without multicast, before anybody starts)
@@ -287,10 +289,10 @@ pub enum HostStep {
     /// A new host takes a copy of the stopped node's disk, and does not start yet. The files of all such clones
     /// name each other.
     TakeClone,
-    /// A new host takes a copy of the stopped node's disk, and forks its log as a cluster of one.
-    ForkCopy {
-        is_recovery: bool,
-    },
+    /// A new host takes a copy of the stopped node's disk, and recovers it as a cluster of one.
+    RecoverCopy,
+    /// A new host restores a backup of the log as a cluster of one.
+    RestoreCopy,
 }
 
 /// What a script can set a bound on.
@@ -305,6 +307,9 @@ pub enum Counter {
 /// What must have come about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expectation {
+    OneOrder {
+        within: Nanos,
+    },
     AllDelivered {
         within: Nanos,
     },
@@ -531,6 +536,8 @@ pub enum Sentence {
     KillBackup,
     StickReplica,
     BackUpDisk(u16),
+    /// The machine of this acceptor takes a snapshot of its disk.
+    Snapshot(u16),
     Restore,
     Examine(Examination),
     Members(MemberStep),
@@ -559,17 +566,6 @@ impl Script {
             }
         }
         Ok(Script { sentences })
-    }
-
-    /// Whether a disk goes back to what it was.
-    pub fn mentions_older_disks(&self) -> bool {
-        let older = |sentence: &Sentence| {
-            matches!(sentence, Sentence::Restart(_, DiskFate::Older) | Sentence::Revive(_, DiskFate::Older))
-        };
-        self.sentences.iter().any(|(_, sentence)| match sentence {
-            Sentence::After(_, then) => older(then),
-            sentence => older(sentence),
-        })
     }
 }
 

@@ -18,6 +18,7 @@ mod procedures;
 mod programs;
 mod rehearsal;
 mod replica;
+mod reverts;
 mod service;
 mod starts;
 mod storage;
@@ -180,6 +181,7 @@ pub struct World {
     pub(super) backups: Backups,
     pub(super) members: members::Reshuffle,
     hosts: hosts::Hosts,
+    reverts: reverts::Reverts,
     /// Who crashes in the course of its next turn that does something.
     pub(super) doomed: Vec<Crash>,
     /// The order is on its way to another cluster.
@@ -258,6 +260,7 @@ impl World {
             backups: Backups::default(),
             members: Default::default(),
             hosts: Default::default(),
+            reverts: Default::default(),
             doomed: Vec::new(),
             migration: None,
             cluster: CLUSTER,

@@ -134,7 +134,7 @@ impl GroupReceiver {
                 if let Ok(packet) = &packet {
                     self.crowd.hears(at, from, packet, &mut self.roster, &mut self.outbox);
                     if packet.header.cluster.get() == self.outbox.layout().cluster {
-                        self.outbox.hear_members(packet);
+                        self.outbox.hear_members(packet, false);
                     }
                     if let Body::Hello(hello, ..) = packet.body
                         && packet.has(flags::ASK)

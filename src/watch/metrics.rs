@@ -240,6 +240,7 @@ fn states(role: Role) -> &'static [(u32, &'static str)] {
         ],
         Role::Acceptor => &[
             (state::MEMBER, "member"),
+            (state::DISPUTED, "disputed"),
             (state::BLIND, "blind"),
             (state::FULL, "full"),
             (state::DURABLE, "durable"),

@@ -286,6 +286,7 @@ impl Judge {
             Body::Report(body) => self.claims(place, packet, body.delivered_until.get()),
             Body::ReadRequest(body) => self.claims(place, packet, body.delivered_until.get()),
             Body::ReadIndex(body, _) => self.claims(place, packet, body.complete_until.get()),
+            Body::LogDigest(body) => self.claims(place, packet, body.until.get()),
             Body::Checkpoint(body) => {
                 self.checkpoints(at, place, packet, body);
                 self.claims(place, packet, body.latest_until.get());

@@ -12,6 +12,7 @@ mod health;
 mod heartbeat;
 mod hello;
 mod invite;
+mod log_digest;
 mod members;
 mod nack;
 mod phase1;
@@ -46,6 +47,7 @@ pub use health::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 pub use heartbeat::Heartbeat;
 pub use hello::{Hello, traits};
 pub use invite::Invite;
+pub use log_digest::LogDigest;
 pub(crate) use members::LIST_ENTRY;
 pub use members::{FormerNode, RecoveryRecord, SUPERSEDED_MAX};
 pub use members::{LIST_MAX, ListedNode, MemberList, Members, NextHost, Seat, SeatReport, Settings};
@@ -264,6 +266,8 @@ kinds! {
     ReadIndex = 45 (lives: &'a [U64]),
     /// An idle node sends another one the heartbeats of all its roles.
     Bundle = 46 (packets: &'a [u8]),
+    /// Two voters compare their decided logs.
+    LogDigest = 47,
 }
 
 /// What a kind's declaration says beside its fields.

@@ -31,6 +31,8 @@ pub const SERVICES: u8 = RECOVERIES;
 pub const BUSY_DISKS: u8 = RECOVERIES;
 /// The level of release 0.7.
 pub const RULES: u8 = 6;
+/// Acceptors that greet with this level compare their logs, whatever the level of the log is.
+pub const LOG_DIGESTS: u8 = RULES;
 /// The highest level that this program supports.
 pub const HIGHEST: u8 = RULES;
 
@@ -59,6 +61,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::Report(_) if packet.has(crate::flags::WAITING) => BASE, // its sender may not know the level
         Body::Report(_) if packet.sender.role == Role::Acceptor => BUSY_DISKS,
         Body::Bundle(..) => BUNDLES,
+        Body::LogDigest(_) => LOG_DIGESTS,
         Body::Settings(..) => MEMBERS,
         Body::SeatReport(..) => SEATS,
         Body::ReadRequest(_) | Body::ReadIndex(..) => READS,

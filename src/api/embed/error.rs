@@ -214,9 +214,11 @@ impl Failure {
             Stop::Removed | Stop::StaleCopy { .. } => FailureKind::Configuration,
             Stop::Ended | Stop::Numbers => FailureKind::SessionEnded,
             Stop::Trimmed { .. } | Stop::Missed { .. } => FailureKind::Trimmed,
-            Stop::OtherLog { .. } | Stop::Recovered { .. } | Stop::Misplaced { .. } => {
-                FailureKind::OtherOrder
-            }
+            Stop::OtherLog { .. }
+            | Stop::Recovered { .. }
+            | Stop::Misplaced { .. }
+            | Stop::LiveLog { .. }
+            | Stop::Contradicted { .. } => FailureKind::OtherOrder,
             _ => FailureKind::Internal,
         };
         Failure { stop: Some(stop), ..Failure::new(kind, sentence) }

@@ -204,6 +204,7 @@ fn activity(cluster: &ClusterView, process: &ObservedProcess, now: Nanos) -> Str
         Role::Proposer if process.is(state::UNFIT) => "unfit",
         Role::Proposer if !process.is(state::READY) => "catches up",
         Role::Proposer => "follows",
+        Role::Acceptor if process.is(state::DISPUTED) => "disputed",
         Role::Acceptor if !process.is(state::MEMBER) => "no memory",
         Role::Acceptor if process.is(state::FULL) => "full",
         Role::Acceptor if process.is(state::BLIND) => "blind",

@@ -47,6 +47,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("disk-full", Problem),
     ("learners-differ", Problem),
     ("logs-differ", Problem),
+    ("log-disputed", Problem),
     ("learner-lags", Problem),
     ("learner-stuck", Problem),
     ("silent", Problem),

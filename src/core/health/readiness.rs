@@ -51,7 +51,9 @@ pub fn readiness(cluster: &ClusterView, id: u16, demand: Demand, now: Nanos) -> 
     let acceptor = probe
         .acceptor(id)
         .ok_or("it sends no status; check that it runs, with this configuration and key")?;
-    if !acceptor.is(state::MEMBER) {
+    if acceptor.is(state::DISPUTED) {
+        return Err("its peers do not hold the same order; `paxos status` says what to do".into());
+    } else if !acceptor.is(state::MEMBER) {
         return Err("it is not a member yet, and waits for the others; its log says how many it needs".into());
     } else if acceptor.is(state::FULL) {
         return Err("it has no space for new values".into());

@@ -7,17 +7,21 @@
 //! - [`contacts`]: whom it hears.
 //! - [`disk_wait`]: what it does while its journal writes or reads.
 //! - [`history`]: how fast it sends old instances to those who ask for them.
+//! - [`matching`]: when it compares its log with those of its peers.
 //! - [`moving`]: when it votes at another address than the member list has.
 //! - [`promise_budget`]: how long it promises on a full disk.
+//! - [`restored`]: how long it listens before it serves a restored log.
 //! - [`supersession`]: when it ends because another node has recovered its log.
 //! - [`tenancy`]: what it does while another host may have its seat.
 
 mod contacts;
 mod disk_wait;
 mod history;
+mod matching;
 mod members;
 mod moving;
 mod promise_budget;
+mod restored;
 mod supersession;
 mod tenancy;
 mod vote_timing;
@@ -44,9 +48,11 @@ use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
 use disk_wait::DiskWait;
 use history::History;
+use matching::Matching;
 use members::MemberReports;
 use moving::MoveWatch;
 use promise_budget::PromiseBudget;
+use restored::RestoreWatch;
 use supersession::Claims;
 use tenancy::SeatWatch;
 use vote_timing::VoteTiming;
@@ -57,6 +63,8 @@ use zerocopy::{FromZeros, IntoBytes};
 const HEARTBEAT: usize = 0;
 const CATCH_UP: usize = 1;
 const SETTLE: usize = 2;
+/// Logs are matched only after the acceptor has settled, so one timer serves both.
+const MATCH: usize = SETTLE;
 const JOIN: usize = 3;
 const CONFIRM: usize = 4;
 const SCRUB: usize = 5;
@@ -119,6 +127,10 @@ pub struct Acceptor {
     seat: SeatWatch,
     claims: Claims,
     moves: MoveWatch,
+    matching: Matching,
+    restored: Option<RestoreWatch>,
+    /// See [`Memory::is_outdated`].
+    starts_outdated: bool,
     /// It was not blind when it was last looked at.
     sees: bool,
     /// The highest protocol level that a proposer has announced for the log.
@@ -135,6 +147,7 @@ impl Acceptor {
     pub fn remembering(setup: Setup, memory: Memory) -> Acceptor {
         let unread = memory.only_on_disk();
         let promise_budget = PromiseBudget::new(memory.segment_len);
+        let (restored, starts_outdated) = (RestoreWatch::of(&memory), memory.is_outdated);
         let state = AcceptorState::new(&setup, memory);
         let identity = IdentityCheck::remembering(&setup, state.promised());
         Acceptor {
@@ -162,6 +175,9 @@ impl Acceptor {
             seat: SeatWatch::default(),
             claims: Claims::new(),
             moves: MoveWatch::default(),
+            matching: Matching::new(),
+            restored,
+            starts_outdated,
             sees: true,
             log_level: level::BASE,
             setup,
@@ -176,6 +192,11 @@ impl Acceptor {
     /// Whether it keeps a log, as a member or as a newcomer that copies it.
     fn has_log(&self) -> bool {
         self.state.membership().is_member()
+    }
+
+    /// Whether it has started, is in a log, and serves it.
+    pub fn serves_log(&self) -> bool {
+        self.settled && self.has_log() && !self.matching.withholds
     }
 
     /// The memory that it speaks from.
@@ -218,12 +239,14 @@ impl Acceptor {
     /// What the other roles of its node can get from it at this address.
     #[inline]
     pub fn local_log(&self, address: SocketAddr) -> Option<LocalLog> {
-        (self.has_log() && !self.is_full() && !self.disk.is_slow()).then(|| LocalLog {
-            address,
-            log_id: self.log_id(),
-            kept_from: self.store().kept_from(),
-            complete_until: self.complete_until(),
-        })
+        (self.has_log() && self.matching.is_confirmed() && !self.is_full() && !self.disk.is_slow()).then(
+            || LocalLog {
+                address,
+                log_id: self.log_id(),
+                kept_from: self.store().kept_from(),
+                complete_until: self.complete_until(),
+            },
+        )
     }
 
     /// See [`Store::share`].
@@ -378,6 +401,7 @@ impl Process for Acceptor {
     fn start(&mut self, now: Nanos, out: &mut Outbox) {
         self.update_identity();
         self.begin_probation(out);
+        self.start_matching(now, out);
         self.identity.hello(0, out);
         out.arm(SETTLE, now + SETTLE_TIME);
         out.arm(HEARTBEAT, self.setup.next_heartbeat(now, out));
@@ -387,6 +411,13 @@ impl Process for Acceptor {
     }
 
     fn packet(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
+        if self.restored.is_some() {
+            self.watch_for_live_log(now, from, packet, out);
+            let is_challenge = matches!(packet.body, Body::Hello(hello, _) if hello.asked().is_some());
+            if self.is_listening() && !is_challenge {
+                return;
+            }
+        }
         Acceptor::tell_settings(from, packet, out);
         if packet.sender.role == Role::Acceptor {
             self.watch_for_copies(from, packet, out);
@@ -409,11 +440,15 @@ impl Process for Acceptor {
         }
         if packet.sender.role == Role::Acceptor {
             self.contacts.hears_acceptor(now, packet.sender.id, self.state.membership().voters());
+            self.match_with(now, from, packet, out);
         }
         let (passes, change) = self.state.admit(now, from, packet, out);
         self.changed(now, change, out);
         if !passes {
             return self.vote_timing.set_ballot(self.state.promised());
+        }
+        if self.matching.is_active() && self.withholds_from(now, from, packet, out) {
+            return;
         }
         if !self.state.reaches(packet) {
             return self.ask_how_far(out);
@@ -487,7 +522,12 @@ impl Process for Acceptor {
             }
             Body::Checkpoint(body) => self.state.hears_checkpoint(body),
             Body::Hello(hello, ..) if packet.has(flags::ASK) => match packet.sender.role {
-                Role::Acceptor => self.announce_due = true,
+                Role::Acceptor => {
+                    self.announce_due = true;
+                    if hello.level().min(Some(out.host().level)) >= Some(level::LOG_DIGESTS) {
+                        self.identity.answer(from, out); // It asks only peers of that level for a digest.
+                    }
+                }
                 role => {
                     self.reports.is_due |= role == Role::Proposer;
                     self.vote_timing.due = true;
@@ -519,10 +559,13 @@ impl Process for Acceptor {
         }
         match timer {
             SLOW_DISK => self.report_slow_disk(now, out),
-            SETTLE => {
+            SETTLE if !self.settled && !self.keeps_listening(now, out) => {
                 self.settled = true;
                 self.ask_how_far(out);
-                let change = self.state.start(now, out);
+                let change = match self.starts_outdated {
+                    true => self.state.start_outdated(now, out),
+                    false => self.state.start(now, out),
+                };
                 self.changed(now, change, out);
                 // Trim before anything else is written: there may be space for nothing else.
                 if self.frame_room == 0 && self.has_log() {
@@ -561,7 +604,9 @@ impl Process for Acceptor {
     }
 
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
-        if let Some(instance) = self.state.conflict() {
+        if let Some(instance) = self.state.conflict()
+            && !self.matching.covers(instance)
+        {
             out.stop(Stop::Conflict { instance });
             return;
         }
@@ -571,6 +616,9 @@ impl Process for Acceptor {
         self.poll_members(now, out);
         if self.is_on_probation() && self.serve_probation(now, out) {
             return;
+        }
+        if self.matching.is_active() {
+            self.match_logs(now, out);
         }
         if !self.has_log() {
             // To ask for help would end the life of the acceptor that has the seat.
@@ -583,7 +631,9 @@ impl Process for Acceptor {
                 return self.review_members(now, out);
             }
         }
-        self.vote_if_due(out);
+        if !self.matching.withholds {
+            self.vote_if_due(out);
+        }
         if let Some((to, refused)) = self.refusal_due.take() {
             self.state.refuse(to, refused, out);
         }
@@ -595,8 +645,13 @@ impl Process for Acceptor {
         }
         self.notice_sight(out);
         self.notice_lost(out);
-        self.ask_for_missing(now, out);
-        self.history.send(&self.state, out);
+        if !self.matching.withholds {
+            self.ask_for_missing(now, out);
+            // The journal reads one range at a time, and a starting peer waits for its digest.
+            if !self.matching.is_reading {
+                self.history.send(&self.state, out);
+            }
+        }
         // A decision may come after the last frame. `paxos recover` trusts only those on the disk.
         let complete = self.state.complete_until();
         let has_advanced = core::mem::replace(&mut self.completed, complete) < complete;
@@ -619,7 +674,10 @@ impl Process for Acceptor {
         if old.range().first == self.unread.first {
             self.unread.first = old.range().until;
         }
-        self.history.send_old(&self.state, old, out);
+        self.matching.advance(&self.state, old);
+        if !self.matching.withholds {
+            self.history.send_old(&self.state, old, out);
+        }
     }
 
     fn log_level(&self) -> u8 {
@@ -633,7 +691,8 @@ impl Process for Acceptor {
         status.heard = self.contacts.heard_lately(now, &self.setup, self.state.membership().voters()).into();
         status.decided_until = self.complete_until().into();
         status.known_until = self.state.known_until().max(self.complete_until()).into();
-        status.mark(state::MEMBER, self.is_member());
+        status.mark(state::MEMBER, self.is_member() && !self.matching.is_disputed);
+        status.mark(state::DISPUTED, self.matching.is_disputed);
         status.mark(state::BLIND, self.blind_until() > 0);
         status.mark(state::FULL, self.is_full());
     }
@@ -695,6 +754,9 @@ impl Hash for Acceptor {
             sees: _,
             claims: _,
             moves: _,
+            matching: _,
+            restored: _,
+            starts_outdated: _,
             log_level: _,
         } = self;
         (state, vote_timing.due, settled, refusal_due, announce_due, disk.is_running()).hash(hasher);

@@ -488,7 +488,8 @@ impl Process for Client {
                 // The client ignored any answer before its admission, so it asks again at once.
                 self.timer_set &= self.knows_latest || self.first_answer.is_none();
             }
-            if out.hear_members(packet) {
+            // A client hears no acceptors, but a leader stands for a majority of them.
+            if out.hear_members(packet, self.log_id != 0 && now < self.log_heard + self.setup.suspect) {
                 self.voters =
                     out.members().iter().flat_map(|list| list.voters()).map(|node| node.id).collect();
             }

@@ -413,6 +413,14 @@ impl Process for Learner {
         if !self.follows_members(now, packet, out) {
             return;
         }
+        if out.host().withholds_log
+            && matches!(
+                packet.body,
+                Body::Phase2a(..) | Body::Repair(..) | Body::ReadIndex(..) | Body::JoinAnswer(..)
+            )
+        {
+            return; // Its program may hold a state of another order, which must neither grow nor be read.
+        }
         if packet.sender.role == Role::Learner {
             self.hears_peer(from);
         }

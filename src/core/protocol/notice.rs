@@ -47,6 +47,10 @@ pub enum Stop {
     OtherLog { own: u32, new: u32 },
     /// An acceptor: `paxos recover` on the node `survivor` has replaced its log.
     Recovered { survivor: u16, own: u32, new: u32 },
+    /// An acceptor: a majority has decided other batches below this instance. Its host sets the log aside.
+    Contradicted { until: u64 },
+    /// An acceptor: it was restored, and the cluster still runs another log.
+    LiveLog { log: u32, leader: SocketAddr },
 }
 
 /// Something worth telling a person.
@@ -139,6 +143,10 @@ pub enum Notice {
     Probation,
     /// The acceptors have replaced a log that had moved to another cluster by an empty one.
     MoveForgotten,
+    /// This acceptor serves nothing, because its peers do not hold its log below this instance.
+    Disputed { until: u64 },
+    /// It serves its log again.
+    Undisputed,
 }
 
 /// How an acceptor became a member.
@@ -179,6 +187,7 @@ impl Notice {
             | Notice::SessionEnded { .. }
             | Notice::AwaitsSave
             | Notice::MoveForgotten
+            | Notice::Disputed { .. }
             | Notice::Unlisted
             | Notice::ListedElsewhere
             | Notice::EarlierValues { .. }
@@ -199,6 +208,7 @@ impl Notice {
             }
             (Notice::Fit, Notice::NoMajority { .. } | Notice::Stalled | Notice::Deaf | Notice::Asleep)
             | (Notice::SaveArrived, Notice::AwaitsSave)
+            | (Notice::Undisputed, Notice::Disputed { .. })
             | (Notice::Room, Notice::Full)
             | (Notice::DiskAnswered { .. }, Notice::SlowDisk { .. })
             | (Notice::Healed, Notice::Unreadable { .. })
@@ -305,6 +315,20 @@ impl fmt::Display for Stop {
                  {new:08x}, so this node must not serve again. Move its data directory aside and keep it, as \
                  it may hold values that the new log lacks. Then let this host join the recovered cluster, \
                  with `paxos member add` if it is not listed there"
+            ),
+            Stop::Contradicted { until } => write!(
+                f,
+                "a majority of the acceptors holds another order below instance {until}, because disks went \
+                 back to snapshots or copies. Start this process again: it then sets its log and its \
+                 replica's snapshots aside, and rejoins. If its replica has a database of its own, empty \
+                 that first"
+            ),
+            Stop::LiveLog { log, leader } => write!(
+                f,
+                "this acceptor was restored, but the cluster still runs log {log:08x}, with its leader at \
+                 {leader}. To rehearse a restore, use groups or addresses that the cluster does not use. To \
+                 replace that log, stop all its processes, move their data directories aside, and start \
+                 this acceptor again"
             ),
             Stop::Conflict { instance } => write!(
                 f,
@@ -545,6 +569,12 @@ impl fmt::Display for Notice {
                 "the member list has this node at another address; it votes once a majority has had the time \
                  to object that its disk is a copy",
             ),
+            Notice::Disputed { until } => write!(
+                f,
+                "this acceptor does not vote, because its peers do not hold the same order below instance \
+                 {until}. Some disks went back to snapshots or copies; `paxos status` says what to do"
+            ),
+            Notice::Undisputed => f.write_str("no peer disputes the log of this acceptor any more"),
             Notice::Succeeds => f.write_str(
                 "this node copies the log while the host that it replaces still votes; its other roles start \
                  when it has the seat",

@@ -4,7 +4,7 @@ use super::files::Files;
 use super::files::Segments;
 use super::founded::{AbsentMount, FoundingMarkers};
 use super::storage::{self, Unopened};
-use super::{history, long_wait, markers, recoveries};
+use super::{contradicted, history, long_wait, markers, recoveries};
 use crate::conf::{Conf, DATA_DEFAULT, data_directory, size_text};
 use crate::heap;
 use paxos_core::journal::{Journal, Owner};
@@ -57,6 +57,10 @@ impl AcceptorStart {
         let (mut conf, mut memory) = (conf.clone(), Memory::touching(heap::touch).with_cache(cache));
         let owner = Owner { cluster: conf.layout().cluster, acceptor: id };
         let open = |directory: &Path| {
+            contradicted::set_aside(directory, owner).map_err(|error| Unopened {
+                sentence: format!("{}: cannot set the contradicted log aside: {error}", directory.display()),
+                for_good: false,
+            })?;
             let what = format!("acceptor {id} is still opening its log in {}", directory.display());
             long_wait::announce(what, || storage::open(directory, owner, &mut memory))
         };

@@ -22,7 +22,7 @@ pub const GUARD_SEGMENT: u64 = FORMAT_SEGMENT - 1;
 const CONVERTED: &str = "from-0.1.0";
 
 /// An empty file: the directory has held a log. It outlasts a cleaner that deletes `*.log`, unlike the format marker.
-const USED: &str = "used";
+pub(super) const USED: &str = "used";
 
 /// An empty file that `paxos restore` removes when it has finished.
 pub const UNFINISHED_RESTORE: &str = "unfinished-restore";

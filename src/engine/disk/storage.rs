@@ -1,7 +1,7 @@
 //! Opens an acceptor's journal and logs what it found.
 
 use super::files::{Files, Segments};
-use super::{conversion, markers};
+use super::{contradicted, conversion, markers};
 use crate::clock::{Clock, random};
 use crate::system::disk;
 use crate::text::grouped;
@@ -47,6 +47,7 @@ pub fn open(directory: &Path, owner: Owner, memory: &mut Memory) -> Result<Journ
     if let Some(warning) = disk::reservation_warning(directory) {
         log::warn!(target: "paxos", "data: {place}: {warning}");
     }
+    contradicted::unmark(directory).map_err(|error| unopened(error.into()))?;
     conversion::convert(&mut files, owner).map_err(unopened)?;
     // The epoch is random, so that nobody can submit a value that looks like a frame.
     let (journal, report) = Journal::open(files, owner, random(), memory).map_err(unopened)?;

@@ -1,4 +1,5 @@
-//! Clones of nodes, and what is left of a cluster after a recovery (invariant 30).
+//! Clones, snapshots and restored copies of nodes, and what a recovery leaves behind (invariants 30
+//! and 34).
 
 use super::Adversary;
 use crate::world::World;
@@ -38,6 +39,69 @@ impl Adversary {
         for id in cloned {
             self.say(format!("expect the other host of node {id} ended within {}ms", 10 * suspect));
         }
+    }
+
+    /// An operator rehearses a restore on the groups of the live cluster. The copy must end.
+    pub(super) fn rehearse_restore(&mut self) {
+        let id = self.acceptor();
+        self.say("expect one leader within 60s");
+        self.say(format!("the other host of node {id} restores a copy"));
+        self.submit();
+        self.pause();
+        if self.chance.percent(50) {
+            self.say(format!("restart acceptor {id}"));
+        }
+        self.say(format!(
+            "expect the other host of node {id} ended within {}ms",
+            1_000 + 2 * self.cluster.suspect
+        ));
+    }
+
+    /// The end of a run: each machine takes a snapshot at another moment, and all go back to them. A
+    /// majority boots first. The others follow at once, or after it has decided values.
+    pub(super) fn revert_disks(&mut self, world: &World) {
+        let (mut ids, suspect) = (Vec::from_iter(1..=self.cluster.acceptors), self.cluster.suspect);
+        if ids.len() < 3 || !world.has_begun() || ids.iter().any(|id| !world.is_dependable(*id as u16)) {
+            return;
+        }
+        self.chance.shuffle(&mut ids);
+        for id in &ids {
+            self.next_client("10 values of 700 bytes at 100/s");
+            let time = self.chance.pick(&[1, 60, 200]);
+            self.wait_out(time);
+            self.say(format!("acceptor {id} takes a snapshot"));
+            if self.chance.percent(10) {
+                self.say("restart proposer 1");
+            }
+        }
+        self.say("beyond what is claimed");
+        self.say(format!("programs have level {}", level::HIGHEST));
+        for who in ["clients", "learners", "proposers", "acceptors"] {
+            self.say(format!("crash {who}"));
+        }
+        self.wait_out(100); // No packet outlasts a reboot.
+        if self.chance.percent(30) {
+            self.chance.shuffle(&mut ids);
+        }
+        let (first, last) = ids.split_at(ids.len() / 2 + 1);
+        first.iter().for_each(|id| self.say(format!("revive acceptor {id} with an older disk")));
+        for id in (1..=self.cluster.proposers).filter(|id| !world.is_node(*id as u16)) {
+            self.say(format!("revive proposer {id}"));
+        }
+        let values = self.chance.pick(&["1 value", "40 values of 700 bytes at 400/s"]);
+        self.next_client(values);
+        if self.chance.percent(70) {
+            self.say("expect clients done within 60s");
+        }
+        for id in last {
+            self.pause();
+            self.say(format!("revive acceptor {id} with an older disk"));
+        }
+        for _ in 0..2 {
+            self.next_client("5 values");
+            self.say(format!("expect one order within {}ms", 20_000 + 10 * suspect));
+        }
+        self.say("expect clients done within 60s");
     }
 
     /// The end of a run: node 1 is recovered alone, perhaps after another survivor. It may hand the

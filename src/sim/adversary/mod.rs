@@ -70,6 +70,10 @@ enum Episode {
     Disaster,
     /// The same with fewer nodes, and the former ones return. Nothing can follow it.
     Split,
+    /// A backup is restored beside the live cluster.
+    Rehearsal,
+    /// All machines go back to snapshots. Nothing can follow it.
+    Revert,
     Archive(archive::Archiving),
     BackupBegins,
     BackupEnds,
@@ -205,7 +209,14 @@ impl Adversary {
                 _ => {}
             }
         }
+        let has_disks = cluster.durable && !cluster.beyond;
+        if has_disks && !cluster.layout.has_replicas && !cluster.learners_save {
+            episodes.extend([Episode::Revert, Episode::Recovery]);
+        }
         episodes.push(Episode::End);
+        if has_disks && !cluster.unicast && !cluster.is_mixed && chance.percent(30) {
+            episodes.extend([Episode::Rehearsal, Episode::Recovery]);
+        }
         // These episodes leave processes faulty, and a node is an acceptor, a proposer and a replica at once.
         let has_spare_nodes = cluster.nodes.is_empty() || cluster.acceptors > 2 && !cluster.awaits_saves();
         if cluster.is_mixed && chance.percent(70) {
@@ -287,6 +298,8 @@ impl Adversary {
                 Episode::Settle => self.settle(world),
                 Episode::Disaster => self.survive_disaster(world),
                 Episode::Split => self.split_by_recovery(world),
+                Episode::Rehearsal => self.rehearse_restore(),
+                Episode::Revert => self.revert_disks(world),
                 Episode::Archive(step) => self.archive(step, world),
                 Episode::BackupBegins => self.begin_backup(world),
                 Episode::BackupEnds => self.finish_backup(world),

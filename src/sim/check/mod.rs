@@ -25,6 +25,7 @@
 //! | 25 the failure tolerance | the probes of the world |
 //! | 28 a slow disk only slows | the expectations of the adversary |
 //! | 29 lost data is never taken for no data | [`durable`], and the disks of the world |
+//! | 34 only the order of the peers is served | [`reverts`] |
 
 pub mod acceptors;
 pub mod batches;
@@ -40,6 +41,7 @@ mod json;
 pub mod logs;
 pub mod promises;
 pub mod retention;
+pub mod reverts;
 
 use super::failure::{Failure, Rule, hold};
 use super::process::{Actor, RoleState, RoleView};

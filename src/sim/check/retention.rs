@@ -72,9 +72,12 @@ impl ChosenControls {
     /// # Errors
     /// When the log's level does not allow it.
     pub fn sent(&mut self, packet: &Packet<'_>) -> Checked {
-        // An admission goes only to a process that has greeted with its level.
-        let needed =
-            if matches!(packet.body, Body::Admission(_)) { level::BASE } else { level::of_packet(packet) };
+        // An admission or a digest goes only to a process that has greeted with its level.
+        let needed = if matches!(packet.body, Body::Admission(_) | Body::LogDigest(_)) {
+            level::BASE
+        } else {
+            level::of_packet(packet)
+        };
         // An acceptor that has lost its disk repeats a member list before it is in a log again.
         let is_blank = matches!(packet.body, Body::Members(..)) && packet.header.log.get() == 0;
         if needed == level::BASE || is_blank {

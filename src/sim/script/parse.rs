@@ -109,9 +109,8 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
                 ["is", "a", "clone"] => HostStep::TakeClone,
                 ["loses", "its", "disk"] => HostStep::LoseDisk,
                 ["loses", "its", "volume"] => HostStep::LoseVolume,
-                [how @ ("recovers" | "restores"), "a", "copy"] => {
-                    HostStep::ForkCopy { is_recovery: *how == "recovers" }
-                }
+                ["recovers", "a", "copy"] => HostStep::RecoverCopy,
+                ["restores", "a", "copy"] => HostStep::RestoreCopy,
                 _ => {
                     return Err(
                         "a host starts, stops, is a clone, loses its disk or volume, or recovers a copy"
@@ -121,6 +120,7 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
             };
             Sentence::Members(MemberStep::OtherHost(id(node)?, step))
         }
+        ["acceptor", acceptor, "takes", "a", "snapshot"] => Sentence::Snapshot(id(acceptor)?),
         ["probe", "the", "cluster"] => Sentence::Examine(Examination::Probe),
         ["judge", "the", "change"] => Sentence::Examine(Examination::Change),
         ["judge", "the", "tolerance"] => Sentence::Examine(Examination::Tolerance),
@@ -446,6 +446,7 @@ fn expectation(words: &[&str]) -> Understood<Expectation> {
         [count, "voters" | "voter", "within", time] => {
             Expectation::Voters { count: id(count)?, within: duration(time)? }
         }
+        ["one", "order", "within", time] => Expectation::OneOrder { within: duration(time)? },
         ["nothing", "delivered"] => Expectation::NothingDelivered,
         ["one", "leader", "within", time] => Expectation::OneLeader { within: duration(time)? },
         ["ballots", "still", "for", time, "within", within] => {

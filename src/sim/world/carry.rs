@@ -131,6 +131,7 @@ impl World {
     }
 
     fn check_sent(&mut self, host: &Host, sender: &RoleState, packet: &Packet<'_>) -> Result<(), Failure> {
+        self.check_dissent(packet)?;
         if host.is_copy {
             if packet.kind == Kind::Phase1b {
                 self.count("stale disk promised");

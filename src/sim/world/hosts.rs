@@ -198,13 +198,17 @@ impl World {
             self.storage.forget(other_disk(id));
             self.hosts.others.entry(id).and_modify(|host| host.has_marker &= step == HostStep::LoseDisk);
         }
-        if let HostStep::ForkCopy { is_recovery } = step {
+        if matches!(step, HostStep::RecoverCopy | HostStep::RestoreCopy) {
             let name = self.new_host_name();
             let file = vec![ListedNode::founder(id, name.clone(), self.ports())];
-            let former = self.current_file();
-            let (disk, recovery) = self.fork_alone(file[0].clone(), is_recovery.then_some(&former))?;
-            self.storage.copy(id, other_disk(id));
-            *self.storage.shelved(other_disk(id))? = disk;
+            self.storage.forget(other_disk(id));
+            let (disk, recovery) = if step == HostStep::RecoverCopy {
+                self.storage.copy(id, other_disk(id));
+                self.fork_alone(file[0].clone(), &self.current_file())?
+            } else {
+                (self.restore_alone(file[0].clone())?, None)
+            };
+            self.shelve(other_disk(id), disk, false);
             let host = Host { name, file, recovery, names_founders: true, ..self.host_for(id, false) };
             self.hosts.others.insert(id, Host { is_other: true, is_copy: true, ..host });
         }
@@ -258,7 +262,7 @@ impl World {
         for node in nodes.iter().filter(|node| node.id != survivor) {
             let (mut host, mut detached) = (self.host_for(node.id, true), self.storage.take(node.id)?);
             if rival == Some(node.id) {
-                (detached.disk, host.recovery) = self.fork_alone(node.clone(), Some(&nodes))?;
+                (detached.disk, host.recovery) = self.fork_alone(node.clone(), &nodes)?;
                 (host.file, host.names_founders) = (vec![node.clone()], true);
                 self.count("two survivors recovered");
             }
@@ -414,6 +418,9 @@ impl World {
                 !role.driver.out.members().is_some_and(is_listed) && self.other_process(role.me.id).is_some()
             })
         });
+        if let Stop::LiveLog { .. } = stop {
+            return self.processes[start].as_ref().is_some_and(|process| process.io.host.is_copy);
+        }
         let is_retired = self.is_retired(start);
         matches!(stop, Stop::SameId { .. } | Stop::OtherLog { .. }) && (is_retired || is_uninformed)
             || matches!(stop, Stop::Recovered { .. } | Stop::Twin { .. } | Stop::StaleCopy { .. })

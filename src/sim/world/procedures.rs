@@ -19,11 +19,12 @@ use paxos_core::procedures::restore::{
 use paxos_core::procedures::stopped::StoppedLog;
 use paxos_core::protocol::acceptor::Supersession;
 use paxos_core::protocol::safety::memory::Memory;
-use paxos_core::protocol::safety::recovery::{Founding, NoRecovery, Recovery};
+use paxos_core::protocol::safety::recovery::{Founding, NoRecovery, Recovery, Restoration};
+use paxos_core::protocol::safety::succession::Fork;
 use paxos_core::replica::store::{Directory, SnapshotStore};
 use std::io::{self, Cursor};
 use std::net::SocketAddr;
-use wire::{Layout, ListedNode, Role, ServiceName, TRAILER_LEN};
+use wire::{Batch, Layout, ListedNode, Role, ServiceName, TRAILER_LEN};
 
 const MARKER: &str = "unfinished-restore";
 /// How often a command is killed at most.
@@ -111,12 +112,29 @@ impl World {
         (self.now / (1000 * MS)) as u32 + 1
     }
 
-    /// Forks the log on a copy of a stopped acceptor's disk, as a cluster of this one node. A recovery knows the
-    /// `former` nodes, and a restore does not. Returns the disk, and the marker that the command leaves there.
+    /// Restores a backup that was taken at a random point of the log, as a cluster of this one node.
+    pub(super) fn restore_alone(&mut self, node: ListedNode) -> Result<Disk, Failure> {
+        self.count("restore rehearsed");
+        let (owner, epoch) = (Owner { cluster: self.cluster, acceptor: node.id }, self.chance.draw());
+        let founding = Founding { nodes: vec![node], have_changed: true, ..self.founding() };
+        let until = self.chance.below(self.frontier() + 1);
+        let (log, disk) = (self.checker.current(), Disk::new(self.storage.segment_len));
+        let (mut journal, _) =
+            Journal::open(disk, owner, epoch, &mut Memory::default()).expect("it is empty");
+        let mut restoration = Restoration::new(0..until, founding);
+        let mut batches = (0..until).map_while(|instance| Batch::parse(log.batches.chosen(instance)?));
+        let written = batches.try_for_each(|batch| restoration.push(&mut journal, batch));
+        let done = written.and_then(|()| restoration.finish(&mut journal, Fork::new(log.id, until), &[]));
+        hold!(done.is_ok(), Procedures, "a restore onto an empty disk fails: {done:?}");
+        Ok(journal.medium)
+    }
+
+    /// Recovers a copy of a stopped acceptor's disk, as a cluster of this one node. Returns the disk, and the
+    /// marker that the command leaves there.
     pub(super) fn fork_alone(
         &mut self,
         node: ListedNode,
-        former: Option<&[ListedNode]>,
+        former: &[ListedNode],
     ) -> Result<(Disk, Option<Supersession>), Failure> {
         let (id, time) = (node.id, self.recovery_time());
         let (owner, mut disk) =
@@ -127,8 +145,8 @@ impl World {
         let forked =
             Journal::open(disk, owner, self.chance.draw(), &mut memory).ok().and_then(|(mut journal, _)| {
                 let mut survey = Survey::of(&memory, &mut journal).ok()?;
-                let run = former.map(|nodes| RecoveryRun { survivor: id, time, nodes });
-                let needs_marker = run.is_some_and(|run| !survey.record(&founding, run, locate));
+                let run = RecoveryRun { survivor: id, time, nodes: former };
+                let needs_marker = !survey.record(&founding, run, locate);
                 survey.commit(&mut journal, founding).ok()?;
                 Some((journal.medium, needs_marker.then_some(Supersession { old: memory.log_id(), new })))
             });

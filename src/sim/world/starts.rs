@@ -417,7 +417,8 @@ impl World {
                     (Role::Learner, _) => self.spoil_replica_disk(id, disk)?,
                     _ => self.fate(ProcessId { role, id, incarnation: 0 }, disk)?,
                 }
-                self.start(role, id, None)
+                self.start(role, id, None)?;
+                if disk == DiskFate::Older { self.note_revert(id) } else { Ok(()) }
             }
         }
     }

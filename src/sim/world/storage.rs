@@ -23,12 +23,8 @@ pub(crate) struct Storage {
     pub durable: bool,
     pub segment_len: u64,
     pub has_large_sectors: bool,
-    /// Whether disks must be remembered as they were.
-    pub remembers: bool,
     /// The disks of the acceptors that are down, by id.
     disks: BTreeMap<u16, Disk>,
-    /// By acceptor: its disk at its last start.
-    older: BTreeMap<u16, Disk>,
     /// By acceptor: its disk, while it runs without it.
     aside: BTreeMap<u16, Aside>,
     /// By acceptor: when its disk was mounted again.
@@ -53,8 +49,8 @@ impl Storage {
 
     /// Empty and quick disks of the same kind.
     pub(super) fn emptied(&self) -> Storage {
-        let Storage { durable, segment_len, has_large_sectors, remembers, .. } = *self;
-        Storage { durable, segment_len, has_large_sectors, remembers, ..Storage::default() }
+        let Storage { durable, segment_len, has_large_sectors, .. } = *self;
+        Storage { durable, segment_len, has_large_sectors, ..Storage::default() }
     }
 
     /// The disk of an acceptor that is down.
@@ -66,9 +62,7 @@ impl Storage {
 
     /// The host of this acceptor is gone, with all its disks.
     pub fn forget(&mut self, id: u16) {
-        for disks in [&mut self.disks, &mut self.older] {
-            disks.remove(&id);
-        }
+        self.disks.remove(&id);
         self.aside.remove(&id);
         self.intact.remove(&id);
         self.with_past.remove(&id);
@@ -108,7 +102,6 @@ impl Storage {
             map.extend(taken.into_iter().filter_map(|(key, value)| Some((key, value?))));
         }
         swap(&mut self.disks, keys);
-        swap(&mut self.older, keys);
         swap(&mut self.aside, keys);
         swap(&mut self.damaged, keys);
         swap(&mut self.shadows, keys);
@@ -147,9 +140,7 @@ impl Default for Storage {
             durable: false,
             segment_len: 1 << 20,
             has_large_sectors: false,
-            remembers: false,
             disks: BTreeMap::new(),
-            older: BTreeMap::new(),
             aside: BTreeMap::new(),
             mounted: BTreeMap::new(),
             intact: BTreeSet::new(),
@@ -220,9 +211,6 @@ impl World {
             "{me} has lost its log without a cause: {:?}",
             report.damage
         );
-        if storage.remembers {
-            storage.older.insert(key, journal.medium.clone());
-        }
         for finding in &report.damage {
             self.story.tell(self.now, format_args!("    {me}: {finding}"));
         }
@@ -344,11 +332,10 @@ impl World {
                 self.budget.set(at, true)?; // until it has looked at its disk, and is whole
             }
             DiskFate::Older => {
-                if let Some(older) = storage.older.get(&me.id) {
-                    *disk = older.clone();
-                }
+                let snapshot = self.reverts.snapshots.get(&me.id).cloned();
+                *disk = snapshot.ok_or_else(|| Failure::Script(format!("{me} has taken no snapshot")))?;
                 storage.damaged.insert(me.id, true);
-                // It cannot know that it has forgotten something, and nobody can tell it.
+                // An instance may be chosen twice from now on, so only the checker of reverts applies.
                 self.checker.suspend();
                 self.budget.exceed();
             }

@@ -158,9 +158,12 @@ pub mod state {
     pub const RESERVED: u32 = 1 << 13;
     /// Learner, from level 3 on: the cluster never waits for it.
     pub const PASSIVE: u32 = 1 << 14;
+    /// Acceptor: its peers hold another order, or have forgotten a part of its own. So it serves
+    /// nothing. Watchers before release 0.7 refuse such a status, and report the acceptor as missing.
+    pub const DISPUTED: u32 = 1 << 15;
 
     /// With the words that they are printed as.
-    pub const ALL: [(u32, &str); 15] = [
+    pub const ALL: [(u32, &str); 16] = [
         (LEADING, "leading"),
         (PREPARING, "preparing"),
         (READY, "ready"),
@@ -176,6 +179,7 @@ pub mod state {
         (MOVED, "moved"),
         (RESERVED, "reserved"),
         (PASSIVE, "passive"),
+        (DISPUTED, "disputed"),
     ];
 }
 

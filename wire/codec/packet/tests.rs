@@ -237,6 +237,18 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             &Bundle { count: 1.into() },
             &[&[Bundle::bit(Role::Acceptor)], &encoded(acceptor, 0, &Hello::greeting(4), &[])],
         ),
+        encoded(
+            acceptor,
+            0,
+            &LogDigest {
+                asked: 42.into(),
+                first: 7.into(),
+                until: 40.into(),
+                digest: 0xD1.into(),
+                top: 41.into(),
+            },
+            &[],
+        ),
     ]
 }
 

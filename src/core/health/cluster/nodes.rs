@@ -201,6 +201,7 @@ impl ClusterView {
         };
         match () {
             () if self.deafness(server, now).is_some() => "deaf",
+            () if server.is(state::DISPUTED) => "disputed",
             () if server.is(state::FULL) => "disk full",
             () if self.is_joining(id) || server.is(state::BLIND) => "catches up",
             () if server.sender.role == Role::Acceptor && !server.is(state::MEMBER) => "no log",

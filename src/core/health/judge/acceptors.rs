@@ -3,7 +3,7 @@
 use super::ClusterJudge;
 use crate::health::finding::Remedy;
 use crate::health::process::ObservedProcess;
-use crate::text::{bytes, list, micros, span};
+use crate::text::{bytes, grouped, list, micros, span};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,6 +20,10 @@ const SYNC_MEDIAN_RATIO: u32 = 5;
 
 const STALL_ADVICE: &str = "check that disk, the kernel's log of its host, and what else uses the disk. Voting \
                             resumes by itself when the write ends";
+
+const DISPUTE_ADVICE: &str = "disks went back to snapshots or copies. Start all members and submit a value: a \
+                              log that a majority contradicts is then set aside. If the dispute lasts, or to \
+                              keep the disputed log, follow \"Disks that went back\" in docs/operate/recovery.md";
 
 /// A log that will not fit is worth a warning so long before.
 const FILLS_SOON: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -46,6 +50,18 @@ impl ClusterJudge<'_> {
         live.filter(|process| !process.is(state::MEMBER) && !self.cluster.is_newcomer(process))
             .map(|process| process.sender.id)
             .collect()
+    }
+
+    fn is_disputed(&self, id: u16) -> bool {
+        self.cluster.running(Role::Acceptor, id, self.now).is_some_and(|one| one.is(state::DISPUTED))
+    }
+
+    /// Whether this acceptor's disk holds decided values, although it is no member.
+    fn is_unconfirmed(&self, id: u16) -> bool {
+        let acceptor = self.cluster.running(Role::Acceptor, id, self.now);
+        acceptor.is_some_and(|one| {
+            one.is(state::DURABLE) && !one.is(state::MEMBER) && one.last.status.decided_until.get() > 0
+        })
     }
 
     /// For how long this acceptor has waited for its disk, if that is why it does not vote.
@@ -92,6 +108,13 @@ impl ClusterJudge<'_> {
                 self.key_hint(),
                 self.cluster.lost_hosts_advice(self.now)
             )
+        } else if blank.iter().any(|id| self.is_disputed(*id)) {
+            DISPUTE_ADVICE.into()
+        } else if voters.is_empty() && blank.iter().any(|id| self.is_unconfirmed(*id)) {
+            "a restored or recovered log begins once a majority hears each other, so check the network. If \
+             their messages say that the directories are old copies, mount the right volumes and restart. To go \
+             on with a copy instead, stop everything and run `paxos recover` on the newest one"
+                .into()
         } else if voters.is_empty() {
             format!(
                 "new {}s create a log once they all hear each other, so check the network. If they had one, \
@@ -144,6 +167,8 @@ impl ClusterJudge<'_> {
             format!("{name} has been silent for {}", span(process.silence(self.now)))
         } else if let Some(lasted) = process.stall() {
             format!("{name} has waited {} for its disk", span(lasted))
+        } else if self.is_unconfirmed(id) {
+            format!("{name} has a log that its peers have not confirmed")
         } else {
             format!("{name} has no log")
         }
@@ -162,6 +187,13 @@ impl ClusterJudge<'_> {
     pub(super) fn acceptors(&mut self) {
         for process in self.cluster.live(Role::Acceptor, self.now) {
             let name = self.name(process);
+            if process.is(state::DISPUTED) {
+                let until = grouped(process.last.status.decided_until.get());
+                let message = format!(
+                    "{name} does not vote, because its peers do not hold the same order below instance {until}"
+                );
+                self.findings.problem("log-disputed", message, DISPUTE_ADVICE);
+            }
             if process.is(state::FULL) {
                 self.findings.problem(
                     "disk-full",
@@ -199,7 +231,9 @@ impl ClusterJudge<'_> {
                 self.findings.suggest([Remedy::RepairDisk(id)]);
                 continue;
             }
-            let advice = if self.blank().contains(&id) {
+            let advice = if self.is_disputed(id) {
+                "settle the dispute about its log".into()
+            } else if self.blank().contains(&id) {
                 "it rejoins automatically through the others. If it does not, read its log and \
                  check the network"
                     .into()

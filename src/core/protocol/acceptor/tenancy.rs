@@ -25,6 +25,8 @@ pub struct Tenancy {
     pub listing: Option<Listing>,
     /// Their id may belong to another host, so they must not use it yet.
     pub must_wait: bool,
+    /// See [`HostFacts::withholds_log`].
+    pub withholds_log: bool,
 }
 
 impl Tenancy {
@@ -32,6 +34,7 @@ impl Tenancy {
     pub fn tell(&self, host: &mut HostFacts) {
         host.home_log = self.home_log;
         host.may_lack_seat = self.must_wait;
+        host.withholds_log = self.withholds_log;
         host.is_listed = self.home_log != 0 && self.listing.is_some_and(|listing| listing.version > 0);
     }
 }
@@ -73,7 +76,11 @@ impl Acceptor {
         Tenancy {
             home_log: log_id.filter(|_| has_list || is_durable).unwrap_or(0),
             listing: (has_list || log_id.is_some()).then(|| membership.listing()),
-            must_wait: self.identity.is_outsider || self.identity.awaits_list || self.is_on_probation(),
+            must_wait: self.identity.is_outsider
+                || self.identity.awaits_list
+                || self.is_on_probation()
+                || self.is_listening(),
+            withholds_log: self.matching.withholds,
         }
     }
 

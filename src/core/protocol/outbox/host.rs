@@ -29,6 +29,8 @@ pub struct HostFacts {
     pub is_listed: bool,
     /// The id of its node may belong to another host.
     pub may_lack_seat: bool,
+    /// The node's disk may hold another order than its peers do, and so may the state of its replica.
+    pub withholds_log: bool,
     /// The recoveries that were begun on the acceptor's disk, and that its log could not record.
     pub recoveries: Vec<Supersession>,
     /// The acceptor's disk has no space for another segment.
@@ -70,6 +72,7 @@ impl HostFacts {
             home_log: 0,
             is_listed: false,
             may_lack_seat: false,
+            withholds_log: false,
             recoveries: Vec::new(),
             is_disk_full: false,
             is_disk_low: false,

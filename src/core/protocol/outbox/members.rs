@@ -25,11 +25,13 @@ impl Outbox {
         is_news
     }
 
-    /// The same for the list in a packet, if it has one.
+    /// The same for the list in a packet, if it has one. A process that `keeps_log` takes no list of another
+    /// log, whose few voters could pass for a majority.
     #[inline]
-    pub fn hear_members(&mut self, packet: &Packet<'_>) -> bool {
+    pub fn hear_members(&mut self, packet: &Packet<'_>, keeps_log: bool) -> bool {
         let Body::Members(_, bytes) = packet.body else { return false };
-        MemberList::identify(bytes).is_some_and(|name| self.is_news(name))
+        let is_allowed = |log_id| !keeps_log || [self.log_id(), self.host().home_log].contains(&log_id);
+        MemberList::identify(bytes).is_some_and(|name| is_allowed(name.0) && self.is_news(name))
             && MemberList::parse(bytes).is_some_and(|list| self.follow_members(&list))
     }
 

@@ -78,6 +78,7 @@ impl AcceptorState {
         let mut membership = Membership::new(setup, &summary.membership.clone().unwrap_or_default());
         membership.blinded(memory.blind_until());
         membership.has_past = memory.has_past;
+        membership.has_past |= memory.is_outdated;
         let mut state = AcceptorState {
             promised: summary.promised.max(Ballot::floor(membership.epoch())),
             fenced: false,
@@ -231,7 +232,7 @@ impl AcceptorState {
     }
 
     /// One past the highest instance accepted, or that may have been accepted in a former life.
-    pub(super) fn top(&self) -> u64 {
+    pub fn top(&self) -> u64 {
         self.store.top().max(self.blind_until())
     }
 

@@ -174,7 +174,7 @@ impl IdentityCheck {
                 }
             }
             if self.me.role == Role::Proposer {
-                out.hear_members(packet);
+                out.hear_members(packet, out.log_id() != 0 || out.host().home_log != 0);
             }
             return self.me.role == Role::Acceptor;
         }

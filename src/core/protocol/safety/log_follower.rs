@@ -61,6 +61,8 @@ struct LatestPacket {
     /// The log that it named.
     log_id: u32,
     heard: Nanos,
+    /// When its id was last heard in the followed log. A restored copy may use the id too.
+    followed: Option<Nanos>,
 }
 
 impl LogFollower {
@@ -100,7 +102,7 @@ impl LogFollower {
             return PacketAdmission::Refused;
         }
         if let Body::Members(..) = packet.body {
-            out.hear_members(packet);
+            out.hear_members(packet, out.host().home_log != 0 || self.hears_majority(now));
             out.members().into_iter().for_each(|list| self.follow_members(list));
         }
         let own = self.log_id;
@@ -141,6 +143,12 @@ impl LogFollower {
         (self.acceptors, self.latest) = (voters, latest);
     }
 
+    /// Whether a majority of the acceptors was heard in the followed log lately.
+    fn hears_majority(&self, now: Nanos) -> bool {
+        let heard = self.latest.iter().filter_map(|latest| latest.followed);
+        heard.filter(|at| now < at + self.suspect).count() >= self.acceptors.majority()
+    }
+
     /// Compares the log in a packet's header.
     #[inline]
     fn judge(&mut self, now: Nanos, packet: &Packet<'_>) -> LogRelation {
@@ -151,11 +159,12 @@ impl LogFollower {
         // An acceptor may leave a log that came to nothing for another one without a restart. The
         // numbers of its packets tell the order.
         let stamp = (packet.sender.incarnation, packet.header.sequence());
-        if packet.sender.role == Role::Acceptor
-            && let Some(at) = self.acceptors.index(packet.sender.id)
+        let place =
+            if packet.sender.role == Role::Acceptor { self.acceptors.index(packet.sender.id) } else { None };
+        if let Some(at) = place
             && (stamp >= self.latest[at].stamp || now.saturating_sub(self.latest[at].heard) >= self.suspect)
         {
-            self.latest[at] = LatestPacket { stamp, log_id, heard: now };
+            self.latest[at] = LatestPacket { stamp, log_id, heard: now, ..self.latest[at] };
         }
         if self.log_id == 0 && (packet.sender.role == Role::Acceptor || packet.kind.info().names_log) {
             self.log_id = log_id;
@@ -163,6 +172,9 @@ impl LogFollower {
         if log_id == self.log_id || self.log_id == 0 {
             if packet.sender.role == Role::Acceptor || packet.kind == Kind::Ack {
                 self.heard = now;
+            }
+            if let Some(at) = place {
+                self.latest[at].followed = Some(now);
             }
             return LogRelation::Followed;
         }

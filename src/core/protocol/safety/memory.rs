@@ -19,6 +19,9 @@ pub struct Memory {
     pub volume: Option<u64>,
     /// The acceptor has had a log, even if it remembers none. So no new log may begin (invariant 29).
     pub has_past: bool,
+    /// The journal may be an old copy. The acceptor keeps its batches, but rejoins as after a lost
+    /// disk (invariant 34).
+    pub is_outdated: bool,
     /// Bytes of a segment of the journal. 0: there is none.
     pub(in crate::protocol) segment_len: u64,
     /// The journal is known to hold no saved position of a replica.

@@ -22,6 +22,7 @@
 //! | [`lineage`] | which logs a log continues, and where that puts a position |
 //! | [`log_follower`] | which log a process follows, when the acceptors begin a new one |
 //! | [`log_state`] | what the log below an instance amounts to |
+//! | [`matching`] | whether an acceptor holds the same order as its peers |
 //! | [`membership`] | which acceptors may vote, after one has lost its memory |
 //! | [`memory`] | what an acceptor knows again after a restart |
 //! | [`migration`] | the next step of `paxos migrate` |
@@ -76,6 +77,7 @@ pub mod learned_log;
 pub mod lineage;
 pub mod log_follower;
 pub mod log_state;
+pub mod matching;
 pub mod membership;
 pub mod memory;
 pub mod migration;

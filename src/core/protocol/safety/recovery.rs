@@ -14,8 +14,8 @@ use crate::limits::{CHECKPOINTS_KEPT, READ_INSTANCES};
 use crate::pure_std::io;
 use wire::{Ballot, Batch, Control, ListedNode, MemberList, Range, RecoveryRecord, level};
 
-/// The ballot of restored batches. Any will do, because all of them are decided.
-const RESTORED: Ballot = Ballot::new(1, 0, 1);
+/// The ballot of restored batches. No leader and no recovery uses it, so it marks a restored log.
+pub(crate) const RESTORED: Ballot = Ballot::new(1, 0, 1);
 /// A restore commits this share of a segment at a time.
 const FRAMES_PER_SEGMENT: u64 = 16;
 
@@ -159,7 +159,7 @@ impl Recovery {
 
     /// Only a higher ballot replaces an accepted batch.
     fn ballot(&self) -> Ballot {
-        Ballot::new((self.remains.promised.round() + 1).min(Ballot::ROUND_MAX), 0, 1)
+        Ballot::new((self.remains.promised.round() + 1).clamp(RESTORED.round() + 1, Ballot::ROUND_MAX), 0, 1)
     }
 
     /// Fills the gaps with no-ops, appends `controls`, declares everything decided, and forks the log.

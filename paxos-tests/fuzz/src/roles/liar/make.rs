@@ -271,6 +271,10 @@ impl Liar {
                 let lives = self.lives(input);
                 self.encode(sender, flags, &body, &[lives.as_bytes()], input)
             }
+            Kind::LogDigest => {
+                let [asked, first, until, digest, top] = [(); 5].map(|()| U64::new(self.instance(input)));
+                self.encode(sender, flags, &wire::LogDigest { asked, first, until, digest, top }, &[], input)
+            }
             Kind::Bundle => {
                 let inner = self.encode(sender, 0, &wire::Hello::greeting(1), &[], input);
                 self.encode(

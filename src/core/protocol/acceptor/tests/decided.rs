@@ -253,3 +253,18 @@ fn an_acceptor_that_needs_no_other_checkpoint_keeps_its_own() {
     bench.hears_first(P2, 0, &Fetch::new(Ballot::ZERO, address(Role::Proposer, P2)), first.as_bytes());
     assert_eq!(bench.turn(), ["A1 checkpoint of i5 in [7..8) kept from i1 → P2"]);
 }
+
+#[test]
+fn logs_with_equal_last_batches_have_different_digests() {
+    use crate::protocol::safety::matching::RangeDigest;
+    let digest = |first: &str, round: u64| {
+        let mut bench = Bench::member();
+        (0..).zip([first, "b", "c"]).for_each(|(at, text)| bench.repair(ballot(round, P1), at, text));
+        let mut digest = RangeDigest::new(Range::new(0, 9), &bench.role.state);
+        assert_eq!(digest.advance(&bench.role.state, &OldBatches::default()), None);
+        digest.result().expect("all batches are in memory")
+    };
+    assert_eq!(digest("a", 1).0, Range::new(0, 3));
+    assert_eq!(digest("a", 1), digest("a", 2), "a batch may be decided in several ballots");
+    assert_ne!(digest("the first of two orders", 1), digest("the first in two orders", 1));
+}

@@ -35,7 +35,7 @@ impl Membership {
         self.ask_above(promised);
     }
 
-    fn next_life(&mut self) {
+    pub(super) fn next_life(&mut self) {
         let known = self.lives.of(self.at).max(self.life);
         let random = self.random.draw() & ((1 << RANDOM_BITS) - 1);
         self.life = ((known >> RANDOM_BITS) + 1) << RANDOM_BITS | random;

@@ -46,6 +46,21 @@ impl AcceptorState {
         }
     }
 
+    /// The same with a memory that may be an old copy. Its batches are true, but its life has a gap.
+    pub fn start_outdated(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
+        let membership = &mut self.membership;
+        // The original of a recovered copy has founded that log already.
+        membership.log_id = membership.log_id.max(core::mem::take(&mut membership.founds));
+        if membership.is_member() && !membership.is_voter() {
+            // A later list may give its former life a vote. With another life it is blank then.
+            membership.next_life();
+            self.remember(out);
+            return self.start(now, out);
+        }
+        membership.list().iter().for_each(|list| _ = out.follow_members(list));
+        self.become_blank(now, false, out)
+    }
+
     /// Is blank from now on. With `remembers` it has forgotten nothing, but others say that its
     /// life is over.
     pub(super) fn become_blank(&mut self, now: Nanos, remembers: bool, out: &mut Outbox) -> MembershipChange {

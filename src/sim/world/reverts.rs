@@ -1,0 +1,146 @@
+//! Disks that go back to snapshots, and the operator who looks after their cluster (invariant 34).
+
+use super::World;
+use crate::check::Checked;
+use crate::check::reverts::{DecidedLog, Dissenters};
+use crate::disk::Disk;
+use crate::failure::{Failure, hold};
+use crate::network::Who;
+use crate::process::Actor;
+use crate::script::DiskFate;
+use paxos_core::journal::Owner;
+use paxos_core::protocol::{Nanos, Stop};
+use std::collections::BTreeMap;
+use wire::{Packet, Role};
+
+#[derive(Default)]
+pub(super) struct Reverts {
+    /// The latest snapshot of each acceptor's disk.
+    pub snapshots: BTreeMap<u16, Disk>,
+    dissenters: Dissenters,
+}
+
+impl World {
+    /// A snapshot of a running machine has what a power cut would leave.
+    pub(crate) fn take_snapshot(&mut self, id: u16) -> Checked {
+        let mut disk = self.copy_disk(id)?;
+        disk.forget_failed();
+        disk.lose_power(&mut self.chance);
+        self.reverts.snapshots.insert(id, disk);
+        Ok(())
+    }
+
+    /// Tells the checker if this acceptor has just started beside a majority with another order.
+    pub(super) fn note_revert(&mut self, id: u16) -> Checked {
+        self.count("disk reverted");
+        let (own, mut differences) = (self.decided_log(id)?, Vec::new());
+        for peer in self.serving_acceptors() {
+            differences.extend(self.decided_log(peer)?.difference(&own));
+        }
+        if 2 * differences.len() > self.acceptors.len() {
+            self.count("started with another order");
+            let started =
+                self.alive().map(|role| role.me).find(|me| (me.role, me.id) == (Role::Acceptor, id));
+            self.reverts.dissenters.0.extend(started.zip(differences.into_iter().min()));
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_dissent(&self, packet: &Packet<'_>) -> Checked {
+        let kept_from =
+            || self.alive().filter_map(|role| Some(role.member()?.store().kept_from())).max().unwrap_or(0);
+        self.reverts.dissenters.check(packet, kept_from)
+    }
+
+    /// Restarts the servers that end, until all acceptors serve equally long logs. Returns whether that
+    /// was in time.
+    ///
+    /// # Errors
+    /// When those logs differ.
+    pub(crate) fn await_one_order(&mut self, end: Nanos) -> Result<bool, Failure> {
+        let begun = self.now;
+        loop {
+            self.until(self.now + self.conditions.suspect, |_| false)?;
+            if self.is_level() {
+                break;
+            } else if self.now >= end {
+                return Ok(false);
+            }
+            self.restart_ended_servers()?;
+            if self.now > begun.midpoint(end) {
+                self.settle_dispute()?;
+            }
+        }
+        let mut logs: Vec<(u16, DecidedLog)> = Vec::new();
+        for id in self.acceptors.clone() {
+            let log = self.decided_log(id)?;
+            for (other, earlier) in &logs {
+                let at = log.difference(earlier);
+                hold!(at.is_none(), PeersOrder, "acceptors {other} and {id} serve two batches for {at:?}");
+            }
+            logs.push((id, log));
+        }
+        Ok(true)
+    }
+
+    fn is_level(&self) -> bool {
+        let ends = Vec::from_iter(self.alive().filter_map(|role| Some(role.member()?.complete_until())));
+        self.serving_acceptors().len() == self.acceptors.len()
+            && ends.iter().all(|end| *end == ends[0])
+            && self.leaders().next().is_some()
+    }
+
+    /// A host sets a contradicted log aside. After a conflict the operator does that.
+    fn restart_ended_servers(&mut self) -> Checked {
+        for id in self.acceptors.clone() {
+            if self.is_running(Role::Acceptor, Some(id)) {
+                continue;
+            }
+            let who = Who { role: Role::Acceptor, id: Some(id) };
+            let last = self.ended.iter().rfind(|ended| who.is(ended.who)).map(|ended| ended.stop);
+            let event = match last {
+                Some(Stop::Contradicted { .. }) => Some("contradicted log set aside"),
+                Some(Stop::Conflict { .. }) => Some("conflicting log moved away"),
+                _ => None,
+            };
+            event.into_iter().for_each(|event| self.count(event));
+            self.restart(Role::Acceptor, id, event.map_or(DiskFate::Same, |_| DiskFate::Empty))?;
+        }
+        if self.is_running(Role::Proposer, None) {
+            Ok(())
+        } else {
+            self.restart(Role::Proposer, 1, DiskFate::Same)
+        }
+    }
+
+    /// Trimmed logs may share too little for a majority to contradict one. Then the operator empties it.
+    fn settle_dispute(&mut self) -> Checked {
+        let (serving, mut is_trimmed) = (self.serving_acceptors(), false);
+        for id in self.acceptors.clone() {
+            is_trimmed |= !self.decided_log(id)?.is_whole();
+        }
+        let disputed = self.acceptors.iter().copied().find(|id| !serving.contains(id));
+        let Some(id) = disputed.filter(|_| is_trimmed && 2 * serving.len() > self.acceptors.len()) else {
+            return Ok(());
+        };
+        self.count("disputed log moved away");
+        self.crash(Who { role: Role::Acceptor, id: Some(id) }, false)?;
+        self.restart(Role::Acceptor, id, DiskFate::Empty)
+    }
+
+    fn serving_acceptors(&self) -> Vec<u16> {
+        let serving =
+            self.alive().filter(|role| matches!(role.actor, Actor::Acceptor(one) if one.serves_log()));
+        serving.map(|role| role.me.id).collect()
+    }
+
+    fn decided_log(&mut self, id: u16) -> Result<DecidedLog, Failure> {
+        Ok(DecidedLog::read(self.copy_disk(id)?, Owner { cluster: self.cluster, acceptor: id }))
+    }
+
+    fn copy_disk(&mut self, id: u16) -> Result<Disk, Failure> {
+        let start = self.hosts_of(Who { role: Role::Acceptor, id: Some(id) }).pop();
+        let running = start.and_then(|start| self.processes[start].as_mut()?.disk().cloned());
+        running.map_or_else(|| self.storage.shelved(id).cloned(), Ok)
+    }
+}
