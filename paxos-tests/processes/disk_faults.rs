@@ -55,6 +55,34 @@ fn a_cluster_of_one_that_has_lost_its_log_waits_and_needs_only_its_snapshot() {
 }
 
 #[test]
+fn a_recovery_keeps_the_intact_beginning_of_a_log_also_after_a_start_has_set_it_aside() {
+    let cluster = Cluster::with("1", SETTINGS);
+    for (directory, is_set_aside) in [("first", false), ("second", true)] {
+        let node = open(&cluster, 1, directory);
+        for value in ["kept\n", "doomed\n", "lost\n"] {
+            cluster.client(9, value, &[]).succeeds();
+        }
+        drop(node);
+        let segment = OpenOptions::new()
+            .read(true)
+            .write(true)
+            .open(path(&cluster, &format!("{directory}/00000001.log")))
+            .unwrap();
+        let mut bytes = vec![0; 1 << 20];
+        segment.read_exact_at(&mut bytes, 0).unwrap();
+        let at = bytes.windows(6).position(|word| word == b"doomed").unwrap();
+        segment.write_all_at(&[0x77; 512], (at - at % 512) as u64).unwrap();
+        if is_set_aside {
+            drop(open(&cluster, 1, directory));
+        }
+        refuses(run(&cluster, &["recover"], directory, &["--yes"]).ends(), 1, "--from log");
+        run(&cluster, &["recover"], directory, &["--from", "log", "--yes"]).succeeds();
+        let _node = open(&cluster, 1, directory);
+        assert_eq!(cluster.role("learner", 7, &["--until-now"]).succeeds().stdout, b"kept\n");
+    }
+}
+
+#[test]
 fn a_recovery_from_the_state_of_another_log_fails() {
     let cluster = Cluster::with("1", SETTINGS);
     assert_eq!(["first", "second"].map(|directory| count_once(open(&cluster, 1, directory))), [1, 1]);

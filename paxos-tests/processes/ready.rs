@@ -73,3 +73,14 @@ fn a_probe_that_can_never_succeed_says_so() {
     assert_eq!(Cluster::with("", SETTINGS).role("ready", 4, &["--wait", "50s"]).ends().code, Some(78));
     assert_eq!(Cluster::with("", "status off\n").role("ready", 1, &[]).ends().code, Some(2));
 }
+
+#[test]
+fn a_probe_waits_for_a_directory_that_does_not_exist_yet() {
+    let cluster = Cluster::with("1", SETTINGS);
+    let directory = cluster.conf().with_file_name("data-1");
+    let probe = |words: &[&str], wait| cluster.run(words, &directory, &["--wait", wait], Stdio::null());
+    let mut waiting = [probe(&["ready"], "50s"), probe(&["ready", "1"], "50s")];
+    assert_eq!(probe(&["ready", "1"], "200ms").ends().code, Some(78));
+    let _node = cluster.role("node", 1, &[]);
+    waiting.iter_mut().for_each(|probe| drop(probe.succeeds()));
+}

@@ -29,6 +29,7 @@ mod seats;
 mod services;
 mod slow_disks;
 mod storms;
+mod volumes;
 mod warnings;
 
 use paxos_sim::{Script, Story, World};

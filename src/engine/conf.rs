@@ -18,8 +18,9 @@ mod file;
 mod group;
 mod key;
 pub mod members;
+pub mod package;
 mod parse;
-mod rewrite;
+pub(crate) mod rewrite;
 mod successor;
 #[cfg(test)]
 mod tests;

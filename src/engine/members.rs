@@ -35,6 +35,8 @@ pub enum MemberError {
     Timeout(String),
     #[error("{0}")]
     System(String),
+    #[error(transparent)]
+    Unmounted(#[from] crate::disk::volume::AbsentVolume),
 }
 
 /// Carries out a change. With `awaits_vote` it only waits until the node of an earlier change votes.

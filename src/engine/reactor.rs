@@ -17,6 +17,7 @@ mod end;
 mod growth;
 mod guests;
 mod journal_thread;
+mod stamping;
 
 pub use crate::event_loop::ReactorOwner;
 pub use crate::net::key_file::KeyFileError;
@@ -59,6 +60,7 @@ pub struct Reactor {
     next_attempt: Option<Nanos>,
     earlier: earlier::EarlierLogs,
     describer: describing::Describer,
+    stamper: stamping::Stamper,
     departures: Vec<Departure>,
     /// The counts of each role when it last ended, in the order of [`Role::GROUPS`].
     final_stats: [Option<RoleStats>; 4],
@@ -88,6 +90,7 @@ impl Reactor {
             next_attempt: None,
             earlier: earlier::EarlierLogs::default(),
             describer: describing::Describer::default(),
+            stamper: stamping::Stamper::default(),
             departures: Vec::new(),
             final_stats: [None; 4],
             output: None,
@@ -98,7 +101,8 @@ impl Reactor {
     }
 
     /// Starts the acceptor and a proposer.
-    pub fn start_members(&mut self, start: AcceptorStart) -> Result<(), StartError> {
+    pub fn start_members(&mut self, mut start: AcceptorStart) -> Result<(), StartError> {
+        self.stamper.admit(&mut start);
         let mut cluster = self.new_proposer(&start.conf)?;
         cluster.add_acceptor(&self.event_loop, start)?;
         cluster.recall_successor();
@@ -113,7 +117,8 @@ impl Reactor {
     }
 
     /// Starts an acceptor without a proposer.
-    pub fn start_acceptor(&mut self, start: AcceptorStart) -> Result<(), StartError> {
+    pub fn start_acceptor(&mut self, mut start: AcceptorStart) -> Result<(), StartError> {
+        self.stamper.admit(&mut start);
         let mut cluster = self.new_cluster(&start.conf)?;
         cluster.add_acceptor(&self.event_loop, start)?;
         self.clusters.push(cluster);
@@ -220,6 +225,7 @@ impl Reactor {
         self.review_guests(now);
         self.review_earlier(now);
         self.review_description(now);
+        self.review_stamp();
         self.clusters.iter_mut().for_each(|cluster| cluster.end_chores(now));
         self.tell_supervisor(now);
         Ok(None)

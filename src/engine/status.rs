@@ -13,10 +13,7 @@ use hdrhistogram::Histogram;
 use paxos_core::limits::{MS, SEGMENT, SYNC_US_MAX};
 use paxos_core::protocol::Nanos;
 use pulse::PulseSlot;
-use rustix::fs::AtFlags;
-use rustix::io::Errno;
 use std::fs::File;
-use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 use wire::status::{NEVER, state};
@@ -135,19 +132,11 @@ impl Reporter {
     }
 
     /// Whether the disk has less than a segment free. `None`: the last answer still holds, or the system gives none.
-    ///
-    /// # Errors
-    /// When the directory is deleted. Writes to its open files still succeed, but no restart would find them.
-    pub fn check_disk(&mut self, now: Nanos) -> io::Result<Option<bool>> {
-        let Some(directory) = self.disk.as_ref().filter(|_| now >= self.next_space_check) else {
-            return Ok(None);
-        };
+    pub fn check_disk(&mut self, now: Nanos) -> Option<bool> {
+        let directory = self.disk.as_ref().filter(|_| now >= self.next_space_check)?;
         self.next_space_check = now + SPACE_AGE_MAX;
-        if let Err(Errno::NOENT) = rustix::fs::statat(directory, "lock", AtFlags::empty()) {
-            return Err(io::Error::new(io::ErrorKind::NotFound, "the data directory was deleted"));
-        }
         let disk = rustix::fs::fstatvfs(directory).ok().filter(|disk| disk.f_blocks > 0);
-        Ok(disk.map(|disk| disk.f_bavail * disk.f_frsize < SEGMENT))
+        disk.map(|disk| disk.f_bavail * disk.f_frsize < SEGMENT)
     }
 
     /// What the host has left for an acceptor's log, in bytes: on the acceptor's disk, or else in

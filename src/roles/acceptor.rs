@@ -2,11 +2,12 @@
 
 use super::error::CommandError;
 use super::roles::{self, RoleArgs};
-use super::{load, space};
+use super::{load_for, space};
 use clap::Args;
 use paxos_engine::conf::{self, Conf, Group, data_directory};
 use paxos_engine::disk::acceptor_start::{AcceptorStart, log_directory};
 use paxos_engine::disk::storage::Unopened;
+use paxos_engine::disk::volume::{AbsentVolume, DataVolume};
 use paxos_engine::reactor::{NextTurn, Reactor, ReactorOwner};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -26,11 +27,18 @@ pub struct AcceptorArgs {
 
 pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
     let RoleArgs { id, conf: ref path, .. } = args.role;
-    let conf = load(path)?;
+    let conf = load_for(path, Some(id))?;
     check_acceptor(&conf, id)?;
-    let data = data_of(args.data.as_deref(), id, &conf)?;
-    let mut start = AcceptorStart::recover(&conf, id, data.as_deref())?;
-    data.iter().for_each(|data| start.heed_mount(id, data));
+    // The package's sample promises a disk, which the directory of another node does not give.
+    if args.data.is_none() && !conf.path.starts_with(path) {
+        check_home(&conf, id)?;
+    }
+    let data = args.data.as_deref().map_or(Ok(conf.data_of(id)), |option| option_directory(option, id))?;
+    let volume = data.as_ref().map(|data| DataVolume::of(&conf, id, data));
+    volume.iter().try_for_each(|volume| volume.check().or_else(AbsentVolume::wait))?;
+    let directory = data.map(|data| log_directory(&data, &conf, id));
+    let mut start = AcceptorStart::recover(&conf, id, directory.as_deref())?;
+    volume.iter().try_for_each(|volume| start.claim(volume))?;
     warn_of_shortages(&start.conf, start.directory());
     let mut reactor = Reactor::open(id, ReactorOwner::Program)?;
     reactor.start_acceptor(start)?;
@@ -40,6 +48,19 @@ pub fn run(args: &AcceptorArgs) -> Result<ExitCode, CommandError> {
 /// Refuses an id that the configuration does not list.
 pub fn check_acceptor(conf: &Conf, id: u16) -> Result<(), CommandError> {
     if conf.is_acceptor(id) { Ok(()) } else { Err(CommandError::configuration(not_an_acceptor(id, conf))) }
+}
+
+/// Refuses the directory of another node in place of a configuration.
+pub fn check_home(conf: &Conf, id: u16) -> Result<(), CommandError> {
+    match conf.home().filter(|(owner, _)| *owner != id) {
+        Some((owner, home)) if conf.data_of_node(id).is_none_or(|data| !data.exists()) => {
+            Err(CommandError::configuration(format!(
+                "{} belongs to node {owner}; name the directory of node {id} instead, or add --data",
+                home.display()
+            )))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Only warns: an acceptor that is short of space must start, so that it can trim.
@@ -76,12 +97,6 @@ fn not_an_acceptor(id: u16, conf: &Conf) -> String {
         conf.path.display(),
         words(&conf.acceptor_ids).join(", "),
     )
-}
-
-/// Directory of an acceptor's log. `option` is the value of `--data`.
-pub fn data_of(option: Option<&Path>, id: u16, conf: &Conf) -> Result<Option<PathBuf>, CommandError> {
-    let data = option.map_or(Ok(conf.data_of(id)), |option| option_directory(option, id))?;
-    Ok(data.map(|data| log_directory(&data, conf, id)))
 }
 
 /// The directory that `--data` names.

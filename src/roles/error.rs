@@ -103,7 +103,9 @@ impl From<MemberError> for CommandError {
         let status = match error {
             MemberError::Configuration(_) => ExitStatus::Configuration,
             MemberError::Timeout(_) => ExitStatus::Incomplete,
-            MemberError::Refused(_) | MemberError::System(_) => ExitStatus::Failed,
+            MemberError::Refused(_) | MemberError::System(_) | MemberError::Unmounted(_) => {
+                ExitStatus::Failed
+            }
         };
         CommandError { status, sentence: format!("paxos: {error}") }
     }

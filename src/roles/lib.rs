@@ -18,6 +18,7 @@ use error::CommandError;
 use log::LevelFilter;
 use logger::{LogFormat, Logger, complain};
 use paxos_engine::conf::Conf;
+use paxos_engine::conf::package::{Package, UnknownNode};
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::ExitCode;
@@ -100,7 +101,26 @@ impl LogArgs {
 }
 
 pub fn load(path: &Path) -> Result<Conf, CommandError> {
-    Conf::load(path).map_err(|diagnostics| CommandError::configuration(diagnostics.to_string()))
+    load_for(path, None)
+}
+
+/// The same for the node with this id. The package's unused sample [stands for](Package::resolve) the host's node.
+pub fn load_for(path: &Path, id: Option<u16>) -> Result<Conf, CommandError> {
+    let read =
+        |path| Conf::load(path).map_err(|diagnostics| CommandError::configuration(diagnostics.to_string()));
+    let (conf, file) = (read(path)?, path.display());
+    let data = Package::installed().resolve(&conf, id).map_err(|unknown| {
+        let sentence = format!(
+            "{file} is the unused sample, so it stands for this host's node. Its directory {unknown}"
+        );
+        match unknown {
+            UnknownNode::Ambiguous(..) => CommandError::configuration(sentence),
+            UnknownNode::Unreadable(_) | UnknownNode::Unmounted(_) => sentence.into(),
+        }
+    })?;
+    let Some(data) = &data else { return Ok(conf) };
+    log::info!(target: "paxos", "{file} is the unused sample, so it stands for the node in {}", data.display());
+    read(data)
 }
 
 /// Reads a number of seconds in this range.

@@ -21,8 +21,11 @@
 //! restart replica 2 with its snapshot zeroed in its last block   (also: garbage, stale; first, middle)
 //! acceptor 2 takes a snapshot   restart acceptor 2 with an older disk   (then only one order is claimed)
 //! expect one order within 9s                                 (restarts the servers that end meanwhile)
-//! restart acceptor 2 without its disk                        (it is not mounted: it starts with an empty one)
+//! restart acceptor 2 without its disk                        (an empty one is mounted in its place)
 //! restart acceptor 2 with its former disk                    (it is mounted again; the other one is gone)
+//! restart acceptor 2 on a new volume                         (the old copy stays under the mount point)
+//! restart acceptor 2 before its volume is mounted            (it waits; the next start has the volume)
+//! restart acceptor 2 with an old copy of its volume          (as it was before the move)
 //! disk of acceptor 2 is full    disk of acceptor 2 has space   disk of acceptor 2 fails
 //! disk of acceptors takes 5ms   disks have large sectors     (4 KiB, from their next start on)
 //! disk of acceptor 2 hangs                                   (until it `takes` a time again)
@@ -193,6 +196,19 @@ pub enum DiskFate {
     Aside,
     /// The acceptor gets back the disk that was put aside, in place of the one that it used since.
     Back,
+    /// Something happens to the volume that holds it.
+    Volume(VolumeFate),
+}
+
+/// What becomes of a volume between two starts of its acceptor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VolumeFate {
+    /// The data is copied to a new volume, which is mounted over the old directory.
+    Moved,
+    /// It is not mounted at this start.
+    Late,
+    /// It holds what it held at the last move.
+    SetBack,
 }
 
 /// What a disk does from now on.

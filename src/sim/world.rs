@@ -25,6 +25,7 @@ mod storage;
 mod time;
 mod tool_disks;
 mod turn;
+mod volumes;
 
 pub use hosts::Host;
 pub(crate) use programs::save;

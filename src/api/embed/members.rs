@@ -156,6 +156,7 @@ fn error_of(error: MemberError) -> Error {
     match error {
         MemberError::Refused(refusal) => Error::Unsupported(refusal.to_string()),
         MemberError::Configuration(sentence) => Error::Configuration(sentence),
+        MemberError::Unmounted(absent) => Error::Ended(absent.to_string()),
         MemberError::System(sentence) => Error::Ended(sentence),
         MemberError::Timeout(sentence) => {
             log::warn!(target: "paxos", "{sentence}");

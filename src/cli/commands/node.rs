@@ -1,13 +1,14 @@
 //! `paxos node`
 
-use super::acceptor::{check_acceptor, option_directory, warn_of_shortages};
+use super::acceptor::{check_acceptor, check_home, option_directory, warn_of_shortages};
 use super::error::CommandError;
 use super::gateway::{GuardArgs, parse_address};
 use super::node_name::{demand_id, load_node, refuse_usage};
 use super::roles::{self, RecordArgs};
 use clap::Args;
 use paxos_engine::conf::{Conf, DATA_DEFAULT, data_directory, description};
-use paxos_engine::members::{JoinRequest, join};
+use paxos_engine::disk::volume::DataVolume;
+use paxos_engine::members::{JoinRequest, MemberError, join};
 use paxos_engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
 use paxos_engine::signals::hold_during;
 use signal_hook::consts::{SIGINT, SIGTERM};
@@ -70,9 +71,16 @@ pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
     if let Some(damage) = own_directory(args).and_then(|directory| description::damage(&directory)) {
         log::warn!(target: "paxos", "{damage}");
     }
-    let (id, conf) = if args.join.is_empty() { load_own(args)? } else { join_cluster(args)? };
+    let configure = || if args.join.is_empty() { load_own(args) } else { join_cluster(args) };
+    let (id, mut conf) = configure()?;
     let option = args.data.as_deref().map(|option| option_directory(option, id)).transpose()?;
     let data = move |conf: &Conf| option.clone().unwrap_or_else(|| conf.data_of_node(id));
+    if let Some(Err(absent)) = data(&conf).map(|data| DataVolume::of(&conf, id, &data).check()) {
+        absent.wait()?;
+        if conf.home().is_some() {
+            (_, conf) = configure()?; // The first one came from under the mount point.
+        }
+    }
     let mut node = Reactor::open(id, ReactorOwner::Program)?;
     is_waiting.store(false, Ordering::SeqCst); // the reactor catches the signals now
     let start = node.recover(&conf, Box::new(data))?;
@@ -108,13 +116,8 @@ fn load_own(args: &NodeArgs) -> Result<(u16, Conf), CommandError> {
         refuse_usage("--data cannot be used with a data directory");
     }
     check_acceptor(&conf, id)?;
-    if let Some((owner, home)) = conf.home().filter(|(owner, _)| *owner != id && args.data.is_none())
-        && conf.data_of_node(id).is_none_or(|data| !data.exists())
-    {
-        return Err(CommandError::configuration(format!(
-            "{} belongs to node {owner}; name the directory of node {id} instead, or add --data",
-            home.display()
-        )));
+    if args.data.is_none() {
+        check_home(&conf, id)?;
     }
     args.key.iter().for_each(|key| conf.use_key(key));
     Ok((id, conf))
@@ -124,12 +127,17 @@ fn join_cluster(args: &NodeArgs) -> Result<(u16, Conf), CommandError> {
     let pattern = args.data.as_deref().unwrap_or(Path::new(DATA_DEFAULT));
     option_directory(pattern, 0)?
         .ok_or_else(|| CommandError::configuration("a node that joins needs a data directory".into()))?;
-    let joined = join(&JoinRequest {
+    let request = JoinRequest {
         seed: &args.join.join(","),
         id: args.node.as_deref().map(demand_id),
         key: args.key.as_deref(),
         directory: &|id| data_directory(&pattern.to_string_lossy(), id),
         timeout: JOIN_TIMEOUT,
-    });
-    Ok(joined?)
+    };
+    loop {
+        match join(&request) {
+            Err(MemberError::Unmounted(absent)) => absent.wait()?,
+            joined => return Ok(joined?),
+        }
+    }
 }

@@ -3,12 +3,16 @@
 use super::{CommandError, load};
 use clap::error::ErrorKind;
 use paxos_engine::conf::Conf;
+use paxos_roles::load_for;
 use std::path::Path;
 
 /// Returns the node's id and its configuration.
 pub fn load_node(first: &Path, conf: Option<&Path>) -> Result<(u16, Conf), CommandError> {
     match conf {
-        Some(conf) => Ok((demand_id(first), load(conf)?)),
+        Some(conf) => {
+            let id = demand_id(first);
+            Ok((id, load_for(conf, Some(id))?))
+        }
         None if first.exists() => {
             let conf = load(first)?;
             let Some((id, _)) = conf.home() else {
@@ -18,8 +22,8 @@ pub fn load_node(first: &Path, conf: Option<&Path>) -> Result<(u16, Conf), Comma
         }
         None if read_id(first).is_some() => refuse_usage("the id needs a configuration file <CONF> after it"),
         None => Err(CommandError::configuration(format!(
-            "{}: there is no such directory. If the node has lost its disk, start it with `paxos node ID CONF` or with \
-             --join",
+            "{}: there is no such directory. Check that its volume is mounted. If the node has lost its disk, start it \
+             with `paxos node ID CONF` or with --join",
             first.display()
         ))),
     }

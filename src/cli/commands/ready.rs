@@ -1,12 +1,12 @@
 //! `paxos ready`: the readiness probe of an acceptor or a node.
 
-use super::CommandError;
+use super::error::{CommandError, ExitStatus};
 use super::node_name::{load_node, read_id};
 use crate::watch::watcher::Watcher;
 use clap::Args;
 use paxos_core::health::readiness::{Demand, readiness};
 use paxos_engine::conf::{self, Conf};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -33,14 +33,26 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub fn run(&ReadyArgs { ref node, ref conf, wait, spare }: &ReadyArgs) -> Result<ExitCode, CommandError> {
     let begun = Instant::now();
     let left = || wait.map(|wait| wait.saturating_sub(begun.elapsed()));
-    // A node that joins describes its directory only once the cluster has answered.
-    let is_awaited = || conf.is_none() && (node.is_dir() || !node.exists() && read_id(node).is_none());
-    while is_awaited() && left() > Some(Duration::ZERO) && !node.join(conf::description::FILE).exists() {
-        thread::sleep(PAUSE);
-    }
-    let (id, conf) = load_node(node, conf.as_deref())?;
+    let source = conf.as_ref().or(read_id(node).is_none().then_some(node));
+    let (id, conf) = loop {
+        let is_early = source.is_some_and(|source| is_undescribed(source));
+        let may_pass = |error: &CommandError| is_early || error.status == ExitStatus::Failed;
+        match load_node(node, conf.as_deref()) {
+            Err(error) if may_pass(&error) && left() > Some(Duration::ZERO) => thread::sleep(PAUSE),
+            loaded => break loaded?,
+        }
+    };
     await_ready(conf, id, if spare { Demand::Spare } else { Demand::Quorum }, left())?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Whether this may be a directory that its node has not created or described yet.
+fn is_undescribed(path: &Path) -> bool {
+    if path.is_dir() {
+        return !path.join(conf::description::FILE).exists();
+    }
+    !path.exists()
+        && (path.ends_with(conf::description::FILE) || path.extension().is_none_or(|kind| kind != "conf"))
 }
 
 /// Listens until the node or acceptor with this id is ready.

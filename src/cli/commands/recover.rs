@@ -1,6 +1,7 @@
 //! `paxos recover`: restarts a cluster after a majority of the acceptors lost their memory for
 //! good.
 
+mod damaged;
 pub mod new_cluster;
 mod report;
 pub mod stopped;
@@ -10,6 +11,7 @@ use super::restore::owner::{FileOwner, hand_over};
 use super::{CommandError, complain, print};
 use crate::watch::listen::StatusListener;
 use clap::{Args, ValueEnum};
+use damaged::IntactBeginning;
 use new_cluster::{alone, locator, names, next_steps, with_voters};
 use paxos_core::journal::{Journal, Medium, OpenError, format2, scan};
 use paxos_core::procedures::recover::{RecoverError, RecoveryRun, Survey};
@@ -18,11 +20,12 @@ use paxos_core::protocol::acceptor::Supersession;
 use paxos_core::protocol::safety::memory::{Memory, Remains};
 use paxos_core::protocol::safety::recovery::{NoRecovery, Recovery};
 use paxos_engine::conf::{ACCEPTORS_MAX, Conf};
-use paxos_engine::disk::files::Segments;
-use paxos_engine::disk::recoveries;
+use paxos_engine::disk::files::{Files, Segments};
+use paxos_engine::disk::{recoveries, salvage, stamps};
 use paxos_engine::text::{grouped, list};
 use report::{
-    MOVED, SUPERSEDED, describe_ballot, describe_choice, describe_log, describe_start, describe_states,
+    DAMAGED, MOVED, SUPERSEDED, describe_ballot, describe_choice, describe_log, describe_start,
+    describe_states,
 };
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -58,7 +61,8 @@ pub struct RecoverArgs {
     /// Recover although the file lists other nodes than the acceptor remembers; those of the file count
     #[arg(long, conflicts_with = "alone")]
     accept_members: bool,
-    /// What to keep if the log does not continue the newest state [default: the log, if a service can use it]
+    /// What to keep if the log is damaged, or does not continue the newest state [default: a whole log, if a
+    /// service can use it]
     #[arg(long, value_enum, value_name = "WHAT")]
     from: Option<RecoverySource>,
     /// A snapshot directory to look at, beside DIR/replica; may be repeated
@@ -90,47 +94,114 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, CommandError> {
     let (id, file) = load_node(&args.node, args.conf.as_deref())?;
     let conf = with_identity(&StoppedAcceptor::find(&file, id, args.data.as_deref())?);
     let acceptor = StoppedAcceptor::find(&conf, id, args.data.as_deref())?;
-    let has_state = args.from == Some(RecoverySource::State) && !acceptor.states(&args.state)?.1.is_empty();
-    let open = if has_state { StoppedLog::open_or_empty } else { StoppedLog::open };
-    let text = match open(acceptor.segments()?, acceptor.owner()) {
-        Err(RecoverError::Open(OpenError::Version { found: format2::FORMAT })) if !args.yes => {
-            format!("{}\n{NEXT}", describe_log(id, &remains_of_release_0_1(&acceptor)?))
-        }
-        Ok(mut log) if !args.yes => match plan(args, &acceptor, &log.memory, &mut log.journal)? {
-            plan if plan.is_done => describe_done(&acceptor.with_conf(&plan.conf), &plan.survey),
-            RecoveryPlan { report, objection: Some(objection), .. } => {
-                format!("{report}\nWarning: {objection}.\n\n{NEXT}")
-            }
-            RecoveryPlan { report, .. } => format!("{report}\n{NEXT}"),
-        },
-        looked @ (Ok(_) | Err(RecoverError::Open(OpenError::Version { found: format2::FORMAT }))) => {
-            drop(looked); // with its lock
-            let done = perform(args, &acceptor, &file);
-            for directory in [&acceptor.directory, &acceptor.data] {
-                hand_over(directory, FileOwner::of(directory))
-                    .map_err(|error| format!("{}: {error}", directory.display()))?;
-            }
-            done?
-        }
-        Err(error) => return Err(acceptor.explain(error)),
+    acceptor.warn_of_absent_volume();
+    let beginning = match args.from {
+        Some(RecoverySource::State) => None,
+        _ => IntactBeginning::find(&acceptor)?,
+    };
+    let text = match beginning {
+        Some(beginning) => recover_beginning(args, &acceptor, &file, beginning)?,
+        None => recover_whole(args, &acceptor, &file)?,
     };
     print(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// `file` is the configuration as the operator has written it.
-fn perform(args: &RecoverArgs, acceptor: &StoppedAcceptor<'_>, file: &Conf) -> Result<String, CommandError> {
-    let mut memory = Memory::default();
-    let mut journal = acceptor.open(&mut memory)?;
-    let RecoveryPlan { mut survey, conf, former, report, objection, is_done } =
-        plan(args, acceptor, &memory, &mut journal)?;
+/// Returns what to print. `file` is the configuration as the operator has written it.
+fn recover_whole(
+    args: &RecoverArgs,
+    acceptor: &StoppedAcceptor<'_>,
+    file: &Conf,
+) -> Result<String, CommandError> {
+    let has_state = args.from == Some(RecoverySource::State) && !acceptor.states(&args.state)?.1.is_empty();
+    let open = if has_state { StoppedLog::open_or_empty } else { StoppedLog::open };
+    match open(acceptor.segments()?, acceptor.owner()) {
+        Err(RecoverError::Open(OpenError::Version { found: format2::FORMAT })) if !args.yes => {
+            Ok(format!("{}\n{NEXT}", describe_log(acceptor.id, &remains_of_release_0_1(acceptor)?)))
+        }
+        Ok(mut log) if !args.yes => {
+            Ok(describe_plan(acceptor, plan(args, acceptor, (&log.memory, &mut log.journal), None)?))
+        }
+        looked @ (Ok(_) | Err(RecoverError::Open(OpenError::Version { found: format2::FORMAT }))) => {
+            drop(looked); // with its lock
+            keeping_owners(acceptor, || {
+                let mut memory = Memory::default();
+                let mut journal = acceptor.open(&mut memory)?;
+                let plan = plan(args, acceptor, (&memory, &mut journal), None)?;
+                perform(acceptor, file, plan, || Ok(journal))
+            })
+        }
+        Err(error) => Err(acceptor.explain(error)),
+    }
+}
+
+/// The same for a damaged log. A snapshot or another node may have more, so the operator must ask for this.
+fn recover_beginning(
+    args: &RecoverArgs,
+    acceptor: &StoppedAcceptor<'_>,
+    file: &Conf,
+    mut beginning: IntactBeginning,
+) -> Result<String, CommandError> {
+    let (damage, log) = (beginning.describe(), &mut beginning.log);
+    let plan = plan(args, acceptor, (&log.memory, &mut log.journal), Some(damage))?;
+    if args.from.is_none() {
+        print(format!("{}\n", plan.report).as_bytes())?;
+        return Err(format!("{}: {DAMAGED}", acceptor.directory.display()).into());
+    }
+    if !args.yes {
+        return Ok(describe_plan(acceptor, plan));
+    }
+    keeping_owners(acceptor, || {
+        let text = perform(acceptor, file, plan, || beginning.install(acceptor))?;
+        salvage::finish(&acceptor.directory).map_err(|error| acceptor.explain_io(error))?;
+        Ok(text)
+    })
+}
+
+fn describe_plan(acceptor: &StoppedAcceptor<'_>, plan: RecoveryPlan) -> String {
+    match plan {
+        plan if plan.is_done => {
+            let steps = next_steps(&acceptor.with_conf(&plan.conf), plan.survey.recovery.remains.log);
+            describe_done(acceptor.id, &plan.survey) + &steps
+        }
+        RecoveryPlan { report, objection: Some(objection), .. } => {
+            format!("{report}\nWarning: {objection}.\n\n{NEXT}")
+        }
+        RecoveryPlan { report, .. } => format!("{report}\n{NEXT}"),
+    }
+}
+
+/// Gives the files that `work` creates to the owner of the directory, also if it fails.
+fn keeping_owners(
+    acceptor: &StoppedAcceptor<'_>,
+    work: impl FnOnce() -> Result<String, CommandError>,
+) -> Result<String, CommandError> {
+    let done = work();
+    for directory in [&acceptor.directory, &acceptor.data] {
+        hand_over(directory, FileOwner::of(directory))
+            .map_err(|error| format!("{}: {error}", directory.display()))?;
+    }
+    done
+}
+
+/// It calls `open` only if the plan is to be committed.
+fn perform(
+    acceptor: &StoppedAcceptor<'_>,
+    file: &Conf,
+    plan: RecoveryPlan,
+    open: impl FnOnce() -> Result<Journal<Files>, CommandError>,
+) -> Result<String, CommandError> {
+    let RecoveryPlan { mut survey, conf, former, report, objection, is_done } = plan;
+    let mut journal; // It locks the directory until the end.
     let acceptor = acceptor.with_conf(&conf);
+    let mut log_id = survey.recovery.remains.log;
     let text = if is_done {
-        describe_done(&acceptor, &survey)
+        describe_done(acceptor.id, &survey)
     } else if let Some(objection) = objection {
         let sentence = format!("{}: nothing was recovered, because {objection}", conf.path.display());
         return Err(CommandError::configuration(sentence));
     } else {
+        journal = open()?;
         let founding = acceptor.founding(&Vec::from_iter(former.iter().map(|node| node.id)));
         // Of two recoveries the later one wins, but this one must not end the cluster that has superseded its log.
         let now = SystemTime::UNIX_EPOCH.elapsed().ok().filter(|_| !is_superseded(&acceptor, &survey));
@@ -142,6 +213,7 @@ fn perform(args: &RecoverArgs, acceptor: &StoppedAcceptor<'_>, file: &Conf) -> R
         noted
             .and_then(|()| survey.commit(&mut journal, founding.clone()))
             .map_err(|error| format!("{}: {error}", acceptor.directory.display()))?;
+        log_id = founding.log_id;
         let kept = match survey.start {
             Some(last) => format!("The order continues after position {last}"),
             None => format!(
@@ -149,8 +221,15 @@ fn perform(args: &RecoverArgs, acceptor: &StoppedAcceptor<'_>, file: &Conf) -> R
                 grouped(survey.recovery.shared_until())
             ),
         };
-        format!("{report}\nDone. {kept}.\n{}", next_steps(&acceptor, founding.log_id))
+        format!("{report}\nDone. {kept}.\n")
     };
+    if let Err(error) = stamps::mark_chosen(&acceptor.data) {
+        complain(&format!(
+            "warning: cannot renew the stamp of {}: {error}. If the node takes its directory for an older one, \
+             correct that, and run this command again",
+            acceptor.data.display()
+        ));
+    }
     // The directory describes the cluster to which the order has moved.
     if !survey.has_moved()
         && let Err(error) = acceptor.describe()
@@ -171,18 +250,20 @@ fn perform(args: &RecoverArgs, acceptor: &StoppedAcceptor<'_>, file: &Conf) -> R
             conf.path.display()
         ));
     }
-    Ok(text)
+    Ok(text + &next_steps(&acceptor, log_id))
 }
 
+/// `damage` says why the journal is only the beginning of a log.
 fn plan<M: Medium>(
     args: &RecoverArgs,
     acceptor: &StoppedAcceptor<'_>,
-    memory: &Memory,
-    journal: &mut Journal<M>,
+    (memory, journal): (&Memory, &mut Journal<M>),
+    damage: Option<String>,
 ) -> Result<RecoveryPlan, CommandError> {
     let (paths, states) = acceptor.states(&args.state)?;
     let planned = Recovery::plan(memory, journal);
-    let is_repeated = matches!(planned, Err(NoRecovery::Done { .. }));
+    // The lost records may have begun the log that an earlier recovery has prepared.
+    let is_repeated = damage.is_none() && matches!(planned, Err(NoRecovery::Done { .. }));
     let survey = match planned {
         Ok(recovery) => Survey::of_plan(recovery, memory, journal),
         Err(NoRecovery::Done { log_id, .. }) => {
@@ -220,6 +301,7 @@ fn plan<M: Medium>(
         || describe_log(id, remains) + &describe_ballot(ballot),
         |state| describe_start(id, remains, state),
     );
+    report.insert_str(0, &damage.unwrap_or_default());
     start.into_iter().for_each(|state| survey.begin_at(state, acceptor.batch_room()));
     if args.from == Some(RecoverySource::State) && !survey.continues_any(&states) && !survey.has_moved() {
         return Err(acceptor.refuse_states(survey.recovery.remains.log));
@@ -305,13 +387,10 @@ fn running_cluster(acceptor: &StoppedAcceptor<'_>, endangered: Option<u32>) -> O
     ))
 }
 
-fn describe_done(acceptor: &StoppedAcceptor<'_>, survey: &Survey) -> String {
-    let Remains { log, until, .. } = survey.recovery.remains;
+fn describe_done(id: u16, survey: &Survey) -> String {
+    let until = grouped(survey.recovery.remains.until);
     format!(
-        "Acceptor {} is recovered already, and holds the order up to instance {}. Nothing was changed.\n\n{}",
-        acceptor.id,
-        grouped(until),
-        next_steps(acceptor, log)
+        "Acceptor {id} is recovered already, and holds the order up to instance {until}. Nothing was changed.\n\n"
     )
 }
 

@@ -20,6 +20,7 @@ use paxos_core::protocol::safety::memory::Memory;
 use paxos_engine::conf::{Conf, description};
 use paxos_engine::disk::files::{Files, create_private};
 use paxos_engine::disk::markers::UNFINISHED_RESTORE;
+use paxos_engine::disk::stamps::mark_chosen;
 use paxos_engine::stdio::output_file::sync_parent;
 use rustix::fs::{FlockOperation, flock};
 use settings::{SettingsArgs, former_cluster, members_warning, with_last_voters};
@@ -97,6 +98,7 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
     let warning = both.and_then(|(former, (_, file))| members_warning(former, file, &data));
     let (id, conf) = named.map_or_else(|| args.settings.apply(former?, &data, args.alone), Ok)?;
     let acceptor = StoppedAcceptor::find(&conf, id, Some(&data))?;
+    acceptor.warn_of_absent_volume();
     let (mut services, mut states): (Vec<_>, Vec<_>) =
         args.state.iter().map(|state| split_service(state)).unzip();
     // A `=` is part of the path if no service has a name, as in all backups of earlier releases.
@@ -241,6 +243,7 @@ impl RestoreTarget for Target<'_> {
             hand_over(state, self.owner_of_state(index))?;
         }
         self.acceptor.describe()?;
+        mark_chosen(&self.acceptor.data)?;
         hand_over(&self.acceptor.data, self.owner)?;
         hand_over(&self.acceptor.directory, self.owner)?;
         fs::remove_file(self.marker_path())?;

@@ -141,12 +141,13 @@ impl Roster {
         self.next.is_some()
     }
 
-    /// Whether the member with this index in the [`Directory`] was not heard lately.
+    /// Whether the member with this index in the [`Directory`] was not heard lately at a listed address.
     pub fn is_silent(&self, member: usize) -> bool {
-        let ListedMember { role, id, .. } = self.listed[member];
+        let ListedMember { role, id, ref addresses } = self.listed[member];
         // A client has no business with acceptors.
         let is_expected = !self.is_settled || (self.me.role, role) != (Role::Client, Role::Acceptor);
-        is_expected && place(&self.heard, role, id).is_err()
+        let is_listed = |at: usize| addresses.iter().any(|listed| listed.ip() == self.heard[at].address.ip());
+        is_expected && !place(&self.heard, role, id).is_ok_and(is_listed)
     }
 
     /// Whether only the addresses of its acceptors tell this cluster from others.

@@ -14,7 +14,7 @@ pub trait SegmentReader: SegmentSource {
 /// Drops every change. Opening a log tidies up after a crash, and reads back only a segment that it has made.
 #[derive(Debug)]
 pub struct ReadOnly<S> {
-    source: S,
+    pub source: S,
     /// The segment that it pretends to have made.
     made: Option<u64>,
 }

@@ -314,7 +314,10 @@ impl SegmentSummary {
 }
 
 /// Reads the header of a segment. `None`: it is missing or not whole. The scan will say what is wrong.
-fn read_header(medium: &mut impl SegmentSource, segment: u64) -> io::Result<Option<SegmentHeader>> {
+pub(super) fn read_header(
+    medium: &mut impl SegmentSource,
+    segment: u64,
+) -> io::Result<Option<SegmentHeader>> {
     let mut bytes = [0; SECTOR];
     let is_read = is_present(medium.read_at(segment, 0, &mut bytes))?;
     Ok(SegmentHeader::read(&bytes, segment).ok().flatten().filter(|_| is_read))

@@ -6,6 +6,7 @@ mod faults;
 pub(crate) mod memory_disk;
 mod nonsense;
 mod old_batches;
+mod prefix;
 mod reused;
 mod sectors;
 mod segments;
@@ -36,6 +37,28 @@ impl Recall for Memory {
     fn forget(&mut self) {
         self.records.clear();
         self.forgot = true;
+    }
+}
+
+struct Reader(MemoryDisk);
+
+impl SegmentSource for Reader {
+    fn segments(&mut self) -> std::io::Result<Vec<u64>> {
+        self.0.segments()
+    }
+
+    fn length(&mut self, segment: u64) -> std::io::Result<u64> {
+        self.0.length(segment)
+    }
+
+    fn read_at(&mut self, segment: u64, offset: u64, bytes: &mut [u8]) -> std::io::Result<()> {
+        self.0.read_at(segment, offset, bytes)
+    }
+}
+
+impl SegmentReader for Reader {
+    fn segment_len(&self) -> u64 {
+        SEGMENT
     }
 }
 

@@ -6,7 +6,7 @@ use super::backup::{BackupError, BackupOptions, Need, Warning};
 use super::recover::{RecoverError, Survey};
 use super::replay::{ReplayedLog, count_sessions};
 use super::saves::{is_registered, services};
-use crate::journal::{Journal, Owner, ReadOnly, SegmentReader};
+use crate::journal::{Journal, LogPrefix, LogRecord, Owner, ReadOnly, SegmentReader, scan};
 use crate::protocol::safety::lineage::Place;
 use crate::protocol::safety::memory::Memory;
 use crate::protocol::safety::succession::LogPhase;
@@ -96,6 +96,29 @@ impl<S: SegmentReader> StoppedLog<S> {
         }
         writer.finish(&contents)?;
         Ok(StoppedBackup { contents, warnings, sink: writer.into_sink() })
+    }
+}
+
+impl<S: SegmentReader> StoppedLog<LogPrefix<S>> {
+    /// Reads the intact beginning of a badly damaged log. Returns `None` if that has no usable instance.
+    pub fn open_beginning(source: S, owner: Owner) -> Result<Option<Self>, RecoverError> {
+        let mut memory = Memory::default();
+        let Some(mut journal) = LogPrefix::open(source, owner, &mut memory)? else { return Ok(None) };
+        // The lost records may have trimmed the log, and then its oldest segments are gone.
+        let (first, missing) = (memory.only_on_disk().first, journal.missing(memory.only_on_disk()));
+        if missing.first() == Some(&first) {
+            let mut checkpoints = Vec::new();
+            scan(&mut journal.medium, Some(owner), &mut |_, record| {
+                if let LogRecord::Checkpoint(checkpoint) = record {
+                    checkpoints.extend(checkpoint.trims.then_some(checkpoint.at));
+                }
+                Ok(())
+            })?;
+            checkpoints.retain(|at| *at > first && missing.binary_search(at).is_err());
+            let Some(until) = checkpoints.into_iter().min() else { return Ok(None) };
+            memory.recall(LogRecord::Trimmed { until, segment: 0 });
+        }
+        Ok((memory.remains().until > 0).then_some(StoppedLog { journal, memory }))
     }
 }
 

@@ -199,6 +199,12 @@ impl Acceptor {
         self.settled && self.has_log() && !self.matching.withholds
     }
 
+    /// Whether it still has the life of an [old copy](Memory::is_outdated). It ends that life before it takes
+    /// any request.
+    pub fn has_outdated_life(&self) -> bool {
+        self.starts_outdated && !self.settled
+    }
+
     /// The memory that it speaks from.
     pub fn life(&self) -> u64 {
         self.state.membership().life()
@@ -691,7 +697,8 @@ impl Process for Acceptor {
         status.heard = self.contacts.heard_lately(now, &self.setup, self.state.membership().voters()).into();
         status.decided_until = self.complete_until().into();
         status.known_until = self.state.known_until().max(self.complete_until()).into();
-        status.mark(state::MEMBER, self.is_member() && !self.matching.is_disputed);
+        status
+            .mark(state::MEMBER, self.is_member() && !self.has_outdated_life() && !self.matching.is_disputed);
         status.mark(state::DISPUTED, self.matching.is_disputed);
         status.mark(state::BLIND, self.blind_until() > 0);
         status.mark(state::FULL, self.is_full());

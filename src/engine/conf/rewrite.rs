@@ -87,7 +87,7 @@ pub(super) fn read_note(text: &str) -> Vec<Member> {
 
 /// Leaves the old file or the whole new one, with the old one's permissions and owner. Returns false if the
 /// file has this text already, which needs no space on the disk.
-pub(super) fn replace_file(path: &Path, text: &str) -> io::Result<bool> {
+pub(crate) fn replace_file(path: &Path, text: &str) -> io::Result<bool> {
     if fs::read_to_string(path).is_ok_and(|old| old == text) {
         return Ok(false);
     }

@@ -2,18 +2,19 @@
 
 use super::files::Files;
 use super::files::Segments;
-use super::founded::{AbsentMount, FoundingMarkers};
+use super::founded::FoundingMarkers;
 use super::storage::{self, Unopened};
+use super::volume::{DataVolume, PendingStamp};
 use super::{contradicted, history, long_wait, markers, recoveries};
 use crate::conf::{Conf, DATA_DEFAULT, data_directory, size_text};
 use crate::heap;
 use paxos_core::journal::{Journal, Owner};
+use paxos_core::procedures::start::{Clearance, is_empty};
 use paxos_core::protocol::Setup;
 use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::safety::memory::Memory;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
-use wire::Ballot;
 use wire::syntax::shell::quoted;
 
 /// An acceptor's memory and its journal, ready to start.
@@ -23,6 +24,7 @@ pub struct AcceptorStart {
     pub journal: Option<Journal<Files>>,
     /// The cluster has a log, although the configuration does not say so.
     pub is_founded: bool,
+    pub(crate) pending_stamp: Option<PendingStamp>,
     memory: Memory,
 }
 
@@ -46,7 +48,7 @@ impl AcceptorStart {
                 freed.display()
             ));
         }
-        if let Some(Err(error)) = directory.map(markers::check_restored) {
+        if let Some(Err(error)) = directory.map(markers::check_finished) {
             return refuse(error.to_string());
         }
         let cache = conf.effective_cache();
@@ -74,8 +76,9 @@ impl AcceptorStart {
             log::warn!(
                 target: "paxos",
                 "acceptor {id} has lost its log in {place}, so it begins no new one, and waits for the other acceptors. \
-                 If none of them has the log, stop all processes. Then `paxos recover {data} --from state` continues \
-                 from a replica's snapshot, and `paxos restore` from a backup. To begin an empty log instead, move \
+                 If none of them has the log, stop all processes. Then `paxos recover {data}` shows what is left of it. \
+                 With `--from state` it continues from a replica's snapshot, and `paxos restore` does from a backup. \
+                 To begin an empty log instead, move \
                  that directory away",
                 place = directory.display(),
                 data = quoted(directory.display())
@@ -95,7 +98,7 @@ impl AcceptorStart {
             let ms = start.elapsed().as_millis();
             log::info!(target: "paxos", "reserved {} of memory in {ms} ms", size_text(conf.reserve));
         }
-        Ok(AcceptorStart { conf, journal, is_founded: false, memory })
+        Ok(AcceptorStart { conf, journal, is_founded: false, pending_stamp: None, memory })
     }
 
     /// Keeps a node from beginning a second log, if anything beside its journal tells of the first.
@@ -104,7 +107,6 @@ impl AcceptorStart {
             |described: &Conf| !described.founders.is_empty() && described.agreed() == self.conf.agreed();
         let described = Conf::load(data).ok().filter(has_grown).map(|described| described.path);
         let witness = FoundingMarkers::of(&self.conf, id, data).found().next().cloned().or(described);
-        self.heed_mount(id, data);
         self.is_founded = witness.is_some();
         if let Some(witness) = witness.filter(|_| is_empty(&self.memory))
             && self.conf.founders.is_empty()
@@ -118,22 +120,14 @@ impl AcceptorStart {
         }
     }
 
-    /// Keeps an empty acceptor from beginning a second log while the volume with the first is not mounted.
-    pub fn heed_mount(&mut self, id: u16, data: &Path) {
-        let markers = FoundingMarkers::of(&self.conf, id, data);
-        let Some(AbsentMount { point, marker }) =
-            markers.absent_mount(data).filter(|_| is_empty(&self.memory))
-        else {
-            return markers.record_mount(data);
-        };
-        self.memory.has_past = true;
-        log::warn!(
-            target: "paxos",
-            "acceptor {id} finds no log in {}, and the volume that held it is not mounted at {point}. So it begins no \
-             new log. Mount the volume and restart. If it is gone for good, delete {} and restart",
-            data.display(),
-            marker.display()
-        );
+    /// Records this start in the data directory and its markers: see [`DataVolume::claim`].
+    pub fn claim(&mut self, volume: &DataVolume) -> Result<(), Unopened> {
+        self.pending_stamp = volume.claim(!is_empty(&self.memory))?;
+        Ok(())
+    }
+
+    pub(crate) fn restrict(&mut self, clearance: Clearance) {
+        clearance.restrict(&mut self.memory);
     }
 
     pub fn directory(&self) -> Option<&Path> {
@@ -150,11 +144,6 @@ impl AcceptorStart {
         }
         acceptor
     }
-}
-
-/// Whether an acceptor has taken part in no log, as far as it remembers.
-fn is_empty(memory: &Memory) -> bool {
-    memory.life() == 0 && memory.promised() == Ballot::ZERO
 }
 
 /// Refuses an empty directory from the `data` line, if the node's log lies in the default one. A node

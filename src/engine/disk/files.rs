@@ -11,6 +11,7 @@
 
 use super::direct_file::DirectFile;
 use super::markers::{self, GUARD_SEGMENT};
+use super::path_watch::{FileIdentity, PathWatch};
 use super::segment_allocator::{SegmentAllocator, path};
 use super::segment_deleter::SegmentDeleter;
 use paxos_core::journal::{
@@ -25,6 +26,9 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+/// How the name of a folder with a damaged log begins.
+pub(super) const ASIDE_PREFIX: &str = "damaged-";
+
 /// A directory to which only this process writes.
 #[derive(Debug)]
 pub struct Files {
@@ -34,7 +38,7 @@ pub struct Files {
     /// Segments that exist with the right length.
     existing: BTreeSet<u64>,
     /// The segment that is written to. The one before it stays open until it has its closing mark.
-    open: BTreeMap<u64, DirectFile>,
+    open: BTreeMap<u64, (DirectFile, FileIdentity)>,
     /// The one after it. It is opened early, because the program may run out of descriptors meanwhile.
     next: Option<(u64, File)>,
     /// That has happened, and so the journal must not count on the next segment.
@@ -44,6 +48,9 @@ pub struct Files {
     allocator: SegmentAllocator,
     deleter: SegmentDeleter,
     aside: Option<PathBuf>,
+    watch: PathWatch,
+    /// The segment that `watch` follows.
+    watched: u64,
     /// Locks the directory as long as it is open.
     _lock: FileLock,
 }
@@ -65,6 +72,8 @@ impl Files {
     pub fn open(directory: &Path, segment_len: u64, who: &str) -> Result<Files, DirectoryError> {
         make(directory).map_err(refused("make this directory"))?;
         let lock = lock(directory, who)?;
+        let locked =
+            FileIdentity::of(&lock, directory.join("lock")).map_err(refused("lock this directory"))?;
         let no_thread = refused("start a thread");
         // The last process may have ended before the name of its newest spare was durable.
         sync_directory(directory).map_err(refused("sync this directory"))?;
@@ -81,6 +90,8 @@ impl Files {
             deleter: SegmentDeleter::start(directory, allocator.naming_lock()).map_err(no_thread)?,
             allocator,
             aside: None,
+            watch: PathWatch::new(locked),
+            watched: 0,
             _lock: FileLock(lock),
         };
         files.list_again().map_err(refused("read this directory"))?;
@@ -112,25 +123,59 @@ impl Files {
         self.aside.as_deref()
     }
 
-    fn file(&mut self, segment: u64) -> io::Result<&mut DirectFile> {
-        Ok(match self.open.entry(segment) {
-            Entry::Occupied(open) => open.into_mut(),
-            Entry::Vacant(place) => {
-                place.insert(DirectFile::new(match self.next.take_if(|(next, _)| *next == segment) {
-                    Some((_, file)) => file,
-                    None => writable(&path(&self.directory, segment))?,
-                }))
-            }
-        })
+    pub(crate) fn watch(&self) -> PathWatch {
+        self.watch.clone()
     }
 
-    /// Opens a segment that exists, ahead of its first write. Returns false while descriptors are short.
-    /// That write reports any other error.
+    fn file(&mut self, segment: u64) -> io::Result<&mut DirectFile> {
+        let (file, _) = match self.open.entry(segment) {
+            Entry::Occupied(open) => open.into_mut(),
+            Entry::Vacant(place) => {
+                let path = path(&self.directory, segment);
+                let file = match self.next.take_if(|(next, _)| *next == segment) {
+                    Some((_, file)) => file,
+                    None => writable(&path)?,
+                };
+                let identity = FileIdentity::of(&file, path)?;
+                place.insert((DirectFile::new(file), identity))
+            }
+        };
+        Ok(file)
+    }
+
+    /// Whether a spare is still whole, and its early descriptor is that of the file at its path.
+    fn is_in_place(&self, spare: u64) -> bool {
+        let path = path(&self.directory, spare);
+        let early = self.next.as_ref().filter(|(next, _)| *next == spare);
+        fs::metadata(&path).is_ok_and(|file| file.len() == self.segment_len)
+            && early
+                .is_none_or(|(_, file)| FileIdentity::of(file, path).and_then(|file| file.check()).is_ok())
+    }
+
+    /// A spare holds nothing, so the allocator can make it again.
+    fn forget_spare(&mut self, spare: u64) {
+        log::warn!(
+            target: "paxos",
+            "another program has deleted or changed the spare segment {}, so the acceptor makes it again. Keep \
+             programs that clean up or rotate `*.log` files out of that directory",
+            path(&self.directory, spare).display()
+        );
+        self.existing.remove(&spare);
+        (self.next, self.read) = (None, None);
+        self.allocator.forget();
+    }
+
+    /// Opens a segment that exists, ahead of its first write. Returns false while descriptors are short,
+    /// or if the file is gone. That write reports any other error.
     fn reserve_descriptor(&mut self, segment: u64) -> bool {
         if self.next.as_ref().is_some_and(|(next, _)| *next == segment) {
             return true;
         }
         let opened = writable(&path(&self.directory, segment));
+        if opened.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+            self.forget_spare(segment);
+            return false;
+        }
         let is_short = opened.as_ref().is_err_and(is_shortage);
         if is_short && !self.lacks_descriptor {
             log::warn!(
@@ -229,6 +274,19 @@ fn make(directory: &Path) -> io::Result<()> {
         result => result.map(|()| super::ownership::inherit(directory))?,
     }
     File::open(parent)?.sync_all()
+}
+
+/// Creates an empty folder for a damaged log.
+pub(super) fn make_aside(directory: &Path) -> io::Result<PathBuf> {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let (mut aside, mut count) = (directory.join(format!("{ASIDE_PREFIX}{since}")), 1);
+    loop {
+        match fs::create_dir(&aside) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => count += 1,
+            result => return result.map(|()| aside),
+        }
+        aside = directory.join(format!("{ASIDE_PREFIX}{since}-{count}"));
+    }
 }
 
 /// Creates a file that holds values: others than its owner and group may not read it.
@@ -350,6 +408,12 @@ impl Medium for Files {
         if self.open.len() > 1 {
             self.open.retain(|open, _| open + 1 == segment);
         }
+        if self.watched + 1 < segment
+            && let Some((_, current)) = self.open.get(&(segment - 1))
+        {
+            self.watch.follow(current.clone());
+            self.watched = segment - 1;
+        }
         if !self.existing.contains(&segment) && self.allocator.want(segment) {
             self.existing.insert(segment);
         }
@@ -359,8 +423,13 @@ impl Medium for Files {
     /// Waits for the disk if the segment does not exist yet. That does not happen while the disk
     /// keeps up.
     fn create(&mut self, segment: u64) -> io::Result<bool> {
+        // The path may lead to another directory by now, in which that segment is no spare.
+        self.watch.check()?;
         if self.existing.contains(&segment) {
-            return Ok(self.reserve_descriptor(segment));
+            if self.is_in_place(segment) {
+                return Ok(self.reserve_descriptor(segment));
+            }
+            self.forget_spare(segment);
         }
         match self.allocator.wait(segment) {
             Ok(()) => {
@@ -387,23 +456,14 @@ impl Medium for Files {
         self.existing = self.existing.split_off(&trim.below);
         // A deleted file keeps its space while it is open.
         self.read.take_if(|(segment, _)| *segment < trim.below);
-        self.deleter.delete(trim);
+        // The segments of another directory must stay. The journal's thread ends the acceptor then.
+        if self.watch.check().is_ok() {
+            self.deleter.delete(trim);
+        }
     }
 
     fn set_aside(&mut self, below: u64) -> io::Result<()> {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-        let mut aside = self.directory.join(format!("damaged-{since}"));
-        for more in 2.. {
-            match fs::create_dir(&aside) {
-                Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                    aside = self.directory.join(format!("damaged-{since}-{more}"));
-                }
-                result => {
-                    result?;
-                    break;
-                }
-            }
-        }
+        let aside = make_aside(&self.directory)?;
         for segment in self.segments()?.into_iter().filter(|segment| *segment < below) {
             fs::rename(path(&self.directory, segment), path(&aside, segment))?;
         }
@@ -570,6 +630,42 @@ mod tests {
             promise(&mut journal, round);
         }
         assert!(Segments::of(&directory).segments().unwrap().len() >= 4);
+    }
+
+    /// What cleaners, `logrotate` and `rsync` do to a file.
+    const MISHAPS: [fn(&Path); 4] = [
+        |file| fs::remove_file(file).unwrap(),
+        |file| fs::rename(file, file.with_extension("1")).unwrap(),
+        |file| fs::write(file, "").unwrap(),
+        |file| {
+            fs::copy(file, file.with_extension("new")).unwrap();
+            fs::rename(file.with_extension("new"), file).unwrap();
+        },
+    ];
+
+    #[test]
+    fn a_spare_that_another_program_takes_is_made_again() {
+        for mishap in MISHAPS {
+            let directory = tempdir().unwrap();
+            let (mut journal, _) = open(directory.path());
+            assert!(journal.medium.create(2).unwrap());
+            mishap(&path(directory.path(), 2));
+            (1..10).for_each(|round| promise(&mut journal, round));
+            drop(journal);
+            assert_eq!(open(directory.path()).1, Vec::from_iter(1..10));
+        }
+    }
+
+    #[test]
+    fn the_journal_notices_when_another_program_takes_its_open_segment() {
+        for mishap in MISHAPS {
+            let directory = tempdir().unwrap();
+            let (mut journal, _) = open(directory.path());
+            (1..10).for_each(|round| promise(&mut journal, round));
+            journal.medium.watch().check().unwrap();
+            mishap(&path(directory.path(), 2));
+            assert!(journal.medium.watch().check().is_err() && journal.medium.create(3).is_err());
+        }
     }
 
     #[test]

@@ -4,39 +4,26 @@
 //! be a second log, and its values would be lost. So the node leaves a marker beside its directory, and one
 //! beside its file, which may be on another volume. Either keeps it from founding.
 //!
-//! Nodes are also empty when their volumes are not mounted. So a second kind of marker, in the same
-//! places, records the mount that holds the data.
+//! The [markers of volumes](super::stamps) lie in the same places.
 
+use super::ownership::inherit;
 use crate::conf::Conf;
+use crate::conf::package::Package;
 use crate::stdio::output_file::{parent, sync_parent};
-use crate::system::disk::mount_of;
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::path::{self, Path, PathBuf};
 use twox_hash::XxHash3_64;
 
 /// The package makes this folder in /etc/paxos, where its unit may write nothing else.
-const FOLDER: &str = "paxos-founded";
+pub(crate) const FOLDER: &str = "paxos-founded";
 
 /// The markers of one node.
 pub struct FoundingMarkers(Vec<PathBuf>);
 
-/// The mount that has held a node's data.
-pub struct AbsentMount {
-    pub point: String,
-    pub marker: PathBuf,
-}
-
 impl FoundingMarkers {
     pub fn of(conf: &Conf, id: u16, data: &Path) -> FoundingMarkers {
-        let data: PathBuf = path::absolute(data).unwrap_or_else(|_| data.into()).components().collect();
-        // Tests begin many clusters with one configuration, each in other directories.
-        let place = XxHash3_64::oneshot(data.as_os_str().as_encoded_bytes()) as u32;
-        let name = format!("node-{id}-{:08x}-{place:08x}", conf.layout().cluster);
-        let file = Some(conf.file()).filter(|file| file.is_file() && conf.home().is_none());
-        FoundingMarkers(
-            file.iter().chain([&data]).map(|path| parent(path).join(FOLDER).join(&name)).collect(),
-        )
+        FoundingMarkers(markers_beside(own_file(conf), conf, (id, data)))
     }
 
     /// Those that exist.
@@ -46,83 +33,51 @@ impl FoundingMarkers {
 
     /// Writes all that can be written. Returns whether there is one now.
     pub fn leave(&self) -> bool {
-        self.0.iter().filter(|marker| marker.exists() || write(marker, "").is_ok()).count() > 0
-    }
-
-    /// A marker that records another mount than the one that holds `data` now.
-    pub fn absent_mount(&self, data: &Path) -> Option<AbsentMount> {
-        let present = describe_mount(data)?;
-        self.mount_markers().find_map(|marker| {
-            let recorded =
-                fs::read(&marker).ok().filter(|text| !text.is_empty() && *text != present.as_bytes())?;
-            let point = String::from_utf8_lossy(&recorded).lines().next().unwrap_or_default().into();
-            Some(AbsentMount { point, marker })
-        })
-    }
-
-    /// Records the mount that holds `data`, as far as the node may write. A marker on that very mount
-    /// would vanish with it, so a node without a separate volume leaves none.
-    pub fn record_mount(&self, data: &Path) {
-        let Some(present) = describe_mount(data) else { return };
-        for marker in self.mount_markers() {
-            if marker.ancestors().find_map(describe_mount).is_some_and(|own| own == present) {
-                let _ = fs::remove_file(&marker); // the data may have had a volume of its own before
-            } else if fs::read(&marker).ok().is_none_or(|recorded| recorded != present.as_bytes()) {
-                let _ = write(&marker, &present); // the place may be read-only
-            }
-        }
-    }
-
-    /// They have names of their own, because release 0.5.0 only tests whether the other kind exists.
-    fn mount_markers(&self) -> impl Iterator<Item = PathBuf> {
-        self.0.iter().map(|marker| marker.with_extension("mount"))
+        self.0.iter().filter(|marker| marker.exists() || write(marker).is_ok()).count() > 0
     }
 }
 
-/// The mount point above a directory, and in a second line what is mounted there. That line matters under
-/// systemd, which mounts a unit's state directory onto itself whether its volume is there or not.
-fn describe_mount(directory: &Path) -> Option<String> {
-    let (point, root) = mount_of(&directory.canonicalize().ok()?)?;
-    Some(format!("{}\n{}\n", point.display(), root.display()))
+/// The paths of a node's volume markers, without their extension. A node without a file of its own uses the
+/// places where that file usually is, so that it finds the same markers however it is started.
+pub(super) fn marker_stems(conf: &Conf, id: u16, data: &Path) -> Vec<PathBuf> {
+    let package = Package::installed();
+    let is_packaged = absolute(data).starts_with(&package.state) && package.settings.join(FOLDER).is_dir();
+    let file = own_file(conf).or_else(|| is_packaged.then(|| package.file())).or_else(|| conf.key_file());
+    markers_beside(file, conf, (id, data))
 }
 
-fn write(marker: &Path, text: &str) -> io::Result<()> {
-    fs::create_dir_all(parent(marker))?;
-    let mut file = File::create(marker)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    sync_parent(marker).and_then(|()| sync_parent(parent(marker)))
+/// Creates the folder of a marker, durably.
+pub(super) fn make_folder(marker: &Path) -> io::Result<()> {
+    let folder = parent(marker);
+    if folder.is_dir() {
+        return Ok(());
+    }
+    fs::create_dir_all(folder)?;
+    inherit(folder);
+    sync_parent(folder)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use tempfile::tempdir;
+fn own_file(conf: &Conf) -> Option<PathBuf> {
+    Some(conf.file()).filter(|file| file.is_file() && conf.home().is_none())
+}
 
-    #[test]
-    fn only_a_marker_of_another_mount_objects_and_a_node_on_one_file_system_leaves_none() {
-        let directory = tempdir().unwrap();
-        let (data, marker) = (directory.path(), directory.path().join("founded/node-1.mount"));
-        let markers = FoundingMarkers(vec![marker.with_extension("")]);
-        markers.record_mount(data);
-        assert!(markers.absent_mount(data).is_none() && !parent(&marker).exists());
-        for (text, point) in
-            [("/volume\n/\n", Some("/volume")), (&describe_mount(data).unwrap(), None), ("", None)]
-        {
-            write(&marker, text).unwrap();
-            assert_eq!(markers.absent_mount(data).map(|absent| absent.point).as_deref(), point);
-            assert_eq!(markers.found().count(), 0, "it says nothing about growth");
-        }
-        markers.record_mount(data);
-        assert!(!marker.exists());
-    }
+fn markers_beside(file: Option<PathBuf>, conf: &Conf, (id, data): (u16, &Path)) -> Vec<PathBuf> {
+    let data = absolute(data);
+    // Tests begin many clusters with one configuration, each in other directories.
+    let place = XxHash3_64::oneshot(data.as_os_str().as_encoded_bytes()) as u32;
+    let name = format!("node-{id}-{:08x}-{place:08x}", conf.layout().cluster);
+    let beside = |path: &PathBuf| absolute(parent(path)).join(FOLDER).join(&name);
+    let mut markers = Vec::from_iter(file.iter().chain([&data]).map(beside));
+    markers.dedup();
+    markers
+}
 
-    #[test]
-    fn data_on_another_mount_is_recorded() {
-        let directory = tempdir().unwrap();
-        let markers = FoundingMarkers(vec![directory.path().join("node-1")]);
-        markers.record_mount(Path::new("/dev"));
-        assert!(markers.absent_mount(Path::new("/dev")).is_none());
-        assert_eq!(markers.absent_mount(directory.path()).unwrap().point, "/dev");
-    }
+fn absolute(path: &Path) -> PathBuf {
+    path::absolute(path).unwrap_or_else(|_| path.into()).components().collect()
+}
+
+fn write(marker: &Path) -> io::Result<()> {
+    make_folder(marker)?;
+    File::create(marker)?.sync_all()?;
+    sync_parent(marker)
 }

@@ -26,6 +26,8 @@ pub(super) const USED: &str = "used";
 
 /// An empty file that `paxos restore` removes when it has finished.
 pub const UNFINISHED_RESTORE: &str = "unfinished-restore";
+/// The same for a recovery from a [damaged log](super::salvage). It names the folder with that log.
+pub(super) const UNFINISHED_RECOVERY: &str = "unfinished-recovery";
 
 /// The configuration of the cluster that a node has joined from this one.
 const SUCCESSOR: &str = "successor";
@@ -65,7 +67,7 @@ pub(super) fn mark_freed(directory: &Path) -> io::Result<()> {
     sync_directory(directory)
 }
 
-fn note(directory: &Path, name: &str, text: &str) -> io::Result<()> {
+pub(super) fn note(directory: &Path, name: &str, text: &str) -> io::Result<()> {
     let marker = directory.join(name);
     if fs::read_to_string(&marker).is_ok_and(|noted| noted == text) {
         return Ok(()); // so that a node with a full disk can restart
@@ -79,15 +81,17 @@ fn note(directory: &Path, name: &str, text: &str) -> io::Result<()> {
     sync_directory(directory)
 }
 
-/// This directory holds only a part of a backup.
+/// A command has written only a part of this directory's log.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}: `paxos restore` has not finished here; run it again")]
-pub struct UnfinishedRestore(PathBuf);
+#[error("{0}: `paxos {1}` has not finished here; run it again")]
+pub struct UnfinishedCommand(PathBuf, &'static str);
 
-/// Refuses a directory that holds only a part of a backup.
-pub fn check_restored(directory: &Path) -> Result<(), UnfinishedRestore> {
-    if directory.join(UNFINISHED_RESTORE).exists() {
-        return Err(UnfinishedRestore(directory.into()));
+/// Refuses a directory in which a restore or a recovery was interrupted.
+pub fn check_finished(directory: &Path) -> Result<(), UnfinishedCommand> {
+    for (marker, command) in [(UNFINISHED_RESTORE, "restore"), (UNFINISHED_RECOVERY, "recover --from log")] {
+        if directory.join(marker).exists() {
+            return Err(UnfinishedCommand(directory.into(), command));
+        }
     }
     Ok(())
 }
@@ -104,7 +108,7 @@ pub(super) fn mark_converted(directory: &Path) -> io::Result<()> {
 }
 
 /// Only a stored batch or member list brings one of these markers.
-pub(super) fn has_held_log(directory: &Path) -> bool {
+pub(crate) fn has_held_log(directory: &Path) -> bool {
     [path(directory, FORMAT_SEGMENT), directory.join(USED)]
         .iter()
         .any(|marker| marker.symlink_metadata().is_ok())

@@ -106,6 +106,11 @@ impl SegmentAllocator {
         Ok(())
     }
 
+    /// The segment that was created last may be gone, so the thread must look again.
+    pub(super) fn forget(&mut self) {
+        self.made = None;
+    }
+
     /// A thread holds this lock while it adds a segment, so that none replaces the file of another.
     pub(super) fn naming_lock(&self) -> Arc<Mutex<()>> {
         Arc::clone(&self.naming)

@@ -6,6 +6,7 @@ use crate::conf::description::{FILE, node_of};
 use crate::conf::members::{JOINING_NOTE, read_host};
 use crate::conf::{BUFFER_DEFAULT, Conf, duration_text};
 use crate::disk::markers;
+use crate::disk::volume::DataVolume;
 use crate::net::interface::{self, IpVersion};
 use crate::net::key_file::KeyFile;
 use crate::net::{placement, sockets};
@@ -231,6 +232,7 @@ fn store(
     }
     conf.path = directory.join(FILE);
     key.into_iter().for_each(|key| conf.use_key(key));
+    DataVolume::of(&conf, id, directory).check()?;
     let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(directory);
     crate::disk::ownership::inherit(directory);
     let stored =

@@ -112,7 +112,7 @@ impl ClusterRuntime {
         let Some(journal) = journal else { return Ok(()) };
         driver_mut(&mut self.node, self.io.sockets(Role::Acceptor)).host_mut().recoveries =
             recoveries::list(journal.medium.directory());
-        let thread = JournalThread::start(Arc::clone(&event_loop.poller));
+        let thread = JournalThread::start(Arc::clone(&event_loop.poller), journal.medium.watch());
         self.io.journal = Some(thread.map_err(StartError::system("start a thread"))?);
         self.node.set_journal(journal);
         Ok(())
@@ -263,9 +263,7 @@ impl ClusterRuntime {
                 self.node.set_address(sockets.me.role, address);
                 has_reopened = true;
             }
-            let failed =
-                |error| ReactorError::Data { directory: self.directory.clone().unwrap_or_default(), error };
-            if let Some(is_low) = sockets.reporter.check_disk(now).map_err(failed)? {
+            if let Some(is_low) = sockets.reporter.check_disk(now) {
                 driver_mut(&mut self.node, sockets).host_mut().is_disk_low = is_low;
             }
             let has_resolved =
@@ -283,16 +281,16 @@ impl ClusterRuntime {
 
     /// Lets the acceptor's packets go after the disk has done its part.
     fn finish_job(&mut self, now: Nanos, event_loop: &mut EventLoop) -> Result<(), ReactorError> {
-        if let Some((job, took)) = self.io.journal.as_ref().and_then(JournalThread::take_finished) {
+        let failed =
+            |error| ReactorError::Data { directory: self.directory.clone().unwrap_or_default(), error };
+        let Some(journal) = &self.io.journal else { return Ok(()) };
+        if let Some((job, took)) = journal.take_finished().map_err(failed)? {
             if job.is_write() {
                 self.io.sockets(Role::Acceptor).reporter.synced(took);
             }
             let done =
                 self.node.job_done(now, job, &mut ClusterEnvironment::at(now, &mut self.io, event_loop));
-            done.map_err(|error| ReactorError::Data {
-                directory: self.directory.clone().unwrap_or_default(),
-                error,
-            })?;
+            done.map_err(failed)?;
         }
         Ok(())
     }

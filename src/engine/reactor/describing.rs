@@ -6,12 +6,13 @@ use crate::conf::Conf;
 use crate::disk::acceptor_start::log_directory;
 use crate::disk::founded::FoundingMarkers;
 use crate::disk::history;
+use crate::net::placement::is_here;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use std::path::PathBuf;
 use std::thread::{self, JoinHandle};
 use std::{io, mem};
-use wire::MemberList;
+use wire::{ListedNode, MemberList, Role};
 
 /// A full disk may get room, and the operator may correct the file.
 const ATTEMPTS_APART: Nanos = 3000 * MS;
@@ -152,9 +153,23 @@ impl Update {
                     true => "",
                     false => "# It is overwritten while the node runs with another configuration.\n",
                 };
-                conf.describe((*id, data), list.as_ref(), remark)
+                self.with_listed_host().as_ref().unwrap_or(conf).describe((*id, data), list.as_ref(), remark)
             }
         }
+    }
+
+    /// The configuration with this node at its listed host, if that is this one and the file names another.
+    /// Such a file dates from before a restore or a replacement.
+    fn with_listed_host(&self) -> Option<Conf> {
+        let with = |nodes| self.conf.with_members(&MemberList { nodes, ..MemberList::default() });
+        let runs_at = |node: &ListedNode| is_here(&with(vec![node.clone()]), Role::Acceptor, self.id).ok();
+        let (listed, mut nodes) = (self.list.as_ref()?.node(self.id)?, self.conf.nodes());
+        let written = nodes.iter_mut().find(|node| node.id == self.id && node.host != listed.host)?;
+        if runs_at(written)? || !runs_at(listed)? {
+            return None;
+        }
+        written.host.clone_from(&listed.host);
+        Some(with(nodes))
     }
 
     /// Whether the configuration of the next start has `founders`, although the present one has not.
@@ -187,5 +202,24 @@ impl Update {
              setting `founders {founders}` to its configuration",
             conf.path.display()
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use paxos_core::members::founder;
+
+    #[test]
+    fn the_description_has_this_host_whether_the_file_or_the_list_names_it() {
+        for [written, listed] in [["192.0.2.1", "127.0.0.1"], ["127.0.0.1", "192.0.2.1"]] {
+            let data = tempfile::tempdir().unwrap();
+            let servers = format!("acceptors unicast 1={written}:7000\nproposers unicast 1={written}:7001");
+            let conf = Conf::parse(&format!("clients unicast\nlearners unicast\n{servers}"), "").unwrap();
+            let list =
+                MemberList { nodes: vec![founder(1, listed.into(), [7000, 7001])], ..MemberList::default() };
+            Update { id: 1, data: data.path().into(), conf, list: Some(list) }.describe().unwrap();
+            assert_eq!(Conf::load(data.path()).unwrap().nodes()[0].host, "127.0.0.1");
+        }
     }
 }

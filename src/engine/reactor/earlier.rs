@@ -10,6 +10,7 @@ use super::{DataDirectory, Reactor, StartError, successor_of};
 use crate::conf::Conf;
 use crate::disk::acceptor_start::{AcceptorStart, check_data_line, log_directory};
 use crate::disk::storage::Unopened;
+use crate::disk::volume::DataVolume;
 use crate::disk::{history, markers};
 use paxos_core::limits::MS;
 use paxos_core::node::HostedRole;
@@ -65,6 +66,8 @@ impl Reactor {
     pub fn recover(&mut self, conf: &Conf, data: DataDirectory) -> Result<AcceptorStart, Unopened> {
         self.data = data;
         let Some(data) = (self.data)(conf) else { return AcceptorStart::recover(conf, self.id, None) };
+        let volume = DataVolume::of(conf, self.id, &data);
+        volume.check()?;
         check_data_line(conf, self.id, &data)?;
         history::finish_freeing(&data);
         let (mut conf, mut directory) = (conf.clone(), log_directory(&data, conf, self.id));
@@ -76,6 +79,7 @@ impl Reactor {
         // The journal refuses the file, and says why.
         let directory = history::edited(&data, &conf).unwrap_or(directory);
         let mut start = AcceptorStart::recover(&conf, self.id, Some(&directory))?;
+        start.claim(&volume)?;
         start.heed_markers(self.id, &data);
         let earlier = history::earlier(&data, conf.layout().cluster);
         for directory in &earlier[earlier.len().saturating_sub(EARLIER_MAX)..] {
@@ -105,7 +109,8 @@ impl Reactor {
 
     /// Starts the roles in the earlier clusters. The node runs without those that fail.
     pub(super) fn start_earlier(&mut self) {
-        for start in mem::take(&mut self.earlier.recovered) {
+        for mut start in mem::take(&mut self.earlier.recovered) {
+            self.stamper.admit(&mut start);
             let directory = PathBuf::from(start.directory().expect("it was read from a disk"));
             let open = |start: AcceptorStart| -> Result<ClusterRuntime, StartError> {
                 let mut cluster = self.new_proposer(&start.conf)?;

@@ -94,7 +94,8 @@ fn remedy(journal_error: &io::Error) -> &'static str {
     match journal_error.kind() {
         io::ErrorKind::StorageFull => "the log has no room even for a promise; free some space",
         io::ErrorKind::NotFound => {
-            "the acceptor rejoins as after a lost disk; find out who deleted its files"
+            "the acceptor has stopped, because its next start would not find its votes; check the mounts, and keep \
+             other programs away from its files"
         }
         _ => "votes could not be made durable, so none were sent; check the disk",
     }

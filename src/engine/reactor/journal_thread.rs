@@ -6,14 +6,21 @@
 use crate::clock::Clock;
 use crate::disk::files::Files;
 use crate::disk::long_wait;
+use crate::disk::path_watch::PathWatch;
 use crate::poller::Poller;
 use paxos_core::node::DiskJob;
 use paxos_core::protocol::Nanos;
 use std::io;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
-use std::sync::mpsc::{self, Receiver, SyncSender};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+/// A busy thread checks the paths of its files after a job, if it has not done so for this long.
+const CHECKS_APART: Duration = Duration::from_millis(10);
+/// An idle thread wakes this often to check them.
+const IDLE_CHECKS_APART: Duration = Duration::from_millis(250);
 
 /// A job that has run, and how long it took.
 pub type Finished = (DiskJob<Files>, Nanos);
@@ -27,19 +34,33 @@ fn run(mut job: DiskJob<Files>) -> Finished {
 pub struct JournalThread {
     /// `None` only while it is dropped.
     running: Option<(SyncSender<DiskJob<Files>>, JoinHandle<()>)>,
-    finished: Receiver<thread::Result<Finished>>,
+    finished: Receiver<io::Result<thread::Result<Finished>>>,
 }
 
 impl JournalThread {
     /// The thread notifies `poller` after each job.
-    pub fn start(poller: Arc<Poller>) -> io::Result<JournalThread> {
+    pub fn start(poller: Arc<Poller>, watch: PathWatch) -> io::Result<JournalThread> {
         let (jobs, queue) = mpsc::sync_channel::<DiskJob<Files>>(1);
-        let (done, finished) = mpsc::sync_channel(1);
+        let (done, finished) = mpsc::sync_channel(2); // for a job and a failed check
         let thread = thread::Builder::new().name("paxos journal".into()).spawn(move || {
-            for job in queue {
-                let ran = panic::catch_unwind(AssertUnwindSafe(|| run(job)));
-                let _ = done.send(ran); // the receiver outlives this thread
-                let _ = poller.notify(); // otherwise the next heartbeat finds the job
+            let report = |outcome| {
+                let _ = done.send(outcome); // the receiver outlives this thread
+                let _ = poller.notify(); // otherwise the next heartbeat finds it
+            };
+            let mut checked = Instant::now();
+            loop {
+                let ran = match queue.recv_timeout(IDLE_CHECKS_APART) {
+                    Ok(job) => Some(panic::catch_unwind(AssertUnwindSafe(|| run(job)))),
+                    Err(RecvTimeoutError::Timeout) => None,
+                    Err(RecvTimeoutError::Disconnected) => return,
+                };
+                if checked.elapsed() >= CHECKS_APART {
+                    if let Err(error) = watch.check() {
+                        return report(Err(error));
+                    }
+                    checked = Instant::now();
+                }
+                ran.into_iter().for_each(|ran| report(Ok(ran)));
             }
         })?;
         Ok(JournalThread { running: Some((jobs, thread)), finished })
@@ -48,12 +69,16 @@ impl JournalThread {
     /// An acceptor has only one job at a time.
     pub fn submit(&self, job: DiskJob<Files>) {
         let (jobs, _) = self.running.as_ref().expect("it is not being dropped");
-        jobs.send(job).expect("the thread runs until it is dropped");
+        let _ = jobs.send(job); // A thread that has ended has reported why.
     }
 
     /// A panic of the job continues here.
-    pub fn take_finished(&self) -> Option<Finished> {
-        Some(self.finished.try_recv().ok()?.unwrap_or_else(|panic| panic::resume_unwind(panic)))
+    ///
+    /// # Errors
+    /// When the next start would not find what the journal writes. No job comes back after that.
+    pub fn take_finished(&self) -> io::Result<Option<Finished>> {
+        let ran = self.finished.try_recv().ok().transpose()?;
+        Ok(ran.map(|ran| ran.unwrap_or_else(|panic| panic::resume_unwind(panic))))
     }
 }
 

@@ -28,7 +28,7 @@ pub(crate) enum Area {
 }
 
 /// All kinds, with their names. Each run has some of them, and always the last one.
-pub(crate) const FAULTS: [(&str, Area, Move); 64] = [
+pub(crate) const FAULTS: [(&str, Area, Move); 65] = [
     ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
     ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
     ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),
@@ -50,6 +50,7 @@ pub(crate) const FAULTS: [(&str, Area, Move); 64] = [
     ("a disk is not mounted for a while", Area::Memory, Adversary::disk_is_away),
     ("a disk is not mounted for a moment", Area::Memory, Adversary::disk_is_away_briefly),
     ("no disk is mounted", Area::Memory, Adversary::all_disks_are_away),
+    ("a volume moves, is late or is set back", Area::Memory, Adversary::volume_changes),
     ("an acceptor stays blind", Area::Memory, Adversary::acceptor_stays_blind),
     ("acceptors lose their memory in turn", Area::Memory, Adversary::memories_are_lost),
     ("an acceptor crashes", Area::Disks, Adversary::acceptor_crashes),

@@ -327,6 +327,7 @@ impl Checker {
         let at = self.place(id);
         let (delivery, frontier) = (&self.logs[at].delivery, self.judge.frontier(id));
         match actor {
+            Actor::Acceptor(acceptor) if acceptor.has_outdated_life() => Ok(()),
             Actor::Acceptor(acceptor) => {
                 self.promises.promised(role.me, acceptor.life(), acceptor.promised())?;
                 if acceptor.is_member() {

@@ -2,7 +2,7 @@
 
 use super::{
     Counter, Crash, DiskFate, DiskTrouble, Evolve, Examination, Expectation, Fault, Habit, HostStep, Input,
-    MemberStep, Moment, One, Requests, Sentence, ServiceKind, Turn,
+    MemberStep, Moment, One, Requests, Sentence, ServiceKind, Turn, VolumeFate,
 };
 use crate::file_faults::{Block, BlockFault, DataFile, FileFault};
 use crate::network::{Cut, Who};
@@ -258,6 +258,11 @@ fn with_disk(words: &[&str]) -> Understood<(One, DiskFate)> {
         [who @ .., "with", "an", "older", "disk"] => (who, DiskFate::Older),
         [who @ .., "without", "its", "disk"] => (who, DiskFate::Aside),
         [who @ .., "with", "its", "former", "disk"] => (who, DiskFate::Back),
+        [who @ .., "on", "a", "new", "volume"] => (who, DiskFate::Volume(VolumeFate::Moved)),
+        [who @ .., "before", "its", "volume", "is", "mounted"] => (who, DiskFate::Volume(VolumeFate::Late)),
+        [who @ .., "with", "an", "old", "copy", "of", "its", "volume"] => {
+            (who, DiskFate::Volume(VolumeFate::SetBack))
+        }
         [who @ .., "with", bits, "flipped", "bits" | "bit"] => (who, DiskFate::Rotten(number(bits)?)),
         [_, _, "with", "its", damage @ ..] => (&words[..2], spoiled(damage)?),
         who => (who, DiskFate::Same),

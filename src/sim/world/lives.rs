@@ -182,6 +182,9 @@ impl World {
         let (Actor::Acceptor(acceptor), Some(at)) = (role.actor, self.acceptor_at(role.me)) else {
             return Ok(());
         };
+        if acceptor.has_outdated_life() {
+            return self.note_lost_memory(role.me);
+        }
         // Who founded another log while nothing had been chosen anywhere has yet to join this one.
         let (own, current) = (acceptor.log_id(), self.checker.current().id);
         let elsewhere = current != 0 && own != current && !self.checker.is_suspended();

@@ -415,6 +415,9 @@ impl World {
                 match (role, disk) {
                     (_, DiskFate::Same) => {}
                     (Role::Learner, _) => self.spoil_replica_disk(id, disk)?,
+                    (_, DiskFate::Volume(fate)) => {
+                        return self.start_on_volume(ProcessId { role, id, incarnation: 0 }, fate);
+                    }
                     _ => self.fate(ProcessId { role, id, incarnation: 0 }, disk)?,
                 }
                 self.start(role, id, None)?;

@@ -1,6 +1,7 @@
 //! The disks of the acceptors: between two starts they are here.
 
 use super::World;
+use super::volumes::HostVolumes;
 use crate::check::Checked;
 use crate::check::durable::Shadow;
 use crate::disk::Disk;
@@ -38,6 +39,7 @@ pub(crate) struct Storage {
     pub shadows: BTreeMap<u16, Shadow>,
     /// Acceptors that have lost a log or its volume, and have been no member since.
     with_past: BTreeSet<u16>,
+    pub(super) volumes: BTreeMap<u16, HostVolumes>,
     pub(super) slow: Vec<(Who, Nanos)>,
 }
 
@@ -64,6 +66,7 @@ impl Storage {
     pub fn forget(&mut self, id: u16) {
         self.disks.remove(&id);
         self.aside.remove(&id);
+        self.volumes.remove(&id);
         self.intact.remove(&id);
         self.with_past.remove(&id);
         self.damaged.remove(&id);
@@ -103,6 +106,7 @@ impl Storage {
         }
         swap(&mut self.disks, keys);
         swap(&mut self.aside, keys);
+        swap(&mut self.volumes, keys);
         swap(&mut self.damaged, keys);
         swap(&mut self.shadows, keys);
         self.intact.retain(|key| !keys.contains(key));
@@ -147,6 +151,7 @@ impl Default for Storage {
             damaged: BTreeMap::new(),
             shadows: BTreeMap::new(),
             with_past: BTreeSet::new(),
+            volumes: BTreeMap::new(),
             slow: Vec::new(),
         }
     }
@@ -182,10 +187,14 @@ impl World {
         if report.lost() {
             self.count("log set aside");
         }
-        // A marker outside the directory names the mount. Until a value is accepted, the operator deletes it.
-        let is_unmounted = self.storage.aside.contains_key(&key) && self.budget.has_begun();
-        memory.has_past |= is_unmounted;
         let storage = &mut self.storage;
+        let (aside, has_begun) = (storage.aside.get(&key), self.budget.has_begun());
+        let volumes = storage.volumes.entry(key).or_default();
+        // Until a value is accepted, the operator deletes the marker.
+        if has_begun {
+            volumes.claim(&mut memory);
+        }
+        let is_unmounted = has_begun && aside.is_some_and(|aside| !aside.replaced);
         if report.lost() || is_unmounted {
             storage.with_past.insert(key);
         }
@@ -290,9 +299,11 @@ impl World {
         };
         let intact = storage.intact.remove(&me.id);
         self.members.has_lost |= self.members.subject.is_some();
+        let volumes = storage.volumes.entry(me.id).or_default();
         match fate {
             DiskFate::Aside if storage.aside.contains_key(&me.id) => {}
             DiskFate::Aside => {
+                volumes.mount_empty();
                 let disk = core::mem::replace(disk, disk.replaced());
                 let shadow = storage.shadows.remove(&me.id).unwrap_or_default();
                 storage.aside.insert(me.id, Aside { disk, shadow, intact, replaced: false });
@@ -303,6 +314,7 @@ impl World {
                     return Ok(()); // it never was away
                 };
                 *disk = former;
+                volumes.mount_former();
                 storage.with_past.remove(&me.id);
                 storage.mounted.insert(me.id, self.now);
                 storage.shadows.insert(me.id, shadow);
@@ -311,8 +323,11 @@ impl World {
                 }
                 self.budget.set(at, replaced)?;
             }
-            DiskFate::Same => return Ok(()),
+            DiskFate::Same | DiskFate::Volume(_) => return Ok(()),
             DiskFate::Empty => {
+                if self.budget.has_begun() {
+                    volumes.delete_directory();
+                }
                 *disk = disk.replaced();
                 storage.shadows.remove(&me.id);
                 storage.with_past.remove(&me.id);
@@ -342,6 +357,13 @@ impl World {
         }
         self.tell(format_args!("--- the disk of {me}: {fate:?}"));
         Ok(())
+    }
+
+    /// The disk of this acceptor no longer holds all that it has said.
+    pub(super) fn note_lost_memory(&mut self, me: ProcessId) -> Checked {
+        self.storage.intact.remove(&me.id);
+        self.members.has_lost |= self.members.subject.is_some();
+        self.budget.set(self.acceptor_at(me).expect("only acceptors have volumes"), true)
     }
 
     /// Whether a disk of this acceptor was ever damaged.

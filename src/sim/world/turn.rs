@@ -230,6 +230,9 @@ impl World {
                 if let Some(acceptor) =
                     process.role(role).filter(|_| role == Role::Acceptor && !process.io.host.is_other)
                 {
+                    if process.node.is_log_confirmed() {
+                        self.storage.volumes.entry(acceptor.me.id).and_modify(|volumes| volumes.record());
+                    }
                     self.account(acceptor)?;
                     self.check_trimming(acceptor)?;
                 }

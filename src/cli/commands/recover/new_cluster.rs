@@ -2,7 +2,8 @@
 
 use super::stopped::StoppedAcceptor;
 use crate::commands::error::CommandError;
-use paxos_engine::conf::Conf;
+use paxos_engine::conf::package::Package;
+use paxos_engine::conf::{Conf, description};
 use paxos_engine::members::{self, MemberOutcome, address};
 use paxos_engine::net::lookup::Lookup;
 use paxos_engine::net::placement::Placement;
@@ -68,7 +69,8 @@ pub fn next_steps(acceptor: &StoppedAcceptor<'_>, log_id: u32) -> String {
     let start = format!(
         "Now start node {id}, which begins log {log_id:08x}:\n\n    paxos node {data}\n\n\
          With systemd, run `systemctl start paxos-node@{id}` instead. If your program embeds the node, or the\n\
-         roles run separately, start those as usual.\n"
+         roles run separately, start those as usual.\n{}",
+        unit_steps(acceptor).unwrap_or_default()
     );
     let (own, others): (Vec<_>, Vec<_>) = conf.nodes().into_iter().partition(|node| node.id == id);
     if others.is_empty() {
@@ -91,4 +93,30 @@ pub fn next_steps(acceptor: &StoppedAcceptor<'_>, log_id: u32) -> String {
          {join}If those hosts are gone, stop node {id} and run:\n\n    paxos recover {data} --alone --yes\n",
         names(&others)
     )
+}
+
+/// What the package's units need to find this node. Returns `None` on a host without the package.
+fn unit_steps(acceptor: &StoppedAcceptor<'_>) -> Option<String> {
+    let (package, id, data) = (Package::installed(), acceptor.id, acceptor.data.canonicalize().ok()?);
+    let (file, mut text) = (Conf::load(&package.file()).ok()?, String::new());
+    let is_outdated = !package.is_unused_sample(&file)
+        && (file.agreed() != acceptor.conf.agreed()
+            || acceptor.conf.nodes().iter().all(|node| !file.nodes().contains(node)));
+    let found = package.declared_directory(id).or_else(|| package.resolve(&file, Some(id)).ok()?);
+    let found = found.or_else(|| file.data_of_node(id).filter(|_| !is_outdated));
+    if found.and_then(|found| found.canonicalize().ok()).as_ref() != Some(&data) {
+        text += &format!(
+            "The unit first needs this line in {}:\n\n    CLUSTER={}\n\n",
+            package.environment_file(id).display(),
+            data.display()
+        );
+    }
+    if is_outdated {
+        text += &format!(
+            "The other units read {}, which does not lead to this node.\nIf they shall use it, replace that file with a copy of {}.\n\n",
+            file.path.display(),
+            data.join(description::FILE).display()
+        );
+    }
+    Some(text)
 }

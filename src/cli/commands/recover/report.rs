@@ -13,6 +13,11 @@ pub const SUPERSEDED: &str = "\nWarning: a recovery on another node has supersed
 pub const MOVED: &str = "\nThe order has moved from this log to another cluster. This log holds only the values before the move,\n\
     and sends clients on. To recover the order itself, use the configuration file of that cluster.\n";
 
+pub const DAMAGED: &str = "nothing was changed, because the log is damaged. Prefer another node or a backup if it has \
+    more. Otherwise choose:\n\
+    --from log    keeps the intact beginning of the log.\n\
+    --from state  keeps the newest intact snapshot of a replica, and drops the log";
+
 /// What is kept, what is doubtful and what is lost.
 pub fn describe_log(id: u16, remains: &Remains) -> String {
     let Remains { log, decided_until, until, ref missing, .. } = *remains;

@@ -13,9 +13,10 @@ use paxos_engine::clock::random;
 use paxos_engine::conf::Conf;
 use paxos_engine::disk::acceptor_start::log_directory;
 use paxos_engine::disk::files::{Files, Segments};
-use paxos_engine::disk::markers::check_restored;
+use paxos_engine::disk::markers::check_finished;
 use paxos_engine::disk::stopped::StoppedSegments;
 use paxos_engine::disk::storage;
+use paxos_engine::disk::volume::DataVolume;
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -72,9 +73,21 @@ impl<'a> StoppedAcceptor<'a> {
         StoppedAcceptor { conf, id: self.id, data: self.data.clone(), directory: self.directory.clone() }
     }
 
+    /// The volume may be gone for good, so this is no reason to refuse a recovery or a restore.
+    pub fn warn_of_absent_volume(&self) {
+        if let Err(absent) = DataVolume::of(self.conf, self.id, &self.data).check() {
+            crate::commands::complain(&format!(
+                "warning: the volume that acceptor {} used last is not mounted at {}, so this command works on the \
+                 disk beneath. If that volume still exists, mount it and use its data instead",
+                self.id,
+                absent.point.display()
+            ));
+        }
+    }
+
     /// Locks the log against its acceptor, without changing anything.
     pub fn segments(&self) -> Result<StoppedSegments, CommandError> {
-        check_restored(&self.directory).map_err(|error| CommandError::configuration(error.to_string()))?;
+        check_finished(&self.directory).map_err(|error| CommandError::configuration(error.to_string()))?;
         StoppedSegments::open(&self.directory).map_err(|error| self.explain(error.into()))
     }
 
@@ -161,6 +174,10 @@ impl<'a> StoppedAcceptor<'a> {
 
     pub fn owner(&self) -> Owner {
         Owner { cluster: self.conf.layout().cluster, acceptor: self.id }
+    }
+
+    pub fn explain_io(&self, error: io::Error) -> CommandError {
+        format!("{}: {error}", self.directory.display()).into()
     }
 
     pub fn explain(&self, error: RecoverError) -> CommandError {

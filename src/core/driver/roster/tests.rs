@@ -66,6 +66,15 @@ fn address(text: &str) -> SocketAddr {
 }
 
 #[test]
+fn a_member_that_is_heard_elsewhere_does_not_prove_its_listed_address() {
+    let mut roster = roster(Role::Acceptor, 3);
+    roster.hears_of(0, "10.0.0.9:6000", process(Role::Proposer, 1));
+    assert!(roster.is_silent(0));
+    roster.resolved(0, &[address("10.0.0.9:6000")]);
+    assert!(!roster.is_silent(0));
+}
+
+#[test]
 fn listed_processes_get_what_their_roles_listen_to() {
     let leader = roster(Role::Proposer, 1);
     assert_eq!(leader.gets(Role::Proposer), ["10.0.0.2:6000"], "not itself");

@@ -112,23 +112,6 @@ fn zeros_at_the_start_of_a_reused_spare_do_no_harm_when_the_log_gets_there() {
 
 #[test]
 fn a_look_at_a_lost_log_of_level_4_needs_no_spare() {
-    struct Reader(MemoryDisk);
-    impl SegmentSource for Reader {
-        fn segments(&mut self) -> std::io::Result<Vec<u64>> {
-            self.0.segments()
-        }
-        fn length(&mut self, segment: u64) -> std::io::Result<u64> {
-            self.0.length(segment)
-        }
-        fn read_at(&mut self, segment: u64, offset: u64, bytes: &mut [u8]) -> std::io::Result<()> {
-            self.0.read_at(segment, offset, bytes)
-        }
-    }
-    impl SegmentReader for Reader {
-        fn segment_len(&self) -> u64 {
-            SEGMENT
-        }
-    }
     let mut disk = MemoryDisk::new(SEGMENT);
     wear(&mut open(&mut disk, 0xe1).0);
     disk.flip(11, SECTOR as u64 + 9, 1);

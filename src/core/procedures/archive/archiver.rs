@@ -324,7 +324,12 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         if core::mem::take(&mut self.upkeep.has_changed) {
             self.finish_segment(now, true)?;
         }
-        if self.is_complete() {
+        // The audit reads each file once, and somebody may have deleted one since.
+        if self.restorable != self.durable
+            && self.is_complete()
+            && self.take_stock(now)?
+            && self.is_complete()
+        {
             self.restorable = self.durable;
         }
         if self.full.is_some() {

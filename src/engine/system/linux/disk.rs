@@ -3,7 +3,7 @@
 use paxos_core::journal::SECTOR;
 use rustix::fs::{
     Advice, IFlags, OFlags, fadvise, fcntl_getfl, fcntl_setfl, ioctl_getflags, ioctl_setflags, major, minor,
-    statfs,
+    statfs, statvfs,
 };
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -18,6 +18,7 @@ const SECTOR_USUAL: u64 = 4096;
 const SECTOR_MAX: u64 = 16 << 10;
 
 /// Types of file systems, as in statfs(2).
+const OVERLAYFS: u32 = 0x794c_7630;
 const TMPFS: u32 = 0x0102_1994;
 const ZFS: u32 = 0x2fc1_2fc1;
 
@@ -67,18 +68,32 @@ pub fn drop_cache(file: &File) {
 
 /// The mount point at or above a canonical path, and the directory of its file system that is mounted
 /// there. Only the mount table tells, because a bind mount has the device number of its source.
-pub fn mount_of(path: &Path) -> Option<(PathBuf, PathBuf)> {
-    find_mount(&fs::read("/proc/self/mountinfo").ok()?, path)
+///
+/// systemd mounts a unit's directories onto themselves. Such a mount is no volume, so the one beneath it follows.
+pub fn mounts_of(path: &Path) -> Vec<(PathBuf, PathBuf)> {
+    find_mounts(&fs::read("/proc/self/mountinfo").unwrap_or_default(), path)
+}
+
+/// Tells a file system from its replacement. Users expect a tmpfs or a container's overlay to be new at each
+/// start, so those have the id 0.
+pub fn file_system_id(path: &Path) -> u64 {
+    statvfs(path)
+        .ok()
+        .filter(|_| !is_on(path, TMPFS) && !is_on(path, OVERLAYFS))
+        .map_or(0, |found| found.f_fsid)
 }
 
 /// See proc_pid_mountinfo(5). Of several mounts at one point, the last hides the others.
-fn find_mount(table: &[u8], path: &Path) -> Option<(PathBuf, PathBuf)> {
-    let mounts = table.split(|byte| *byte == b'\n').filter_map(|line| {
-        let mut fields = line.split(|byte| *byte == b' ').skip(3).map(unescape);
-        let root = fields.next()?;
-        Some((fields.next()?, root))
-    });
-    mounts.filter(|(point, _)| path.starts_with(point)).max_by_key(|(point, _)| point.components().count())
+fn find_mounts(table: &[u8], path: &Path) -> Vec<(PathBuf, PathBuf)> {
+    let mut mounts = Vec::from_iter(table.split(|byte| *byte == b'\n').filter_map(|line| {
+        let mut fields = line.split(|byte| *byte == b' ').skip(2);
+        let (device, root, point) = (fields.next()?, unescape(fields.next()?), unescape(fields.next()?));
+        let target = (device, root.join(path.strip_prefix(&point).ok()?));
+        Some((target, (point, root)))
+    }));
+    mounts.sort_by_key(|(_, (point, _))| point.components().count());
+    let visible = mounts.chunk_by(|(one, _), (other, _)| one == other).next_back().unwrap_or_default();
+    visible.iter().rev().map(|(_, mount)| mount.clone()).collect()
 }
 
 /// The kernel writes white space and backslashes as three octal digits.
@@ -106,8 +121,17 @@ mod tests {
         let table = b"20 1 8:1 / / rw - ext4 /dev/sda1 rw\n\
                       21 20 8:17 / /srv/a\\040b rw - xfs /dev/sdb1 rw\n\
                       22 21 8:1 /disks/one /srv/a\\040b rw - ext4 /dev/sda1 rw\n";
-        let mount = |path: &str| find_mount(table, Path::new(path)).unwrap();
-        assert_eq!(mount("/srv/a b/1"), ("/srv/a b".into(), "/disks/one".into()));
-        assert_eq!(mount("/srv/a bc"), ("/".into(), "/".into()));
+        let mounts = |path: &str| find_mounts(table, Path::new(path));
+        assert_eq!(mounts("/srv/a b/1"), [("/srv/a b".into(), "/disks/one".into())]);
+        assert_eq!(mounts("/srv/a bc"), [("/".into(), "/".into())]);
+    }
+
+    #[test]
+    fn a_directory_that_is_mounted_onto_itself_is_no_volume() {
+        let table = b"20 1 8:1 /@ / ro - btrfs /dev/sda1 rw\n\
+                      21 20 8:1 /@/state /state rw - btrfs /dev/sda1 rw\n\
+                      22 20 8:17 /@/data /data rw - btrfs /dev/sdb1 rw\n";
+        let volume = |path: &str| find_mounts(table, Path::new(path)).pop().unwrap().0;
+        assert_eq!(["/state", "/state/1", "/data/1"].map(volume), ["/", "/", "/data"].map(PathBuf::from));
     }
 }

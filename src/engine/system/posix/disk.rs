@@ -13,11 +13,16 @@ pub fn physical_sector(_directory: &Path) -> u64 {
 }
 
 /// Without bind mounts, a mount point is where the device number changes.
-pub fn mount_of(path: &Path) -> Option<(PathBuf, PathBuf)> {
+pub fn mounts_of(path: &Path) -> Vec<(PathBuf, PathBuf)> {
     let device = |path: &Path| path.metadata().ok().map(|found| found.dev());
-    let own = device(path)?;
-    let point = path.ancestors().take_while(|above| device(above) == Some(own)).last()?;
-    Some((point.into(), "/".into()))
+    let point =
+        device(path).and_then(|own| path.ancestors().take_while(|above| device(above) == Some(own)).last());
+    Vec::from_iter(point.map(|point| (point.into(), "/".into())))
+}
+
+/// POSIX promises no id that outlasts a reboot, so all file systems look alike.
+pub fn file_system_id(_path: &Path) -> u64 {
+    0
 }
 
 pub fn overwrite_in_place(_file: &File) {}

@@ -102,6 +102,27 @@ impl Adversary {
         ids.for_each(|id| self.say(format!("restart acceptor {id} with its former disk")));
     }
 
+    pub(super) fn volume_changes(&mut self, world: &World) {
+        let id = self.informed(world);
+        if !self.cluster.durable || !world.has_settled_volume(id as u16) || world.is_moving() {
+            return;
+        }
+        let has_copy = world.has_old_copy(id as u16);
+        let moves = !has_copy && self.chance.percent(80);
+        if moves {
+            self.say(format!("restart acceptor {id} on a new volume"));
+            let time = self.chance.pick(&[1, 100, 1_000]);
+            self.say(format!("wait {time}ms"));
+        }
+        if (has_copy || moves) && self.may_lose(world, id) && self.chance.percent(50) {
+            return self.say(format!("restart acceptor {id} with an old copy of its volume"));
+        }
+        self.say(format!("restart acceptor {id} before its volume is mounted"));
+        let time = self.chance.pick(&[1, 100, 2_000]);
+        self.say(format!("wait {time}ms"));
+        self.say(format!("revive acceptor {id}"));
+    }
+
     pub(super) fn disk_misbehaves(&mut self, _: &World) {
         if self.cluster.durable {
             let whose = if self.chance.percent(40) {

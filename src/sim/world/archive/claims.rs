@@ -113,7 +113,7 @@ impl World {
         Ok(())
     }
 
-    /// Flips a bit in a file. While no archiver runs, a whole file may vanish instead.
+    /// Flips a bit in a file, or deletes the file. Only the former may escape a running archiver for a while.
     pub(super) fn damage_archive(&mut self, hits_newest: bool) -> Checked {
         self.check_claims()?;
         let host = &mut self.backups.archive;
@@ -124,12 +124,14 @@ impl World {
         let archiver = host.running.as_ref().map(|running| &running.core);
         // A file that retention has just checked may still go bad before it deletes another.
         let is_fair = archiver.is_none_or(|archiver| !archiver.is_busy());
-        if archiver.is_some() || self.chance.percent(75) || host.directory.remove(&file.to_string()).is_err()
-        {
+        if self.chance.percent(75) || host.directory.remove(&file.to_string()).is_err() {
             host.directory.damage(&file.to_string(), &mut self.chance);
-        }
-        if archiver.is_some() && !host.reported.contains(&file) {
-            host.claims.hidden.push(file);
+            if archiver.is_some() && !host.reported.contains(&file) {
+                host.claims.hidden.push(file);
+            }
+        } else {
+            host.claims.hidden.retain(|hidden| *hidden != file);
+            host.reported.retain(|reported| *reported != file);
         }
         host.claims.has_damage = true;
         let directory = host.directory.copy();

@@ -17,6 +17,8 @@ use alloc::vec::Vec;
 const LOOKS_PER_LIMIT: u64 = 16;
 /// The archiver rereads at most this many bytes in a second.
 const REREAD_RATE: u64 = 2 << 20;
+/// The pause after a listing, for each file in it. A large archive is thus listed less often.
+const PAUSE_PER_FILE: Nanos = MS;
 
 pub(super) struct Upkeep<R> {
     /// The cluster has shown the log of this archive. Until then nothing is deleted.
@@ -34,6 +36,7 @@ pub(super) struct Upkeep<R> {
     deletion: Option<(Expiry, Checklist<R>)>,
     rereading: Checklist<R>,
     rereads_at: Nanos,
+    relists_at: Nanos,
 }
 
 impl<R: io::Read> Upkeep<R> {
@@ -48,6 +51,7 @@ impl<R: io::Read> Upkeep<R> {
             deletion: None,
             rereading: Checklist::new(Vec::new()),
             rereads_at: 0,
+            relists_at: 0,
         }
     }
 
@@ -105,6 +109,18 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
             Some((expiry, _)) => self.delete(expiry),
             None => Ok(()),
         }
+    }
+
+    /// Lists the directory, unless it is too soon for that. Returns whether it has.
+    pub(super) fn take_stock(&mut self, now: Now) -> io::Result<bool> {
+        if now.steady < self.upkeep.relists_at {
+            return Ok(false);
+        }
+        self.archive.relist()?;
+        self.take_changes();
+        let pause = self.archive.catalog.files.len() as u64 * PAUSE_PER_FILE;
+        self.upkeep.relists_at = now.steady + pause.min(self.options.intervals.upkeep);
+        Ok(true)
     }
 
     /// Draws the conclusions from files that are damaged, or that somebody has added or removed.

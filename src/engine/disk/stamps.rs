@@ -1,0 +1,179 @@
+//! The files that hold a directory's [stamp and markers](paxos_core::procedures::start).
+//!
+//! ```text
+//! DIR/stamp                     IDENTITY NUMBER, and a line for the predecessor
+//! paxos-founded/node-….volume   mount point, mounted directory, file system's id, IDENTITY NUMBER
+//! paxos-founded/node-….mount    the first two of those lines, as release 0.6.0 writes them
+//! ```
+//!
+//! A file that cannot be read counts as missing.
+
+use super::founded::make_folder;
+use crate::clock::random;
+use crate::conf::rewrite::replace_file;
+use crate::system::disk::{file_system_id, mounts_of};
+use paxos_core::procedures::start::{DirectoryStamp, Generation, Predecessor, VolumeState};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+const STAMP: &str = "stamp";
+const MARKER_EXTENSION: &str = "volume";
+const FORMER_EXTENSION: &str = "mount";
+
+/// Tells the next start that the operator has chosen this directory, whatever the markers say.
+pub fn mark_chosen(data: &Path) -> io::Result<()> {
+    write_stamp(data, DirectoryStamp::chosen(random()))
+}
+
+pub(super) fn read_stamp(data: &Path) -> Option<DirectoryStamp> {
+    let text = fs::read_to_string(data.join(STAMP)).ok()?;
+    let mut lines = text.lines();
+    let generation = parse_generation(lines.next()?)?;
+    let replaces = match lines.next()?.strip_prefix("replaces ")? {
+        "none" => Predecessor::None,
+        "any" => Predecessor::Any,
+        former => Predecessor::Only(parse_generation(former)?),
+    };
+    Some(DirectoryStamp { generation, replaces })
+}
+
+pub(super) fn write_stamp(data: &Path, stamp: DirectoryStamp) -> io::Result<()> {
+    let former = match stamp.replaces {
+        Predecessor::None => "none".into(),
+        Predecessor::Any => "any".into(),
+        Predecessor::Only(former) => format_generation(former),
+    };
+    let text = format!("{}\nreplaces {former}\n", format_generation(stamp.generation));
+    replace_file(&data.join(STAMP), &text).map(drop)
+}
+
+/// A record of the volume that has held a directory.
+#[derive(Debug)]
+pub(crate) struct VolumeMarker {
+    pub path: PathBuf,
+    pub point: PathBuf,
+    root: PathBuf,
+    file_system: Option<u64>,
+    pub generation: Option<Generation>,
+}
+
+impl VolumeMarker {
+    /// The markers with these stems, the newest first. The last start may have written only some of them.
+    pub fn find(stems: &[PathBuf]) -> Vec<VolumeMarker> {
+        let paths = stems
+            .iter()
+            .flat_map(|stem| [MARKER_EXTENSION, FORMER_EXTENSION].map(|kind| stem.with_extension(kind)));
+        let mut markers: Vec<_> = paths.filter_map(VolumeMarker::read).collect();
+        let written = |marker: &VolumeMarker| marker.path.metadata().and_then(|file| file.modified()).ok();
+        markers.sort_by_cached_key(|marker| std::cmp::Reverse(written(marker)));
+        markers
+    }
+
+    /// Whether a marker with this stem would outlast the volume of `data`.
+    pub fn is_useful(stem: &Path, data: &Path) -> bool {
+        mounts_above(stem).last() != mounts_above(data).last()
+    }
+
+    /// Records the volume of `data`, or deletes a marker that has lost its use.
+    pub fn write(stem: &Path, data: &Path, generation: Generation) -> io::Result<()> {
+        let path = stem.with_extension(MARKER_EXTENSION);
+        match mounts_above(data).last().filter(|_| VolumeMarker::is_useful(stem, data)) {
+            Some((point, root)) => {
+                let (point, root, id) = (point.display(), root.display(), file_system_id(data));
+                make_folder(&path)?;
+                replace_file(
+                    &path,
+                    &format!("{point}\n{root}\n{id:016x}\n{}\n", format_generation(generation)),
+                )?;
+            }
+            None => _ = fs::remove_file(&path), // The data may have had a volume of its own before.
+        }
+        let _ = fs::remove_file(stem.with_extension(FORMER_EXTENSION)); // A rollback writes it again.
+        Ok(())
+    }
+
+    /// Compares the recorded volume with the one on which `data` is, or would be created.
+    pub fn compare(&self, data: &Path) -> VolumeState {
+        let mounts = mounts_above(data);
+        let is_same = mounts.iter().any(|(point, root)| (point, root) == (&self.point, &self.root))
+            && self.file_system.is_none_or(|id| id == file_system_id(nearest(data)));
+        // Without a mount table nothing shows a change.
+        if is_same || mounts.is_empty() {
+            VolumeState::Same
+        } else if mounts_above(&self.point).last().is_some_and(|(point, _)| *point == self.point) {
+            VolumeState::Replaced
+        } else {
+            VolumeState::Absent
+        }
+    }
+
+    fn read(path: PathBuf) -> Option<VolumeMarker> {
+        let text = fs::read_to_string(&path).ok()?;
+        let mut lines = text.lines();
+        let (point, root) = (lines.next()?.into(), lines.next()?.into());
+        let file_system = lines.next().and_then(|id| u64::from_str_radix(id, 16).ok());
+        Some(VolumeMarker {
+            path,
+            point,
+            root,
+            file_system,
+            generation: lines.next().and_then(parse_generation),
+        })
+    }
+}
+
+/// [`mounts_of`] for a path that need not exist.
+fn mounts_above(path: &Path) -> Vec<(PathBuf, PathBuf)> {
+    nearest(path).canonicalize().map(|path| mounts_of(&path)).unwrap_or_default()
+}
+
+/// The longest part of a path that exists.
+fn nearest(path: &Path) -> &Path {
+    path.ancestors().find(|part| part.exists()).unwrap_or(Path::new("."))
+}
+
+fn parse_generation(line: &str) -> Option<Generation> {
+    let (identity, number) = line.split_once(' ')?;
+    Some(Generation { identity: u64::from_str_radix(identity, 16).ok()?, number: number.parse().ok()? })
+}
+
+fn format_generation(Generation { identity, number }: Generation) -> String {
+    format!("{identity:016x} {number}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tempfile::tempdir;
+
+    const GENERATION: Generation = Generation { identity: 0xabc, number: 17 };
+
+    #[test]
+    fn a_stamp_is_read_as_it_was_written() {
+        let data = tempdir().unwrap();
+        for replaces in [Predecessor::None, Predecessor::Any, Predecessor::Only(GENERATION)] {
+            let stamp = DirectoryStamp { generation: GENERATION, replaces };
+            write_stamp(data.path(), stamp).unwrap();
+            assert_eq!(read_stamp(data.path()), Some(stamp));
+        }
+    }
+
+    #[test]
+    fn only_data_on_another_mount_has_a_marker_which_replaces_that_of_the_former_release() {
+        let directory = tempdir().unwrap();
+        let (beside, volume) = (directory.path(), Path::new("/dev"));
+        let stems = [beside.join("node-1")];
+        let found = |data| {
+            Vec::from_iter(
+                VolumeMarker::find(&stems).iter().map(|marker| (marker.compare(data), marker.generation)),
+            )
+        };
+        fs::write(beside.join("node-1.mount"), "/no/volume\n/\n").unwrap();
+        assert_eq!(found(beside), [(VolumeState::Absent, None)]);
+        VolumeMarker::write(&stems[0], volume, GENERATION).unwrap();
+        assert_eq!(found(Path::new("/dev/deleted")), [(VolumeState::Same, Some(GENERATION))]);
+        assert_eq!(found(beside), [(VolumeState::Replaced, Some(GENERATION))]);
+        VolumeMarker::write(&stems[0], beside, GENERATION).unwrap();
+        assert_eq!(found(beside), []);
+    }
+}

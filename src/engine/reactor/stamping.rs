@@ -1,0 +1,44 @@
+//! Records a start that had to [wait for its peers](paxos_core::procedures::start::Clearance).
+
+use super::Reactor;
+use crate::disk::acceptor_start::AcceptorStart;
+use crate::disk::volume::PendingStamp;
+use std::thread::{self, JoinHandle};
+
+#[derive(Default)]
+pub struct Stamper {
+    pending: Option<PendingStamp>,
+    /// The reactor never waits for the disk.
+    writer: Option<JoinHandle<()>>,
+}
+
+impl Stamper {
+    /// Applies the clearance of the data directory to one of its logs.
+    pub fn admit(&mut self, start: &mut AcceptorStart) {
+        self.pending = start.pending_stamp.take().or(self.pending.take());
+        if let Some(pending) = &self.pending {
+            start.restrict(pending.clearance);
+        }
+    }
+}
+
+impl Drop for Stamper {
+    fn drop(&mut self) {
+        if let Some(writer) = self.writer.take() {
+            let _ = writer.join(); // Without its work the next start asks the peers again.
+        }
+    }
+}
+
+impl Reactor {
+    pub(super) fn review_stamp(&mut self) {
+        if self.stamper.pending.is_some()
+            && let Some(cluster) = self.clusters.get(self.current().unwrap_or(0))
+            && cluster.node.is_log_confirmed()
+            && let Some(pending) = self.stamper.pending.take()
+        {
+            self.stamper.writer =
+                thread::Builder::new().name("paxos stamp".into()).spawn(|| pending.record()).ok();
+        }
+    }
+}
