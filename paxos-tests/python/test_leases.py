@@ -7,6 +7,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
 import uuid
@@ -102,18 +103,27 @@ def test_a_queue_behaves_alike_through_a_gateway(node, port):
         Queue(queues, "\udce9")
 
 
-def test_a_lease_ends_with_its_holder(node, config):
-    lock = Lock(node.service(Locks()), "door", seconds=STEADY)
-    with paxos.Replica(config, 11, "queues", queues := Queues()), ThreadPoolExecutor(1) as pool:
+@pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
+def test_a_lease_ends_with_its_holder_but_not_with_a_thread_that_returns(node, config, caplog):
+    locks, lost = node.service(Locks()), {}
+
+    def hold(name, end):
+        lost[name] = Lock(locks, name, seconds=STEADY).acquire().lost
+        end()
+
+    for name, end in ("returned", lambda: None), ("exited", sys.exit), ("died", lambda: 1 / 0):
+        (thread := threading.Thread(target=hold, args=(name, end))).start()
+        thread.join()
+    with paxos.Replica(config, 11, "queues", queues := Queues()):
         queue = Queue(queues, "mails", seconds=SECONDS)
         queue.put("dropped")
-        is_dropped = pool.submit(lambda: queue.take().lost).result()
-        is_lost = pool.submit(lambda: lock.acquire().lost).result()
+        is_dropped = queue.take().lost
         with queue.take(LONG) as job:
             assert is_dropped.is_set() and job.attempt == 2
-        assert not is_lost.is_set(), "the thread that has acquired the lock still lives"
-    with lock.acquire(LONG):
-        assert is_lost.is_set()
+    with Lock(locks, "died").acquire(LONG):
+        assert [name for name in lost if lost[name].is_set()] == ["died"]
+    assert list(locks.held()) == ["returned", "exited"]
+    assert caplog.text.count("the thread that acquired the lock returned has returned") == 1
 
 
 @pytest.mark.parametrize("is_remote", [False, True])
@@ -179,6 +189,22 @@ def test_a_forked_child_does_not_finish_the_job_of_its_parent(node, port, progra
             os._exit(0)
         """)
         assert parent.wait(LONG) == 0 and queues.length("mails") == 1
+
+
+def test_a_forked_child_renews_and_finishes_the_job_whose_block_it_enters(node, port, program):
+    with paxos.serve(queues := node.service(Queues()), f"127.0.1.1:{port}"):
+        queues.put("mails", "work")
+        parent = program(f"""
+            from paxos.queues import Queue, Remote
+            job = Queue(Remote("http://127.0.1.1:{port}"), "mails").take()
+            if os.fork() == 0:
+                with job:
+                    print(job.is_valid, [thread.name for thread in threading.enumerate()][1:])
+                sys.exit()
+            os.wait()
+        """)
+        assert parent.stdout.readline() == "True ['paxos lease']\n" and parent.wait(LONG) == 0
+        assert queues.replica.read(lambda state: not state.jobs)
 
 
 def test_a_timeout_is_the_longest_wait_and_a_long_one_warns(port, caplog, monkeypatch):

@@ -28,6 +28,8 @@ _WARN_AFTER = 2.0
 _QUIET = 5.0
 """After this long without an event, a waiter checks that its gateway still answers."""
 _logger = logging.getLogger("paxos")
+_crashed: weakref.WeakSet[threading.Thread] = weakref.WeakSet()
+"""The threads that are known to have died of an exception."""
 
 
 class LeaseLost(paxos.Error):
@@ -149,7 +151,7 @@ class _Watch:
 
 
 class Lease:
-    """A thread renews it until it is given back, lost, or no longer referenced."""
+    """A thread renews it until it is given back, lost, or abandoned by its holder."""
 
     def __init__(
         self, link: Link, proof: dict[str, Any], begun: float, on_lost: Callable[[], object] | None
@@ -164,6 +166,26 @@ class Lease:
         """Whether nobody else can hold it now. This reads the clock, so it is right even after a pause."""
         return self._term.is_valid
 
+    def _enter(self) -> None:
+        """A forked child takes the lease over if its parent has not entered a block."""
+        term = self._term
+        if term.is_inherited and not term.is_entered and not term.is_over.is_set():
+            term.take_over()
+            _start(term.keep, weakref.ref(self))
+        term.is_entered = True
+
+
+class _CrashWatch:
+    """Wraps threading.excepthook, which alone tells a thread that has died from one that has returned."""
+
+    def __init__(self) -> None:
+        self._next = threading.excepthook
+
+    def __call__(self, crash: threading.ExceptHookArgs) -> None:
+        if crash.thread is not None and not issubclass(crash.exc_type, SystemExit):
+            _crashed.add(crash.thread)
+        self._next(crash)
+
 
 class _Term:
     """The part of a lease that its renewing thread holds. It must not refer to the lease."""
@@ -174,6 +196,8 @@ class _Term:
         self.proof, self.lost, self.is_over = proof, threading.Event(), threading.Event()
         self._link, self._on_lost, self._process = link, on_lost, os.getpid()
         self._until = begun + link.seconds - MARGIN
+        self._thread: threading.Thread | None = None
+        self.is_entered = self._has_warned = False
 
     @property
     def is_valid(self) -> bool:
@@ -182,6 +206,25 @@ class _Term:
     @property
     def is_inherited(self) -> bool:
         return os.getpid() != self._process
+
+    def outlive_reference(self) -> None:
+        """Keeps the lease even if the program discards it, unless this thread dies of an exception."""
+        self._thread = threading.current_thread()
+        if self._thread is not threading.main_thread() and not isinstance(threading.excepthook, _CrashWatch):
+            threading.excepthook = _CrashWatch()
+
+    def take_over(self) -> None:
+        """The parent's renewals since the fork do not show here, so this begins with one of its own."""
+        self._process, self.is_over, begun, seconds = (
+            os.getpid(),
+            threading.Event(),
+            now(),
+            self._link.seconds,
+        )
+        self._until = begun
+        with contextlib.suppress(paxos.Error):  # The lease then counts as lost.
+            self._link.call("renew", {**self.proof, "seconds": seconds}, begun + seconds)
+            self._until = begun + seconds - MARGIN
 
     def end(self, method: str) -> None:
         self.is_over.set()
@@ -201,10 +244,7 @@ class _Term:
         try:
             with contextlib.suppress(paxos.Error):
                 while not self.is_over.wait(max(self._until - now() - (seconds - MARGIN) * 2 / 3, 0)):
-                    if lease() is None:
-                        _logger.warning(
-                            "the holder of the lease %s has dropped it, so it runs out", self.proof
-                        )
+                    if lease() is None and self._is_abandoned():
                         break
                     begun = now()
                     self._link.call("renew", {**self.proof, "seconds": seconds}, self._until)
@@ -216,6 +256,20 @@ class _Term:
                 self.lost.set()
                 if self._on_lost is not None:
                     self._on_lost()
+
+    def _is_abandoned(self) -> bool:
+        """Decides about a lease that nothing refers to."""
+        if self._thread is None or self._thread in _crashed:
+            _logger.warning("the holder of the lease %s has dropped it, so it runs out", self.proof)
+            return True
+        if not self._has_warned and self._thread not in threading.enumerate():
+            self._has_warned = True
+            _logger.warning(
+                "the thread that acquired the lock %s has returned, so this process holds the lock until it "
+                "ends; keep the result of acquire() to release it earlier",
+                self.proof["name"],
+            )
+        return False
 
 
 def _start(work: Callable[..., object], *arguments: object) -> None:

@@ -19,9 +19,6 @@ from paxos.remote import Remote
 
 __all__ = ["HeldLock", "Holder", "LeaseLost", "Lock", "Locks"]
 
-_acquired = threading.local()
-"""A thread refers to its locks until it ends, because a program may discard the result of `acquire`."""
-
 
 class Holder(NamedTuple):
     owner: str
@@ -98,15 +95,15 @@ class Lock:
             "acquire", request, f"{self.name}/released", deadline, lambda _: proof
         )
         held = HeldLock(self._link, proof, begun, self._on_lost)
+        held._term.outlive_reference()
         held.token = token
-        _acquired.locks = [held, *(other for other in getattr(_acquired, "locks", ()) if other.is_valid)]
         return held
 
     def __enter__(self) -> HeldLock:
         block = self._blocks.setdefault(os.getpid(), _Block())
         block.turn.acquire()
         try:
-            block.held = self.acquire()
+            block.held = self.acquire().__enter__()
         except BaseException:
             block.turn.release()
             raise
@@ -146,6 +143,7 @@ class HeldLock(Lease):
                 raise LeaseLost(f"the lock {self._term.proof['name']} was lost while it was in use")
 
     def __enter__(self) -> HeldLock:
+        self._enter()
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:

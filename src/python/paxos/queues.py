@@ -129,8 +129,8 @@ class Queue:
 class Job(Lease):
     """A `with` block finishes it at its end, or releases it after an exception. `attempt` counts from 1.
 
-    A job that is no longer referenced returns to its queue when its lease runs out. A forked child that
-    leaves the block neither finishes nor releases the job.
+    A job that is no longer referenced returns to its queue when its lease runs out. After a fork, the
+    process that has entered the block ends it.
     """
 
     def __init__(self, link: Link, assignment: Assignment, lease: str, begun: float) -> None:
@@ -149,6 +149,7 @@ class Job(Lease):
         self._term.give_back()
 
     def __enter__(self) -> Job:
+        self._enter()
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
