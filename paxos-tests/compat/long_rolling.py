@@ -9,12 +9,13 @@ that such a wait outlasts the test, and must deliver values while each server is
 import itertools
 import json
 import re
+import shutil
 import subprocess
 import threading
 import time
 import unittest
 
-from harness import CURRENT, DURABLE, RELEASES, SCALE, TIMEOUT, Cluster, wait_for
+from harness import CURRENT, DURABLE, HERE, RELEASES, SCALE, TIMEOUT, Cluster, wait_for
 from service import EVENT_KINDS, EventService, Service, TypedService
 
 UNICAST = """\
@@ -276,6 +277,26 @@ class From05(From04):
         for kind in EVENT_KINDS.values():
             with self.subTest(kind):
                 self.roll_events(kind)
+
+    def test_a_python_service_with_a_default_of_none_and_a_counter(self) -> None:
+        """Each build reads the other's snapshot and replays its log, until the level rises."""
+        with Cluster() as cluster:
+            cluster.init(self.previous, 1)
+            sales: list[bytes] = []
+            builds = [self.previous, CURRENT, self.previous, self.previous, CURRENT, CURRENT, CURRENT]
+            for step, build in enumerate(builds):
+                if step in (3, 6):
+                    shutil.rmtree(cluster.path / "data-1/replica")
+                command = [*cluster.python(build), HERE / "programs/till.py"]
+                till = cluster.spawn("till", command, stdin=subprocess.PIPE)
+                cluster.says("till", b"\n", "out")
+                kind = b"dict" if build == RELEASES["0.6.0"] else b"Counter"
+                sales += [kind + b":None", kind + b":tip"]
+                self.assertEqual(cluster.read("till.out").split(), sales)
+                if step == 4:
+                    self.upgrade(cluster)
+                till.stdin.close()
+                self.assertEqual(till.wait(TIMEOUT), 0)
 
     def roll_events(self, kind: str) -> None:
         """Replicas of both builds have the same states, digests, replies and events, with the same ids."""

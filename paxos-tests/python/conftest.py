@@ -25,9 +25,10 @@ def pytest_addoption(parser):
     parser.addoption("--sequences", type=int, default=40, help="how many the stateful test runs")
     parser.addoption("--pairs", type=int, default=2, help="how many pairs of releases are deployed")
     parser.addoption("--faults", type=int, default=1, help="how many the locks and queues suffer")
+    parser.addoption("--models", type=int, default=25, help="how many are compared with Pydantic")
     parser.addoption("--python", action="append", help="an interpreter for the mixed cluster; give two")
     parser.addoption("--values", type=int, default=300, help="how many arguments that cluster gets")
-    parser.addoption("--seed", type=int, default=1, help="chooses the sequences and the pairs")
+    parser.addoption("--seed", type=int, default=1, help="chooses the sequences, pairs and models")
 
 
 def pytest_configure(config):

@@ -13,7 +13,7 @@ for version in 3.9 3.15; do
         command -v micromamba >/dev/null || skip "micromamba is missing"
         micromamba create -y -q -p "$prefix" -c conda-forge "python=$version" pip || skip "micromamba cannot install Python $version"
     fi
-    PYTHON=$prefix/bin/python "$here/run.sh" -k 'test_annotations or test_door or test_grammar or test_deploys or test_state or test_models'
+    PYTHON=$prefix/bin/python "$here/run.sh" -k 'test_annotations or test_door or test_grammar or test_deploys or test_state or test_models or test_posts or test_exact'
     pythons+=("--python=$root/target/python/$("$prefix/bin/python" -c 'import platform; print(platform.python_version())')/bin/python")
 done
 PYTHON=$prefix/bin/python "$here/run.sh" -k test_interpreters "${pythons[@]}" "$@"

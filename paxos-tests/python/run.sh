@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # run.sh [PYTEST ARGUMENT...]: tests the Python package, and compares its stubs with the extension module. It installs the tools
 # into target/python. --sequences N sets the length of the stateful test, --pairs N how many pairs of releases are deployed,
-# --faults N how many faults the locks and queues suffer, and PYTHON names another interpreter.
+# --faults N how many faults the locks and queues suffer, --models N how many random models are posted, and
+# PYTHON names another interpreter.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh

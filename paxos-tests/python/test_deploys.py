@@ -1,16 +1,21 @@
 """Every ordinary change of a service's code works, or is refused before it does harm."""
 
+import contextlib
 import dataclasses
 import importlib
 import json
 import shutil
+import uuid
+from collections import Counter, OrderedDict, defaultdict
 from pathlib import Path
 from random import Random
 
 import paxos
 import pytest
 from machines import LONG
-from releases import CLEANUP, HARMFUL, OTHER_START, SAFE, add, build
+from ordinary import Line
+from paxos._state_shape import describe_start
+from releases import CLEANUP, FIRST, HARMFUL, OTHER_START, SAFE, add, build
 from test_services import prepared
 
 IDS = (2, 3, 4)
@@ -196,7 +201,7 @@ def test_an_initial_value_may_differ_between_runs_unless_the_log_is_replayed(nod
         run("diary_4", source)
 
 
-def test_a_replay_needs_the_order_of_an_initial_dict_but_lets_a_record_gain_a_field(node):
+def test_a_replay_ignores_the_order_of_an_initial_dict_and_lets_a_record_gain_a_field(node):
     def run(cities, *fields):
         depot = dataclasses.make_dataclass("Depot", [("free", dict), *fields])
 
@@ -214,5 +219,48 @@ def test_a_replay_needs_the_order_of_an_initial_dict_but_lets_a_record_gain_a_fi
             return shop.ship()
 
     assert run(["berlin", "paris"]) == run(["berlin", "paris"], ("fee", int, 3)) == "berlin"
+    run(["paris", "berlin"])
     with pytest.raises(paxos.Error, match="initial value of `state.stock`"):
-        run(["paris", "berlin"])
+        run(["berlin", "rome"])
+
+
+def test_an_initial_state_is_described_alike_in_any_order_and_as_in_release_0_6():
+    def start(value):
+        return json.loads(describe_start({"value": value}, {"Line": Line}))
+
+    def index(keys):
+        return [lines := {key: Line(key) for key in keys}, lines["a"]]
+
+    for make in Counter, index, lambda keys: defaultdict(int, {(key,): 0 for key in keys}):
+        assert start(make("ab")) == start(make("ba")) != start(make("ac"))
+    assert start(OrderedDict.fromkeys("ab")) != start(OrderedDict.fromkeys("ba"))
+    assert start(Line("tea", 0)) != start(Line("tea"))
+    assert start([{"a": Line("tea", 0)}, {2, 1}])["value"] == "4835a22385aa4d4e"
+
+
+@pytest.mark.parametrize(
+    ("constant", "default", "is_refused"),
+    [
+        ("", "{}", True),
+        ("TRIES = {}", "TRIES", True),
+        ("TRIES = int(os.getenv('NO_TRIES', {}))", "TRIES", False),
+        ("TRIES = 3\nif os.name: TRIES = {}", "TRIES", False),
+        ("", "os.getpid() + {}", False),
+    ],
+)
+def test_a_default_is_compared_only_if_the_source_spells_it_out(
+    port, monkeypatch, constant, default, is_refused
+):
+    def keeper(number):
+        source = f"import os\n{constant}\n" + FIRST.replace(
+            "MOST, START, TRIES = 10, 4, 3", "MOST = START = 4"
+        )
+        source = source.replace("= TRIES", f"= {default}").replace("Job] = {}", "Job] = dict()")
+        Path(f"{(name := f'release_{uuid.uuid4().hex}')}.py").write_text(source.replace("{}", str(number)))
+        monkeypatch.syspath_prepend(Path.cwd())
+        return prepared(importlib.import_module(name).Queue())._keeper_
+
+    with (
+        pytest.raises(ValueError, match="`Job.tries` from 3 to 4") if is_refused else contextlib.nullcontext()
+    ):
+        keeper(4).set_recorded(True, keeper(3).shape)

@@ -1,5 +1,6 @@
 """A call is judged once, at the door, by all that its types declare."""
 
+import asyncio
 import dataclasses
 import enum
 import json
@@ -154,6 +155,30 @@ def test_a_constraint_holds_for_local_calls_and_encode_but_not_for_an_earlier_lo
     assert prepared(keeper_of(PositiveInt))._dispatch(Rules.FORMER, add(-500)) == b'{"ok":1}'
 
 
+def test_a_query_validates_its_arguments_once_on_every_path():
+    doubled = Annotated[PositiveInt, AfterValidator(lambda number: 2 * number)]
+
+    class Echo(paxos.Service):
+        @paxos.query
+        def inner(self, number: doubled, *others: complex) -> int:
+            return number
+
+        @paxos.query
+        def outer(self, number: doubled) -> int:
+            return self.inner(number)
+
+        @paxos.command
+        def apply_it(self, number: doubled) -> int:
+            return self.inner(number)
+
+    fixture = Fixture(echo := Echo())
+    assert echo.inner(1, 1j) == echo.outer(number=1) == echo.apply_it(1) == 2
+    assert asyncio.run(echo.outer.acall(1)) == fixture.read(lambda state: state.outer(1)) == 2
+    assert fixture.read(lambda state: state._answer(b'{"outer":{"number":1}}')) == b'{"ok":2}'
+    with pytest.raises(paxos.Malformed, match="number: Input should be greater than 0"):
+        echo.outer(0)
+
+
 def test_the_door_draws_defaults_for_all_replicas_and_a_retry_is_still_a_retry(config):
     @pydantic.dataclasses.dataclass
     class Ticket:
@@ -280,8 +305,6 @@ def test_the_start_names_what_cannot_be_honoured(caplog):
     class Card(BaseModel):
         number: str = Field(alias="Number")
         picture: bytes
-        first: int = Field(0, validation_alias=pydantic.AliasPath("all", 0))
-        codes: pydantic.Json[list[int]]
 
         @pydantic.field_serializer("number")
         def mask(self, number):
@@ -294,7 +317,6 @@ def test_the_start_names_what_cannot_be_honoured(caplog):
     Fixture(Site())
     for named in "Link.url", "serializers of Card", "aliases", "ser_json_bytes", "add(): count":
         assert named in caplog.text
-    assert "Card.first: AliasPath" in caplog.text and "Card.codes: Json" in caplog.text
     caplog.clear()
     Fixture(type("Quiet", (Users,), {})())
     assert not caplog.text
@@ -356,8 +378,15 @@ def test_the_kit_lets_commands_pass_the_door(monkeypatch):
 @pytest.mark.parametrize("family", range(6))
 def test_no_record_is_silently_validated_twice(family):
     kind = records(lambda number: 100 * number)[family]
-    with pytest.raises(paxos.Malformed, match="would change it again"):
-        Fixture(keeper_of(kind)).service.add(kind(number=3))
+    keeper, changed = Fixture(keeper_of(kind)).service, "would change it again on arrival, from 300 to 30000"
+    with pytest.raises(paxos.Malformed, match=changed):
+        keeper.add.encode(kind(number=3))
+    if kind.__name__ in ("Model", "Plain", "Row"):
+        with pytest.raises(paxos.Malformed, match=changed):
+            keeper.add(kind(number=3))
+    else:
+        keeper.add(kind(number=3))
+        assert keeper.items[0].number == 300
 
 
 def test_a_validated_dataclass_is_not_validated_again_as_a_result():
@@ -396,7 +425,7 @@ def test_an_alias_may_be_the_name_of_another_field(caplog):
     assert b"external is given twice" in fixture.call(add({**item, "external": "X"}))
 
 
-def test_a_discriminated_union_needs_its_tag():
+def test_a_discriminated_union_needs_its_tag_if_several_members_fit():
     delete, keep = (
         pydantic.create_model(tag, kind=(Literal[tag], Field(tag, alias="Kind")), id=int)
         for tag in ("delete", "keep")
@@ -409,10 +438,10 @@ def test_a_discriminated_union_needs_its_tag():
         dataclasses.make_dataclass("Change", [("step", tagged)]),
     ):
         fixture = Fixture(keeper := keeper_of(hint))
-        assert b"kind is missing" in fixture.call(add({"step": {"id": 1}}))
+        assert b"discriminator 'kind'" in fixture.call(add({"step": {"id": 1}}))
         fixture.call(add({"step": {"Kind": "keep", "id": 1}}))
         keeper.add(change := hint(step=delete(id=1)))
         fixture.call(keeper.add.encode(change))
         assert [type(one.step) for one in keeper.items] == [keep, delete, delete]
-    assert b"kind is missing" in Fixture(keeper_of(list[tagged])).call(add([{"id": 1}]))
+    assert b"discriminator 'kind'" in Fixture(keeper_of(list[tagged])).call(add([{"id": 1}]))
     assert prepared(keeper_of(tagged))._dispatch(Rules.FORMER, add({"id": 1})) == b'{"ok":1}'

@@ -19,7 +19,7 @@ tools=target/lint
 exempt=(':!paxos-tests/lib/flow_page.py')
 files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exempt[@]}" "$@"; }
 files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/system/ruff.toml
-files ':!*/test_*.py' ':!paxos-tests/'{compat,gateway,hosts,python/{conftest,machines}.py} |
+files ':!*/test_*.py' ':!paxos-tests/'{compat,gateway,hosts,python/{conftest,machines,ordinary}.py} |
     MYPYPATH=src/python xargs -0 "$tools/bin/mypy" --strict --follow-imports silent --cache-dir "$tools/cache"
 
 PATH=$PATH:$PWD/target/actionlint/bin

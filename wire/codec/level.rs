@@ -33,6 +33,8 @@ pub const BUSY_DISKS: u8 = RECOVERIES;
 pub const RULES: u8 = 6;
 /// Acceptors that greet with this level compare their logs, whatever the level of the log is.
 pub const LOG_DIGESTS: u8 = RULES;
+/// It lets a door send the arguments of a command as a snapshot would store them.
+pub const EXACT_ARGUMENTS: u8 = RULES;
 /// The highest level that this program supports.
 pub const HIGHEST: u8 = RULES;
 

@@ -51,11 +51,13 @@ pub struct Command<'a> {
     /// The typed state machine of this replica can decode it.
     pub is_validated: bool,
     pub ruling: Ruling<&'a [u8]>,
+    /// A normal form that needs protocol level 6, or no bytes. The ruling is its fallback.
+    pub exact: &'a [u8],
 }
 
 impl<'a> From<&'a [u8]> for Command<'a> {
     fn from(bytes: &'a [u8]) -> Command<'a> {
-        Command { id: None, bytes, is_validated: false, ruling: Ruling::Open }
+        Command { id: None, bytes, is_validated: false, ruling: Ruling::Open, exact: &[] }
     }
 }
 
@@ -379,7 +381,8 @@ impl Calls {
         }
         let contract = self.briefing.contract.as_deref();
         self.queued.take_while(|call, command @ Command { id, .. }| {
-            let passage = door::pass(contract, self.briefing.validation, command);
+            let exact = if self.briefing.takes_exact { command.exact } else { &[] };
+            let passage = door::pass(contract, self.briefing.validation, Command { exact, ..command });
             let (bytes, note) = match &passage {
                 Ok(Passage { command, validation }) => (&**command, validation.map(ShapeNote::Validated)),
                 Err(_) if call >= self.refusable_until => {

@@ -3,7 +3,8 @@
 //! The *door* is the caller's own replica. It runs the program's validators before the command is
 //! queued, and gives a [`Ruling`]. From protocol level 5 on the log takes the result with a
 //! [`DoorMark`], and no replica judges that command again. Below that level a peer may run release
-//! 0.5, which always validates, so the log takes the caller's own bytes.
+//! 0.5, which always validates, so the log takes the caller's own bytes. From level 6 on it
+//! prefers the call's [exact form](Command::exact) to the ruling.
 
 use super::calls::Command;
 use super::envelope::{DoorMark, OVERHEAD_MAX, Validation};
@@ -21,6 +22,8 @@ pub enum Ruling<T> {
     Accepted,
     /// The validators have changed the command to this one, or defaults were drawn for it.
     Normalized(T),
+    /// Each replica validates this command, which has the defaults that the door has drawn.
+    Completed(T),
     /// The caller gets this reply.
     Refused(T),
 }
@@ -38,6 +41,7 @@ impl<T> Ruling<T> {
             Ruling::Open => Ruling::Open,
             Ruling::Accepted => Ruling::Accepted,
             Ruling::Normalized(command) => Ruling::Normalized(convert(command)),
+            Ruling::Completed(command) => Ruling::Completed(convert(command)),
             Ruling::Refused(reply) => Ruling::Refused(convert(reply)),
         }
     }
@@ -71,15 +75,20 @@ fn pass_judged<'a>(
     mark: Validation,
     call: Command<'a>,
 ) -> Result<Option<Passage<'a>>, Vec<u8>> {
-    let (command, is_refusal) = match call.ruling {
+    let ruling = if call.exact.is_empty() { call.ruling } else { Ruling::Normalized(call.exact) };
+    let (command, is_refusal) = match ruling {
         Ruling::Accepted => (contract.admit(call.bytes)?, false),
         Ruling::Normalized(command) => (contract.admit(command)?, false),
+        Ruling::Completed(command) => {
+            let (command, validation) = (contract.admit(command)?, Some(Validation { door: None, ..mark }));
+            return Ok(has_room(&command).then_some(Passage { command, validation }));
+        }
         // An earlier try may have passed another door, and only the order knows its reply.
         Ruling::Refused(reply) if call.id.is_some() => (reply.into(), true),
         Ruling::Refused(_) | Ruling::Open => return Ok(None),
     };
     // Each try may draw other defaults, so a retry is recognized by what its caller has sent.
-    let is_rewritten = call.id.is_some() && call.ruling != Ruling::Accepted;
+    let is_rewritten = call.id.is_some() && ruling != Ruling::Accepted;
     let identity = contract
         .active
         .as_ref()

@@ -144,6 +144,9 @@ impl Replica {
             _ if self.level < level::SHAPES || version < identity.lowest => return ShapeNeed::Settled,
             None => true,
             Some(active) if !is_own || active.hash == contract.own_hash => return ShapeNeed::Settled,
+            Some(active) if self.level < level::DOORS && active.rules.is_former_spelling() => {
+                return ShapeNeed::Settled;
+            }
             Some(active) if active.shape.is_empty() => true,
             Some(active) if shapes.values().any(|(_, peer)| objects(active, *peer)) => {
                 return ShapeNeed::Settled;

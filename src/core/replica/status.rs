@@ -57,6 +57,8 @@ pub struct Briefing {
     pub(super) shape_need: ShapeNeed,
     /// The mark for validated commands, if they need one.
     pub(super) validation: Option<Validation>,
+    /// The log may hold the exact form of a command.
+    pub(super) takes_exact: bool,
 }
 
 /// What becomes of a command that needs an envelope.
@@ -122,6 +124,7 @@ impl Replica {
                 .active_shape()
                 .filter(|active| self.level >= level::SHAPES && active.rules.needs_validation())
                 .map(|_| needs.identity.mark(self.level >= level::DOORS)),
+            takes_exact: self.level >= level::EXACT_ARGUMENTS,
         }
     }
 

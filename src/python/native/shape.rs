@@ -31,14 +31,16 @@ pub fn parse((text, judge): (String, Bound<'_, PyAny>)) -> PyResult<Arc<Shape>> 
 
 /// Reads a `paxos._door.Judgement`.
 fn judgement(answer: &Bound<'_, PyAny>) -> PyResult<Judgement> {
-    let (kind, result, is_validated): (u8, Bound<'_, PyBytes>, bool) = answer.extract()?;
+    let (kind, result, is_validated, exact): (u8, Bound<'_, PyBytes>, bool, Bound<'_, PyBytes>) =
+        answer.extract()?;
     let ruling = match kind {
         0 => Ruling::Open,
         1 => Ruling::Accepted,
         2 => Ruling::Normalized(result.as_bytes().into()),
+        4 => Ruling::Completed(result.as_bytes().into()),
         _ => Ruling::Refused(result.as_bytes().into()),
     };
-    Ok(Judgement { is_validated, ruling, is_transient: false })
+    Ok(Judgement { is_validated, ruling, exact: exact.as_bytes().into(), is_transient: false })
 }
 
 /// Raises the exception that the library could not pass on. Ask after each call that may validate.

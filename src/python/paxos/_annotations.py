@@ -76,6 +76,18 @@ def outer_metadata(hint: Any) -> Iterator[Any]:
         hint = inner
 
 
+def without_metadata(hint: Any, is_unwanted: Callable[[Any], bool]) -> Any:
+    """Returns the type without some of what `Annotated` says of its parts."""
+    if not any(map(is_unwanted, metadata_of(hint))):
+        return hint
+    if (inner := _wrapped(hint)) is not hint:
+        inner = without_metadata(inner, is_unwanted)
+        kept = [one for one in getattr(hint, "__metadata__", ()) if not is_unwanted(one)]
+        return typing.Annotated[(inner, *kept)] if kept else inner
+    origin: Any = typing.Union if is_union(hint) else typing.get_origin(hint)
+    return origin[tuple(without_metadata(one, is_unwanted) for one in typing.get_args(hint))]
+
+
 def qualifier(hint: object) -> str | None:
     """Goes by the name, because an older Python has these only in typing_extensions."""
     name = getattr(typing.get_origin(hint), "_name", None)

@@ -13,6 +13,7 @@ import enum
 import fractions
 import functools
 import inspect
+import sys
 import textwrap
 import types
 from collections.abc import Iterable, Iterator
@@ -105,18 +106,54 @@ def _is_generated(function: types.FunctionType) -> bool:
     return is_special or function.__module__ in ("enum", "collections")
 
 
-def computed_defaults(kind: type, classes: Iterable[str]) -> set[str]:
-    """Returns the fields whose defaults come from a call, such as `at: float = time.time()`. Those may differ
-    from run to run, so releases are not compared by them. Without the source, all defaults count."""
-    harmless = {*FACTORIES, *classes, "field", "Field"}
+def literal_defaults(kind: type, classes: Iterable[str]) -> dict[str, bool]:
+    """Tells for each field in the source whether that spells its default out, perhaps through constants of
+    the module. Only such a default is known to be the same in all processes that run this code."""
+    known = {*FACTORIES, *classes, "field", "Field", "dataclasses", "collections", "decimal", "pydantic"}
     return {
-        ast.unparse(statement.target)
-        for base in kind.__mro__
+        ast.unparse(statement.target): _is_literal(statement.value, known, _constants(base.__module__))
+        for base in reversed(kind.__mro__)
         for statement in _statements(base)
         if isinstance(statement, ast.AnnAssign) and statement.value
-        for part in ast.walk(statement.value)
-        if isinstance(part, ast.Call) and ast.unparse(part.func).rpartition(".")[2] not in harmless
     }
+
+
+def _is_literal(value: ast.expr, known: set[str], constants: frozenset[str]) -> bool:
+    """The order of a set differs between processes, and a method may look at the host."""
+    for part in ast.walk(value):
+        is_variable = isinstance(part, ast.Name) and part.id not in known and part.id not in constants
+        called = ast.unparse(part.func).rpartition(".")[2] if isinstance(part, ast.Call) else None
+        is_set = isinstance(part, ast.Set) or called in ("set", "frozenset")
+        if is_variable or is_set or (called is not None and called not in known):
+            return False
+    return True
+
+
+@functools.lru_cache(maxsize=1024)
+def _constants(module: str) -> frozenset[str]:
+    """Returns the names to which a module assigns a literal, and which it binds nowhere else."""
+    try:
+        tree = ast.parse(inspect.getsource(sys.modules[module]))
+    except (KeyError, OSError, TypeError, SyntaxError):
+        return frozenset()
+    counts = collections.Counter(_bound_names(tree))
+    return frozenset(
+        name
+        for statement in tree.body
+        if isinstance(statement, (ast.Assign, ast.AnnAssign)) and statement.value
+        if _is_literal(statement.value, {"Decimal", "timedelta"}, frozenset())
+        if not isinstance(statement.value, (ast.List, ast.Dict, ast.Lambda))  # Other code may fill these.
+        for name in _bound_names(statement)
+        if counts[name] == 1 and "*" not in counts
+    )
+
+
+def _bound_names(tree: ast.AST) -> Iterator[str]:
+    for part in ast.walk(tree):
+        if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store):
+            yield part.id
+        elif isinstance(part, ast.alias):
+            yield part.asname or part.name
 
 
 def method_annotations(kind: Any) -> dict[str, str]:

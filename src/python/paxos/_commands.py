@@ -8,16 +8,18 @@ service is `["name", COMMAND]`. A rejection may also have the keys `code` and `d
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import copy
 import functools
 import inspect
 import json
 import typing
-from collections.abc import Callable, Collection, Mapping
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar, cast
 
 from . import _annotations, _models, _unset
 from ._constraints import Constraints
+from ._declarations import Survey, has_constraints
 from ._errors import Error, IdReused, Malformed, Outcome, Rejected, reentrant, rejected
 from ._messages import (
     MISMATCH,
@@ -28,6 +30,7 @@ from ._messages import (
     convert_fields,
     converter,
     dump,
+    keeping_fields,
     parse,
     under,
     with_tags,
@@ -53,6 +56,17 @@ if TYPE_CHECKING:
         async def acall(self, *arguments: P.args, **keywords: P.kwargs) -> R: ...
         def encode(self, *arguments: P.args, **keywords: P.kwargs) -> bytes: ...
         def using(self, *, timeout: float | None = ..., request_id: RequestKey | None = ...) -> Self: ...
+
+
+class OwnCall(NamedTuple):
+    """What a caller in the process tells its door beside the bytes, which release 0.5 may have to decode."""
+
+    data: bytes
+    unset: Sequence[_unset.Path] = ()
+    keeps_fields: bool = False
+
+
+LAST_CALL: contextvars.ContextVar[OwnCall | None] = contextvars.ContextVar("last call", default=None)
 
 
 def command(method: Callable[Concatenate[Any, P], R]) -> Replicated[P, R]:
@@ -120,13 +134,12 @@ class Method:
             raise TypeError("its arguments must be an object")
         if missing := self.required - plain.keys():
             raise TypeError(f"{min(missing)} is missing")
-        arguments = convert_fields(self.converters[False][0], plain)
-        if (checks := self.constraints.checks) and RULES.get() is Rules.DOOR:
-            for name in checks.keys() - plain.keys():
-                if _models.is_field(self.signature.parameters[name].default):
-                    raise TypeError(f"{name} is missing")
-            check_fields(checks, arguments)
-        return arguments
+        if not (checks := self.constraints.checks) or RULES.get() > Rules.DOOR:
+            return convert_fields(self.converters[False][0], plain)
+        for name in checks.keys() - plain.keys():
+            if _models.is_field(self.signature.parameters[name].default):
+                raise TypeError(f"{name} is missing")
+        return check_fields(self.converters[False][0], checks, plain)
 
     def run(self, service: Service, arguments: dict[str, Any], *, is_public: bool = False) -> bytes:
         try:
@@ -147,6 +160,53 @@ class Method:
 class Query(Method):
     def __get__(self, service: Service | None, owner: type | None = None) -> Query | BoundQuery:
         return self if service is None else BoundQuery(self, service)
+
+    @functools.cached_property
+    def validators(self) -> dict[str, Converter]:
+        """Those for the arguments of a caller in the process that have constraints."""
+        try:
+            hints, checks = self.hints, self.constraints.checks
+        except (NameError, TypeError):  # A query that only the process calls may have any annotations.
+            return {}
+        return {
+            name: functools.partial(_validate, _round_trip(hints.get(name, Any)), checks.get(name))
+            for name, one in self.signature.parameters.items()
+            if one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
+            and (name in checks or has_constraints(hints.get(name)))
+        }
+
+    def prepare(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Callable[[Service], Any]:
+        """Returns the query with the arguments that a command would get."""
+        if validators := self.validators:
+            bound = self.signature.bind(*arguments, **keywords)
+            bound.apply_defaults()
+            given = {name: bound.arguments[name] for name in validators}
+            try:
+                bound.arguments.update(convert_fields(validators, given))
+            except MISMATCH as error:
+                raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
+            arguments, keywords = bound.args, bound.kwargs
+        return lambda service: service._keeper_.querying(self.function, service, *arguments, **keywords)
+
+
+def _round_trip(hint: Any) -> tuple[Converter, Converter] | None:
+    """Only decoding checks the constraints within a plain record."""
+    with contextlib.suppress(TypeError):
+        if has_constraints(hint):
+            return converter(hint, to_json=True), converter(hint, to_json=False)
+    return None
+
+
+def _validate(round_trip: tuple[Converter, Converter] | None, check: Converter | None, value: object) -> Any:
+    if round_trip:
+        write, read = round_trip
+        try:
+            plain = json.loads(dump(with_tags(write, value)))
+        except MISMATCH:  # No command could take this value, but a query may.
+            pass
+        else:
+            value = under(Rules.DOOR, read, plain)
+    return check(value) if check else value
 
 
 class Command(Method):
@@ -184,22 +244,32 @@ class Command(Method):
         return bound.arguments
 
     def encode_without(
-        self, new: Collection[str], service_name: str | None, named: dict[str, Any], has_models: bool = False
+        self,
+        new: Collection[str],
+        service_name: str | None,
+        named: dict[str, Any],
+        survey: Survey | None = None,
     ) -> bytes:
-        """Leaves out the arguments in `new` that have their defaults."""
+        """Leaves out the arguments in `new` that have their defaults. A call for the door has a survey."""
         converters = self.converters[True][0]
         for name in new:
             value, default = named[name], self.signature.parameters[name].default
             if type(value) is type(default) and value == default:
                 del named[name]
         try:
-            arguments = convert_fields(converters, named)
+            try:
+                arguments, keeps_fields = convert_fields(converters, named), False
+            except MISMATCH:
+                if not (survey and survey.validates):
+                    raise
+                arguments, keeps_fields = keeping_fields(convert_fields, converters, named), True
             plain = {self.name: arguments} if converters else self.name
             data = dump(plain if service_name is None else [service_name, plain])
         except MISMATCH as error:
             raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
-        if has_models:
-            _unset.LAST_CALL.set((data, list(_unset.find_paths(arguments))))
+        if survey and survey.validates:
+            unset = list(_unset.find_paths(arguments)) if survey.has_models else ()
+            LAST_CALL.set(OwnCall(data, unset, keeps_fields))
         return data
 
     def decode_reply(self, reply: bytes) -> Any:
@@ -303,8 +373,7 @@ class BoundCommand(_Bound[Command]):
         is_unprotected = not service._keeper_.has_shapes and service._awaits_upgrade()
         new = service._keeper_.seen_arguments.presumed_new(command) if is_unprotected else ()
         door, named = service._keeper_.door, command.bind(arguments, keywords)
-        survey = door.surveys.get(command.name)
-        data = command.encode_without(new, service.service_name, named, bool(survey and survey.has_models))
+        data = command.encode_without(new, service.service_name, named, door.surveys.get(command.name))
         door.own = data
         return data
 
@@ -317,17 +386,25 @@ class BoundCommand(_Bound[Command]):
 class BoundQuery(_Bound[Query]):
     def __call__(self, /, *arguments: object, **keywords: object) -> Any:
         if self._is_direct():
-            return self._method.function(self._service, *arguments, **keywords)
+            return self._run_here(arguments, keywords)
         return self._service.replica.read(self._look(arguments, keywords), self._timeout)
 
     async def acall(self, /, *arguments: object, **keywords: object) -> Any:
         """The same for asyncio."""
         if self._is_direct():
-            return self._method.function(self._service, *arguments, **keywords)
+            return self._run_here(arguments, keywords)
         return await self._service.replica.aread(self._look(arguments, keywords), self._timeout)
 
     def _look(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Callable[[Any], Any]:
-        return lambda service: copy.deepcopy(self._method.function(service, *arguments, **keywords))
+        query = self._method.prepare(arguments, keywords)
+        return lambda service: copy.deepcopy(query(service))
+
+    def _run_here(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Any:
+        """The function of a read or a wait is a caller too, unlike the service's own methods."""
+        service, keeper = self._service, self._service._keeper_
+        if not (keeper and keeper.is_reading) or keeper.is_querying:
+            return self._method.function(service, *arguments, **keywords)
+        return self._method.prepare(arguments, keywords)(service)
 
 
 def decode(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import datetime
 import enum
 import functools
 import typing
@@ -37,11 +38,21 @@ class Survey:
             or any(plan.validates or plan.checks for plan in plans)
             or any(isinstance(one, enum.EnumMeta) and _guesses(one) for one in parts)
         )
+        self.is_readable = len(plans) == len(list(filter(_has_fields, parts)))
+        """JSON can hold the fields of all its classes."""
+        self.has_times = any(one is datetime.datetime for one in parts)
         self.has_models = any(plan.is_model for plan in plans)
         self.needs_door = self.validates or any(plan.computed for plan in plans)
         """The shape alone does not settle what a command means."""
         has_text = any(one is kind for one in parts for kind in READERS if kind is not int)
         self.may_rewrite = self.needs_door or has_text
+
+
+def has_constraints(hint: Any) -> bool:
+    """Whether a plain record within this type has constraints, which its constructor does not check."""
+    with contextlib.suppress(TypeError):
+        return any(record_fields(kind, False, False).checks for kind in _classes_in([hint]))
+    return False
 
 
 @functools.cache

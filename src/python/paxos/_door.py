@@ -2,19 +2,39 @@
 
 The door runs all validators, and writes down what they have made of the arguments. Replicas build the
 arguments from that normal form without any validator, as they do the records of a snapshot.
+
+A command must get the arguments that the door has built. If the normal form would give others, the log
+takes the first of these that works:
+
+1. The exact form of `_exact`, from protocol level 6 on.
+2. A command that each replica validates, if that gives the same arguments again.
+3. The normal form after all, or else the caller's own bytes.
 """
 
 from __future__ import annotations
 
+import contextlib
 import enum
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from . import _unset
-from ._commands import Command, decode, refusal, split
+from . import _exact, _unset
+from ._classes import Classes
+from ._commands import LAST_CALL, Command, Method, decode, refusal, split
 from ._declarations import Survey
+from ._difference import find_difference
+from ._errors import Malformed
+from ._grammar import LOOSE_OFFSET
 from ._logging import logger
-from ._messages import MISMATCH, RULES, Rules, convert_fields, dump, parse, under
+from ._messages import MISMATCH, RULES, Rules, Unwritten, convert_fields, dump, keeping_fields, parse, under
+
+Arguments = dict[str, Any]
+
+_UNWRITABLE = (*MISMATCH, RecursionError)
+"""A constructor may tie a cycle."""
+_DECODED_MAX, _DECODED_BYTES_MAX = 512, 16 << 10
+_EXACT_MAX = (1 << 20) - 1024
+"""One value of the order must hold the exact form and its envelope."""
 
 
 class Ruling(enum.IntEnum):
@@ -24,14 +44,24 @@ class Ruling(enum.IntEnum):
     ACCEPTED = 1
     NORMALIZED = 2
     REFUSED = 3
+    COMPLETED = 4
 
 
 class Judgement(NamedTuple):
     ruling: Ruling
     result: bytes
-    """The normal form, or the reply that refuses the call."""
+    """The command for the log, or the reply that refuses the call."""
     is_validated: bool
     """Replicas that run the validators can decode the caller's own bytes."""
+    exact: bytes = b""
+    """The log prefers this to the ruling, if its level allows that."""
+
+
+class _Loss(NamedTuple):
+    """Why a call has no faithful normal form."""
+
+    cause: str
+    normal: bytes | None = None
 
 
 _ACCEPTED = Judgement(Ruling.ACCEPTED, b"", True)
@@ -39,20 +69,32 @@ _UNJUDGED = Judgement(Ruling.OPEN, b"", False)
 
 
 class Door:
-    def __init__(self, commands: Mapping[str, Command], address: str | None) -> None:
-        self._commands, self._address = commands, address
+    def __init__(self, commands: Mapping[str, Command], address: str | None, classes: Classes) -> None:
+        self._commands, self._address, self._classes = commands, address, classes
         self.surveys = {name: Survey(command) for name, command in commands.items()}
+        self.needs_door = any(survey.needs_door for survey in self.surveys.values())
+        self.shared_classes: Classes = {}
+        """Those that every release of the active version knows. An exact form can name only these."""
         self.is_trusted = False
         """The log has taken a ruling, so no replica runs release 0.5 of the library."""
+        self.takes_exact = False
+        """The log has taken an exact form."""
         self.unjudged: set[str] = set()
-        """The commands that have had no normal form."""
+        """The commands that each replica has had to validate."""
         self.only_draws = False
         """The shape alone tells which commands are valid, so the door has only defaults to draw."""
         self.own = b""
         """The last command that a method has encoded. It has all its fields."""
+        self.fallbacks: dict[str, tuple[bytes, str]] = {}
+        """What the log takes for a command below level 6, and the warning that is due if it does."""
+        self._decoded: dict[bytes, tuple[Method, Arguments]] = {}
+        """Recent normal forms. The door has decoded them to compare them, so its replica need not."""
+        self._warned: set[str] = set()
 
     def judge(self, data: bytes) -> Judgement:
-        if self.only_draws and data == self.own:
+        if self.only_draws and (
+            data == self.own or not (self.needs_door or LOOSE_OFFSET.search(data.decode("latin-1")))
+        ):
             return _UNJUDGED
         try:
             name, plain = split(parse(data), self._address)
@@ -60,47 +102,143 @@ class Door:
             return _UNJUDGED  # A caller may also submit values for other services and for learners.
         if name not in self._commands:
             return _UNJUDGED
-        if self.surveys[name].has_models and (call := _unset.LAST_CALL.get())[0] == data:
-            _unset.mark(plain, call[1])
-        outer = RULES.set(Rules.DOOR)
+        survey, read, call = self.surveys[name], self._commands[name].decode_arguments, LAST_CALL.get()
+        call = call if call and call.data == data else None
+        if call and call.unset:
+            _unset.mark(plain, call.unset)
+        outer = RULES.set(Rules.DOOR if call or not survey.is_readable else Rules.POST)
         try:
-            arguments = self._commands[name].decode_arguments(plain)
-        except MISMATCH as error:
-            return Judgement(Ruling.REFUSED, refusal("command", error), False)
+            try:
+                arguments = keeping_fields(read, plain) if call and call.keeps_fields else read(plain)
+            except MISMATCH as error:
+                return Judgement(Ruling.REFUSED, refusal("command", error), False)
+            if not survey.may_rewrite:
+                return _ACCEPTED
+            RULES.set(Rules.JUDGED)
+            return self._normalize(name, arguments, data, call is not None)
         finally:
             RULES.reset(outer)
-        return self._normalize(name, arguments, data) if self.surveys[name].may_rewrite else _ACCEPTED
 
-    def _normalize(self, name: str, arguments: dict[str, Any], data: bytes) -> Judgement:
+    def decode_judged(self, data: bytes) -> tuple[Method, Arguments]:
+        """Reads a command of the log that any door has judged."""
+        if self._decoded and (decoded := self._decoded.pop(data, None)):
+            return decoded
+        if _exact.MARK not in data:
+            return decode("command", self._commands, data, self._address)
+        whole = parse(data)
+        body = whole if self._address is None else whole[1]
+        if (stored := body.pop(_exact.KEY, None)) is None:
+            return decode("command", self._commands, data, self._address)
+        self.takes_exact = True
+        self.fallbacks.clear()
+        name, plain = split(whole, self._address)
+        if name not in self._commands:
+            raise ValueError(f"there is no command {name[:40]!r}")
+        command, exact = self._commands[name], _exact.read(stored, self._classes, plain)
+        others = {key: one for key, one in plain.items() if key not in exact}
+        return command, {**convert_fields(command.converters[False][0], others), **exact}
+
+    def note_applied(self, name: str, data: bytes) -> None:
+        """The door does not know the protocol level, so it warns once it sees its fallback in the log."""
+        fallback, warning = self.fallbacks.get(name, (None, ""))
+        if data == fallback:
+            self._warn(name, warning)
+
+    def _normalize(self, name: str, arguments: Arguments, data: bytes, is_own: bool) -> Judgement:
+        command, survey = self._commands[name], self.surveys[name]
         try:
-            normal = under(Rules.JUDGED, self._write, name, arguments)
-            if normal == data and not self.surveys[name].has_members:
+            normal = dump(self._whole(name, convert_fields(command.converters[True][0], arguments)))
+            if normal == data and not survey.validates:
                 return _ACCEPTED
-            under(Rules.JUDGED, decode, "command", self._commands, normal, self._address)
-        except MISMATCH as error:
-            if name not in self.unjudged:
-                self.unjudged.add(name)
-                logger.warning(
-                    "%s(): every replica must run the validators of this command, so keep them deterministic "
-                    "and never change them. The log cannot hold their result: %s",
-                    name,
-                    error,
-                )
-            return Judgement(Ruling.OPEN, b"", self._is_plain(data))
+            _, arrived = decode("command", self._commands, normal, self._address)
+        except _UNWRITABLE as error:
+            return self._find_way(name, arguments, data, _Loss(str(error)))
+        if change := _find_change(arguments, arrived):
+            return self._find_way(name, arguments, data, _Loss(change, normal))
+        if len(normal) <= _DECODED_BYTES_MAX:
+            if len(self._decoded) >= _DECODED_MAX:
+                self._decoded.clear()
+            self._decoded[normal] = command, arrived
+        if is_own and normal == data and not survey.has_members:
+            return _ACCEPTED
         return Judgement(Ruling.NORMALIZED, normal, not self.is_trusted and self._is_plain(data))
 
-    def _write(self, name: str, arguments: dict[str, Any]) -> bytes:
-        converters = self._commands[name].converters[True][0]
-        plain: Any = {name: convert_fields(converters, arguments)} if converters else name
-        if self.surveys[name].has_models and (paths := list(_unset.find_paths(plain[name]))):
-            plain[_unset.KEY] = paths
-        return dump(plain if self._address is None else [self._address, plain])
+    def _find_way(self, name: str, arguments: Arguments, data: bytes, loss: _Loss) -> Judgement:
+        try:
+            exact, remedy = self._write_exact(name, arguments), "Run `paxos upgrade` to end this"
+        except MISMATCH as error:
+            reason = str(error).partition(", or name the attribute")[0]  # No argument is `transient`.
+            exact, remedy = b"", f"The format of snapshots cannot carry it either: {reason}"
+        if exact and self.takes_exact:
+            return _UNJUDGED._replace(exact=exact)
 
-    def _is_plain(self, data: bytes) -> bool:
-        """Whether a replica can decode the bytes without a ruling, whichever shape is recorded by then."""
+        effect = "every replica must run the validators, so keep them deterministic and never change them"
+        if self._is_plain(data, arguments):
+            judgement = Judgement(Ruling.OPEN, b"", True)
+        elif completed := self._complete(name, arguments):
+            judgement = Judgement(Ruling.COMPLETED, completed, self._is_plain(data))
+        elif loss.normal:
+            judgement = Judgement(Ruling.NORMALIZED, loss.normal, self._is_plain(data))
+            effect = "the command gets other arguments than its validators have made"
+        else:
+            judgement = Judgement(Ruling.OPEN, b"", self._is_plain(data))
+        warning = f"{name}(): {effect}. With the annotated types, {loss.cause}. {remedy}"
+        if not exact:
+            self._warn(name, warning)
+            if judgement.ruling in (Ruling.OPEN, Ruling.COMPLETED):
+                self.unjudged.add(name)
+        elif name not in self._warned:
+            self.fallbacks[name] = judgement.result or data, warning
+        return judgement._replace(exact=exact)
+
+    def _warn(self, name: str, warning: str) -> None:
+        self.fallbacks.pop(name, None)
+        if name not in self._warned:
+            self._warned.add(name)
+            logger.warning("%s", warning)
+
+    def _whole(self, name: str, plain: Arguments, stored: _exact.Stored | None = None) -> Any:
+        body: Any = {name: plain} if self._commands[name].signature.parameters else name
+        if stored:
+            body = {name: _exact.outline(plain), _exact.KEY: stored}
+        elif self.surveys[name].has_models and (paths := list(_unset.find_paths(plain))):
+            body[_unset.KEY] = paths
+        return body if self._address is None else [self._address, body]
+
+    def _write_exact(self, name: str, arguments: Arguments) -> bytes:
+        stored = _exact.write(arguments, self.shared_classes)
+        plain = {key: Unwritten(key) for key in arguments}
+        for key, one in arguments.items():
+            with contextlib.suppress(*_UNWRITABLE):
+                plain[key] = self._commands[name].converters[True][0][key](one)
+        if len(exact := dump(self._whole(name, plain, stored))) > _EXACT_MAX:
+            raise ValueError("they would take more than 1 MiB")
+        parse(exact)  # Every replica would stop at a command that it cannot read.
+        _exact.read(stored, self.shared_classes, plain)
+        return exact
+
+    def _complete(self, name: str, arguments: Arguments) -> bytes | None:
+        """Returns what a caller in the process would send, if validating that gives the same arguments."""
+        try:
+            data = under(Rules.OWN, self._commands[name].encode_without, (), self._address, arguments)
+        except (Malformed, RecursionError):
+            return None
+        return data if self._is_plain(data, arguments) else None
+
+    def _is_plain(self, data: bytes, expected: Arguments | None = None) -> bool:
+        """Whether a replica decodes the bytes without a ruling, whichever shape is recorded by then."""
         try:
             for rules in Rules.PLAIN, Rules.FORMER:
-                under(rules, decode, "command", self._commands, data, self._address)
+                _, arrived = under(rules, decode, "command", self._commands, data, self._address)
+                if expected is not None and _find_change(expected, arrived):
+                    return False
         except MISMATCH:
             return False
         return True
+
+
+def _find_change(built: Arguments, arrived: Arguments) -> str | None:
+    for name, one in built.items():
+        if difference := find_difference(one, arrived[name]):
+            return name + difference
+    return None

@@ -89,6 +89,13 @@ READERS: dict[type, Callable[[str], Any]] = {
     datetime.date: read_date,
 }
 
+LOOSE_OFFSET = re.compile(r" (?=[+-]\d|[Zz]\b)(?<=\d )", re.ASCII)
+"""A space before the offset. Only the door takes it, because replicas of release 0.6 refuse it."""
+DOOR_READERS: dict[type, Callable[[str], Any]] = {
+    **READERS,
+    datetime.datetime: lambda text: read_datetime(LOOSE_OFFSET.sub("", text) if " " in text else text),
+}
+
 
 def _date(parts: re.Match[str]) -> datetime.date:
     if parts["week"]:

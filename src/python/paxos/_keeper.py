@@ -8,7 +8,7 @@ import dataclasses
 import hashlib
 import json
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, BinaryIO
+from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
 from . import _native, _state, _state_shape
 from ._door import Door
@@ -20,6 +20,8 @@ from ._release import Release
 if TYPE_CHECKING:
     from ._service import Service
 
+T = TypeVar("T")
+
 DELETED = "$deleted"
 """A snapshot lists under this name the initial attributes that the service has deleted."""
 
@@ -27,7 +29,7 @@ DELETED = "$deleted"
 class Keeper:
     def __init__(self, service: Service, release: Release, door: Door) -> None:
         self.release, self.door = release, door
-        self.shape = release.shape(any(survey.needs_door for survey in door.surveys.values()))
+        self.shape = release.shape(door.needs_door or any(one.has_times for one in door.surveys.values()))
         has_one_version = (
             len(set(service.service_versions or (1,))) == 1
         )  # Otherwise the shape may be unknown.
@@ -35,7 +37,7 @@ class Keeper:
         door.only_draws = has_one_version and release.is_exact and not validates
         self.rules = Rules.LEGACY
         """Those for a command without a ruling. They follow from the recorded shape."""
-        self.is_reading = False
+        self.is_reading = self.is_querying = False
         self.emitter: _native.Emitter | None = None
         """None if the service keeps its state in a database, which has no place for events."""
         self.has_shapes = False
@@ -51,6 +53,15 @@ class Keeper:
         initial = {} if "snapshot" in release.overridden else self.attributes(service)
         self._initial, self._initial_prints = _state.write(initial, self._whole), self.fingerprints(initial)
         self._note_defaultdicts(initial.values())
+        self._share_classes()
+
+    def querying(self, function: Callable[..., T], /, *arguments: Any, **keywords: Any) -> T:
+        """Runs a query, so that the queries which it calls do not validate their arguments again."""
+        outer, self.is_querying = self.is_querying, True
+        try:
+            return function(*arguments, **keywords)
+        finally:
+            self.is_querying = outer
 
     def attributes(self, service: Service) -> dict[str, Any]:
         return {name: one for name, one in vars(service).items() if name not in self.release.others}
@@ -69,6 +80,7 @@ class Keeper:
             _state_shape.check(recorded, self.release.state, self.release.mentioned)
         self.rules = Rules.PLAIN if "grammar" in parts else Rules.FORMER if has_shapes else Rules.LEGACY
         self.has_shapes, self._recorded = has_shapes, recorded
+        self._share_classes()
 
     def digest_scheme(self, service: Service) -> int:
         """Without a recorded shape, two releases cannot know what they have in common."""
@@ -132,6 +144,15 @@ class Keeper:
             with contextlib.suppress(TypeError):  # The next save reports it.
                 _state.capture({name: value}, forms)
         self._note_defaultdicts(forms.defaultdicts)
+
+    def _share_classes(self) -> None:
+        """A class is safe to name if the recorded shape has it, or if a deploy judges its place."""
+        release, recorded = self.release, self._recorded
+        self.door.shared_classes = {
+            kind.__name__: kind
+            for kind in (release.used if release.describes_state else ())
+            if recorded is None or kind.__name__ in recorded or kind.__name__ in release.argument_classes
+        }
 
     def _note_defaultdicts(self, values: Iterable[object]) -> None:
         found = {id(one): one for one in values if type(one) is collections.defaultdict}

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from ._messages import TEXTS
+from ._models import has_zone_rules
 
 
 class Body(enum.IntEnum):
@@ -66,7 +67,3 @@ VALUES: dict[type, Codec] = {
 """Each has the name of its type as its tag."""
 
 ZONED = Codec(Body.ITEMS, _split_zoned, _join_zoned)
-
-
-def has_zone_rules(value: datetime.datetime | datetime.time) -> bool:
-    return value.tzinfo is not None and type(value.tzinfo) is not datetime.timezone

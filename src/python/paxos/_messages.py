@@ -21,10 +21,10 @@ import math
 import re
 import typing
 import uuid
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NoReturn, TypeVar
 
-from . import _grammar, _models, _unset
+from . import _grammar, _models, _posts, _unset
 from ._annotations import declared_hints, is_union, outer_metadata, parts_of, unwrap
 from ._classes import (
     Makers,
@@ -39,13 +39,16 @@ from ._classes import (
     resolve_hints,
     spelled_defaults,
 )
-from ._constraints import Constraints
+from ._constraints import Check, Constraints
+from ._difference import find_difference
 
 Converter = Callable[[Any], Any]
 T = TypeVar("T")
 
 DEPTH_MAX = 100
 """A fixed limit, because how deep Python can recurse differs between replicas."""
+_DIGITS_MAX = 600
+"""Python's own limit can be set as low as 640."""
 
 
 def _write_datetime(value: datetime.datetime) -> str:
@@ -75,30 +78,49 @@ MISMATCH = (ValueError, TypeError, ArithmeticError, AssertionError)
 class Rules(enum.IntEnum):
     """What is being converted. From PLAIN on it is a command without a ruling, for ever older peers."""
 
-    DOOR = 0
-    """A call or a query from outside. All declarations count, and missing defaults are drawn."""
-    JUDGED = 1
+    POST = 0
+    """The JSON of a call or a query from outside. Pydantic reads its own types, and the rest is as below."""
+    DOOR = 1
+    """A call from this process. All declarations count, and missing defaults are drawn."""
+    JUDGED = 2
     """The normal form that the door writes. Reading it runs no validator."""
-    PUBLIC = 2
+    PUBLIC = 3
     """A result for HTTP, which lacks the excluded fields."""
-    OWN = 3
+    OWN = 4
     """The arguments of a caller in this process, or a reply."""
-    PLAIN = 4
+    PLAIN = 5
     """Each replica runs the validators of records."""
-    FORMER = 5
+    FORMER = 6
     """Release 0.5 may decode it too, or has done so. The parsers of Python read its strings."""
-    LEGACY = 6
+    LEGACY = 7
     """The same holds for release 0.4."""
+
+
+@dataclasses.dataclass
+class Unwritten:
+    """Stands in a normal form for a value that its annotation does not describe. dump() refuses it."""
+
+    path: str
+    is_in_shape: bool = True
+
+
+def _refuse_to_dump(value: object) -> NoReturn:
+    if isinstance(value, Unwritten):
+        raise TypeError(f"{value.path} would be lost")
+    raise TypeError(f"this {type(value).__name__} is no plain JSON")
 
 
 RULES = contextvars.ContextVar("rules", default=Rules.OWN)
 
 _WRITES_TAGS = contextvars.ContextVar("writes tags", default=False)
+_KEEPS_FIELDS = contextvars.ContextVar("keeps fields", default=False)
 _STRING = re.compile(r'"[^"\\]*(?:\\.?[^"\\]*)*(?:"|\Z)', re.DOTALL)
 # What each JSON object within the outermost union has become as each record, or why it has not.
 _TRIED: contextvars.ContextVar[dict[tuple[type, int], tuple[object, Any]]] = contextvars.ContextVar("tried")
 
-to_text = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
+to_text = json.JSONEncoder(
+    ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_refuse_to_dump
+).encode
 
 
 def under(rules: Rules, function: Callable[..., T], *arguments: Any) -> T:
@@ -120,7 +142,7 @@ def parse(data: bytes) -> Any:
         steps = (1 if mark in "[{" else -1 for mark in re.findall(r"[][{}]", _STRING.sub("", text)))
         if max(itertools.accumulate(steps), default=0) > DEPTH_MAX:
             raise ValueError(f"it is nested more than {DEPTH_MAX} levels deep")
-    return _decode(text)
+    return (_decode if len(text) > _DIGITS_MAX else _decode_short)(text)
 
 
 def converter(hint: Any, *, to_json: bool, is_reply: bool = False) -> Converter:
@@ -129,7 +151,8 @@ def converter(hint: Any, *, to_json: bool, is_reply: bool = False) -> Converter:
     hint = unwrap(hint)
     if tags and not to_json:
         read = converter(hint, to_json=False, is_reply=is_reply)
-        return functools.partial(_read_tagged, hint, tags[0], read)
+        members = [converter(one, to_json=False, is_reply=is_reply) for one in typing.get_args(hint)]
+        return functools.partial(_read_tagged, hint, tags[0], read, members)
     origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
     inner = functools.partial(converter, to_json=to_json, is_reply=is_reply)
     if hint is Any or hint is object:
@@ -137,7 +160,7 @@ def converter(hint: Any, *, to_json: bool, is_reply: bool = False) -> Converter:
     if hint is None:  # as in tuple[int, None]
         return inner(type(None))
     if hint in (type(None), bool, int, str):
-        return functools.partial(_expect, hint)
+        return lambda value: value if type(value) is hint else _expect(hint, value)
     if hint is float:
         return _write_float if to_json else _read_float
     if origin is typing.Literal:
@@ -186,7 +209,7 @@ def converter(hint: Any, *, to_json: bool, is_reply: bool = False) -> Converter:
     raise TypeError(f"JSON cannot hold {hint}; use a dataclass, or a type from docs/reference/libraries.md")
 
 
-def convert_fields(converters: dict[str, Converter], fields: dict[str, Any]) -> dict[str, Any]:
+def convert_fields(converters: Mapping[str, Converter], fields: dict[str, Any]) -> dict[str, Any]:
     converted = {}
     for name, value in fields.items():
         if name not in converters:
@@ -198,9 +221,20 @@ def convert_fields(converters: dict[str, Converter], fields: dict[str, Any]) -> 
     return converted
 
 
-def check_fields(checks: dict[str, Converter], fields: dict[str, Any]) -> None:
-    """Puts in the place of each value what its constraints make of it."""
-    fields.update(convert_fields(checks, {name: fields[name] for name in checks if name in fields}))
+def check_fields(
+    converters: dict[str, Converter], checks: dict[str, Check], fields: dict[str, Any]
+) -> dict[str, Any]:
+    """Converts the fields at the door, and returns what their constraints make of them."""
+    if RULES.get() is Rules.POST:
+        readers = converters.copy()
+        for name, check in checks.items():
+            readers[name] = functools.partial(
+                check.read, functools.partial(under, Rules.DOOR, converters[name])
+            )
+        return convert_fields(readers, fields)
+    values = convert_fields(converters, fields)
+    values.update(convert_fields(checks, {name: values[name] for name in checks if name in values}))
+    return values
 
 
 def _refuse(expected: object, value: object) -> NoReturn:
@@ -237,14 +271,15 @@ def _date(value: object) -> Any:
 
 def _datetime(value: object) -> str:
     time = _expect(datetime.datetime, value)
-    if RULES.get() is Rules.JUDGED and type(time.tzinfo) not in (type(None), datetime.timezone):
+    if RULES.get() is Rules.JUDGED and _models.has_zone_rules(time):
         raise TypeError("a datetime would lose its time zone; convert it to UTC")
     return _write_datetime(time)
 
 
 def _text_reader(kind: type, former: Converter) -> Converter:
-    read = _grammar.READERS[kind]
-    return lambda value: (read if RULES.get() < Rules.FORMER else former)(_expect(str, value))
+    at_door, fixed = _grammar.DOOR_READERS[kind], _grammar.READERS[kind]
+    readers = [at_door if one <= Rules.DOOR else fixed if one < Rules.FORMER else former for one in Rules]
+    return lambda value: readers[RULES.get()](_expect(str, value))
 
 
 def _write_literal(values: tuple[Any, ...], value: object) -> Any:
@@ -318,17 +353,26 @@ def _first_that_fits(hint: object, converters: list[Converter], value: object) -
                 errors.append(error)
     finally:
         _TRIED.reset(outer)
-    if RULES.get() is Rules.DOOR and isinstance(value, dict):  # The caller should see what a validator said.
+    if RULES.get() <= Rules.DOOR and isinstance(value, dict):  # The caller should see what a validator said.
         raise TypeError(f"it fits no member of {hint}: " + "; ".join(str(error)[:300] for error in errors))
     _refuse(hint, value)
 
 
-def _read_tagged(union: object, tag: str, read: Converter, value: object) -> Any:
+def _read_tagged(union: object, tag: str, read: Converter, members: list[Converter], value: object) -> Any:
     """Without its tag, an object would become the first member whose tag has a default."""
-    if RULES.get() is Rules.DOOR and isinstance(value, dict) and tag not in (*value, *_unset.names_in(value)):
-        members = filter(_models.is_validated, parts_of(union))
-        if not any(_models.aliases(member).get(key) == tag for member in members for key in value):
-            raise TypeError(f"{tag} is missing, which tells the members of the union apart")
+    if RULES.get() <= Rules.DOOR and isinstance(value, dict) and tag not in (*value, *_unset.names_in(value)):
+        classes = filter(_models.is_validated, parts_of(union))
+        if not any(_models.aliases(kind).get(key) == tag for kind in classes for key in value):
+            fits, outer = [], _TRIED.set(_TRIED.get({}))
+            try:
+                for member in members:
+                    with contextlib.suppress(*MISMATCH):
+                        fits.append(member(value))
+            finally:
+                _TRIED.reset(outer)
+            if len(fits) != 1:
+                raise TypeError(f"{tag} is missing, which tells the members of the union apart")
+            return fits[0]
     return read(value)
 
 
@@ -339,6 +383,16 @@ def with_tags(function: Callable[..., T], *arguments: Any) -> T:
         return function(*arguments)
     finally:
         _WRITES_TAGS.reset(outer)
+
+
+def keeping_fields(function: Callable[..., T], *arguments: Any) -> T:
+    """Lets the function pass a dataclass whose constructor changes its fields again and again. The door then
+    puts back the fields that the caller has sent."""
+    outer = _KEEPS_FIELDS.set(True)
+    try:
+        return function(*arguments)
+    finally:
+        _KEEPS_FIELDS.reset(outer)
 
 
 def _write_union(hint: object, writers: list[Converter], readers: list[Converter], value: object) -> Any:
@@ -371,7 +425,7 @@ class RecordFields:
     construct: Callable[[dict[str, Any]], Any]
     required: frozenset[str]
     """The constructor would not notice that one of these is missing."""
-    checks: dict[str, Converter]
+    checks: dict[str, Check]
     unenforced: dict[str, str]
     """See Constraints."""
     makers: Makers = dataclasses.field(default_factory=dict)
@@ -391,6 +445,8 @@ class RecordFields:
     validates: bool = False
     """The same, but also for Pydantic's dataclasses and others that release 0.5 has recorded as plain."""
     is_model: bool = False
+    reader: _posts.Reader | None = None
+    """Only Pydantic's classes have one."""
 
 
 def _write_typed_dict(kind: type, is_reply: bool, value: Any) -> Any:
@@ -433,7 +489,7 @@ def _write_record(kind: Any, is_reply: bool, value: object, omitted: Sequence[st
             f"this {type(value).__name__} would arrive as {kind.__name__}; annotate its own class"
         )
     if (rules := RULES.get()) is Rules.JUDGED:
-        return {name: one for name, one in _write_normal(kind, fields, value).items() if name not in omitted}
+        return _write_normal(kind, fields, value, omitted)
     skipped = (*fields.derived, *omitted)
     given = {name: getattr(value, name) for name in fields.converters if name not in skipped}
     plain = convert_fields(fields.converters, given)
@@ -461,8 +517,12 @@ def _write_record(kind: Any, is_reply: bool, value: object, omitted: Sequence[st
             plain.pop(name, None)
         arrived = _read_record(kind, is_reply, json.loads(to_text(plain)))
     for name in filter(plain.__contains__, given):
-        if fields.converters[name](getattr(arrived, name)) != plain[name]:
-            raise TypeError(f"{name}: the constructor of {kind.__name__} would change it again on arrival")
+        again = fields.converters[name](getattr(arrived, name))
+        if again != plain[name] and (fields.runs_code or not _KEEPS_FIELDS.get()):
+            raise TypeError(
+                f"{name}: the constructor of {kind.__name__} would change it again on arrival, "
+                f"from {plain[name]!r:.60} to {again!r:.60}"
+            )
     for name in dict.fromkeys((*fields.derived, *others)):
         if not hasattr(value, name) or name == "__orig_class__":
             continue
@@ -477,25 +537,27 @@ def _write_record(kind: Any, is_reply: bool, value: object, omitted: Sequence[st
     return plain
 
 
-def _write_normal(kind: type, fields: RecordFields, value: object) -> dict[str, Any]:
+def _write_normal(kind: type, fields: RecordFields, value: object, omitted: Sequence[str]) -> dict[str, Any]:
     """Writes all that the constructor has made, because the replicas do not call it."""
     plain = {}
-    for name in dict.fromkeys((*fields.makers, *getattr(value, "__dict__", ()))):
+    for name in {**fields.makers, **getattr(value, "__dict__", {})}:
+        if name in omitted:
+            continue
         one = getattr(value, name, dataclasses.MISSING)
         try:
-            if name not in fields.converters:
-                raise TypeError("it is no field with a type that JSON can hold")
             plain[name] = fields.converters[name](one)
-        except MISMATCH as error:
+        except (*MISMATCH, KeyError):
             is_default = one is None and fields.fixed.get(name, 0) is None  # as in `limit: int = None`
             is_cached = isinstance(getattr(kind, name, None), functools.cached_property)
             is_made = not fields.validates and (name in fields.derived or name not in fields.makers)
             if name in fields.computed or not (is_default or is_cached or is_made):
-                raise TypeError(f"{kind.__name__}.{name}: {error}") from None
+                plain[name] = Unwritten(f"{kind.__name__}.{name}", name in fields.converters)
     return plain
 
 
 def _record(kind: type, is_reply: bool, value: object) -> Any:
+    if type(value) is dict and _TRIED.get(None) is None:
+        return _read_record(kind, is_reply, value)
     # Otherwise each level of nested unions would double the time.
     tried, key = _TRIED.get({}), (kind, id(value))
     if key not in tried:
@@ -513,26 +575,46 @@ def _record(kind: type, is_reply: bool, value: object) -> Any:
 
 def _read_record(kind: type, is_reply: bool, value: object) -> Any:
     fields, rules = record_fields(kind, False, is_reply), RULES.get()
-    values = _read_at_door(fields, value) if rules is Rules.DOOR else _convert_complete(fields, value)
+    if rules is Rules.POST and fields.reader:
+        return fields.reader.read(value, functools.partial(under, Rules.DOOR, _read_record, kind, is_reply))
+    values = _read_at_door(fields, value) if rules <= Rules.DOOR else _convert_complete(fields, value)
     for name in fields.computed:
         if not (name in values or is_reply or _may_draw(fields, name, rules)):
             raise TypeError(f"{name} is missing, and each replica would make another default for it")
     # A release whose class has gained a derived field gets commands without it, and needs the constructor.
     if rules is Rules.JUDGED and fields.validates and all(name in values for name in fields.derived):
         return _assemble(kind, fields, values)
+    if not (fields.derived or fields.validates):
+        return _construct(kind, fields, values)
     derived = {name: values.pop(name) for name in fields.derived if name in values}
     if derived and rules is Rules.LEGACY:
         raise TypeError(f"{min(derived)} has init=False, so it needs protocol level 4; run `paxos upgrade`")
     if (is_reply or rules is Rules.JUDGED) and fields.validates and not issubclass(kind, tuple):
         derived.update(copy.deepcopy(values))  # The sender's constructor has made its changes already.
+    elif fields.validates and not fields.runs_code and _KEEPS_FIELDS.get():
+        derived.update(_unsettled(kind, fields, values))
     record = _construct(kind, fields, values)
     for name, one in derived.items():
         object.__setattr__(record, name, one)
     return record
 
 
+def _unsettled(kind: type, fields: RecordFields, sent: dict[str, Any]) -> dict[str, Any]:
+    """Returns the fields that each run of the constructor changes, unlike those that it only tidies."""
+    once = _construct(kind, fields, copy.deepcopy(sent))
+    made = {name: getattr(once, name) for name in sent}
+    try:
+        twice = _construct(kind, fields, copy.deepcopy(made))
+    except MISMATCH:
+        return copy.deepcopy(sent)
+    changed = (name for name in sent if find_difference(made[name], getattr(twice, name)))
+    return copy.deepcopy({name: sent[name] for name in changed})
+
+
 def _may_draw(fields: RecordFields, name: str, rules: Rules) -> bool:
-    return rules in (Rules.DOOR, Rules.LEGACY) or (rules is Rules.FORMER and name in fields.formerly_drawn)
+    if rules is Rules.FORMER:
+        return name in fields.formerly_drawn
+    return rules <= Rules.DOOR or rules is Rules.LEGACY
 
 
 def _read_at_door(fields: RecordFields, value: object) -> dict[str, Any]:
@@ -540,9 +622,11 @@ def _read_at_door(fields: RecordFields, value: object) -> dict[str, Any]:
         value = _resolve_aliases(fields, _expect(dict, value))
     if fields.is_model:  # Pydantic can compute a default from the other fields.
         return convert_fields(fields.converters, _expect(dict, value))
-    values = _convert_complete(fields, value)
-    if fields.checks:
-        check_fields(fields.checks, values)
+    if not fields.checks:
+        return _convert_complete(fields, value)
+    values = check_fields(fields.converters, fields.checks, _expect(dict, value))
+    if missing := fields.required - values.keys():
+        raise TypeError(f"{min(missing)} is missing")
     return values
 
 
@@ -561,8 +645,8 @@ def _resolve_aliases(fields: RecordFields, value: dict[str, Any]) -> dict[str, A
 def _construct(kind: type, fields: RecordFields, values: dict[str, Any]) -> Any:
     try:
         return fields.construct(values)
-    except (*MISMATCH, MemoryError, RecursionError, OSError):
-        raise  # The last three depend on the host, so other replicas may have taken the value.
+    except (*MISMATCH, *_models.HOST_ERRORS):
+        raise  # After an error of the host, other replicas may have taken the value.
     except Exception as error:
         raise ValueError(f"{kind.__name__} raised {type(error).__name__}: {error}") from None
 
@@ -630,6 +714,7 @@ def record_fields(kind: Any, to_json: bool, is_reply: bool) -> RecordFields:
         runs_code=has_code or is_model,
         validates=has_code or is_validated or intercepts_fields(kind),
         is_model=is_model,
+        reader=_posts.Reader(kind, kind.__pydantic_validator__) if is_validated else None,
     )
 
 
@@ -667,9 +752,10 @@ def _mapping(convert_key: Converter, convert: Converter, value: object) -> dict[
 
 
 def _integer(text: str) -> int:
-    if len(text) > 600:  # Python's own limit can be set as low as 640
-        raise ValueError("a number has more than 600 digits")
+    if len(text) > _DIGITS_MAX:
+        raise ValueError(f"a number has more than {_DIGITS_MAX} digits")
     return int(text)
 
 
 _decode = json.JSONDecoder(parse_float=_finite, parse_constant=_finite, parse_int=_integer).decode
+_decode_short = json.JSONDecoder(parse_float=_finite, parse_constant=_finite).decode

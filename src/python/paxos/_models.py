@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import dataclasses
+import datetime
 import sys
 import typing
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from ._annotations import is_union, metadata_of, parts_of
@@ -13,6 +14,10 @@ from ._annotations import is_union, metadata_of, parts_of
 FIELDS_SET = "__pydantic_fields_set__"
 """The attribute that `exclude_unset` looks at."""
 SCHEMA_HOOK = "__get_pydantic_core_schema__"
+HOST_ERRORS = (MemoryError, RecursionError, OSError)
+"""These depend on the host, so they say nothing about a value."""
+WHOLE = ""
+"""Stands for a whole record in parsed_fields()."""
 
 
 def is_model(kind: type) -> bool:
@@ -28,6 +33,40 @@ def is_validated(kind: Any) -> bool:
 def is_field(value: object) -> bool:
     """Whether `Field()` has returned this."""
     return isinstance(value, getattr(sys.modules.get("pydantic.fields"), "FieldInfo", ()))
+
+
+def is_parser(metadata: object) -> bool:
+    """Whether this validator gets a value before Pydantic has converted it."""
+    return _is_any(metadata, "functional_validators", "BeforeValidator", "WrapValidator", "PlainValidator")
+
+
+def is_decoder(metadata: object) -> bool:
+    """Whether this says how the input spells a value, as in Base64Bytes."""
+    return _is_any(metadata, "types", "EncodedBytes", "EncodedStr", "Json")
+
+
+def parsed_fields(kind: Any) -> set[str]:
+    """Returns the fields whose raw input a method of the class gets. "*" stands for each field."""
+    if not is_validated(kind):
+        return set()
+    decorators = kind.__pydantic_decorators__
+    of_fields = [*decorators.field_validators.values(), *decorators.validators.values()]
+    of_whole = [*decorators.model_validators.values(), *decorators.root_validators.values()]
+    names = {name for one in of_fields if one.info.mode != "after" for name in one.info.fields}
+    if getattr(kind, "__pydantic_custom_init__", False) or any(one.info.mode != "after" for one in of_whole):
+        names.add(WHOLE)
+    return names
+
+
+def config(kind: object) -> Mapping[str, Any]:
+    return getattr(kind, "model_config" if _derives_from_model(kind) else "__pydantic_config__", None) or {}
+
+
+def has_zone_rules(value: datetime.datetime | datetime.time) -> bool:
+    """Pydantic has a class of its own for a fixed offset."""
+    if type(value.tzinfo) in (type(None), datetime.timezone):
+        return False
+    return type(value.tzinfo) is not getattr(sys.modules.get("pydantic_core"), "TzInfo", None)
 
 
 def discriminator(metadata: Any) -> Any:
@@ -79,28 +118,16 @@ def model_fields(kind: Any) -> dict[str, Any]:
 def aliases(kind: Any) -> dict[str, str]:
     """Returns the name of the field for each alias that a caller may use."""
     fields = model_fields(kind).items()
-    return {alias: name for name, field in fields for alias in _aliases_of(field) if isinstance(alias, str)}
+    return {alias: name for name, field in fields for alias in aliases_of(field) if isinstance(alias, str)}
 
 
 def find_argument_gaps(kind: Any) -> Iterator[str]:
     """Describes the declarations of a class that the door cannot follow."""
     fields_by_alias = aliases(kind)
-    for name, field in model_fields(kind).items():
+    for name in model_fields(kind):
         path = f"{kind.__name__}.{name}"
         if (other := fields_by_alias.get(name, name)) != name:
             yield f"{path}: this is also the alias of `{other}`, but counts as that only beside another alias"
-        if any(hasattr(alias, "path") for alias in _aliases_of(field)):
-            yield f"{path}: AliasPath has no effect, so callers must use the name of the field"
-        if gap := find_metadata_gap([field, *field.metadata, *metadata_of(field.annotation)]):
-            yield f"{path}: {gap}"
-
-
-def find_metadata_gap(metadata: list[Any]) -> str | None:
-    if any(isinstance(one, getattr(sys.modules.get("pydantic.types"), "Json", ())) for one in metadata):
-        return "Json[...] refuses every call; declare the inner type, or a str"
-    if any(callable(discriminator(one)) for one in metadata):
-        return "a function cannot choose the member of a union, so the first that fits counts; use a Literal"
-    return None
 
 
 def find_gaps(kind: Any) -> Iterator[str]:
@@ -117,9 +144,9 @@ def find_gaps(kind: Any) -> Iterator[str]:
         yield f"results and events lack the computed fields of {name}"
     if any(field.serialization_alias not in (None, key) for key, field in fields.items()):
         yield f"results and events use the names of the fields of {name}, and not their aliases"
-    config = getattr(kind, "model_config", None) or getattr(kind, "__pydantic_config__", {})
-    has_bytes = any(part is bytes for field in fields.values() for part in parts_of(field.annotation))
-    if has_bytes and config.get("ser_json_bytes") != "base64":
+    plain = (field for field in fields.values() if not any(map(is_decoder, field.metadata)))
+    has_bytes = any(part is bytes for field in plain for part in parts_of(field.annotation))
+    if has_bytes and config(kind).get("ser_json_bytes") != "base64":
         yield f'callers must send the bytes in {name} as base64, so give it ser_json_bytes="base64"'
 
 
@@ -127,23 +154,23 @@ def constructor(kind: Any) -> Callable[[dict[str, Any]], Any]:
     """Returns the function that validates the fields of a class. It takes their names, and no aliases."""
     if not any(field.validation_alias for field in model_fields(kind).values()):
         return kind.model_validate if is_model(kind) else lambda fields: kind(**fields)
+    version = sys.modules["pydantic.version"].VERSION
+    if tuple(map(int, version.split(".")[:2])) < (2, 11):
+
+        def refuse(fields: dict[str, Any]) -> Any:
+            raise TypeError(f"the aliases of {kind.__name__} need Pydantic 2.11 or later, and not {version}")
+
+        return refuse
     if is_model(kind):
         return lambda fields: kind.model_validate(fields, by_alias=False, by_name=True)
     return lambda fields: kind.__pydantic_validator__.validate_python(fields, by_alias=False, by_name=True)
 
 
-def run_validator(validate: Callable[[Any], Any], value: object) -> Any:
-    """Raises ValueError for a value that does not pass, whichever exception the program has chosen."""
-    try:
-        return validate(value)
-    except (MemoryError, RecursionError, OSError):
-        raise
-    except Exception as error:
-        problems = error.errors() if is_validation_error(error) else []  # type: ignore[attr-defined]
-        reasons = (": ".join(map(str, (*one["loc"], one["msg"]))) for one in problems)
-        raise ValueError(
-            "; ".join(reasons) or f"a validator raised {type(error).__name__}: {error}"
-        ) from None
+def explain(error: Any) -> str:
+    """Tells a caller why a value has not passed, whichever exception the program has chosen."""
+    problems = error.errors() if is_validation_error(error) else []
+    reasons = (": ".join(map(str, (*one["loc"], one["msg"]))) for one in problems)
+    return "; ".join(reasons) or f"a validator raised {type(error).__name__}: {error}"
 
 
 def make_empty(kind: Any) -> Any:
@@ -154,8 +181,26 @@ def make_empty(kind: Any) -> Any:
     return model
 
 
-def _aliases_of(field: Any) -> list[Any]:
-    return list(getattr(field.validation_alias, "choices", [field.validation_alias]))
+def aliases_of(field: Any) -> list[Any]:
+    """Returns strings and AliasPath objects."""
+    return _choices(field.validation_alias)
+
+
+def inherited_aliases(name: str, metadata: list[Any], outer: Mapping[str, Any]) -> list[Any]:
+    """The same for a field of a plain record, within a class that has the configuration `outer`."""
+    own = [alias for one in metadata if is_field(one) for alias in aliases_of(one)]
+    if own or (generate := outer.get("alias_generator")) is None:
+        return own
+    generate = generate if callable(generate) else generate.validation_alias or generate.alias
+    return _choices(generate and generate(name))
+
+
+def _choices(alias: Any) -> list[Any]:
+    return list(getattr(alias, "choices", [alias])) if alias else []
+
+
+def _is_any(value: object, module: str, *names: str) -> bool:
+    return any(isinstance(value, getattr(sys.modules.get(f"pydantic.{module}"), one, ())) for one in names)
 
 
 def _derives_from_model(kind: object) -> bool:

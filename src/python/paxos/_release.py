@@ -14,7 +14,14 @@ from ._annotations import own_annotations
 from ._classes import find_classes, hints_of
 from ._code import functions_in, helpers_of, method_annotations, uses_of
 from ._command_shape import describe_commands
-from ._state_shape import Description, Entry, describe_classes, describe_type, describe_value, fingerprint
+from ._state_shape import (
+    Description,
+    Entry,
+    describe_classes,
+    describe_constant,
+    describe_start,
+    describe_type,
+)
 
 if TYPE_CHECKING:
     from ._service import Service
@@ -57,10 +64,10 @@ class Release:
 
         # The module may have classes that never enter the state, and those may change freely.
         stored = [*service.state_types, *(one for name, one in self._hints.items() if self._is_state(name))]
-        stored += [hint for one in signatures for name, hint in one.items() if name != "return"]
-        stored += [
-            self.classes[name] for name in sorted((self._uses.names | helpers.names) & self.classes.keys())
-        ]
+        arguments = [hint for one in signatures for name, hint in one.items() if name != "return"]
+        self.argument_classes = find_classes(arguments)
+        self._named = sorted((self._uses.names | helpers.names) & self.classes.keys())
+        stored += [*arguments, *(self.classes[name] for name in self._named)]
         stored += [type(value) for name, value in vars(service).items() if name not in self.others]
         self._unused = self.classes.keys() - find_classes(stored).keys()
         self.used = [one for name, one in self.classes.items() if name not in self._unused]
@@ -70,10 +77,12 @@ class Release:
         self.describes_state = self.overridden.isdisjoint(("snapshot", "restore", "restore_from"))
         initial = {name: one for name, one in vars(service).items() if name not in self.others}
         self._start = {
-            name: describe_value(one, self.classes) for name, one in initial.items() if self.describes_state
+            name: describe_constant(one, self.classes)
+            for name, one in initial.items()
+            if self.describes_state
         }
         """The hash of each attribute before the first command, as release 0.5 computes it."""
-        self._start_prints = {name: fingerprint(initial[name], self.classes) for name in sorted(self._start)}
+        self._initial = describe_start({name: initial[name] for name in self._start}, self.classes)
         self.state = self._describe_state() if self.describes_state else {}
 
     def shape(self, needs_door: bool) -> str:
@@ -92,7 +101,7 @@ class Release:
             # A changed initial value harms only a replay, which the library refuses by these hashes. A
             # state whose digest is the program's own may differ between replicas.
             if "digest" not in self.overridden:
-                shape["initial"] = json.dumps(self._start_prints)
+                shape["initial"] = self._initial
             shape["attributes"] = {path: _as_recorded(entry) for path, entry in sorted(state.items())}
         return json.dumps(shape, separators=(",", ":"))
 
@@ -104,10 +113,10 @@ class Release:
 
     def _describe_state(self) -> Description:
         initial, defaults = self._start, self._kind._defaults
-        state = describe_classes(self.classes)
+        state = describe_classes(self.classes, self._named)
         for name in {*initial, *filter(self._is_state, self._uses.assigned)}:
             state[name] = (
-                describe_value(defaults[name], self.classes)
+                describe_constant(defaults[name], self.classes)
                 if name in defaults
                 else initial.get(name, Entry()).copy()
             )
@@ -127,6 +136,7 @@ def _as_recorded(entry: Entry) -> Entry:
     entry = entry.copy()
     if "initial" in entry:
         entry.pop("default", None)
+        entry.pop("text", None)
     return entry
 
 

@@ -194,7 +194,7 @@ class Service(StateMachine):
             _surveyed.add(type(self))
             for gap in find_gaps(self._commands.values(), self._queries.values(), release.used):
                 logger.warning("%s: %s", type(self).__name__, gap)
-        self._keeper_ = Keeper(self, release, Door(self._commands, self.service_name))
+        self._keeper_ = Keeper(self, release, Door(self._commands, self.service_name, release.classes))
         _reads.observe_defaultdicts()
 
     @_changing
@@ -211,21 +211,26 @@ class Service(StateMachine):
 
     def _run_query_(self, data: bytes) -> bytes:
         try:
-            query, arguments = under(Rules.DOOR, decode, "query", self._queries, data, None)
+            query, arguments = under(Rules.POST, decode, "query", self._queries, data, None)
         except MISMATCH as error:
             return refusal("query", error)
-        return query.run(self, arguments, is_public=hides_fields(query))
+        return self._keeper_.querying(query.run, self, arguments, is_public=hides_fields(query))
 
     def _dispatch(self, rules: Rules, data: bytes) -> bytes:
         outer = RULES.set(rules)
         try:
-            command, arguments = decode("command", self._commands, data, self.service_name)
+            if rules is Rules.JUDGED:
+                command, arguments = self._keeper_.door.decode_judged(data)
+            else:
+                command, arguments = decode("command", self._commands, data, self.service_name)
         except MISMATCH as error:
             return refusal("command", error)
         finally:
             RULES.reset(outer)
         if rules is Rules.LEGACY:
             self._keeper_.seen_arguments.note(command, arguments)
+        elif self._keeper_ and self._keeper_.door.fallbacks:
+            self._keeper_.door.note_applied(command.name, data)
         return command.run(self, arguments)
 
 

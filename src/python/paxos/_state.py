@@ -27,7 +27,7 @@ from typing import Any, NamedTuple
 from . import _models, _native
 from ._classes import Classes, Makers, fields_of, fixed_defaults, is_enum, is_record
 from ._code import FACTORIES, is_constant
-from ._kinds import VALUES, ZONED, Body, Codec, has_zone_rules
+from ._kinds import VALUES, ZONED, Body, Codec
 from ._messages import to_text
 
 Splitter = Callable[[Any], tuple[int, Iterable[Any]]]
@@ -50,6 +50,14 @@ class Schema:
     is_for_digest: bool = False
     """Leaves out which fields of a model were set, because a release may set one that another lacks."""
     defaults_of: Callable[[type], Makers] = dataclasses.field(default=fields_of)
+
+
+class _AllFields:
+    def __contains__(self, path: object) -> bool:
+        return True
+
+
+ALL_FIELDS = _AllFields()
 
 
 def capture(attributes: dict[str, Any], forms: Forms) -> _native.StateCopy:
@@ -139,6 +147,7 @@ class Forms:
 
     def __init__(self, schema: Schema) -> None:
         self.table = list(_BUILT_IN)
+        self.records: set[type] = set()
         self.defaultdicts: list[object] = []
         """Those that the capture has met."""
         self._schema = schema
@@ -152,7 +161,7 @@ class Forms:
             return lambda value: (digits, (str(value),)) if value.bit_length() <= 128 else huge(value)
         if kind is datetime.datetime:
             fixed, zoned = self._value("datetime", VALUES[kind]), self._value("zoned", ZONED)
-            return lambda value: zoned(value) if has_zone_rules(value) else fixed(value)
+            return lambda value: zoned(value) if _models.has_zone_rules(value) else fixed(value)
         if kind in VALUES:
             return self._value(kind.__name__, VALUES[kind])
         if kind in _CONTAINERS:
@@ -167,6 +176,7 @@ class Forms:
             form = self._add(_tagged("enum", Body.SINGLE, False, self._name(kind)))
             return lambda member: (form, (member.value,))
         if is_record(kind):
+            self.records.add(kind)
             return None
         if obstacle := _models.find_obstacle(kind):
             raise TypeError(obstacle)
@@ -258,7 +268,7 @@ def _tree() -> collections.defaultdict[Any, Any]:
     return collections.defaultdict(_tree)
 
 
-class _Builder(NamedTuple):
+class Builder(NamedTuple):
     body: Body
     make: Callable[[], Any] | None
     fill: Callable[..., Any]
@@ -272,14 +282,12 @@ def _fill_mapping(mapping: dict[Any, Any], parts: list[Any]) -> None:
 
 _MAPS = {kind.__name__: kind for kind in (dict, collections.OrderedDict, collections.Counter)}
 _BUILDERS = {
-    **{kind.__name__: _Builder(codec.body, None, codec.join) for kind, codec in VALUES.items()},
-    "zoned": _Builder(ZONED.body, None, ZONED.join),
-    "tuple": _Builder(Body.ITEMS, None, tuple),
-    "bytearray": _Builder(Body.SINGLE, bytearray, bytearray.extend),
-    "ChainMap": _Builder(Body.SINGLE, collections.ChainMap, lambda one, maps: setattr(one, "maps", maps)),
-    "SimpleNamespace": _Builder(
-        Body.SINGLE, types.SimpleNamespace, lambda one, own: one.__dict__.update(own)
-    ),
+    **{kind.__name__: Builder(codec.body, None, codec.join) for kind, codec in VALUES.items()},
+    "zoned": Builder(ZONED.body, None, ZONED.join),
+    "tuple": Builder(Body.ITEMS, None, tuple),
+    "bytearray": Builder(Body.SINGLE, bytearray, bytearray.extend),
+    "ChainMap": Builder(Body.SINGLE, collections.ChainMap, lambda one, maps: setattr(one, "maps", maps)),
+    "SimpleNamespace": Builder(Body.SINGLE, types.SimpleNamespace, lambda one, own: one.__dict__.update(own)),
 }
 
 
@@ -302,32 +310,30 @@ class Builders:
             step()
         return attributes
 
-    def find(self, text: bytes) -> _Builder | None:
+    def find(self, text: bytes) -> Builder | None:
         """Gets a tag, perhaps with its argument. Returns None if it needs the argument."""
         marked, *argument = json.loads(b"[%s]" % text)
         tag = marked[1:]
         if tag in ("deque", "defaultdict", "enum", "record"):
             return self._find_with(tag, *argument) if argument else None
         if tag in _MAPS:
-            return _Builder(Body.PAIRS, _MAPS[tag], self._hashing(_fill_mapping))
+            return Builder(Body.PAIRS, _MAPS[tag], self._hashing(_fill_mapping))
         if tag == "set":
-            return _Builder(Body.MEMBERS, set, self._hashing(set.update))
+            return Builder(Body.MEMBERS, set, self._hashing(set.update))
         if tag == "frozenset":
-            return _Builder(Body.MEMBERS, None, self._frozenset)
+            return Builder(Body.MEMBERS, None, self._frozenset)
         if tag not in _BUILDERS:
             raise ValueError(f"the snapshot has the unknown tag ${tag}")
         return _BUILDERS[tag]
 
-    def _find_with(self, tag: str, argument: Any) -> _Builder:
+    def _find_with(self, tag: str, argument: Any) -> Builder:
         if tag == "deque":
-            return _Builder(Body.ITEMS, lambda: collections.deque(maxlen=argument), collections.deque.extend)
+            return Builder(Body.ITEMS, lambda: collections.deque(maxlen=argument), collections.deque.extend)
         if tag == "defaultdict":
             factory = self._factory(argument)
-            return _Builder(
-                Body.PAIRS, lambda: collections.defaultdict(factory), self._hashing(_fill_mapping)
-            )
+            return Builder(Body.PAIRS, lambda: collections.defaultdict(factory), self._hashing(_fill_mapping))
         if tag == "enum":
-            return _Builder(Body.SINGLE, None, self._kind(argument, is_enum))
+            return Builder(Body.SINGLE, None, self._kind(argument, is_enum))
         return self._record(self._kind(argument, is_record))
 
     def _hashing(self, fill: Callable[[Any, list[Any]], object]) -> Callable[[Any, list[Any]], None]:
@@ -355,7 +361,7 @@ class Builders:
         self._last_steps.append(check)
         return made
 
-    def _record(self, kind: Any) -> _Builder:
+    def _record(self, kind: Any) -> Builder:
         fields, assign = fields_of(kind), object.__setattr__  # It may be frozen.
         names = fields.keys()
 
@@ -379,10 +385,10 @@ class Builders:
             return tuple.__new__(kind, map(values.get, names))
 
         if _models.is_model(kind):
-            return _Builder(Body.FIELDS, functools.partial(_models.make_empty, kind), fill_model)
+            return Builder(Body.FIELDS, functools.partial(_models.make_empty, kind), fill_model)
         if issubclass(kind, tuple):
-            return _Builder(Body.FIELDS, None, make_tuple)
-        return _Builder(Body.FIELDS, functools.partial(object.__new__, kind), fill)
+            return Builder(Body.FIELDS, None, make_tuple)
+        return Builder(Body.FIELDS, functools.partial(object.__new__, kind), fill)
 
     def _adapt(self, kind: str, fields: dict[str, Any], stored: dict[str, Any]) -> dict[str, Any]:
         """Fits a record of another release to its class."""

@@ -6,7 +6,6 @@ A description has one entry for each attribute (`jobs`), class (`Job`), and fiel
 from __future__ import annotations
 
 import collections
-import contextlib
 import dataclasses
 import enum
 import hashlib
@@ -18,7 +17,7 @@ from typing import Any, TypedDict
 from . import _state
 from ._annotations import is_union, unwrap
 from ._classes import Classes, fields_of, fixed_defaults, hints_of, plain_fields_of
-from ._code import computed_defaults
+from ._code import literal_defaults
 from ._models import is_model
 
 
@@ -27,6 +26,8 @@ class Entry(TypedDict, total=False):
     """A name and its arguments, such as ["list", ["int"]]. An empty list fits any type."""
     default: str
     """A hash of the default or the member's value. Release 0.5 also has that of a literal initial value."""
+    text: str
+    """That default or value, for messages."""
     initial: bool
     """The attribute exists before the first command."""
     required: bool
@@ -61,53 +62,88 @@ def describe_value(value: object, classes: Classes) -> Entry:
     """Leaves out fields that have their defaults, so that a record in the value may gain one."""
     try:
         forms = _state.Forms(
-            _state.Schema(classes, new=_AllFields(), is_for_digest=True, defaults_of=plain_fields_of)
+            _state.Schema(classes, new=_state.ALL_FIELDS, is_for_digest=True, defaults_of=plain_fields_of)
         )
         return {"default": f"{_state.capture({'value': [value]}, forms).digest():016x}"}
     except TypeError:
         return {}
 
 
-def fingerprint(value: object, classes: Classes) -> str | None:
-    """Unlike the digest in describe_value(), this covers the order of dictionaries and empty fields."""
-    try:
-        text = _state.write({"value": value}, _state.Schema(classes, new=_AllFields(), is_for_digest=True))
-    except TypeError:
-        return None
-    with contextlib.suppress(RecursionError):
-        text = json.dumps(json.loads(text, object_hook=_in_fixed_order)).encode()
-    return hashlib.sha256(text).hexdigest()[:16]
+def describe_start(attributes: dict[str, Any], classes: Classes) -> str:
+    """Returns what a replay compares of the initial state. The order of a dict does not count.
+
+    Release 0.6 has recorded a hash under each name, for which that order counts. Such a hash still appears
+    where it cannot differ between processes, so that those records are compared too.
+    """
+    texts = {name: _CanonicalText(one, classes) for name, one in sorted(attributes.items())}
+    former = {name: text.hash for name, text in texts.items() if not text.has_order}
+    return json.dumps({**former, "$values": {name: text.summary for name, text in texts.items()}})
 
 
-def _in_fixed_order(plain: dict[str, Any]) -> dict[str, Any]:
-    """A release may reorder the fields of a record, and a new field may move it within a set."""
-    if "$record" in plain:
-        plain["$record"][1] = sorted(plain["$record"][1].items())
-    for tag in plain.keys() & {"$set", "$frozenset"}:
-        plain[tag].sort(key=json.dumps)
-    return plain
+class _CanonicalText:
+    """The snapshot of a value, without the fields that have their defaults, and without arbitrary orders."""
+
+    def __init__(self, value: object, classes: Classes) -> None:
+        self.has_order = False
+        """It had a dict of several entries."""
+        self.hash = self.summary = ""
+        """The summary is the value itself, if that is short."""
+        try:
+            text = _state.write(
+                {"value": value}, _state.Schema(classes, _state.ALL_FIELDS, is_for_digest=True)
+            )
+            plain = self._sort(json.loads(text))
+            self.hash, shown = (
+                hashlib.sha256(json.dumps(plain).encode()).hexdigest()[:16],
+                json.dumps(plain["value"]),
+            )
+        except (TypeError, RecursionError):
+            self.has_order, shown = True, None
+        if shown is None or (self.has_order and '{"$same":' in shown):  # Its numbers follow the order.
+            self.summary = f"a value with the digest {describe_value(value, classes).get('default')}"
+        else:
+            self.summary = shown if len(shown) <= 60 else f"a value with the hash {self.hash}"
+
+    def _sort(self, plain: Any) -> Any:
+        if not isinstance(plain, dict):
+            return [self._sort(one) for one in plain] if isinstance(plain, list) else plain
+        if "$record" in plain:
+            name, fields = plain["$record"]
+            return {"$record": [name, [(key, self._sort(fields[key])) for key in sorted(fields)]]}
+        self.has_order |= len(plain) > 1
+        plain = {key: self._sort(plain[key]) for key in sorted(plain)}
+        for tag in plain.keys() & {"$set", "$frozenset", "$dict", "$Counter", "$defaultdict"}:
+            parts = plain[tag][1] if tag == "$defaultdict" else plain[tag]
+            parts.sort(key=json.dumps)
+            self.has_order |= len(parts) > 1 and not tag.endswith("set")
+        return plain
 
 
-class _AllFields:
-    def __contains__(self, path: object) -> bool:
-        return True
+def describe_constant(value: object, classes: Classes) -> Entry:
+    entry = describe_value(value, classes)
+    if entry:
+        entry["text"] = _CanonicalText(value, classes).summary
+    return entry
 
 
-def describe_classes(classes: Classes) -> Description:
+def describe_classes(classes: Classes, named: Collection[str]) -> Description:
+    """Records a default only if the source spells it out, so that equal code always fits. Without the source
+    it records those of the classes in `named`, which the service may build by itself."""
     entries: Description = {}
     for name, kind in classes.items():
         if issubclass(kind, enum.Enum):
             entries[name] = {"type": ["enum"]}
             for label, member in kind.__members__.items():
-                entries[f"{name}.{label}"] = describe_value(member.value, classes)
+                entries[f"{name}.{label}"] = describe_constant(member.value, classes)
             continue
         family = "named tuple" if issubclass(kind, tuple) else "model" if is_model(kind) else "dataclass"
         entries[name] = {"type": [family]}
         hints, defaults = hints_of(kind), fixed_defaults(fields_of(kind))
+        is_literal = literal_defaults(kind, classes)
         for field in fields_of(kind):
             entry = Entry() if field in defaults else Entry(required=True)
-            if field in defaults and field not in computed_defaults(kind, classes):
-                entry = describe_value(defaults[field], classes)
+            if field in defaults and is_literal.get(field, name in named):
+                entry = describe_constant(defaults[field], classes)
             entry["type"] = describe_type(hints.get(field, Any))
             entries[f"{name}.{field}"] = entry
     return entries
@@ -130,12 +166,12 @@ def check(recorded: Description, own: Description, mentioned: Collection[str]) -
             change = f"the type of `{path}` from {_text(before)} to {_text(after)}"
             raise ValueError(f"this release changes {change}. {_keep(path)}")
         elif "default" in old and new.get("default", old["default"]) != old["default"]:
+            change = f"`{path}` from {_shown(old)} to {_shown(new)}"
             if "type" not in old:
-                raise ValueError(f"this release changes the value of `{path}`; append new members instead")
+                raise ValueError(f"this release changes the value of {change}; append new members instead")
             raise ValueError(
-                f"this release changes the initial value or default of `{path}`, so a replay would give "
-                "another state. Keep it, and let on_upgrade() or the commands of a new version set the "
-                "value. A default that differs from run to run needs a default_factory"
+                f"this release changes the initial value or default of {change}, so a replay would give "
+                "another state. Keep it, and let on_upgrade() or the commands of a new version set the value"
             )
     for path in additions(recorded, own):
         if own[path].get("required") and not own[path].get("retired"):
@@ -170,6 +206,10 @@ class _AnyMember(enum.Enum):
     @classmethod
     def _missing_(cls, value: object) -> _AnyMember:
         return cls.ANY
+
+
+def _shown(entry: Entry) -> str:
+    return entry.get("text", f"a value with the digest {entry['default']}")
 
 
 def _keep(path: str) -> str:

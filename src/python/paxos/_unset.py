@@ -8,17 +8,11 @@ whereas it refuses a key that the shape of a record lacks.
 from __future__ import annotations
 
 import contextlib
-import contextvars
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 KEY = "$unset"
 Path = Sequence[Any]
-
-LAST_CALL: contextvars.ContextVar[tuple[bytes, Sequence[Path]]] = contextvars.ContextVar(
-    "last call", default=(b"", ())
-)
-"""A caller in the process tells its door the paths here, because release 0.5 may have to decode its bytes."""
 
 
 class Fields(dict[str, Any]):

@@ -249,6 +249,7 @@ impl World {
                 bytes,
                 is_validated: true,
                 ruling: Ruling::Accepted,
+                exact: &[],
             }));
             replica.callers.insert(id, caller);
             if world.chance.once_in(8) {

@@ -25,6 +25,8 @@ pub struct Judgement {
     pub is_validated: bool,
     /// What the log takes from that level on.
     pub ruling: Ruling<Vec<u8>>,
+    /// What the log takes instead from level 6 on, or no bytes.
+    pub exact: Vec<u8>,
     /// The door itself has failed, so a retry with the same request id must not get this refusal.
     pub is_transient: bool,
 }
@@ -39,7 +41,8 @@ impl Judgement {
 
     pub(crate) fn command<'a>(&'a self, id: Option<RequestId>, bytes: &'a [u8]) -> Command<'a> {
         let id = id.filter(|_| !self.is_transient);
-        Command { id, bytes, is_validated: self.is_validated, ruling: self.ruling.map(Vec::as_slice) }
+        let ruling = self.ruling.map(Vec::as_slice);
+        Command { id, bytes, is_validated: self.is_validated, ruling, exact: &self.exact }
     }
 }
 
@@ -56,7 +59,7 @@ pub fn judge<S: Service>(bytes: &[u8]) -> Judgement {
     // Replicas stop at a marked command whose data they drop, so an unknown field rules a mark out.
     let is_validated = find_loss::<S>(bytes, &again).is_ok();
     let ruling = normal.filter(|_| is_validated).map_or(Ruling::Open, Ruling::Normalized);
-    Judgement { is_validated, ruling, is_transient: false }
+    Judgement { is_validated, ruling, ..Judgement::default() }
 }
 
 /// What only the serde code of a service can tell about a command.

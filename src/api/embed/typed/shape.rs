@@ -6,6 +6,7 @@
 mod changes;
 mod outline;
 mod rules;
+mod spelling;
 pub mod trace;
 
 pub(crate) use rules::adopt;

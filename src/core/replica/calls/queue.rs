@@ -23,6 +23,8 @@ struct QueuedCommand {
     is_validated: bool,
     /// With the length of the command. The ruling's own bytes follow it in `place`.
     ruling: Ruling<u32>,
+    /// The length of the exact form, with which `place` ends.
+    exact: u32,
     place: Range<usize>,
 }
 
@@ -43,30 +45,33 @@ impl CommandQueue {
     }
 
     #[inline]
-    pub fn push(&mut self, call: CallId, Command { id, bytes, is_validated, ruling }: Command<'_>) {
+    pub fn push(&mut self, call: CallId, Command { id, bytes, is_validated, ruling, exact }: Command<'_>) {
         let start = self.buffer.len();
         self.buffer.extend_from_slice(bytes);
         let ruling = ruling.map(|result| {
             self.buffer.extend_from_slice(result);
             bytes.len() as u32
         });
-        let place = start..self.buffer.len();
+        if !exact.is_empty() {
+            self.buffer.extend_from_slice(exact);
+        }
+        let (place, exact) = (start..self.buffer.len(), exact.len() as u32);
         self.bytes += place.len();
-        self.commands.push_back(QueuedCommand { call, id, is_validated, ruling, place });
+        self.commands.push_back(QueuedCommand { call, id, is_validated, ruling, exact, place });
     }
 
     /// Removes commands from the front for as long as `take` returns true.
     #[inline]
     pub fn take_while(&mut self, mut take: impl FnMut(CallId, Command<'_>) -> bool) {
         let mut taken = 0;
-        for QueuedCommand { call, id, is_validated, ruling, place } in &self.commands {
-            let mut bytes = &self.buffer[place.clone()];
+        for QueuedCommand { call, id, is_validated, ruling, exact, place } in &self.commands {
+            let (mut bytes, exact) = self.buffer[place.clone()].split_at(place.len() - *exact as usize);
             let ruling = ruling.map(|length| {
                 let result;
                 (bytes, result) = bytes.split_at(*length as usize);
                 result
             });
-            if !take(*call, Command { id: *id, bytes, is_validated: *is_validated, ruling }) {
+            if !take(*call, Command { id: *id, bytes, is_validated: *is_validated, ruling, exact }) {
                 break;
             }
             taken += 1;

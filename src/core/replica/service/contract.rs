@@ -44,6 +44,11 @@ pub trait CommandRules: Send + Sync {
     fn former_identities(&self, _command: &[u8]) -> Vec<u64> {
         Vec::new()
     }
+    /// Whether release 0.5 has recorded this very code. It might refuse today's description of that
+    /// code, so the record stays for as long as the cluster can roll back to that release.
+    fn is_former_spelling(&self) -> bool {
+        false
+    }
     /// Whether every release of this service would find another address on the command.
     fn is_for_another_service(&self, _command: &[u8]) -> bool {
         false

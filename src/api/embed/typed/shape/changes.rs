@@ -23,6 +23,9 @@ pub fn check(recorded: &Schema, own: &Schema) -> Result<(), String> {
 pub fn compare_starts(recorded: &Schema, own: &Schema) -> BTreeMap<String, Option<String>> {
     let starts = [recorded, own].map(|schema| serde_json::from_str::<Value>(schema.initial.as_ref()?).ok());
     let [Some(before), Some(now)] = starts else { return BTreeMap::new() };
+    // Python keeps the hashes of release 0.6 at the top, for records that have nothing else.
+    let values = before.get("$values").zip(now.get("$values")).filter(|_| own.language != RUST);
+    let (before, now) = values.map(|(before, now)| (before.clone(), now.clone())).unwrap_or((before, now));
     let own_text = now.to_string();
     let problem = |before: &Value| {
         let Difference { path, before, now } = difference::find(

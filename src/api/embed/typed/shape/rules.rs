@@ -3,7 +3,7 @@
 //! That is needed only while the two differ, as during a deploy. It works on the JSON alone, so it serves
 //! every language and every codec.
 
-use super::{Field, RUST, Recorded, Schema, Shape, Type, UnknownFields, changes, hash_types};
+use super::{Field, RUST, Recorded, Schema, Shape, Type, UnknownFields, changes, hash_types, spelling};
 use crate::embed::typed::defaults::{span, try_without};
 use crate::embed::typed::difference::{self, Difference, quote};
 use crate::embed::typed::door::SerdeCommands;
@@ -54,6 +54,7 @@ pub fn adopt(
             .map(|schema| changes::compare_starts(schema, &own.schema))
             .unwrap_or_default(),
         recorded: schema.filter(|schema| text != own.text || schema.contains(&schema.commands, has_retired)),
+        is_former_spelling: spelling::is_former(&text, &own.text),
         name: machine.service_name().map(String::from),
         digest_scheme: machine.digest_scheme(),
         defaults: Mutex::default(),
@@ -68,6 +69,7 @@ struct JsonRules {
     /// See [`hash_types`].
     recorded_types: u64,
     own_types: u64,
+    is_former_spelling: bool,
     name: Option<String>,
     needs_validation: bool,
     /// Only services in Rust decode binary commands themselves.
@@ -127,6 +129,10 @@ impl CommandRules for JsonRules {
         let bodies =
             std::iter::successors(first, |body| without_last_default(schema, &schema.commands, body));
         bodies.take(ADDED_ARGUMENTS_MAX + 1).map(|body| self.identify(&self.addressed(body))).collect()
+    }
+
+    fn is_former_spelling(&self) -> bool {
+        self.is_former_spelling
     }
 
     fn is_for_another_service(&self, command: &[u8]) -> bool {

@@ -1,0 +1,128 @@
+"""A command gets the arguments that its door has built, even if their annotations do not describe them."""
+
+import collections
+import dataclasses
+import enum
+import json
+import re
+import shutil
+import uuid
+from dataclasses import field
+from typing import NamedTuple
+
+import paxos
+import pytest
+from machines import LONG
+from ordinary import CONSTRUCTORS, built, describe, sets
+from paxos._door import Ruling
+from paxos._kit_door import KitDoor
+from paxos._machine import Adapter
+from paxos._messages import Rules
+from paxos.testing import Fixture
+from test_door import add, keeper_of
+from test_services import prepared
+
+
+def poll_with(*fields, check=lambda poll: None):
+    def count(self):
+        check(self)
+        self.votes = collections.Counter(self.answers)
+        self.latest = self.votes
+
+    fields = [("answers", str), *fields, ("votes", dict[str, int], field(init=False))]
+    return dataclasses.make_dataclass("Poll", fields, namespace={"__post_init__": count})
+
+
+DRAWN = ("id", uuid.UUID)
+
+
+def items(replica):
+    return replica.read(lambda keeper: describe(keeper.items), LONG)
+
+
+def test_no_replay_runs_the_constructor_and_a_retry_is_still_a_retry(config, caplog):
+    def start(check):
+        poll = poll_with((*DRAWN, field(default_factory=uuid.uuid4)), check=check)
+        return paxos.Replica(config, 2, "replica", keeper_of(poll))
+
+    key = paxos.RequestId.from_key("key")
+    with start(lambda poll: None) as first:
+        assert [first.call(add({"answers": "a"}), LONG, request_id=key) for _ in range(2)] == [
+            b'{"ok":1}'
+        ] * 2
+        assert "latest=Counter('a': 1), votes=#2" in (stored := items(first))
+    shutil.rmtree("replica")
+    with start(lambda poll: 1 / 0) as second:
+        assert items(second) == stored
+    assert "add()" not in caplog.text
+
+
+def test_a_release_may_add_fields_of_new_classes(config):
+    limit, size = dataclasses.make_dataclass("Limit", [("hours", int, 1)]), enum.Enum("Size", {"S": "s"})
+
+    class Point(NamedTuple):
+        x: int
+
+    poll = poll_with(
+        ("fee", int, 5),
+        ("limit", limit, field(default_factory=limit)),
+        ("size", size, size.S),
+        ("at", Point, Point(1)),
+    )
+    with paxos.Replica(config, 2, "old", keeper_of(poll_with())) as old:
+        old.call(add({"answers": "a"}), LONG)
+        with paxos.Replica(config, 3, "new", keeper := keeper_of(poll, (1, 2))) as new:
+            keeper.add(poll("b"))
+            old.call(add({"answers": "c"}), LONG)
+            with pytest.raises(paxos.Malformed, match="`fee` is new"):
+                keeper.add(poll("d", fee=1))
+            assert len({one.read(lambda state: state.digest(), LONG) for one in (old, new)}) == 1
+            assert "Poll(answers='b', latest=Counter('b': 1), votes=#4)" in items(old)
+            assert items(new).count("fee=5") == 3
+
+
+def test_a_caller_cannot_send_an_exact_form():
+    fixture = Fixture(keeper := keeper_of(poll_with()))
+    exact = keeper._keeper_.door.judge(add({"answers": "a"})).exact
+    assert b"$exact" in exact and b"malformed" in fixture.call(exact) and not keeper.items
+
+
+def test_below_level_6_each_replica_validates_and_the_door_warns_once(caplog):
+    keeper = prepared(keeper_of(CONSTRUCTORS["Counter"][0]))
+    for _ in range(2):
+        assert keeper._keeper_.door.judge(post := add({"value": "a"}))[:3] == (Ruling.OPEN, b"", True)
+        keeper._dispatch(Rules.PLAIN, post)
+    (warning,) = caplog.messages
+    assert "item.votes is the Counter Counter({'a': 1}), but would arrive as the dict {'a': 1}" in warning
+    assert "paxos upgrade" in warning
+
+
+def test_the_door_draws_the_defaults_of_a_command_that_each_replica_validates(config):
+    def compile(poll):
+        poll.pattern = re.compile(poll.answers)
+
+    class Keeper(paxos.Service):
+        last = ""
+
+        @paxos.command
+        def add(self, item: poll_with((*DRAWN, field(default_factory=uuid.uuid4)), check=compile)) -> None:
+            self.last = describe(item)
+
+    with paxos.Replica(config, 2, "2", Keeper()) as first, paxos.Replica(config, 3, "3", Keeper()) as second:
+        assert first.call(add({"answers": "a"}), LONG) == b'{"ok":null}'
+        (last,) = {one.read(lambda keeper: keeper.last, LONG) for one in (first, second)}
+    assert "Counter" in last and "re.compile" in last
+
+
+def test_below_level_6_a_constructor_that_draws_keeps_the_normal_form(caplog):
+    kind = built(str, sets("votes", lambda _: collections.Counter([uuid.uuid4().hex])), votes=dict[str, int])
+    ruling, normal, _, exact = (keeper := prepared(keeper_of(kind)))._keeper_.door.judge(add({"value": "a"}))
+    assert ruling is Ruling.NORMALIZED and json.loads(exact)["add"] == json.loads(normal)["add"]
+    keeper._dispatch(Rules.JUDGED, normal)
+    assert "the command gets other arguments" in caplog.text
+
+
+def test_the_kit_sends_exact_forms():
+    (door := KitDoor()).follow(Adapter(keeper_of(poll_with())))
+    command = door.judge(add({"answers": "a"}))
+    assert b"$exact" in command and door.has_judged(command)
