@@ -13,10 +13,16 @@ thread_local! {
     static INTERRUPTION: Cell<Option<PyErr>> = const { Cell::new(None) };
 }
 
-/// `judge` is `paxos._door.Door.judge`.
-pub fn parse((text, judge): (String, Bound<'_, PyAny>)) -> PyResult<Arc<Shape>> {
+/// `judge` is `paxos._door.Door.judge`. With `only_respells` its sole work is to remove the space before
+/// the offset of a time, so other calls skip it. Entering Python would slow them by several percent.
+pub fn parse((text, judge, only_respells): (String, Bound<'_, PyAny>, bool)) -> PyResult<Arc<Shape>> {
     let judge = Held::new(judge);
     let door = move |command: &[u8]| {
+        // JSON may also escape the sign.
+        let is_loose = |part: &[u8]| matches!(part, [b'0'..=b'9', b' ', b'+' | b'-' | b'Z' | b'z' | b'\\']);
+        if only_respells && !command.windows(3).any(is_loose) {
+            return Judgement::default();
+        }
         gate::attach(|py| {
             let answer = judge.bind(py).call1((PyBytes::new(py, command),));
             answer.and_then(|answer| judgement(&answer)).unwrap_or_else(|error| {

@@ -24,7 +24,6 @@ from ._commands import LAST_CALL, Command, Method, decode, refusal, split
 from ._declarations import Survey
 from ._difference import find_difference
 from ._errors import Malformed
-from ._grammar import LOOSE_OFFSET
 from ._logging import logger
 from ._messages import MISMATCH, RULES, Rules, Unwritten, convert_fields, dump, keeping_fields, parse, under
 
@@ -92,9 +91,7 @@ class Door:
         self._warned: set[str] = set()
 
     def judge(self, data: bytes) -> Judgement:
-        if self.only_draws and (
-            data == self.own or not (self.needs_door or LOOSE_OFFSET.search(data.decode("latin-1")))
-        ):
+        if self.only_draws and data == self.own:
             return _UNJUDGED
         try:
             name, plain = split(parse(data), self._address)

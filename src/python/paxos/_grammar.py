@@ -89,11 +89,11 @@ READERS: dict[type, Callable[[str], Any]] = {
     datetime.date: read_date,
 }
 
-LOOSE_OFFSET = re.compile(r" (?=[+-]\d|[Zz]\b)(?<=\d )", re.ASCII)
+_LOOSE_OFFSET = re.compile(r" (?=[+-]\d|[Zz]\b)(?<=\d )", re.ASCII)
 """A space before the offset. Only the door takes it, because replicas of release 0.6 refuse it."""
 DOOR_READERS: dict[type, Callable[[str], Any]] = {
     **READERS,
-    datetime.datetime: lambda text: read_datetime(LOOSE_OFFSET.sub("", text) if " " in text else text),
+    datetime.datetime: lambda text: read_datetime(_LOOSE_OFFSET.sub("", text) if " " in text else text),
 }
 
 

@@ -132,8 +132,8 @@ class Adapter:
                 raise TypeError(f"the state machine's {name}() must be a plain function: nothing awaits it")
         self.built_in: set[str] = set()
         """The methods that a typed service has not overridden. They have quicker ways."""
-        self.shape: tuple[str, Callable[[bytes], Judgement]] | None = None
-        """That of a typed service, and the function that judges its calls."""
+        self.shape: tuple[str, Callable[[bytes], Judgement], bool] | None = None
+        """That of a typed service, and how to judge its calls. See native/shape.rs."""
         self.emitter = _native.Emitter()
         self.event_bytes: int | None = None
         if self.is_typed:
@@ -143,7 +143,8 @@ class Adapter:
                 service._keeper_.emitter, self.event_bytes = self.emitter, service.service_event_bytes
             self.built_in = {"digest", *_CALLBACKS} - service._keeper_.release.overridden
             if "apply" in self.built_in:
-                self.shape = service._keeper_.shape, service._keeper_.door.judge
+                door = service._keeper_.door
+                self.shape = service._keeper_.shape, door.judge, door.only_draws and not door.needs_door
 
     def note(self, error: BaseException) -> None:
         """Sees every exception of the state machine. The test kit overrides this."""
