@@ -312,6 +312,19 @@ def _query_after_command(hint: Any, value: object) -> object:
     return users.exists(value), fixture.read(lambda state: state.exists(value))
 
 
+def _loose_queries() -> object:
+    def ask(hint: Any, value: object) -> bool:
+        class Echo(paxos.Service):
+            @paxos.query
+            def is_same(self, given: hint) -> bool:
+                return given is value
+
+        return Fixture(Echo()).service.is_same(value)
+
+    hints = str, Name, Account, Card, Annotated[str, Field(description="a name")], Callable, "Unknown"
+    return all(ask(hint, value) for hint in hints for value in (7, None, lambda: 7, Account(7)))
+
+
 def _excluded_field() -> object:
     secret = model(str, Field(exclude=True))
 
@@ -383,6 +396,7 @@ def _notes(host: str) -> Any:
 PROGRAMS: dict[str, Callable[[], object]] = {
     "query with a constraint": lambda: _query_after_command(Name, "Admin"),
     "query with a constraint in a record": lambda: _query_after_command(Account, Account("Admin")),
+    "query with loose arguments": _loose_queries,
     "event with an excluded field": _excluded_field,
     "omitted default of None": lambda: _default_of_none(b'"pay"'),
     "posted default of None": lambda: _default_of_none(b'{"pay":{"note":null}}'),

@@ -169,7 +169,7 @@ class Query(Method):
         except (NameError, TypeError):  # A query that only the process calls may have any annotations.
             return {}
         return {
-            name: functools.partial(_validate, _round_trip(hints.get(name, Any)), checks.get(name))
+            name: _query_validator(hints.get(name, Any), checks.get(name))
             for name, one in self.signature.parameters.items()
             if one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
             and (name in checks or has_constraints(hints.get(name)))
@@ -189,24 +189,24 @@ class Query(Method):
         return lambda service: service._keeper_.querying(self.function, service, *arguments, **keywords)
 
 
-def _round_trip(hint: Any) -> tuple[Converter, Converter] | None:
-    """Only decoding checks the constraints within a plain record."""
-    with contextlib.suppress(TypeError):
-        if has_constraints(hint):
-            return converter(hint, to_json=True), converter(hint, to_json=False)
-    return None
+def _query_validator(hint: Any, check: Converter | None) -> Converter:
+    """A query may also get a value that no command could take, such as None for a str. It stays as it is."""
+    try:
+        write, read = (converter(hint, to_json=way) for way in (True, False))
+    except TypeError:
+        return check or (lambda value: value)
+    needs_decoding = has_constraints(hint)  # Nothing else checks the constraints within a plain record.
 
-
-def _validate(round_trip: tuple[Converter, Converter] | None, check: Converter | None, value: object) -> Any:
-    if round_trip:
-        write, read = round_trip
+    def validate(value: object) -> Any:
         try:
-            plain = json.loads(dump(with_tags(write, value)))
-        except MISMATCH:  # No command could take this value, but a query may.
-            pass
-        else:
-            value = under(Rules.DOOR, read, plain)
-    return check(value) if check else value
+            plain = dump(with_tags(write, value))
+        except MISMATCH:
+            return value
+        if needs_decoding:
+            value = under(Rules.DOOR, read, json.loads(plain))
+        return check(value) if check else value
+
+    return validate
 
 
 class Command(Method):
