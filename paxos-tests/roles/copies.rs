@@ -98,3 +98,12 @@ fn a_restored_node_that_was_out_of_reach_ends_once_it_hears_the_leader() {
         ));
     }
 }
+
+#[test]
+fn an_old_copy_is_not_held_to_the_votes_of_its_original() {
+    run(&format!(
+        "{QUICK} {THREE} restart acceptor 3 on a new volume; {WRITES} \
+         restart acceptor 3 with an old copy of its volume; pass 5ms; \
+         rehearse a restart of acceptor 3 with 0 flipped bits; expect everybody caught up within 5s"
+    ));
+}
