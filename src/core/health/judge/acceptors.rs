@@ -111,9 +111,10 @@ impl ClusterJudge<'_> {
         } else if blank.iter().any(|id| self.is_disputed(*id)) {
             DISPUTE_ADVICE.into()
         } else if voters.is_empty() && blank.iter().any(|id| self.is_unconfirmed(*id)) {
-            "a restored or recovered log begins once a majority hears each other, so check the network. If \
-             their messages say that the directories are old copies, mount the right volumes and restart. To go \
-             on with a copy instead, stop everything and run `paxos recover` on the newest one"
+            "a restored or recovered log begins once it hears a majority in which all others are empty. So \
+             restore only one member, and check the network. If their messages say that the directories are old \
+             copies, mount the right volumes and restart. To go on with a copy instead, stop everything and run \
+             `paxos recover` on the newest one"
                 .into()
         } else if voters.is_empty() {
             format!(
