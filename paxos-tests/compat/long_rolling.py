@@ -290,7 +290,7 @@ class From05(From04):
                 command = [*cluster.python(build), HERE / "programs/till.py"]
                 till = cluster.spawn("till", command, stdin=subprocess.PIPE)
                 cluster.says("till", b"\n", "out")
-                kind = b"dict" if build == RELEASES["0.6.0"] else b"Counter"
+                kind = b"dict" if self.level == 5 and step <= 4 else b"Counter"
                 sales += [kind + b":None", kind + b":tip"]
                 self.assertEqual(cluster.read("till.out").split(), sales)
                 if step == 4:

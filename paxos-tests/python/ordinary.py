@@ -204,6 +204,7 @@ CONSTRUCTORS: dict[str, tuple[type, object, object]] = {
     "deque": (built(list[int], sets("last", collections.deque), last=collections.deque), [1], [1]),
     "pattern": (built(str, sets("pattern", re.compile)), "a+", "a+"),
     "path": (built(str, sets("value", PurePosixPath)), None, "a/b"),
+    "int in a float": (model(Annotated[float, AfterValidator(lambda number: round(number))]), 2.6, 2.6),
     "tidied": (built(str, sets("value", str.strip)), " a", " a"),
     "scaled by __post_init__": (built(int, sets("value", lambda number: 100 * number)), 3, 3),
     "scaled by a validator": (Scaled, 3, 3),

@@ -177,6 +177,11 @@ def test_a_query_validates_its_arguments_once_on_every_path():
     assert fixture.read(lambda state: state._answer(b'{"outer":{"number":1}}')) == b'{"ok":2}'
     with pytest.raises(paxos.Malformed, match="number: Input should be greater than 0"):
         echo.outer(0)
+    keeper = echo._keeper_  # Below level 5, a command gets its caller's own value.
+    keeper.door.is_trusted = False
+    keeper.set_recorded(True, keeper.shape.replace('"grammar":1,', ""))
+    assert echo.outer(1) == 1
+    assert fixture.read(lambda state: state._answer(b'{"outer":{"number":1}}')) == b'{"ok":1}'
 
 
 def test_the_door_draws_defaults_for_all_replicas_and_a_retry_is_still_a_retry(config):

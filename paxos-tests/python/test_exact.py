@@ -3,7 +3,6 @@
 import collections
 import dataclasses
 import enum
-import json
 import re
 import shutil
 import uuid
@@ -13,7 +12,7 @@ from typing import NamedTuple
 import paxos
 import pytest
 from machines import LONG
-from ordinary import CONSTRUCTORS, built, describe, sets
+from ordinary import CONSTRUCTORS, describe
 from paxos._door import Ruling
 from paxos._kit_door import KitDoor
 from paxos._machine import Adapter
@@ -33,16 +32,13 @@ def poll_with(*fields, check=lambda poll: None):
     return dataclasses.make_dataclass("Poll", fields, namespace={"__post_init__": count})
 
 
-DRAWN = ("id", uuid.UUID)
-
-
 def items(replica):
     return replica.read(lambda keeper: describe(keeper.items), LONG)
 
 
 def test_no_replay_runs_the_constructor_and_a_retry_is_still_a_retry(config, caplog):
     def start(check):
-        poll = poll_with((*DRAWN, field(default_factory=uuid.uuid4)), check=check)
+        poll = poll_with(("id", uuid.UUID, field(default_factory=uuid.uuid4)), check=check)
         return paxos.Replica(config, 2, "replica", keeper_of(poll))
 
     key = paxos.RequestId.from_key("key")
@@ -87,39 +83,37 @@ def test_a_caller_cannot_send_an_exact_form():
     assert b"$exact" in exact and b"malformed" in fixture.call(exact) and not keeper.items
 
 
-def test_below_level_6_each_replica_validates_and_the_door_warns_once(caplog):
+def test_at_level_5_no_replica_validates_and_the_door_warns_once(caplog):
     keeper = prepared(keeper_of(CONSTRUCTORS["Counter"][0]))
     for _ in range(2):
-        assert keeper._keeper_.door.judge(post := add({"value": "a"}))[:3] == (Ruling.OPEN, b"", True)
-        keeper._dispatch(Rules.PLAIN, post)
+        ruling, normal, *_ = keeper._keeper_.door.judge(add({"value": "a"}))
+        assert ruling is Ruling.NORMALIZED
+        keeper._dispatch(Rules.JUDGED, normal)
     (warning,) = caplog.messages
     assert "item.votes is the Counter Counter({'a': 1}), but would arrive as the dict {'a': 1}" in warning
     assert "paxos upgrade" in warning
 
 
 def test_the_door_draws_the_defaults_of_a_command_that_each_replica_validates(config):
-    def compile(poll):
-        poll.pattern = re.compile(poll.answers)
+    @dataclasses.dataclass
+    class Rule:
+        text: str
+        id: uuid.UUID = field(default_factory=uuid.uuid4)
+
+        def __post_init__(self):
+            self.pattern = re.compile(self.text)
 
     class Keeper(paxos.Service):
         last = ""
 
         @paxos.command
-        def add(self, item: poll_with((*DRAWN, field(default_factory=uuid.uuid4)), check=compile)) -> None:
+        def add(self, item: Rule) -> None:
             self.last = describe(item)
 
     with paxos.Replica(config, 2, "2", Keeper()) as first, paxos.Replica(config, 3, "3", Keeper()) as second:
-        assert first.call(add({"answers": "a"}), LONG) == b'{"ok":null}'
+        assert first.call(add({"text": "a"}), LONG) == b'{"ok":null}'
         (last,) = {one.read(lambda keeper: keeper.last, LONG) for one in (first, second)}
-    assert "Counter" in last and "re.compile" in last
-
-
-def test_below_level_6_a_constructor_that_draws_keeps_the_normal_form(caplog):
-    kind = built(str, sets("votes", lambda _: collections.Counter([uuid.uuid4().hex])), votes=dict[str, int])
-    ruling, normal, _, exact = (keeper := prepared(keeper_of(kind)))._keeper_.door.judge(add({"value": "a"}))
-    assert ruling is Ruling.NORMALIZED and json.loads(exact)["add"] == json.loads(normal)["add"]
-    keeper._dispatch(Rules.JUDGED, normal)
-    assert "the command gets other arguments" in caplog.text
+    assert "re.compile" in last
 
 
 def test_the_kit_sends_exact_forms():

@@ -1,5 +1,6 @@
 """Ordinary programs give the results that they gave in earlier releases, unless those were wrong."""
 
+import itertools
 import json
 import sys
 from pathlib import Path
@@ -30,6 +31,7 @@ RETYPED = (
     "OrderedDict",
     "tuple in a sequence",
     "enum in a str",
+    "int in a float",
     "Counter from a validator",
 )
 SCALED = {
@@ -38,6 +40,17 @@ SCALED = {
     "call: scaled by __init__": "Handmade(value=300)",
 }
 """No release was right about these."""
+
+BELOW_LEVEL_6 = {
+    "the command got another type than the constructor had made": both(*RETYPED) + nested(*RETYPED),
+    "the index held copies": both("index") + nested("index"),
+    "an attribute was lost": [
+        "post: nested attribute",
+        "post: cycle",
+        *nested("nested attribute", "cycle"),
+    ],
+}
+"""Level 5 keeps these results of 0.6.0, because its programs may have validators that no replica can run."""
 
 WRONG = {
     "0.5.0": {
@@ -50,13 +63,7 @@ WRONG = {
         "a replay changed the confirmed state": ["initial dict with another value"],
     },
     "0.6.0": {
-        "the command got another type than the constructor had made": both(*RETYPED) + nested(*RETYPED),
-        "the index held copies": both("index") + nested("index"),
-        "an attribute was lost": [
-            "post: nested attribute",
-            "post: cycle",
-            *nested("nested attribute", "cycle"),
-        ],
+        **BELOW_LEVEL_6,
         "the bytes were decoded twice": both("Base64Bytes"),
         "a query missed what a command had stored": [
             "query with a constraint",
@@ -97,7 +104,11 @@ def test_a_call_gives_what_the_releases_gave(level, monkeypatch):
     if level < 6:
         monkeypatch.setattr(Door, "judge", without_exact_forms)
     holders = {name: holder_of(call.hint) for name, call in CALLS.items()}
-    check({name: run_call(CALLS[name], holder, Fixture(holder)) for name, holder in holders.items()})
+    results = {name: run_call(CALLS[name], holder, Fixture(holder)) for name, holder in holders.items()}
+    if level < 6:
+        for name in itertools.chain(*BELOW_LEVEL_6.values()):
+            assert results.pop(name) == RECORDS["0.6.0"][name][0]
+    check(results)
 
 
 def test_a_program_gives_what_the_releases_gave():

@@ -175,9 +175,9 @@ class Query(Method):
             and (name in checks or has_constraints(hints.get(name)))
         }
 
-    def prepare(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Callable[[Service], Any]:
-        """Returns the query with the arguments that a command would get."""
-        if validators := self.validators:
+    def answer(self, service: Service, arguments: tuple[object, ...], keywords: dict[str, object]) -> Any:
+        """Runs the query with the arguments that a command would get."""
+        if (validators := self.validators) and service._keeper_.validates_queries:
             bound = self.signature.bind(*arguments, **keywords)
             bound.apply_defaults()
             given = {name: bound.arguments[name] for name in validators}
@@ -186,7 +186,7 @@ class Query(Method):
             except MISMATCH as error:
                 raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
             arguments, keywords = bound.args, bound.kwargs
-        return lambda service: service._keeper_.querying(self.function, service, *arguments, **keywords)
+        return service._keeper_.querying(self.function, service, *arguments, **keywords)
 
 
 def _query_validator(hint: Any, check: Converter | None) -> Converter:
@@ -396,15 +396,14 @@ class BoundQuery(_Bound[Query]):
         return await self._service.replica.aread(self._look(arguments, keywords), self._timeout)
 
     def _look(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Callable[[Any], Any]:
-        query = self._method.prepare(arguments, keywords)
-        return lambda service: copy.deepcopy(query(service))
+        return lambda service: copy.deepcopy(self._method.answer(service, arguments, keywords))
 
     def _run_here(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Any:
         """The function of a read or a wait is a caller too, unlike the service's own methods."""
         service, keeper = self._service, self._service._keeper_
         if not (keeper and keeper.is_reading) or keeper.is_querying:
             return self._method.function(service, *arguments, **keywords)
-        return self._method.prepare(arguments, keywords)(service)
+        return self._method.answer(service, arguments, keywords)
 
 
 def decode(

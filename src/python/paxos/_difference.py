@@ -30,8 +30,7 @@ def _compare(built: Any, arrived: Any, copies: dict[int, object], origins: dict[
     """The two dictionaries pair the mutable objects of both sides, by their ids."""
     kind: type = type(built)
     if kind is not type(arrived):
-        # An annotation of float has always made a float of an int.
-        is_same = kind is int and type(arrived) is float and built == arrived
+        is_same = False
     elif kind in _ATOMS or built is arrived:
         is_same = built is arrived or built == arrived
     elif kind is datetime.datetime:

@@ -7,8 +7,9 @@ A command must get the arguments that the door has built. If the normal form wou
 takes the first of these that works:
 
 1. The exact form of `_exact`, from protocol level 6 on.
-2. A command that each replica validates, if that gives the same arguments again.
-3. The normal form after all, or else the caller's own bytes.
+2. The normal form after all, with a warning. Since level 5, programs rely on validators that run only here,
+   and no trial can show that a validator ignores the clock and the host.
+3. A command that each replica validates, with the defaults that the door has drawn, and with a warning.
 """
 
 from __future__ import annotations
@@ -73,7 +74,7 @@ class Door:
         self.surveys = {name: Survey(command) for name, command in commands.items()}
         self.needs_door = any(survey.needs_door for survey in self.surveys.values())
         self.shared_classes: Classes = {}
-        """Those that every release of the active version knows. An exact form can name only these."""
+        """An exact form can name only these."""
         self.is_trusted = False
         """The log has taken a ruling, so no replica runs release 0.5 of the library."""
         self.takes_exact = False
@@ -84,8 +85,8 @@ class Door:
         """The shape alone tells which commands are valid, so the door has only defaults to draw."""
         self.own = b""
         """The last command that a method has encoded. It has all its fields."""
-        self.fallbacks: dict[str, tuple[bytes, str]] = {}
-        """What the log takes for a command below level 6, and the warning that is due if it does."""
+        self.fallbacks: dict[str, tuple[tuple[bytes, bool], str]] = {}
+        """What level 5 takes for a command, whether that is judged, and the warning that is then due."""
         self._decoded: dict[bytes, tuple[Method, Arguments]] = {}
         """Recent normal forms. The door has decoded them to compare them, so its replica need not."""
         self._warned: set[str] = set()
@@ -135,10 +136,10 @@ class Door:
         others = {key: one for key, one in plain.items() if key not in exact}
         return command, {**convert_fields(command.converters[False][0], others), **exact}
 
-    def note_applied(self, name: str, data: bytes) -> None:
+    def note_applied(self, name: str, data: bytes, is_judged: bool) -> None:
         """The door does not know the protocol level, so it warns once it sees its fallback in the log."""
         fallback, warning = self.fallbacks.get(name, (None, ""))
-        if data == fallback:
+        if (data, is_judged) == fallback:
             self._warn(name, warning)
 
     def _normalize(self, name: str, arguments: Arguments, data: bytes, is_own: bool) -> Judgement:
@@ -170,22 +171,25 @@ class Door:
             return _UNJUDGED._replace(exact=exact)
 
         effect = "every replica must run the validators, so keep them deterministic and never change them"
-        if self._is_plain(data, arguments):
-            judgement = Judgement(Ruling.OPEN, b"", True)
-        elif completed := self._complete(name, arguments):
-            judgement = Judgement(Ruling.COMPLETED, completed, self._is_plain(data))
-        elif loss.normal:
-            judgement = Judgement(Ruling.NORMALIZED, loss.normal, self._is_plain(data))
+        if loss.normal:
+            judgement = Judgement(
+                Ruling.NORMALIZED, loss.normal, not self.is_trusted and self._is_plain(data)
+            )
             effect = "the command gets other arguments than its validators have made"
+        elif self._is_plain(data, arguments):
+            judgement = Judgement(Ruling.OPEN, b"", True)
         else:
-            judgement = Judgement(Ruling.OPEN, b"", self._is_plain(data))
+            completed = self._complete(name, arguments)
+            judgement = Judgement(
+                Ruling.COMPLETED if completed else Ruling.OPEN, completed, self._is_plain(data)
+            )
         warning = f"{name}(): {effect}. With the annotated types, {loss.cause}. {remedy}"
         if not exact:
             self._warn(name, warning)
-            if judgement.ruling in (Ruling.OPEN, Ruling.COMPLETED):
+            if not loss.normal:
                 self.unjudged.add(name)
         elif name not in self._warned:
-            self.fallbacks[name] = judgement.result or data, warning
+            self.fallbacks[name] = (judgement.result or data, bool(loss.normal)), warning
         return judgement._replace(exact=exact)
 
     def _warn(self, name: str, warning: str) -> None:
@@ -214,13 +218,13 @@ class Door:
         _exact.read(stored, self.shared_classes, plain)
         return exact
 
-    def _complete(self, name: str, arguments: Arguments) -> bytes | None:
+    def _complete(self, name: str, arguments: Arguments) -> bytes:
         """Returns what a caller in the process would send, if validating that gives the same arguments."""
         try:
             data = under(Rules.OWN, self._commands[name].encode_without, (), self._address, arguments)
         except (Malformed, RecursionError):
-            return None
-        return data if self._is_plain(data, arguments) else None
+            return b""
+        return data if self._is_plain(data, arguments) else b""
 
     def _is_plain(self, data: bytes, expected: Arguments | None = None) -> bool:
         """Whether a replica decodes the bytes without a ruling, whichever shape is recorded by then."""

@@ -42,6 +42,7 @@ class Keeper:
         """None if the service keeps its state in a database, which has no place for events."""
         self.has_shapes = False
         """The log has begun to record shapes, so no replica runs release 0.4 of the library."""
+        self._has_former_shape = False
         self.seen_arguments = SeenArguments()
         self.defaultdicts: dict[int, object] = {}
         """Those that the state held at the last copy, by their ids."""
@@ -54,6 +55,12 @@ class Keeper:
         self._initial, self._initial_prints = _state.write(initial, self._whole), self.fingerprints(initial)
         self._note_defaultdicts(initial.values())
         self._share_classes()
+
+    @property
+    def validates_queries(self) -> bool:
+        """A shape of release 0.5 stays recorded below level 5. The log takes no result of the door there, so
+        a query must not either, or it would miss what a command has stored."""
+        return self.door.is_trusted or not self._has_former_shape
 
     def querying(self, function: Callable[..., T], /, *arguments: Any, **keywords: Any) -> T:
         """Runs a query, so that the queries which it calls do not validate their arguments again."""
@@ -80,6 +87,7 @@ class Keeper:
             _state_shape.check(recorded, self.release.state, self.release.mentioned)
         self.rules = Rules.PLAIN if "grammar" in parts else Rules.FORMER if has_shapes else Rules.LEGACY
         self.has_shapes, self._recorded = has_shapes, recorded
+        self._has_former_shape = bool(parts) and "grammar" not in parts
         self._share_classes()
 
     def digest_scheme(self, service: Service) -> int:
@@ -146,13 +154,11 @@ class Keeper:
         self._note_defaultdicts(forms.defaultdicts)
 
     def _share_classes(self) -> None:
-        """A class is safe to name if the recorded shape has it, or if a deploy judges its place."""
+        """Leaves out the classes that this release adds, unless a deploy judges their place in a command."""
         release, recorded = self.release, self._recorded
-        self.door.shared_classes = {
-            kind.__name__: kind
-            for kind in (release.used if release.describes_state else ())
-            if recorded is None or kind.__name__ in recorded or kind.__name__ in release.argument_classes
-        }
+        used = {kind.__name__ for kind in release.used}
+        new = set() if recorded is None else used - recorded.keys() - release.argument_classes.keys()
+        self.door.shared_classes = {name: kind for name, kind in release.classes.items() if name not in new}
 
     def _note_defaultdicts(self, values: Iterable[object]) -> None:
         found = {id(one): one for one in values if type(one) is collections.defaultdict}

@@ -210,8 +210,9 @@ class Service(StateMachine):
         return _reads.read(self, lambda _: self._run_query_(query))
 
     def _run_query_(self, data: bytes) -> bytes:
+        rules = Rules.POST if self._keeper_.validates_queries else Rules.FORMER
         try:
-            query, arguments = under(Rules.POST, decode, "query", self._queries, data, None)
+            query, arguments = under(rules, decode, "query", self._queries, data, None)
         except MISMATCH as error:
             return refusal("query", error)
         return self._keeper_.querying(query.run, self, arguments, is_public=hides_fields(query))
@@ -230,7 +231,7 @@ class Service(StateMachine):
         if rules is Rules.LEGACY:
             self._keeper_.seen_arguments.note(command, arguments)
         elif self._keeper_ and self._keeper_.door.fallbacks:
-            self._keeper_.door.note_applied(command.name, data)
+            self._keeper_.door.note_applied(command.name, data, rules is Rules.JUDGED)
         return command.run(self, arguments)
 
 

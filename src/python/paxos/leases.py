@@ -260,7 +260,7 @@ class _Term:
     def _is_abandoned(self) -> bool:
         """Decides about a lease that nothing refers to."""
         if self._thread is None or self._thread in _crashed:
-            _logger.warning("the holder of the lease %s has dropped it, so it runs out", self.proof)
+            _logger.warning("this process has dropped the lease %s, and no longer renews it", self.proof)
             return True
         if not self._has_warned and self._thread not in threading.enumerate():
             self._has_warned = True
