@@ -319,7 +319,7 @@ say "three nodes took over the acceptors' logs, one after the other"
 inside paxos upgrade /var/lib/paxos/acceptor-1 >>"$RESULTS/logs/member.log" 2>&1 || fail "paxos upgrade fails"
 inside paxos member add /var/lib/paxos/acceptor-1 127.0.0.1 >>"$RESULTS/logs/member.log" 2>&1 || fail "paxos member add fails"
 for id in 1 2 3; do
-    until_true 20 "node $id leaves no marker" compgen -G "$debian/etc/paxos/paxos-founded/node-$id-*" >/dev/null
+    until_true 20 "node $id leaves no marker" compgen -G "$debian/etc/paxos/paxos-founded/node-$id-????????-????????" >/dev/null
 done
 inside systemctl stop 'paxos-*'
 inside find /var/lib/paxos -mindepth 1 -delete

@@ -56,8 +56,10 @@ for _ in 1 2; do
     stop node
 done
 umount volume
-cp -a volume/1 copy
 boot
+"$paxos" -q ready 1 paxos.conf --wait 60s
+await test -e volume/1/00000002.log
+cp -a volume/1 copy # of the running node
 serves a moved late back
 
 rm -r volume/1

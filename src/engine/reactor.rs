@@ -251,6 +251,7 @@ impl Reactor {
         while let Some(last) = self.clusters.len().checked_sub(1) {
             self.close_cluster(last, || Ok(End::Command));
         }
+        self.stamper.finish();
     }
 
     fn deadline(&self) -> Nanos {

@@ -115,7 +115,7 @@ pub fn load_for(path: &Path, id: Option<u16>) -> Result<Conf, CommandError> {
         );
         match unknown {
             UnknownNode::Ambiguous(..) => CommandError::configuration(sentence),
-            UnknownNode::Unreadable(_) | UnknownNode::Unmounted(_) => sentence.into(),
+            UnknownNode::Unreadable(_) | UnknownNode::Missing(_) => sentence.into(),
         }
     })?;
     let Some(data) = &data else { return Ok(conf) };

@@ -5,6 +5,7 @@
 //! [`DirectoryStamp`], and a *marker* outside the volume repeats it. Each start writes a later stamp
 //! into the directory, and then into the marker. A crash between the two leaves the directory ahead,
 //! which the next start accepts. A move to another volume takes the stamp along.
+//! An orderly end raises the stamp as a start does, which outdates the copies of a running node.
 
 use crate::protocol::safety::memory::Memory;
 
@@ -13,7 +14,7 @@ use crate::protocol::safety::memory::Memory;
 pub struct Generation {
     /// A random number that the directory keeps while its history is unbroken.
     pub identity: u64,
-    /// How many starts have used this identity.
+    /// How many starts and ends have used this identity.
     pub number: u64,
 }
 

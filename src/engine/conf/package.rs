@@ -10,7 +10,6 @@ use crate::disk::files::Segments;
 use crate::disk::founded::FOLDER;
 use crate::disk::markers::has_held_log;
 use crate::disk::stamps::VolumeMarker;
-use paxos_core::procedures::start::VolumeState;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -35,9 +34,10 @@ pub enum UnknownNode {
     )]
     Unreadable(PathBuf),
     #[error(
-        "is missing, although {0} records its volume. Mount that volume. If it is gone for good, delete that file"
+        "is missing, although {0} records it. Mount its volume, or let the node join again with `--join`. \
+         To use the sample cluster instead, delete that file"
     )]
-    Unmounted(PathBuf),
+    Missing(PathBuf),
     #[error(
         "could be {0} or {1}, which belong to different clusters. Name one of them, or move the other aside"
     )]
@@ -77,7 +77,7 @@ impl Package {
         let own = declared.iter().chain(&stored).find(|(node, _)| Some(*node) == id).cloned();
         let nodes = own.map_or(if declared.is_empty() { stored } else { declared }, |own| vec![own]);
         let Some((_, first)) = nodes.first() else {
-            return self.absent_volume(conf).map_or(Ok(None), |marker| Err(UnknownNode::Unmounted(marker)));
+            return self.foreign_marker(conf).map_or(Ok(None), |marker| Err(UnknownNode::Missing(marker)));
         };
         let mut described: Vec<_> =
             nodes.iter().map(|(_, data)| data).filter(|data| node_of(data).is_some()).collect();
@@ -124,14 +124,13 @@ impl Package {
         entries(&self.state).chain([self.state.clone()]).filter_map(node).collect()
     }
 
-    /// A marker that a node of another cluster than the sample's has left, if its volume is not mounted.
-    fn absent_volume(&self, sample: &Conf) -> Option<PathBuf> {
+    /// A marker that a node of another cluster than the sample's has left.
+    fn foreign_marker(&self, sample: &Conf) -> Option<PathBuf> {
         let own = format!("-{:08x}-", sample.layout().cluster);
         let stems = Vec::from_iter(
             entries(&self.settings.join(FOLDER)).filter(|file| !file.to_string_lossy().contains(&own)),
         );
-        let mut markers = VolumeMarker::find(&stems).into_iter();
-        markers.find(|marker| marker.compare(&self.state) == VolumeState::Absent).map(|marker| marker.path)
+        VolumeMarker::find(&stems).into_iter().next().map(|marker| marker.path)
     }
 }
 
@@ -199,7 +198,7 @@ mod tests {
         {
             let (package, _root) = install();
             fs::write(package.settings.join(FOLDER).join("node-3-1-2.volume"), "/no/volume\n/\n").unwrap();
-            assert!(matches!(resolve(&package, None), Err(UnknownNode::Unmounted(_))));
+            assert!(matches!(resolve(&package, None), Err(UnknownNode::Missing(_))));
             fs::write(package.environment_file(3), format!("CLUSTER={value}\n")).unwrap();
             assert!(matches!(resolve(&package, None), Err(UnknownNode::Unreadable(_))));
             let data = add_node(&package, (3, name), "cluster orders");

@@ -24,6 +24,7 @@ pub struct AcceptorStart {
     pub journal: Option<Journal<Files>>,
     /// The cluster has a log, although the configuration does not say so.
     pub is_founded: bool,
+    pub(crate) volume: Option<DataVolume>,
     pub(crate) pending_stamp: Option<PendingStamp>,
     memory: Memory,
 }
@@ -76,7 +77,7 @@ impl AcceptorStart {
             log::warn!(
                 target: "paxos",
                 "acceptor {id} has lost its log in {place}, so it begins no new one, and waits for the other acceptors. \
-                 If none of them has the log, stop all processes. Then `paxos recover {data}` shows what is left of it. \
+                 If none of them has the log, stop all processes. Then `paxos recover {data}` offers its beginning, if intact. \
                  With `--from state` it continues from a replica's snapshot, and `paxos restore` does from a backup. \
                  To begin an empty log instead, move \
                  that directory away",
@@ -98,7 +99,7 @@ impl AcceptorStart {
             let ms = start.elapsed().as_millis();
             log::info!(target: "paxos", "reserved {} of memory in {ms} ms", size_text(conf.reserve));
         }
-        Ok(AcceptorStart { conf, journal, is_founded: false, pending_stamp: None, memory })
+        Ok(AcceptorStart { conf, journal, is_founded: false, volume: None, pending_stamp: None, memory })
     }
 
     /// Keeps a node from beginning a second log, if anything beside its journal tells of the first.
@@ -122,6 +123,7 @@ impl AcceptorStart {
 
     /// Records this start in the data directory and its markers: see [`DataVolume::claim`].
     pub fn claim(&mut self, volume: &DataVolume) -> Result<(), Unopened> {
+        self.volume = Some(volume.clone());
         self.pending_stamp = volume.claim(!is_empty(&self.memory))?;
         Ok(())
     }

@@ -143,6 +143,10 @@ impl Files {
         Ok(file)
     }
 
+    fn watch_oldest(&self) {
+        self.watch.keep_from(self.existing.first().map(|oldest| path(&self.directory, *oldest)));
+    }
+
     /// Whether a spare is still whole, and its early descriptor is that of the file at its path.
     fn is_in_place(&self, spare: u64) -> bool {
         let path = path(&self.directory, spare);
@@ -413,6 +417,7 @@ impl Medium for Files {
         {
             self.watch.follow(current.clone());
             self.watched = segment - 1;
+            self.watch_oldest();
         }
         if !self.existing.contains(&segment) && self.allocator.want(segment) {
             self.existing.insert(segment);
@@ -454,6 +459,7 @@ impl Medium for Files {
 
     fn delete(&mut self, trim: Trim) {
         self.existing = self.existing.split_off(&trim.below);
+        self.watch_oldest();
         // A deleted file keeps its space while it is open.
         self.read.take_if(|(segment, _)| *segment < trim.below);
         // The segments of another directory must stay. The journal's thread ends the acceptor then.
@@ -662,6 +668,9 @@ mod tests {
             let directory = tempdir().unwrap();
             let (mut journal, _) = open(directory.path());
             (1..10).for_each(|round| promise(&mut journal, round));
+            assert_eq!(journal.medium.watch().take_missing(), None);
+            fs::remove_file(path(directory.path(), 1)).unwrap();
+            assert_eq!(journal.medium.watch().take_missing(), Some(path(directory.path(), 1)));
             journal.medium.watch().check().unwrap();
             mishap(&path(directory.path(), 2));
             assert!(journal.medium.watch().check().is_err() && journal.medium.create(3).is_err());

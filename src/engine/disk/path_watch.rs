@@ -45,16 +45,29 @@ pub(crate) struct PathWatch {
     /// Without this file a second acceptor could open the log.
     lock: FileIdentity,
     segment: Arc<Mutex<Option<FileIdentity>>>,
+    /// A program that deletes old files takes this segment first.
+    oldest: Arc<Mutex<Option<PathBuf>>>,
 }
 
 impl PathWatch {
     pub(super) fn new(lock: FileIdentity) -> PathWatch {
-        PathWatch { lock, segment: Arc::default() }
+        PathWatch { lock, segment: Arc::default(), oldest: Arc::default() }
     }
 
     /// The journal appends to this segment from now on.
     pub(super) fn follow(&self, segment: FileIdentity) {
         *self.segment.lock().unwrap_or_else(PoisonError::into_inner) = Some(segment);
+    }
+
+    /// The log begins with this segment from now on.
+    pub(super) fn keep_from(&self, oldest: Option<PathBuf>) {
+        *self.oldest.lock().unwrap_or_else(PoisonError::into_inner) = oldest;
+    }
+
+    /// Returns the oldest segment once, if it is gone. The acceptor can go on without it.
+    pub fn take_missing(&self) -> Option<PathBuf> {
+        let mut oldest = self.oldest.lock().unwrap_or_else(PoisonError::into_inner);
+        oldest.take_if(|path| path.try_exists().is_ok_and(|exists| !exists))
     }
 
     /// See [`FileIdentity::check`].

@@ -10,6 +10,7 @@
 
 use super::founded::make_folder;
 use crate::clock::random;
+use crate::conf::package::Package;
 use crate::conf::rewrite::replace_file;
 use crate::system::disk::{file_system_id, mounts_of};
 use paxos_core::procedures::start::{DirectoryStamp, Generation, Predecessor, VolumeState};
@@ -69,9 +70,11 @@ impl VolumeMarker {
         markers
     }
 
-    /// Whether a marker with this stem would outlast the volume of `data`.
+    /// Whether a marker with this stem would outlast the volume of `data`. The package has a place for markers
+    /// in any case, so there they also guard against a volume that is later mounted over the data.
     pub fn is_useful(stem: &Path, data: &Path) -> bool {
-        mounts_above(stem).last() != mounts_above(data).last()
+        stem.starts_with(Package::installed().settings)
+            || mounts_above(stem).last() != mounts_above(data).last()
     }
 
     /// Records the volume of `data`, or deletes a marker that has lost its use.

@@ -44,6 +44,16 @@ impl DataVolume {
         DataVolume { id, data: data.into(), stems: marker_stems(conf, id, data) }
     }
 
+    /// Outdates the copies that were taken during this run. The directory must still be the one of its start.
+    pub fn record_end(&self) {
+        if let Ok((facts, _)) = self.examine(true)
+            && facts.marker.is_some()
+            && facts.decide() == Clearance::Start
+        {
+            self.record(facts.next_stamp(random()));
+        }
+    }
+
     /// Call this before anything is created in the directory. It changes nothing.
     pub fn check(&self) -> Result<(), AbsentVolume> {
         self.examine(!history::logs(&self.data).is_empty()).map(drop)
@@ -126,7 +136,7 @@ impl DataVolume {
     /// Returns whether the stamp is durable. An acceptor with a full disk must start without that, so that it can trim.
     fn stamp(&self, stamp: DirectoryStamp) -> bool {
         let warn = |error: &_| {
-            log::warn!(target: "paxos", "data: {}: the acceptor cannot record this start: {error}", self.data.display());
+            log::warn!(target: "paxos", "data: {}: the acceptor cannot renew its stamp: {error}", self.data.display());
         };
         write_stamp(&self.data, stamp).inspect_err(warn).is_ok()
     }

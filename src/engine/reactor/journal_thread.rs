@@ -58,6 +58,15 @@ impl JournalThread {
                     if let Err(error) = watch.check() {
                         return report(Err(error));
                     }
+                    if let Some(segment) = watch.take_missing() {
+                        log::warn!(
+                            target: "paxos",
+                            "another program has deleted {}, so the next start may lose this log. Keep that program out \
+                             of the directory, and take a backup now. If the other acceptors have their files, restart \
+                             this one, so that it fetches the values from them",
+                            segment.display()
+                        );
+                    }
                     checked = Instant::now();
                 }
                 ran.into_iter().for_each(|ran| report(Ok(ran)));

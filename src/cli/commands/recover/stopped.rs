@@ -65,7 +65,9 @@ impl<'a> StoppedAcceptor<'a> {
         let id = owner(&directory)
             .or_else(described)
             .ok_or_else(|| format!("{}: there is no log here", directory.display()))?;
-        Ok(StoppedAcceptor { conf, id, data: data.into(), directory })
+        let acceptor = StoppedAcceptor { conf, id, data: data.into(), directory };
+        acceptor.warn_of_absent_volume();
+        Ok(acceptor)
     }
 
     /// The same directories, for a configuration with other nodes.
@@ -73,7 +75,7 @@ impl<'a> StoppedAcceptor<'a> {
         StoppedAcceptor { conf, id: self.id, data: self.data.clone(), directory: self.directory.clone() }
     }
 
-    /// The volume may be gone for good, so this is no reason to refuse a recovery or a restore.
+    /// The volume may be gone for good, so this is no reason to refuse a command.
     pub fn warn_of_absent_volume(&self) {
         if let Err(absent) = DataVolume::of(self.conf, self.id, &self.data).check() {
             crate::commands::complain(&format!(
