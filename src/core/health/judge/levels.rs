@@ -28,6 +28,7 @@ impl ClusterJudge<'_> {
                     level::BASE => "the log has protocol level 1, so acceptors may trim what stopped replicas need".into(),
                     level::MEMBERS => "the log has protocol level 3, so the releases of a typed service are not checked against each other".into(),
                     level::SHAPES => "the log has protocol level 4, so the protections that release 0.6 adds are off".into(),
+                    level::RECOVERIES => "the log has protocol level 5, so the protections that release 0.7 adds are off".into(),
                     _ => format!("the log has protocol level {current}, so stuck and failed replicas are not reported, and newer features are off"),
                 },
                 format!("run `paxos upgrade {}` once you will not roll back any more", self.conf()),
@@ -62,7 +63,7 @@ mod tests {
     fn an_old_process_holds_the_level_back_and_is_outdated_once_it_has_risen() {
         let mut scene = Scene::healthy();
         for key in scene.cluster.processes().map(|process| process.key()).collect::<Vec<_>>() {
-            scene.change(key, |status| status.version_minor = 6.into());
+            scene.change(key, |status| status.version_minor = 7.into());
         }
         scene.pass(S);
         assert_eq!(scene.warnings(), ["upgrade-ready"]);
