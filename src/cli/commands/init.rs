@@ -133,10 +133,11 @@ fn create(path: &Path, text: &str) -> io::Result<()> {
 
 fn next_steps(hosts: &[String], conf: &Path, key: &Path) -> String {
     let (conf, key) = (quoted(conf.display()), quoted(key.display()));
+    let (first, last) = LEARNER_PORTS.into_inner();
     let starts = (1..).zip(hosts).map(|(id, host)| format!("    paxos node {id} {conf}    # on {host}\n"));
     format!(
         "Wrote {conf} and {key}. Copy both to every host, and keep the key secret.\n\
-         Let in the UDP ports that {conf} lists, and TCP to the learners' port. Then start the nodes:\n\n{}\n\
+         Let in the UDP ports that {conf} lists, and {first} to {last} for UDP and TCP. Then start the nodes:\n\n{}\n\
          `paxos status {conf}` shows the cluster, and `paxos doctor {conf}` tests the network.\n",
         starts.collect::<String>()
     )
