@@ -415,7 +415,7 @@ def late(build: Path, archive: Path) -> None:
 
 
 def recovery(build: Path, archive: Path) -> None:
-    """Node 1 was recovered alone, and its log records that. The former nodes 2 and 3 have not heard of it."""
+    """Node 1 was recovered alone, and its log records that. Nodes 2 and 3 have not heard of it."""
     with Cluster() as cluster:
         cluster.init(build, 3)
         for number in 1, 2, 3:
@@ -433,7 +433,7 @@ def recovery(build: Path, archive: Path) -> None:
 
 
 def volume(build: Path, archive: Path) -> None:
-    """A node whose data lay on a volume at /mnt, with its mount marker. `unmounted` is a copy of that volume."""
+    """The mount marker of a node whose volume was at /mnt. `unmounted` is a copy of that volume."""
     with Cluster() as cluster:
         cluster.init(build, 1)
         # run.sh has made a mount namespace for this.

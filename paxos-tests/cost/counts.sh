@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # counts.sh [--check | --record | --causes | ARGUMENT...]: counts the instructions and system calls of a replicated call.
 # An argument is a shape such as 256x64 (calls in flight, and their bytes), or a line for the configuration.
-#   --check   fails if a count is a tenth above counts.txt, which is for the build of all.sh
+#   --check   fails if a count is a tenth above counts.txt, which is for the test build of CI
 #   --record  writes that file
 #   --causes  also groups the instructions by module; use a build without link-time optimization
-# COUNTS_BIN names the program. By default --check and --record take the one that all.sh has built, and otherwise this
+# COUNTS_BIN names the program. By default --check and --record make that build, and otherwise this
 # script builds a release. If PROFILES names an empty directory, it gets the files for callgrind_annotate.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
@@ -14,8 +14,10 @@ set -euo pipefail
 command -v valgrind >/dev/null || skip "valgrind is missing"
 mode=${1-} baseline=$suite/cost/counts.txt
 if [[ $mode == --check || $mode == --record ]]; then
-    [[ ${COUNTS_BIN-} ]] || need_programs "${COUNTS_BIN:=$suite/../target/debug/counts}"
     is_lint_rust rustc || skip "the recorded counts are those of Rust $lint_rust"
+    # An incremental build inlines less, so it has other counts.
+    [[ ${COUNTS_BIN-} ]] || env -C "$workspace" "${not_incremental[@]}" cargo build "${shared_build[@]}" --bin counts
+    export COUNTS_BIN=${COUNTS_BIN:-$workspace/target/debug/counts}
     [[ $mode == --record || -f $baseline ]] || die "$baseline is missing; write it with --record"
     set -- 1x64 256x64 256x1024
 elif [[ -z ${COUNTS_BIN-} ]]; then

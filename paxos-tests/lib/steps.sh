@@ -200,7 +200,7 @@ building() {
 
 # Prints the table, and ends the script.
 conclude() {
-    ((selected)) || die "no step matches '$only'; --list prints the steps"
+    ((selected)) || die "no step of the chosen levels matches '$only'; --long --search --release --list prints all steps"
     [[ ! $list ]] || exit 0
     wait_for_steps 0
     echo

@@ -433,7 +433,7 @@ fn every_kind_keeps_its_bytes_and_its_words() {
     let golden = std::fs::read_to_string(path).unwrap_or_default();
     assert_eq!(
         now, golden,
-        "the wire format changed: raise VERSION, then UPDATE_GOLDEN=1 cargo test -p paxos-codec"
+        "the wire format changed: existing kinds must keep their bytes, and UPDATE_GOLDEN=1 records a new kind"
     );
     for kind in Kind::ALL {
         assert!(
