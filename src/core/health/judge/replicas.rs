@@ -39,7 +39,9 @@ impl ClusterJudge<'_> {
                  replica's directory, and start the others with empty ones",
             );
         }
-        for process in those(|replica| replica.snapshot_error.is_some()) {
+        for process in
+            those(|replica| replica.snapshot_error.is_some() && replica.agreement() != Agreement::Diverged)
+        {
             let error = process.replica.iter().flat_map(|replica| replica.snapshot_error.clone());
             self.findings.problem(
                 "snapshot-fails",
@@ -81,6 +83,11 @@ impl ClusterJudge<'_> {
             }
         }
         for (name, releases) in services.into_iter().filter(|(_, releases)| releases.len() > 1) {
+            // Two releases of the library may describe the same types differently.
+            let versions = || releases.keys().map(|(version, _)| version);
+            if self.findings.has("versions-differ") && versions().min() == versions().max() {
+                continue;
+            }
             let releases = releases.into_iter().map(|((version, types), replicas)| {
                 format!("version {version} with types {types:08x} on {}", self.labels(replicas))
             });
