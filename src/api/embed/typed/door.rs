@@ -121,11 +121,11 @@ fn find_loss<S: Service>(bytes: &[u8], again: &[u8]) -> Result<(), String> {
     let schema = &shape_of::<S>().schema;
     let addressed = Type::Tuple(vec![Type::Any, schema.commands.clone()]);
     let root = if S::NAME.is_some() { &addressed } else { &schema.commands };
-    let finder = LossFinder { schema, retired: S::RETIRED, fits_recorded_shape: false };
+    let finder = LossFinder { schema, retired: S::RETIRED, fits_recorded_shape: false, is_verified: false };
     let lost = finder
         .find(root, &Codec::json_of(bytes), || Ok(Codec::json_of(again).into()))
         .map_err(|error| error.to_string())?;
-    let Some(Loss { name, path, value }) = lost else { return Ok(()) };
+    let Some(Loss { name, path, value, .. }) = lost else { return Ok(()) };
     let path = S::NAME.and(path.strip_prefix("[1]")).unwrap_or(&path);
     Err(format!("`command{path}` is {value}, and no field takes `{name}`"))
 }

@@ -19,12 +19,16 @@ pub struct LossFinder<'a> {
     pub retired: &'a [&'a str],
     /// The release has all fields of the recorded shape, so any other is no part of the active version.
     pub fits_recorded_shape: bool,
+    /// The writer has read the input back, so a list that gets shorter has another type now.
+    pub is_verified: bool,
 }
 
 #[derive(Default)]
 struct Census<'a> {
     /// How often each name has data. The name of its struct comes first, if that is known.
     counts: BTreeMap<(&'static str, Cow<'a, str>), usize>,
+    /// How many lists each hidden name has, and how many elements those have.
+    lists: BTreeMap<Cow<'a, str>, (usize, usize)>,
     /// An empty object counts in the output, where it may be a struct that has dropped only defaults.
     is_output: bool,
 }
@@ -36,20 +40,26 @@ pub struct Loss {
     /// Where the field is, such as `.orders[2].fee`.
     pub path: String,
     pub value: String,
+    /// What is left of a list that has lost elements.
+    pub rest: Option<String>,
 }
 
 /// The names with data in this text that the schema does not describe.
 pub fn hidden_names<'t>(schema: &Schema, root: &Type, text: &'t [u8]) -> Result<BTreeSet<Cow<'t, str>>> {
-    let (finder, mut census) =
-        (LossFinder { schema, retired: &[], fits_recorded_shape: true }, Census::default());
+    let (finder, mut census) = (
+        LossFinder { schema, retired: &[], fits_recorded_shape: true, is_verified: false },
+        Census::default(),
+    );
     finder.count(&mut Reader::new(text), root, &mut census)?;
     Ok(census.counts.into_iter().filter(|(_, count)| *count > 0).map(|((_, name), _)| name).collect())
 }
 
-/// Finds the path and the value of a field with this name that only the input has.
-fn locate<'t>(name: &str, input: &'t [u8], output: &[u8]) -> Option<(String, &'t [u8])> {
-    let within =
-        |step: String, input, output| locate(name, input, output).map(|(path, value)| (step + &path, value));
+/// Finds a field with this name that the output lacks, or has with fewer elements.
+fn locate(name: &str, input: &[u8], output: &[u8]) -> Option<Loss> {
+    let length = |list| Reader::new(list).elements().map_or(0, |elements| elements.len());
+    let within = |step: String, input, output| {
+        locate(name, input, output).map(|loss| Loss { path: step + &loss.path, ..loss })
+    };
     if let Ok(elements) = Reader::new(input).elements() {
         let kept = Reader::new(output).elements().unwrap_or_default();
         let kept = |at: usize| kept.get(at).copied().unwrap_or_default();
@@ -61,7 +71,12 @@ fn locate<'t>(name: &str, input: &'t [u8], output: &[u8]) -> Option<(String, &'t
         let member = json::name(key);
         match kept.get(&member) {
             None if is_flagged(key) || EMPTY.contains(&value) => None,
-            None if member == name => Some((format!(".{name}"), value)),
+            kept if member == name && kept.is_none_or(|kept| length(kept) < length(value)) => Some(Loss {
+                name: name.into(),
+                path: format!(".{name}"),
+                value: quote(value),
+                rest: kept.copied().map(quote),
+            }),
             kept => within(format!(".{member}"), value, kept.copied().unwrap_or_default()),
         }
     })
@@ -77,7 +92,7 @@ impl LossFinder<'_> {
     ) -> Result<Option<Loss>> {
         let (mut before, mut after) = (Census::default(), Census { is_output: true, ..Census::default() });
         self.count(&mut Reader::new(input), root, &mut before)?;
-        let mut before = before.counts;
+        let Census { counts: mut before, lists, .. } = before;
         before.retain(|_, count| *count > 0);
         if before.is_empty() {
             return Ok(None);
@@ -88,19 +103,23 @@ impl LossFinder<'_> {
         before.retain(|name, _| name.0.is_empty() || !after.counts.contains_key(name));
         // A name with a known struct sorts last, and is the outermost of those that are lost with it.
         let lost = before.iter().rfind(|(name, count)| after.counts.get(*name) < Some(count));
-        Ok(lost.map(|((owner, name), _)| {
-            let (path, value) =
-                locate(name, input, &output).unwrap_or_else(|| (format!("..{name}"), b"not empty"));
-            let name = if owner.is_empty() { name.to_string() } else { format!("{owner}.{name}") };
-            Loss { name, path, value: quote(value) }
-        }))
+        let Some(((owner, name), _)) = lost else {
+            let mut shorter = lists.iter().filter(|(name, had)| {
+                after.lists.get(*name).is_some_and(|has| has.0 == had.0 && has.1 < had.1)
+            });
+            return Ok(shorter.find_map(|(name, _)| locate(name, input, &output)));
+        };
+        let (path, value) = locate(name, input, &output)
+            .map_or_else(|| (format!("..{name}"), "not empty".into()), |loss| (loss.path, loss.value));
+        let name = if owner.is_empty() { name.to_string() } else { format!("{owner}.{name}") };
+        Ok(Some(Loss { name, path, value, rest: None }))
     }
 
-    /// Reads a value, and returns whether it holds any data.
-    fn count<'t>(&self, reader: &mut Reader<'t>, part: &Type, census: &mut Census<'t>) -> Result<bool> {
+    /// Reads a value, and returns how many items of data it holds.
+    fn count<'t>(&self, reader: &mut Reader<'t>, part: &Type, census: &mut Census<'t>) -> Result<usize> {
         let (part, mut items) = (self.schema.resolve(part), 0);
         match (part, reader.peek()) {
-            (_, Some(SOME)) => return reader.skip().map(|_| true),
+            (_, Some(SOME)) => return reader.skip().map(|_| 1),
             (Type::Option(inner), Some(b'[' | b'{')) => return self.count(reader, inner, census),
             (_, Some(b'[')) => reader.each_element(|reader| {
                 items += 1;
@@ -113,9 +132,9 @@ impl LossFinder<'_> {
                     self.count_member(reader, (part, key), census)
                 })?
             }
-            _ => return Ok(!EMPTY.contains(&reader.skip()?)),
+            _ => return Ok(usize::from(!EMPTY.contains(&reader.skip()?))),
         }
-        Ok(items > 0)
+        Ok(items)
     }
 
     fn count_member<'t>(
@@ -140,7 +159,12 @@ impl LossFinder<'_> {
         } else {
             // Where the struct is known, its field stands for all the names within.
             let within = if owner.is_empty() { &mut *census } else { &mut Census::default() };
-            let has_data = self.count(reader, &Type::Any, within)? && !matches!(key[0], b'[' | b'{');
+            let (is_list, items) = (reader.peek() == Some(b'['), self.count(reader, &Type::Any, within)?);
+            if is_list && self.is_verified {
+                let (lists, elements) = within.lists.entry(name.clone()).or_default();
+                (*lists, *elements) = (*lists + 1, *elements + items);
+            }
+            let has_data = items > 0 && !matches!(key[0], b'[' | b'{');
             *census.counts.entry((owner, name)).or_default() += usize::from(has_data);
         }
         Ok(())

@@ -150,7 +150,12 @@ impl<S: Service> StateMachine for Typed<S> {
         let mut bytes = Vec::new();
         from.read_to_end(&mut bytes)?;
         let fits_recorded_shape = matches!(self.active, ActiveSchema::Known(..));
-        let finder = LossFinder { schema: &self.shape.schema, retired: S::RETIRED, fits_recorded_shape };
+        let finder = LossFinder {
+            schema: &self.shape.schema,
+            retired: S::RETIRED,
+            fits_recorded_shape,
+            is_verified: S::HAS_DIGEST && fits_recorded_shape,
+        };
         let previous =
             mem::replace(&mut self.state, snapshot::decode(&bytes, &finder).map_err(io::Error::other)?);
         self.state.on_restore(previous);

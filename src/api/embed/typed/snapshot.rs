@@ -76,7 +76,11 @@ pub fn decode<S: Service>(bytes: &[u8], finder: &LossFinder<'_>) -> std::result:
     }
     match finder.find(root, split(bytes).1, || json::encode(&state, Form::Extended)).map_err(unfit)? {
         None => Ok(state),
-        Some(Loss { name, path, value }) => Err(format!(
+        Some(Loss { path, value, rest: Some(rest), .. }) => Err(format!(
+            "`state{path}` is {value} in the snapshot, and this release would keep only {rest}. Keep the former \
+             type, and add the new one under another name in a new version"
+        )),
+        Some(Loss { name, path, value, .. }) => Err(format!(
             "`state{path}` is {value} in the snapshot, and this release would drop `{name}`. If the field is \
              renamed, keep its stored name with `#[serde(rename)]`. To drop the data, list the field in `RETIRED` \
              as \"Type.field\""

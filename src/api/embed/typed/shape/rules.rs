@@ -347,14 +347,25 @@ impl Rewriter<'_> {
         }
         let meanings = self.serde.and_then(|SerdeCommands { interpret, .. }| {
             let member = span(self.body, key).start..span(self.body, value).end;
-            try_without(&mut self.body.to_vec(), member, |rest| interpret(self.body).zip(interpret(rest)))?
+            try_without(&mut self.body.to_vec(), member, |rest| {
+                Some((interpret(self.body)?, interpret(rest)?, interpret(rest)?))
+            })?
         });
         let detail = match meanings {
-            Some((given, without)) if given.digest == without.digest => {
+            Some((given, without, _)) if given.digest == without.digest => {
                 lock(self.defaults).insert(address, hash);
                 return Ok(Some(Vec::new()));
             }
-            Some((given, without)) => difference::find_in_field(&name, [&given.json, &without.json]).map(
+            Some((_, first, second))
+                if difference::find(self.own, &Type::Any, [&first.json, &second.json])
+                    .is_some_and(|drawn| drawn.path.split(['.', '[']).any(|step| step == name)) =>
+            {
+                return Err(format!(
+                    "`{name}` is new in this release, and each replica would draw another default for earlier \
+                     data; roll back, and give it a fixed default such as `None`"
+                ));
+            }
+            Some((given, without, _)) => difference::find_in_field(&name, [&given.json, &without.json]).map(
                 |Difference { path, before, now }| {
                     format!(" (`command{path}` is {before}, and its default is {now})")
                 },

@@ -125,6 +125,28 @@ fn a_struct_may_lose_all_its_fields_if_they_are_defaults() {
 }
 
 #[test]
+fn a_hidden_list_must_not_lose_elements() {
+    let (mut canary, _) = beside::<Internal<BTreeSet<u8>>, Internal<Vec<u8>>>();
+    let mut load = |order: Vec<u8>| canary.restore(&mut save(Internal::Place { order }).unwrap().as_bytes());
+    assert!(load(vec![1, 3]).is_ok() && load(Vec::new()).is_ok());
+    let refusal = load(vec![3, 1, 3]).unwrap_err().to_string();
+    assert!(
+        refusal.contains("`state.value.order` is [3,1,3]") && refusal.contains("only [1,3]"),
+        "{refusal}"
+    );
+}
+
+#[test]
+fn a_canary_with_a_drawn_default_does_not_advise_the_upgrade() {
+    fn draw() -> u32 {
+        static NEXT: AtomicU32 = AtomicU32::new(1);
+        NEXT.fetch_add(1, Ordering::Relaxed)
+    }
+    types! { struct Drawn { price: Amount, #[serde(default = "draw")] id: u32 } }
+    assert!(admit(&*beside::<Drawn, Old>().1, r#"{"price":"1","id":0}"#).unwrap_err().contains("roll back"));
+}
+
+#[test]
 fn a_negated_zero_is_a_zero() {
     let [negated, zero, debt, credit] = ["-0.00", "0.00", "-0.01", "0.01"].map(|text| Amount(text.into()));
     assert!(save(negated.clone()).is_ok());
