@@ -417,6 +417,8 @@ impl Medium for Files {
         {
             self.watch.follow(current.clone());
             self.watched = segment - 1;
+            let previous = self.existing.get(&(self.watched - 1));
+            self.watch.hold_previous(previous.map(|previous| path(&self.directory, *previous)));
             self.watch_oldest();
         }
         if !self.existing.contains(&segment) && self.allocator.want(segment) {
@@ -462,6 +464,9 @@ impl Medium for Files {
         self.watch_oldest();
         // A deleted file keeps its space while it is open.
         self.read.take_if(|(segment, _)| *segment < trim.below);
+        if self.watched <= trim.below {
+            self.watch.hold_previous(None);
+        }
         // The segments of another directory must stay. The journal's thread ends the acceptor then.
         if self.watch.check().is_ok() {
             self.deleter.delete(trim);
@@ -675,6 +680,27 @@ mod tests {
             mishap(&path(directory.path(), 2));
             assert!(journal.medium.watch().check().is_err() && journal.medium.create(3).is_err());
         }
+    }
+
+    #[test]
+    fn the_previous_segment_comes_back_unless_the_journal_has_trimmed_it() {
+        let directory = tempdir().unwrap();
+        let (previous, (mut journal, _)) = (path(directory.path(), 1), open(directory.path()));
+        (1..10).for_each(|round| promise(&mut journal, round));
+        for _restart in 0..2 {
+            for _deletion in 0..2 {
+                fs::remove_file(&previous).unwrap();
+                journal.medium.watch().rewrite_previous().unwrap();
+            }
+            drop(journal);
+            let promises;
+            (journal, promises) = open(directory.path());
+            assert_eq!(promises, Vec::from_iter(1..10));
+        }
+        journal.medium.delete(Trim { below: 2, ..Trim::default() });
+        let _ = fs::remove_file(&previous); // The deleter may have been quicker.
+        journal.medium.watch().rewrite_previous().unwrap();
+        assert!(!previous.exists());
     }
 
     #[test]

@@ -3,10 +3,12 @@
 //! Writes and syncs still succeed after a file was deleted, replaced, or covered by a mount. But the next
 //! start would not find what they have stored.
 
+use super::files::create_private;
+use crate::stdio::output_file::sync_parent;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Where a file was opened, and how to recognize it.
@@ -45,18 +47,46 @@ pub(crate) struct PathWatch {
     /// Without this file a second acceptor could open the log.
     lock: FileIdentity,
     segment: Arc<Mutex<Option<FileIdentity>>>,
+    /// A start reads the end of the previous segment too, and loses the whole log without it. The
+    /// descriptor keeps its contents if another program deletes it.
+    previous: Arc<Mutex<Option<(PathBuf, File)>>>,
     /// A program that deletes old files takes this segment first.
     oldest: Arc<Mutex<Option<PathBuf>>>,
 }
 
 impl PathWatch {
     pub(super) fn new(lock: FileIdentity) -> PathWatch {
-        PathWatch { lock, segment: Arc::default(), oldest: Arc::default() }
+        PathWatch { lock, segment: Arc::default(), previous: Arc::default(), oldest: Arc::default() }
     }
 
     /// The journal appends to this segment from now on.
     pub(super) fn follow(&self, segment: FileIdentity) {
         *self.segment.lock().unwrap_or_else(PoisonError::into_inner) = Some(segment);
+    }
+
+    /// This segment comes before the current one from now on.
+    pub(super) fn hold_previous(&self, path: Option<PathBuf>) {
+        let held = path.and_then(|path| File::open(&path).ok().map(|file| (path, file)));
+        *self.previous.lock().unwrap_or_else(PoisonError::into_inner) = held;
+    }
+
+    /// Writes the previous segment again if it is gone. To end instead would lose the log, and a job that
+    /// deletes old files usually runs on all hosts.
+    pub fn rewrite_previous(&self) -> io::Result<()> {
+        let mut previous = self.previous.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some((path, file)) = previous.as_mut().filter(|(path, _)| is_gone(path)) else { return Ok(()) };
+        log::warn!(
+            target: "paxos",
+            "another program has deleted {}, so the acceptor writes it again. Keep that program out of the directory",
+            path.display()
+        );
+        let unfinished = path.with_file_name("previous");
+        let mut copy = create_private(&unfinished)?;
+        io::copy(file, &mut copy)?;
+        copy.sync_all()?;
+        fs::rename(unfinished, &path)?;
+        *file = File::open(&path)?;
+        sync_parent(path)
     }
 
     /// The log begins with this segment from now on.
@@ -67,7 +97,7 @@ impl PathWatch {
     /// Returns the oldest segment once, if it is gone. The acceptor can go on without it.
     pub fn take_missing(&self) -> Option<PathBuf> {
         let mut oldest = self.oldest.lock().unwrap_or_else(PoisonError::into_inner);
-        oldest.take_if(|path| path.try_exists().is_ok_and(|exists| !exists))
+        oldest.take_if(|path| is_gone(path))
     }
 
     /// See [`FileIdentity::check`].
@@ -75,4 +105,8 @@ impl PathWatch {
         let segment = self.segment.lock().unwrap_or_else(PoisonError::into_inner);
         segment.iter().chain([&self.lock]).try_for_each(FileIdentity::check)
     }
+}
+
+fn is_gone(path: &Path) -> bool {
+    path.try_exists().is_ok_and(|exists| !exists)
 }

@@ -55,13 +55,13 @@ impl JournalThread {
                     Err(RecvTimeoutError::Disconnected) => return,
                 };
                 if checked.elapsed() >= CHECKS_APART {
-                    if let Err(error) = watch.check() {
+                    if let Err(error) = watch.check().and_then(|()| watch.rewrite_previous()) {
                         return report(Err(error));
                     }
                     if let Some(segment) = watch.take_missing() {
                         log::warn!(
                             target: "paxos",
-                            "another program has deleted {}, so the next start may lose this log. Keep that program out \
+                            "another program has deleted {}, so its values are lost on this disk. Keep that program out \
                              of the directory, and take a backup now. If the other acceptors have their files, restart \
                              this one, so that it fetches the values from them",
                             segment.display()
