@@ -3,7 +3,7 @@
 # An argument is a shape such as 256x64 (calls in flight, and their bytes), or a line for the configuration.
 #   --check   fails if a count is a tenth above counts.txt, which is for the test build of CI
 #   --record  writes that file
-#   --causes  also groups the instructions by module; use a build without link-time optimization
+#   --causes  also groups the instructions by module
 # COUNTS_BIN names the program. By default --check and --record make that build, and otherwise this
 # script builds a release. If PROFILES names an empty directory, it gets the files for callgrind_annotate.
 set -euo pipefail

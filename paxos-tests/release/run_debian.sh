@@ -35,7 +35,7 @@ make_next() {
     sed -i '0,/^version = .*/s//version = "99.0.0"/' "$copy/Cargo.toml"
     sed -i '/path = /s/version = "=[^"]*"/version = "=99.0.0"/' "$copy"/{.,wire,wire/published,src/capi,src/python,paxos-tests}/Cargo.toml
     # This program orders only a thousand values, so it needs no optimization.
-    (cd "$copy" && unset CARGO_TARGET_DIR && CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
+    (cd "$copy" && unset CARGO_TARGET_DIR &&
         CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CFLAGS=-O0 cargo build --release --bins &&
         DEB_BUILT=1 scripts/deb.sh -o "$RESULTS/next.deb") >>"$RESULTS/logs/next.log" 2>&1 ||
         fail "the next version cannot be built"
