@@ -92,6 +92,7 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "L1 read",
         "A2 index",
         "P1 bundle",
+        "A2 digest",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();
