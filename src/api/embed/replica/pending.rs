@@ -14,6 +14,7 @@ use std::task::{Context, Poll, Wake, Waker, ready};
 use std::time::Duration;
 
 /// A call in flight, and a future for its reply. Dropping it withdraws the caller.
+#[must_use = "dropping it withdraws the command if that is still queued"]
 pub struct PendingCall<M, T> {
     claim: Claim,
     convert: fn(&[u8]) -> T,

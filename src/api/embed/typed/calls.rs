@@ -12,9 +12,11 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 /// A typed command in flight, and a future for its reply. Dropping it withdraws the caller.
+#[must_use = "dropping it withdraws the command if that is still queued"]
 pub struct PendingReply<S>(Result<PendingCall<Typed<S>, Vec<u8>>, CallError>);
 
 /// Like [`PendingReply`], but it yields a whole [`Rejection`] as [`Replica::try_execute`] does.
+#[must_use = "dropping it withdraws the command if that is still queued"]
 pub struct PendingOutcome<S>(PendingReply<S>);
 
 impl Node {
