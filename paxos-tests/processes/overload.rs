@@ -118,3 +118,37 @@ fn a_waker_may_close_the_replica_while_another_thread_does() {
     thread::spawn(move || done.send(replica.close()));
     assert_eq!(closed.recv_timeout(PATIENCE), Ok(Ok(())));
 }
+
+#[test]
+fn a_read_times_out_behind_another_read() {
+    let (_cluster, node) = first_node(1);
+    let replica = &node.replica(Counter::default()).unwrap();
+    replica.call(b"", PATIENCE).unwrap();
+    let (done, outcome) = mpsc::channel();
+    thread::scope(|scope| {
+        let held = replica.read(PATIENCE, |_| {
+            scope.spawn(move || done.send(replica.read(Duration::from_millis(300), |_| ())));
+            outcome.recv_timeout(PATIENCE)
+        });
+        assert!(matches!(held, Ok(Ok(Err(Error::TimedOut)))), "{held:?}");
+    });
+}
+
+#[test]
+fn commands_pass_between_local_reads_that_never_pause() {
+    let ((_cluster, node), is_done) = (first_node(1), AtomicBool::new(false));
+    let replica = node.replica(Counter::default()).unwrap();
+    replica.call(b"", PATIENCE).unwrap();
+    thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| {
+                while !is_done.load(SeqCst) {
+                    replica.read_local(|_| thread::sleep(Duration::from_millis(2))).unwrap();
+                }
+            });
+        }
+        let outcome = (0..30).try_for_each(|_| replica.call(b"", PATIENCE).map(drop));
+        is_done.store(true, SeqCst);
+        outcome.unwrap();
+    });
+}

@@ -183,8 +183,9 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// As [`Replica::call`].
     pub fn read<T>(&self, patience: Duration, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
+        let deadline = Instant::now().checked_add(patience);
         self.blocking()?.start(None, None).wait(patience).map_err(CallError::into_cause)?;
-        self.read_local(look)
+        self.read_local_until(deadline, look)
     }
 
     /// Like [`Replica::read`], for any async runtime. `look` runs in the replica's thread, so a slow
@@ -214,12 +215,19 @@ impl<M: StateMachine> Replica<M> {
     /// # Errors
     /// When the replica has ended, and [`Error::Reentrant`].
     pub fn read_local<T>(&self, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
+        self.read_local_until(None, look)
+    }
+
+    fn read_local_until<T>(&self, deadline: Option<Instant>, look: impl FnOnce(&M) -> T) -> Result<T, Error> {
         let shared = &self.blocking()?.shared;
         loop {
-            let mut state = shared.machine.lock();
+            let left = deadline.map_or(Duration::MAX, |deadline| deadline - Instant::now());
+            let mut state = shared.machine.lock_within(left).ok_or(Error::TimedOut)?;
             shared.check_running()?;
             if state.is_whole {
                 return Ok(state.look(|| shared.cluster_time(), look));
+            } else if left.is_zero() {
+                return Err(Error::TimedOut);
             }
             drop(state);
             thread::sleep(TICK);

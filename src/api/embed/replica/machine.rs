@@ -1,6 +1,7 @@
 //! The program's state machine, and the lock around it.
 
-use crate::embed::{Position, Recorded, Shape, Value, lock, typed};
+use crate::embed::{Position, Recorded, Shape, Value, typed};
+use parking_lot::{Mutex, MutexGuard};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::envelope::Envelope;
@@ -11,8 +12,10 @@ use paxos_core::replica::{Service, Timers};
 use std::borrow::Cow;
 use std::io::{self, Read, Write};
 use std::ops::{Deref, DerefMut, RangeInclusive};
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
+use std::time::Duration;
 
 /// What a service does with the values of the cluster.
 ///
@@ -288,8 +291,10 @@ impl<M: StateMachine> Machine for Hosted<M> {
 }
 
 /// A mutex that knows its holder, so that a nested use of the replica fails instead of deadlocking.
+/// It is eventually fair, so readers cannot starve the commands.
 pub struct MachineLock<M> {
-    state: Mutex<MachineState<M>>,
+    /// A reader's panic changes nothing, and writers maintain `is_whole`.
+    state: AssertUnwindSafe<Mutex<MachineState<M>>>,
     /// See [`this_thread`]; 0 for nobody. A thread only asks whether it wrote this itself, so any order will do.
     holder: AtomicUsize,
 }
@@ -336,23 +341,22 @@ impl<M: StateMachine> MachineState<M> {
 impl<M> MachineLock<M> {
     pub fn new(service: Service<Hosted<M>>) -> MachineLock<M> {
         MachineLock {
-            state: Mutex::new(MachineState { service, is_whole: true }),
+            state: AssertUnwindSafe(Mutex::new(MachineState { service, is_whole: true })),
             holder: AtomicUsize::new(0),
         }
     }
 
-    /// Ignores poisoning: a reader's panic changes nothing, and writers maintain `is_whole`.
     pub fn lock(&self) -> MachineGuard<'_, M> {
-        self.guard(lock(&self.state))
+        self.guard(self.state.lock())
+    }
+
+    pub fn lock_within(&self, timeout: Duration) -> Option<MachineGuard<'_, M>> {
+        self.state.try_lock_for(timeout).map(|state| self.guard(state))
     }
 
     /// Like [`MachineLock::lock`], if nobody holds it and the state is whole.
     pub fn try_lock(&self) -> Option<MachineGuard<'_, M>> {
-        let state = match self.state.try_lock() {
-            Ok(state) => state,
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            Err(TryLockError::WouldBlock) => return None,
-        };
+        let state = self.state.try_lock()?;
         state.is_whole.then(|| self.guard(state))
     }
 

@@ -105,7 +105,7 @@ impl<M: StateMachine> Replica<M> {
             let left = timeout.checked_sub(begun.elapsed()).ok_or(Error::TimedOut)?;
             signal.wait(left, || self.is_past(applied)).ok_or(Error::TimedOut)??;
             applied = self.status().applied;
-            found = self.read_local(&mut look)?;
+            found = self.read_local_until(begun.checked_add(timeout), &mut look)?;
         }
     }
 
