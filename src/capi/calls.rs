@@ -5,7 +5,11 @@ use crate::outcome::{Fault, PAXOS_OK, guard, paxos_error_outcome};
 use crate::replica::paxos_replica;
 use crate::{arg, bytes, out, patience};
 use paxos::{Origin, PendingCall, Replica, RequestId};
+use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::ffi::{c_int, c_void};
+use std::iter;
+use std::mem::ManuallyDrop;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::task::{Context, Poll, Wake, Waker};
@@ -150,7 +154,7 @@ pub unsafe extern "C" fn paxos_free(reply: paxos_bytes) {
 /// If this returns `PAXOS_OK`, `done` runs exactly once, at the latest when the replica stops. It gets what
 /// `paxos_call` would return, and can ask `paxos_error` and its like. The reply lives until it returns.
 /// It runs in the replica's thread, or in this one before this function returns. It may start further calls,
-/// but must neither wait for the replica nor close it.
+/// but must neither wait for the replica nor close it. A chain of refused calls runs as a loop, and never recurses.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn paxos_call_async(
     replica: *const paxos_replica,
@@ -196,13 +200,14 @@ pub unsafe extern "C" fn paxos_call_start(
             // SAFETY: as the caller promises.
             unsafe { pending.write(Box::into_raw(Box::new(handle))) };
         }
-        task.wake();
+        task.start();
         Ok(())
     })
 }
 
 /// Frees the handle of a call, and gives the call up if it has no reply yet. `done` then runs in this thread with
 /// `PAXOS_TIMED_OUT`, and `paxos_error_outcome` tells whether the command has left. Null is ignored.
+/// If the reply has just come, `done` may run after this has returned. So only `done` may free its argument.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn paxos_pending_close(pending: *mut paxos_pending) {
     // SAFETY: the caller got it from this library, and does not use it again.
@@ -254,7 +259,27 @@ impl Wake for Task {
     }
 }
 
+thread_local! {
+    /// The calls that `done` has started within [`Task::start`]. It is `None` outside that function, so it
+    /// needs no destructor, and works while a thread exits.
+    static NESTED: ManuallyDrop<RefCell<Option<VecDeque<Arc<Task>>>>> = const { ManuallyDrop::new(RefCell::new(None)) };
+}
+
 impl Task {
+    /// Polls a new call. A refused one runs `done` at once, which may start the next. So the outermost
+    /// start polls them all in a loop, where a recursion would overflow the stack.
+    fn start(self: Arc<Self>) {
+        NESTED.with(|nested| {
+            if let Some(waiting) = nested.borrow_mut().as_mut() {
+                return waiting.push_back(self);
+            }
+            nested.replace(Some(VecDeque::new()));
+            let later = iter::from_fn(|| nested.borrow_mut().as_mut()?.pop_front());
+            iter::once(self).chain(later).for_each(Task::wake);
+            nested.take();
+        });
+    }
+
     fn finish(&self, answer: Result<Vec<u8>, paxos::CallError>) {
         let failure = || self.replica.upgrade()?.failure();
         let mut reply = Vec::new();

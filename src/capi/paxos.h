@@ -389,7 +389,7 @@ void paxos_free(struct paxos_bytes reply);
 // If this returns `PAXOS_OK`, `done` runs exactly once, at the latest when the replica stops. It gets what
 // `paxos_call` would return, and can ask `paxos_error` and its like. The reply lives until it returns.
 // It runs in the replica's thread, or in this one before this function returns. It may start further calls,
-// but must neither wait for the replica nor close it.
+// but must neither wait for the replica nor close it. A chain of refused calls runs as a loop, and never recurses.
 int paxos_call_async(const struct paxos_replica *replica,
                      const struct paxos_request_id *id,
                      const void *command,
@@ -409,6 +409,7 @@ int paxos_call_start(const struct paxos_replica *replica,
 
 // Frees the handle of a call, and gives the call up if it has no reply yet. `done` then runs in this thread with
 // `PAXOS_TIMED_OUT`, and `paxos_error_outcome` tells whether the command has left. Null is ignored.
+// If the reply has just come, `done` may run after this has returned. So only `done` may free its argument.
 void paxos_pending_close(struct paxos_pending *pending);
 
 // Starts a client. Returns null after an error.
