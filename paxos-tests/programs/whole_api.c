@@ -6,6 +6,7 @@
 #include <paxos.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -243,6 +244,29 @@ static void a_slow_command_moves_no_callback_to_another_thread(void) {
     paxos_replica_close(replica), paxos_node_close(node);
 }
 
+static int refusals, depth;
+static void call_with_too_much(void *replica, int result, const uint8_t *reply, size_t length) {
+    static char command[2 << 20];
+    (void)reply, (void)length;
+    assert(result != PAXOS_OK && ++depth <= 2);
+    if (++refusals < 100) OK(paxos_call_async(replica, NULL, command, sizeof command, call_with_too_much, replica));
+    depth--;
+}
+
+static void a_chain_of_refused_calls_does_not_recurse(paxos_replica *replica) {
+    call_with_too_much(replica, PAXOS_INVALID, NULL, 0);
+    assert(refusals == 100);
+}
+
+/* A thread of the library that took this signal would end the process. */
+static void signals_wait_for_the_program(void) {
+    sigset_t set;
+    int caught;
+    sigemptyset(&set), sigaddset(&set, SIGUSR1);
+    assert(!pthread_sigmask(SIG_BLOCK, &set, NULL) && !kill(getpid(), SIGUSR1));
+    assert(!sigwait(&set, &caught) && !pthread_sigmask(SIG_UNBLOCK, &set, NULL));
+}
+
 static void closing_completes_pending_calls(void) {
     FILE *file = fopen("silent.conf", "w");
     assert(file && fputs(CONF, file) >= 0 && fclose(file) == 0);
@@ -254,6 +278,8 @@ static void closing_completes_pending_calls(void) {
     paxos_answer answer;
     assert(paxos_call_many(replica, &(paxos_command){"x", 1}, 1, 0, &answer) == PAXOS_TIMED_OUT);
     assert(answer.result == PAXOS_TIMED_OUT && answer.outcome == PAXOS_OUTCOME_NOT_SUBMITTED && !answer.reply.bytes);
+    a_chain_of_refused_calls_does_not_recurse(replica);
+    signals_wait_for_the_program();
     paxos_pending *pending;
     OK(paxos_call_start(replica, NULL, "x", 1, done, &p, &pending));
     paxos_pending_close(pending);
@@ -281,6 +307,7 @@ static void a_new_node_joins(void) {
     UNTIL(paxos_members_list(members, LONG, &list) == PAXOS_OK && list.nodes[1].votes);
     OK(paxos_members_lead(members, 2, LONG, &list));
     assert(list.leader == 2);
+    signals_wait_for_the_program();
     paxos_members_close(members), paxos_node_close(second), paxos_node_close(first);
 }
 

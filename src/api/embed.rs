@@ -61,14 +61,16 @@ pub use typed::{Codec, Context, PendingOutcome, PendingReply, Rejection, Service
 #[doc(hidden)]
 pub use typed::{Judgement, Recorded, Ruling, Shape};
 
+use paxos_engine::signals::hold_during;
 use rustix::process::{Resource, getrlimit};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 
 /// Starts a thread that may run the program's callbacks. Its name begins with that of this crate.
 fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, Failure> {
-    let thread = thread::Builder::new().name(format!("paxos {name}")).stack_size(stack_size()).spawn(work);
-    thread.map_err(|error| Failure::new(FailureKind::System, format!("cannot start a thread: {error}")))
+    let thread = thread::Builder::new().name(format!("paxos {name}")).stack_size(stack_size());
+    hold_during(|| thread.spawn(work))
+        .map_err(|error| Failure::new(FailureKind::System, format!("cannot start a thread: {error}")))
 }
 
 /// As much as a thread of C or Python gets, and at least 8 MiB. Rust's default of 2 MiB would crash code

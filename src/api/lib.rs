@@ -67,3 +67,6 @@ pub use embed::{
 // For the Python binding.
 #[doc(hidden)]
 pub use embed::{DigestJob, Emission, Judgement, Origin, Recorded, Ruling, Shape};
+// For the Python binding and the gateway.
+#[doc(hidden)]
+pub use paxos_engine::signals::spawn_thread;

@@ -1,19 +1,36 @@
 //! Catches the signals that end a program, without losing one that comes meanwhile.
 
-use nix::sys::signal::{SigSet, SigmaskHow};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use std::io;
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::thread::{self, JoinHandle};
 
-/// Runs `install` with all signals blocked. `signal_hook` sets a handler before it stores the
+/// These concern the thread that causes them. A crash handler or a profiler needs them in every thread.
+const SYNCHRONOUS: [Signal; 9] = {
+    use Signal::*;
+    [SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGPIPE, SIGPROF, SIGSEGV, SIGSYS, SIGTRAP]
+};
+
+/// Starts a thread that leaves the process's signals to the program's own threads.
+pub fn spawn_thread<T: Send + 'static>(
+    name: &str,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<JoinHandle<T>> {
+    hold_during(|| thread::Builder::new().name(name.into()).spawn(work))
+}
+
+/// Runs `install` with asynchronous signals blocked. `signal_hook` sets a handler before it stores the
 /// handler's action, so a signal in between would be lost.
 ///
 /// This blocks them only in the calling thread. So start any earlier thread inside this function,
 /// too, and it will keep them blocked.
 pub fn hold_during<T>(install: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-    let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+    let mut held = SigSet::all();
+    SYNCHRONOUS.into_iter().for_each(|signal| held.remove(signal));
+    let before = held.thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
     let installed = install();
     before.thread_set_mask()?;
     installed

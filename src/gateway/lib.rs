@@ -350,7 +350,7 @@ impl fmt::Debug for Server {
 }
 
 fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, StartError> {
-    thread::Builder::new().name(name.into()).spawn(work).map_err(refused)
+    paxos_broadcast::spawn_thread(name, work).map_err(refused)
 }
 
 fn refused(error: io::Error) -> StartError {

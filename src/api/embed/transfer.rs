@@ -19,6 +19,7 @@ use paxos_core::replica::SILENCE_MAX;
 use paxos_core::replica::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use paxos_engine::clock;
 use paxos_engine::conf::Conf;
+use paxos_engine::signals::spawn_thread;
 use paxos_engine::system::tcp;
 use rustix::net::sockopt;
 use rustix::net::{Shutdown, shutdown};
@@ -101,8 +102,7 @@ impl Server {
         let (own, threads) = (listener.try_clone()?, Arc::clone(&uploads.0));
         let is_closed = Arc::new(AtomicBool::new(false));
         let seen = Arc::clone(&is_closed);
-        let thread = thread::Builder::new().name("paxos listener".into());
-        let thread = thread.spawn(move || serve(own, &seen, secrets, &threads, snapshot))?;
+        let thread = spawn_thread("paxos listener", move || serve(own, &seen, secrets, &threads, snapshot))?;
         Ok(Server { listener, is_closed, thread: Some(thread) })
     }
 }

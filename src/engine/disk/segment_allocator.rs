@@ -8,6 +8,7 @@
 
 use super::direct_file::DirectFile;
 use super::files::{create_private, sync_directory};
+use crate::signals::spawn_thread;
 use paxos_core::journal::aligned::Aligned;
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
@@ -59,7 +60,7 @@ impl SegmentAllocator {
         let (directory, stopped) = (directory.to_path_buf(), Arc::clone(&stop));
         let naming = Arc::new(Mutex::new(()));
         let lock = Arc::clone(&naming);
-        let thread = std::thread::Builder::new().name("segments".into()).spawn(move || {
+        let thread = spawn_thread("segments", move || {
             let mut logged = None;
             for segment in wanted {
                 let _naming = lock.lock();

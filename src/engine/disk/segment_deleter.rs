@@ -3,6 +3,7 @@
 use super::direct_file::DirectFile;
 use super::files::{Segments, sync_directory, writable};
 use super::segment_allocator::{path, write_zeros};
+use crate::signals::spawn_thread;
 use paxos_core::journal::{SegmentSource, Trim};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -21,7 +22,7 @@ impl SegmentDeleter {
     pub fn start(directory: &Path, naming: Arc<Mutex<()>>) -> io::Result<SegmentDeleter> {
         let (requests, wanted) = channel();
         let directory = directory.to_path_buf();
-        let thread = std::thread::Builder::new().name("trim".into()).spawn(move || {
+        let thread = spawn_thread("trim", move || {
             for trim in wanted {
                 if let Err(error) = delete(&directory, trim, &naming) {
                     let directory = directory.display();

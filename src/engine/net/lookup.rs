@@ -12,7 +12,6 @@ use paxos_core::protocol::Nanos;
 use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::thread;
 use std::time::{Duration, Instant};
 
 /// The first pause between two lookups of a name. It doubles up to a heartbeat.
@@ -171,7 +170,7 @@ impl Host {
         let own = name.to_owned();
         let serve = move || while answer.send(resolve(&own)).is_ok() && asked.recv().is_ok() {};
         // This thread may still run when a later reactor installs its signal handlers.
-        signals::hold_during(|| thread::Builder::new().name("lookup".into()).spawn(serve))?;
+        signals::spawn_thread("lookup", serve)?;
         Ok(Host {
             name: name.into(),
             questions,

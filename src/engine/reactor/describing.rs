@@ -7,10 +7,11 @@ use crate::disk::acceptor_start::log_directory;
 use crate::disk::founded::FoundingMarkers;
 use crate::disk::history;
 use crate::net::placement::is_here;
+use crate::signals::spawn_thread;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use std::path::PathBuf;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::{io, mem};
 use wire::{ListedNode, MemberList, Role};
 
@@ -63,8 +64,7 @@ impl Reactor {
         }
         self.collect_update(now);
         if let Some(update) = self.take_update(now) {
-            self.describer.writer =
-                thread::Builder::new().name("paxos describe".into()).spawn(|| update.run()).ok();
+            self.describer.writer = spawn_thread("paxos describe", || update.run()).ok();
             self.describer.next_attempt = Some(now + ATTEMPTS_APART); // in case the thread has not started
         }
     }

@@ -12,6 +12,7 @@ use crate::disk::acceptor_start::{AcceptorStart, check_data_line, log_directory}
 use crate::disk::storage::Unopened;
 use crate::disk::volume::DataVolume;
 use crate::disk::{history, markers};
+use crate::signals::spawn_thread;
 use paxos_core::limits::MS;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::Nanos;
@@ -19,7 +20,7 @@ use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::proposer::Proposer;
 use paxos_core::protocol::safety::value_list::{HEAD, Position, ValueCursor};
 use std::path::{Path, PathBuf};
-use std::{io, mem, thread};
+use std::{io, mem};
 use wire::Role;
 
 /// How many earlier logs a node serves after a start. That leaves room for further moves.
@@ -224,5 +225,5 @@ fn in_background(directory: PathBuf, work: impl FnOnce(&Path) -> io::Result<()> 
             log::warn!(target: "paxos", "data: {}: {error}", directory.display());
         }
     };
-    let _ = thread::Builder::new().name("paxos history".into()).spawn(work);
+    let _ = spawn_thread("paxos history", work);
 }

@@ -10,12 +10,12 @@ use crate::conf::Conf;
 use crate::disk::acceptor_start::{AcceptorStart, log_directory};
 use crate::disk::markers;
 use crate::net::placement;
+use crate::signals::spawn_thread;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, Receiver, TryRecvError};
-use std::thread;
 use wire::Role;
 
 const ATTEMPTS_APART: Nanos = 5000 * MS;
@@ -94,10 +94,7 @@ impl Reactor {
             let _ = done.send(admission.prepare()); // the node may have ended
             let _ = poller.notify(); // otherwise the next heartbeat finds it
         };
-        thread::Builder::new()
-            .name("paxos join".into())
-            .spawn(prepare)
-            .map_err(StartError::system("start a thread"))?;
+        spawn_thread("paxos join", prepare).map_err(StartError::system("start a thread"))?;
         self.preparation = Some(preparation);
         Ok(())
     }

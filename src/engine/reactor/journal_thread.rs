@@ -8,6 +8,7 @@ use crate::disk::files::Files;
 use crate::disk::long_wait;
 use crate::disk::path_watch::PathWatch;
 use crate::poller::Poller;
+use crate::signals::spawn_thread;
 use paxos_core::node::DiskJob;
 use paxos_core::protocol::Nanos;
 use std::io;
@@ -42,7 +43,7 @@ impl JournalThread {
     pub fn start(poller: Arc<Poller>, watch: PathWatch) -> io::Result<JournalThread> {
         let (jobs, queue) = mpsc::sync_channel::<DiskJob<Files>>(1);
         let (done, finished) = mpsc::sync_channel(2); // for a job and a failed check
-        let thread = thread::Builder::new().name("paxos journal".into()).spawn(move || {
+        let thread = spawn_thread("paxos journal", move || {
             let report = |outcome| {
                 let _ = done.send(outcome); // the receiver outlives this thread
                 let _ = poller.notify(); // otherwise the next heartbeat finds it

@@ -4,7 +4,8 @@ use super::Reactor;
 use crate::disk::acceptor_start::AcceptorStart;
 use crate::disk::path_watch::PathWatch;
 use crate::disk::volume::{DataVolume, PendingStamp};
-use std::thread::{self, JoinHandle};
+use crate::signals::spawn_thread;
+use std::thread::JoinHandle;
 
 #[derive(Default)]
 pub struct Stamper {
@@ -47,8 +48,7 @@ impl Reactor {
             && cluster.node.is_log_confirmed()
             && let Some(pending) = self.stamper.pending.take()
         {
-            self.stamper.writer =
-                thread::Builder::new().name("paxos stamp".into()).spawn(|| pending.record()).ok();
+            self.stamper.writer = spawn_thread("paxos stamp", || pending.record()).ok();
         }
     }
 }

@@ -10,6 +10,7 @@ use super::TraceOptions;
 use super::block::{TraceBlock, complete_sector, gap};
 use crate::disk::direct_file::DirectFile;
 use crate::disk::files::create_private;
+use crate::signals::spawn_thread;
 use paxos_core::limits::{TRACE_BLOCK, TRACE_BLOCK_MIN, TRACE_MEMORY};
 use rustix::fs::{FlockOperation, flock};
 use std::ffi::OsString;
@@ -153,7 +154,7 @@ impl Writer {
         let empty: Vec<_> = (0..TRACE_MEMORY / room).map(|_| TraceBlock::new(room)).collect();
         let (full, blocks) = sync_channel(empty.len());
         let (done, written) = sync_channel(empty.len());
-        let thread = std::thread::Builder::new().name("trace".into()).spawn(move || self.run(blocks, &done));
+        let thread = spawn_thread("trace", move || self.run(blocks, &done));
         thread.map_err(TraceError::Thread)?;
         Ok(Blocks { empty, writing: 0, full, written, over: false })
     }

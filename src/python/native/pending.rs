@@ -13,7 +13,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
-use std::{io, mem, thread};
+use std::{io, mem};
 
 /// A reply, which is empty for operations that have none.
 pub type Outcome = Result<Vec<u8>, Fault>;
@@ -87,7 +87,7 @@ impl Pending {
     pub fn in_thread(name: &str, work: impl FnOnce() -> Result<(), Fault> + Send + 'static) -> Pending {
         let (signal, slot) = (Arc::<Signal>::default(), Arc::new(Mutex::new(None)));
         let (own_signal, own_slot) = (Arc::clone(&signal), Arc::clone(&slot));
-        let thread = thread::Builder::new().name(format!("paxos {name}")).spawn(move || {
+        let thread = paxos::spawn_thread(&format!("paxos {name}"), move || {
             let panicked = |_| Err(Fault::ended("Internal", "a thread of the library has panicked"));
             let result = panic::catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(panicked);
             *lock(&own_slot) = Some(result.map(|()| Vec::new()));

@@ -2,10 +2,11 @@
 //!
 //! The poller's timeout would not do, because programs wait for a learner's descriptor in their own loops.
 
+use crate::signals::spawn_thread;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 pub struct Timer {
@@ -34,7 +35,7 @@ impl Timer {
         let (reader, writer) = io::pipe()?;
         let shared = Arc::new(Shared { state: Mutex::new(State::Idle), changed: Condvar::new(), writer });
         let own = Arc::clone(&shared);
-        let thread = thread::Builder::new().name("paxos timer".into()).spawn(move || own.run())?;
+        let thread = spawn_thread("paxos timer", move || own.run())?;
         Ok(Timer { shared, reader, thread: Some(thread) })
     }
 
