@@ -35,6 +35,9 @@ pub struct Model {
     pub visible: usize,
     /// How many commands each recovery or restore has kept for certain.
     forks: Vec<usize>,
+    /// When each plain value was applied first, by its client, session and sequence. One that comes back
+    /// after a fork keeps that date, because the stamps that follow it keep theirs.
+    dates: BTreeMap<(u16, u64, u64), Nanos>,
 }
 
 #[derive(Clone, Copy)]
@@ -110,6 +113,7 @@ impl Model {
             retries_from: 0,
             visible: 0,
             forks: Vec::new(),
+            dates: BTreeMap::new(),
         }
     }
 
@@ -171,7 +175,11 @@ impl Model {
             }
             let input = tick.is_none().then(|| match id {
                 Some(id) => self.commands[id as usize].1.clone(),
-                None => self.workload.command(chance, time).into(),
+                None => {
+                    let date =
+                        self.dates.entry((origin.client, origin.session, origin.sequence)).or_insert(time);
+                    self.workload.command(chance, time.min(*date)).into()
+                }
             });
             let (place, value) = ((cluster, position.instance), value.into());
             let decoders = match id {
