@@ -616,7 +616,7 @@ impl Process for Acceptor {
             out.stop(Stop::Conflict { instance });
             return;
         }
-        if !self.settled || self.puts_turn_off(now, out) {
+        if self.puts_turn_off(now, out) || !self.settled {
             return;
         }
         self.poll_members(now, out);

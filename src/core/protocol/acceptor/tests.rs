@@ -126,3 +126,17 @@ fn a_lone_founder_stops_when_it_hears_that_its_cluster_has_grown_in_another_log(
     assert_eq!(stop(LOG, 1), None, "it has only missed the list");
     assert_eq!(stop(LOG + 2, 0), None, "that may be a leader from before a recovery");
 }
+
+#[test]
+fn an_acceptor_settles_although_its_journal_was_reading_at_that_time() {
+    let mut memory = Memory::default();
+    memory.recall(LogRecord::Membership(standing()));
+    let mut bench = Driver::new(setup(Role::Acceptor, 1, 9), |setup| Acceptor::remembering(setup, memory));
+    bench.role.job_begins(0, 0, &mut bench.out);
+    bench.role.timer(0, super::SETTLE, &mut bench.out);
+    bench.turn();
+    bench.role.job_ends(0, &mut bench.out);
+    assert!(bench.role.awaits_disk(), "it owes a turn");
+    bench.turn();
+    assert!(bench.role.serves_log());
+}
