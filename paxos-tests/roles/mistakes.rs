@@ -12,6 +12,7 @@ fn mistakes_that_are_easy_to_make_break_a_scenario() {
         let scenario = scenario.join(" ");
         let Some((seed, script)) = scenario.strip_prefix("seed ").and_then(|text| text.split_once(": "))
         else {
+            assert!(scenario.is_empty(), "this scenario lacks its seed: {paragraph}");
             continue; // the introduction
         };
         println!("{paragraph}\n"); // shown if it fails
@@ -22,4 +23,10 @@ fn mistakes_that_are_easy_to_make_break_a_scenario() {
         count += 1;
     }
     assert!(count > 30, "{count}");
+}
+
+/// This scenario mixes the releases from level 3 on, so it cannot begin with level 1 as those above do.
+#[test]
+fn a_value_that_a_restore_brings_back_keeps_its_date() {
+    run_seed(7201230, &include_str!("restored_value.txt").replace('\n', " "));
 }
