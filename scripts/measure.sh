@@ -3,7 +3,7 @@
 # It needs root for its network namespaces. Leave the machine idle meanwhile.
 #
 # By default it measures calls, streaming, options, failover and catch-up. --all measures the whole page,
-# in about 25 minutes after the builds. It needs wrk, iptables and Python's venv, and it downloads etcd,
+# in about 25 minutes after the builds. It needs wrk, iperf3, iptables and Python's venv, and it downloads etcd,
 # NATS and PySyncObj.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
@@ -23,7 +23,7 @@ mkdir -p "$1"
 results=$(readlink -f "$1")
 
 if [[ $wants_all ]]; then
-    for tool in wrk iptables python3; do
+    for tool in wrk iperf3 iptables python3; do
         PATH=$PATH:/usr/sbin:/sbin command -v "$tool" >/dev/null || { echo "measure.sh: $tool is missing; install it" >&2 && exit 2; }
     done
     (cd "$root" && cargo build --release --target-dir "$target" -p paxos -p paxos-python)
@@ -79,6 +79,7 @@ if [[ $wants_all ]]; then
     section python "$target/measure/bin/python" "$suite/python/compare.py" 7
     section large-state "$target/measure/bin/python" "$suite/python/large_state.py" 1000000 1
     section archive env RESULTS="$results/archive" "$suite/cost/run_archive_link.sh" "$here" 40
+    section congestion "$suite/hosts/run.sh" congestion
     section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 3 --seconds 2
     # The later sections use the NATS and etcd that compare.sh has unpacked.
     PATH+=:$target/peers-programs/bin:$target/peers-programs/usr/bin

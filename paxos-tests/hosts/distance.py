@@ -4,59 +4,19 @@ Necessary are the bytes of the values, once for each process that needs them. Se
 of all hosts, with headers, votes and repetitions.
 """
 
-import collections
 import contextlib
-import fcntl
-import os
-import select
-import struct
 import sys
-import threading
 import time
 
-from lab import Lab, await_members, sh, start_cluster, values
+from lab import Lab, await_members, start_cluster, values
+from router import Router, Shape
 
-TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 LIMIT = 1.2
-
-
-class Router(threading.Thread):
-    """Delays IPv4 packets between TUN devices. Not every kernel has netem."""
-
-    def __init__(self, hosts, delay):
-        super().__init__(daemon=True)
-        self.delay, self.bytes, self.devices, self.ends = delay, 0, {}, False
-        for host in hosts:
-            device = self.devices[host.number] = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
-            fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", b"wan0", IFF_TUN | IFF_NO_PI))
-            sh(f"ip link set wan0 txqueuelen 30000 netns {host.holder.pid}")
-            host.sh(f"ip address add {host.v4}/24 dev wan0; ip link set wan0 up")
-        self.start()
-
-    def run(self):
-        queue = collections.deque()
-        while not self.ends:
-            wait = max(0, queue[0][0] - time.monotonic()) if queue else 0.1
-            for device in select.select(self.devices.values(), [], [], wait)[0]:
-                with contextlib.suppress(BlockingIOError):
-                    while packet := os.read(device, 2000):
-                        if packet[0] >> 4 == 4:
-                            self.bytes += len(packet)
-                            queue.append((time.monotonic() + self.delay, packet))
-            while queue and queue[0][0] <= time.monotonic():
-                _, packet = queue.popleft()
-                os.write(self.devices[packet[19]], packet)
-
-    def close(self):
-        self.ends = True
-        self.join()
-        for device in self.devices.values():
-            os.close(device)
 
 
 def measure(lab, round_trip):
     *zones, outside = [lab.host() for _ in range(4)]
-    with contextlib.closing(Router(lab.hosts, round_trip / 2000)) as router:
+    with contextlib.closing(Router(lab.hosts, Shape(delay=round_trip / 2000))) as router:
         conf = lab.conf([host.v4 for host in zones], "")
         await_members(start_cluster(zones, conf))
         learner = zones[2].start("learner", 1, conf)
@@ -64,9 +24,11 @@ def measure(lab, round_trip):
         learner.prints(first)
 
         def cost(copies, work):
-            before, begun = router.bytes, time.monotonic()
+            router.take_traffic()
+            begun = time.monotonic()
             work()
-            return (router.bytes - before) / (copies * len(load)), time.monotonic() - begun
+            sent = sum(link.offered_bytes for link in router.take_traffic())
+            return sent / (copies * len(load)), time.monotonic() - begun
 
         # To the leader, two remote acceptors, the other proposer and the learner.
         live = cost(5, lambda: learner.prints(first + outside.submit(conf, load)))

@@ -3,6 +3,7 @@
 #   run.sh draws COUNT [FIRST_SEED]   seeded host set-ups, in which a minority then loses power
 #   run.sh cases [NAME...]            single faults of names, neighbours, paths and switches
 #   run.sh distance [MS...]           bytes sent at these round trips
+#   run.sh congestion [CASE...]       a benchmark of imports over narrow links; congestion.py has its options
 # PAXOS_BIN names the program. With OLD_PAXOS_BIN, the case `upgrade` starts from that release.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
@@ -15,4 +16,4 @@ if ! "${private[@]}" sh -c 'ip link add br0 type bridge && iptables -nL' >/dev/n
     echo "skipped: this needs network namespaces, iproute2 and iptables"
     exit 77
 fi
-exec "${private[@]}" python3 -B -u "$here/${1:?draws, cases or distance}.py" "${@:2}"
+exec "${private[@]}" python3 -B -u "$here/${1:?draws, cases, distance or congestion}.py" "${@:2}"
