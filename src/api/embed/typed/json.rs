@@ -148,7 +148,7 @@ impl<'a> Writer<'a> {
 
     #[inline]
     fn key(&mut self, name: &str) -> Result<()> {
-        serde_json::to_writer(&mut *self.out, name)?;
+        write_text(self.out, name)?;
         self.out.push(b':');
         Ok(())
     }
@@ -250,6 +250,26 @@ impl Items<'_> {
     }
 }
 
+/// Writes a string as `serde_json` does, which looks at one byte at a time.
+#[inline]
+fn write_text(out: &mut Vec<u8>, text: &str) -> Result<()> {
+    if needs_escapes(text) {
+        return serde_json::to_writer(out, text);
+    }
+    out.reserve(text.len() + 16); // The closing brackets should not make a long text move.
+    out.push(b'"');
+    out.extend_from_slice(text.as_bytes());
+    out.push(b'"');
+    Ok(())
+}
+
+/// It has no branch, so that the compiler uses vector instructions.
+#[inline]
+fn needs_escapes(text: &str) -> bool {
+    let is_special = |byte: u8| u8::from(byte < 0x20) | u8::from(byte == b'"') | u8::from(byte == b'\\');
+    text.as_bytes().iter().fold(0, |any, byte| any | is_special(*byte)) != 0
+}
+
 /// Sorts the items at the end of `out` by their bytes.
 fn sort(out: &mut Vec<u8>, starts: &[usize]) {
     let (first, end) = (starts[0], out.len());
@@ -290,7 +310,12 @@ impl<'a> Serializer for Writer<'a> {
 
     scalars!(serialize_i8: i8, serialize_i16: i16, serialize_i32: i32, serialize_i64: i64, serialize_i128: i128);
     scalars!(serialize_u8: u8, serialize_u16: u16, serialize_u32: u32, serialize_u64: u64, serialize_u128: u128);
-    scalars!(serialize_bool: bool, serialize_char: char, serialize_str: &str);
+    scalars!(serialize_bool: bool, serialize_char: char);
+
+    #[inline]
+    fn serialize_str(self, text: &str) -> Result<()> {
+        write_text(self.out, text)
+    }
 
     fn serialize_bytes(self, bytes: &[u8]) -> Result<()> {
         self.out.extend((self.form == Form::Extended).then_some(BYTES));
@@ -531,6 +556,14 @@ mod tests {
 
     fn text<T: Serialize>(value: &T, form: Form) -> String {
         encode(value, form).map_or_else(|error| error.to_string(), |bytes| String::from_utf8(bytes).unwrap())
+    }
+
+    #[test]
+    fn a_string_has_the_bytes_that_serde_json_writes() {
+        for (letter, before) in ('\0'..='\u{100}').flat_map(|letter| [(letter, 0), (letter, 99)]) {
+            let text = format!("{}{letter}{}", "a".repeat(before), "z".repeat(99 - before));
+            assert_eq!(encode(&text, Form::Exact).unwrap(), serde_json::to_vec(&text).unwrap());
+        }
     }
 
     #[test]
