@@ -25,6 +25,7 @@ mod network;
 mod nodes;
 mod procedures;
 mod reads;
+mod rounds;
 mod seats;
 mod services;
 mod slow_disks;

@@ -73,6 +73,8 @@ pub struct Disk {
     pub slow: Nanos,
     /// How long all syncs took since somebody last asked.
     took: Nanos,
+    /// All bytes that were written, including zeros.
+    pub written: u64,
 }
 
 impl Disk {
@@ -100,6 +102,7 @@ impl Disk {
             dies_before_sync: false,
             slow: 0,
             took: 0,
+            written: 0,
         }
     }
 
@@ -160,6 +163,7 @@ impl Disk {
         let bytes = self.deleted.entry(segment).or_insert(self.segments.remove(&segment)?);
         let reuse = reuse?;
         bytes[reuse.erase.start as usize..reuse.erase.end as usize].fill(0);
+        self.written += reuse.erase.end - reuse.erase.start;
         Some(reuse.number)
     }
 
@@ -401,6 +405,7 @@ impl Medium for Disk {
         self.freed = self.freed.saturating_sub(1);
         self.reused.remove(&segment);
         self.segments.insert(segment, vec![0; self.segment_len as usize]);
+        self.written += self.segment_len;
         Ok(true)
     }
 
@@ -413,6 +418,7 @@ impl Medium for Disk {
         self.unsynced.push(Overwritten { segment, at, length, before: self.before.len(), forgotten: false });
         self.before.extend_from_slice(&there[at..at + length]);
         there[at..at + length].copy_from_slice(&bytes[..length]);
+        self.written += length as u64;
         result
     }
 

@@ -19,6 +19,7 @@ mod programs;
 mod rehearsal;
 mod replica;
 mod reverts;
+mod rounds;
 mod service;
 mod starts;
 mod storage;
@@ -30,6 +31,7 @@ mod volumes;
 pub use hosts::Host;
 pub(crate) use programs::save;
 pub use replica::ReplicaHost;
+pub use rounds::{CallLoop, RoundCosts};
 
 use super::Watch;
 use super::budget::Budget;
@@ -183,6 +185,8 @@ pub struct World {
     pub(super) members: members::Reshuffle,
     hosts: hosts::Hosts,
     reverts: reverts::Reverts,
+    /// `Some` during [`World::loop_calls`].
+    round_costs: Option<RoundCosts>,
     /// Who crashes in the course of its next turn that does something.
     pub(super) doomed: Vec<Crash>,
     /// The order is on its way to another cluster.
@@ -262,6 +266,7 @@ impl World {
             members: Default::default(),
             hosts: Default::default(),
             reverts: Default::default(),
+            round_costs: None,
             doomed: Vec::new(),
             migration: None,
             cluster: CLUSTER,

@@ -362,7 +362,7 @@ pub mod flags {
         DECIDED = 16 "decided",
         /// Heartbeat: the sender wants another leader. Either it follows, and hears a process that
         /// the leader does not serve; or it leads, and offers the lead to the receiver. Report: the
-        /// sender waits for a slow disk.
+        /// sender waits for a slow disk. 2a: another proposal follows at once.
         WAITING = 32 "waiting",
         /// 2b, nack: an acceptor asked for the promised ballot in order to join. Nobody leads it.
         FENCE = 64 "fence",

@@ -35,6 +35,8 @@ pub const RULES: u8 = 6;
 pub const LOG_DIGESTS: u8 = RULES;
 /// It lets a door send the arguments of a command as a snapshot would store them.
 pub const EXACT_ARGUMENTS: u8 = RULES;
+/// It lets a proposal say that another one follows at once.
+pub const BURSTS: u8 = RULES;
 /// The highest level that this program supports.
 pub const HIGHEST: u8 = RULES;
 
@@ -53,6 +55,7 @@ pub fn of_release(major: u16, minor: u16) -> u8 {
 /// The level that a program needs to parse this packet.
 pub fn of_packet(packet: &Packet<'_>) -> u8 {
     match packet.body {
+        Body::Phase2a(..) | Body::Phase2aFragment(..) if packet.has(crate::flags::WAITING) => BURSTS,
         Body::Phase2a(_, batch) if packet.has(crate::flags::ASK) => batch.level().max(MEMBERS),
         Body::Phase2a(_, batch) | Body::Repair(_, batch) => batch.level(),
         Body::Request(_, batch) => batch.level().max(CONTROLS),

@@ -203,11 +203,11 @@ impl Roster {
         }
     }
 
-    /// How many copies of each proposal leave from here. A follower that counted a crowd's would report so
+    /// How many copies of each proposal leave from here. A follower that counted them would report so
     /// little room that it held its leader back.
     #[inline]
     pub fn copies(&mut self, now: Nanos) -> usize {
-        let follows = self.is_wide && self.proposed.is_none_or(|at| now >= at + self.patience);
+        let follows = self.proposed.is_none_or(|at| now >= at + self.patience);
         self.relays.as_mut().filter(|_| !follows).map_or(1, |relays| relays.copies(now).max(1))
     }
 

@@ -82,7 +82,7 @@ impl<M: Medium> Disk<M> {
         let (Disk::Idle(storage), Some(acceptor)) = (&mut *self, slot.role.acceptor_mut()) else {
             return None;
         };
-        if !slot.driver.out.close_frame(&mut storage.frame) {
+        if acceptor.awaits_burst() || !slot.driver.out.close_frame(&mut storage.frame) {
             return None;
         }
         acceptor.job_begins(now, storage.frame.length(), &mut slot.driver.out);

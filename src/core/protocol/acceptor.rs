@@ -70,6 +70,8 @@ const CONFIRM: usize = 4;
 const SCRUB: usize = 5;
 const HEAL: usize = 6;
 const SLOW_DISK: usize = 7;
+/// Only an idle journal waits for a burst, so one timer serves both.
+const BURST: usize = SLOW_DISK;
 
 /// How long a new acceptor waits for an earlier one with its id to answer, before it promises or
 /// votes in that one's name.
@@ -275,6 +277,9 @@ impl Acceptor {
             self.state.accept(packet, out);
             self.vote_timing.set_ballot(self.state.promised());
             self.vote_timing.accepted(body, packet, in_order);
+            if body.instance.get() + 1 == self.vote_timing.read_until {
+                self.disk.expects_more = packet.has(flags::WAITING);
+            }
         }
     }
 

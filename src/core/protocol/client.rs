@@ -389,6 +389,14 @@ impl Client {
         self.closed_until - self.decided_until
     }
 
+    /// Lets the next turn send all that was offered, however much is in flight.
+    #[inline]
+    pub fn flush(&mut self) {
+        if self.open() {
+            self.close_entry();
+        }
+    }
+
     /// Nothing more will be offered.
     pub fn end(&mut self) {
         self.ended = true;
@@ -461,7 +469,8 @@ impl Client {
         }
     }
 
-    fn open(&self) -> bool {
+    /// Whether values wait in an entry that may still grow.
+    pub fn open(&self) -> bool {
         !self.is_full() && self.slots[self.slot(self.closed_until)].length > 0
     }
 }
@@ -552,8 +561,8 @@ impl Process for Client {
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
         self.attendance.turn(0, out);
         self.rto.set_path(out.host().round_trips.through_leader());
-        if self.open() && (self.ended || self.sends_at_once()) {
-            self.close_entry();
+        if self.ended || self.sends_at_once() {
+            self.flush();
         }
         self.adapt_entry_length(self.turned_until < self.closed_until);
         self.turned_until = self.closed_until;

@@ -13,6 +13,7 @@ mod group_commit;
 mod queue;
 mod reads;
 mod reply_batch;
+mod wait_list;
 
 pub use reply_batch::{ReplyBatch, ReplySlice};
 
@@ -33,6 +34,7 @@ use group_commit::{Backlog, GroupCommit};
 use queue::CommandQueue;
 use reads::{Read, ReadState};
 use reply_batch::{ReplyBuffer, ReplyRun};
+use wait_list::WaitList;
 
 /// The least time between two ticks of one replica.
 const TICK_PAUSE: Nanos = 10 * MS;
@@ -114,7 +116,7 @@ pub struct Calls {
     /// How many commands those are.
     unapplied: usize,
     /// Those without a mark come last.
-    reads: VecDeque<Read>,
+    reads: WaitList<Read>,
     /// A read for the calls below its id, which the recorded shape would refuse. Their callers may have seen
     /// an upgrade that this replica has yet to apply.
     shape_read: Option<Read>,
@@ -171,7 +173,7 @@ impl Calls {
                 self.queued.push(id, command);
                 self.group_commit.note_command();
             }
-            None => self.reads.push_back(Read::new(id)),
+            None => self.reads.push(id, Read::new(id)),
         }
         id
     }
@@ -255,6 +257,9 @@ impl Calls {
                 self.last_tick = (offer(client, &value), now());
             }
             has_offered = client.progress().offered > before;
+            if has_offered && !self.has_queued() && !self.group_commit.is_disabled {
+                client.flush(); // Otherwise the last calls would need a sync of their own.
+            }
         } else if !self.queued.is_empty() || self.due_tick.is_some() {
             // A new replica may need a peer's state. If that held the command, its reply would be lost.
             client.begin_session();
@@ -324,9 +329,7 @@ impl Calls {
     /// of the others is still part of an [`Answer`] later.
     pub fn withdraw(&mut self, calls: Range<CallId>) -> usize {
         self.group_commit.is_deserted = true;
-        let index = |id| self.reads.partition_point(|read| read.id < id);
-        let reads = index(calls.start)..index(calls.end);
-        self.reads.drain(reads).len() + self.queued.remove(&calls)
+        self.reads.remove(&calls, drop) + self.queued.remove(&calls)
     }
 
     /// Forgets all calls and reads. None of them gets an answer.

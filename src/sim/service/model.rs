@@ -119,9 +119,13 @@ impl Model {
 
     /// Makes the command of a call at this time of day, and returns its id. Some span several packets.
     pub fn command(&mut self, chance: &mut Chance, time: Nanos) -> u64 {
+        self.command_of_length(chance.pick(&[8, 64, 1200, 1200, 3200]), chance, time)
+    }
+
+    /// Like [`Model::command`], with this length in the log.
+    pub fn command_of_length(&mut self, length: usize, chance: &mut Chance, time: Nanos) -> u64 {
         let id = self.commands.len() as u64;
-        self.commands
-            .push((chance.pick(&[8, 64, 1200, 1200, 3200]), self.workload.command(chance, time).into()));
+        self.commands.push((length, self.workload.command(chance, time).into()));
         self.pending.insert(id);
         id
     }

@@ -126,8 +126,8 @@ impl Environment<Disk> for Surroundings<'_> {
     }
 
     fn start_job(&mut self, mut job: DiskJob<Disk>) {
-        let World { now, chance, .. } = self.world;
-        let longest = chance.pick(&[50 * US, 50 * US, 2 * MS]);
+        let World { now, chance, round_costs, .. } = self.world;
+        let longest = if round_costs.is_some() { US } else { chance.pick(&[50 * US, 50 * US, 2 * MS]) };
         let (begun, return_time) = (*now + chance.below(longest), chance.below(longest / 2));
         let due = begun + if job.is_write() { job.medium().slow } else { 0 };
         if !job.is_write() {

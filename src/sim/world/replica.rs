@@ -323,7 +323,8 @@ impl World {
         replica.calls.applied(&mut replies);
         if let commands @ 1.. = (replica.state.count - before) as u64 {
             // Slow commands narrow the window of calls.
-            replica.calls.measure(commands, commands * self.chance.pick(&[US, US, US, MS, 150 * MS]));
+            let each = self.chance.pick(&[US, US, US, MS, 150 * MS]);
+            replica.calls.measure(commands, commands * if self.round_costs.is_some() { US } else { each });
         }
         replica.core.set_needs(replica.live.0.needs());
         replica.is_protected = learner.sessions().saved.of(replica.name()).next().is_some();
@@ -418,10 +419,12 @@ impl World {
         if replica.calls.request_reads(learner) {
             process.node.request_turn(Role::Learner);
         }
-        if replica.calls.needs_client(&session) || replica.calls.held_until().is_some() {
-            if is_current {
-                replica.calls.advance(&session, process.node.client().expect("a replica has a client"));
-            }
+        let needs_client = replica.calls.needs_client(&session) || replica.calls.held_until().is_some();
+        if needs_client && is_current {
+            replica.calls.advance(&session, process.node.client().expect("a replica has a client"));
+        }
+        // A group commit must also see the commands in flight, to measure how long their decision takes.
+        if needs_client || !replica.calls.is_idle() {
             self.submit_calls(process, replica);
         }
         if replica.is_protected

@@ -269,7 +269,11 @@ impl World {
 
     /// Lets the disk of this acceptor do a job. Returns how long its syncs took.
     pub(super) fn run_job(&mut self, id: u16, job: &mut DiskJob<Disk>) -> Nanos {
+        let before = job.medium().written;
         job.run();
+        if let Some(costs) = self.round_costs.as_mut().filter(|_| job.is_write()) {
+            costs.writes.entry(id).or_default().push(job.medium().written - before);
+        }
         let (disk, shadow) = (job.medium(), self.storage.shadows.entry(id).or_default());
         disk.take_synced(|synced, bytes| shadow.synced(synced.segment, bytes));
         self.count_disk_events(disk);

@@ -42,7 +42,7 @@ body! {
         name: "2a-fragment",
         senders: &[Role::Proposer],
         group: Some(Role::Acceptor),
-        flags: flags::ASK,
+        flags: flags::ASK | flags::WAITING,
         names_log: true,
         topic: Topic::Proposal,
     }

@@ -16,7 +16,7 @@ body! {
         name: "2a",
         senders: &[Role::Proposer],
         group: Some(Role::Acceptor),
-        flags: flags::ASK,
+        flags: flags::ASK | flags::WAITING,
         names_log: true,
         topic: Topic::Proposal,
     }
@@ -27,6 +27,8 @@ body! {
     /// incarnation), and the packet holds no more of it than the round.
     ///
     /// From level 3 on, the flag `ask` requests a vote at once, and to the leader alone.
+    /// From level 6 on, the flag `waiting` says that another proposal follows at once, so that one
+    /// write can take both.
     pub struct Phase2a: 24 bytes, then ENTRIES {
         /// The instance that the batch is proposed for.
         pub instance: U64,

@@ -3,10 +3,13 @@
 //! It takes packets as usual, and [`persist`](crate::protocol::safety::persist) holds its answers. The rest of
 //! its turns and its timers are put off until the journal is back, so that one vote covers the whole next
 //! frame. Meanwhile it tells the leader how far it has read, and all proposers when the disk is slow.
+//!
+//! A burst of proposals arrives in several reads. If a write began with the first, the others would need a
+//! second sync. So turns are also put off for a moment while the leader says that more proposals follow.
 
 use super::super::notice::Notice;
 use super::super::outbox::{Outbox, To};
-use super::{Acceptor, FRAME_ROOM, Nanos, Process, SLOW_DISK};
+use super::{Acceptor, BURST, FRAME_ROOM, Nanos, Process, SLOW_DISK};
 use crate::limits::{MS, UNDURABLE, US};
 use wire::{Body, Packet, ProcessStatus, Role, flags, level};
 
@@ -20,6 +23,10 @@ const PACE_MAX: Nanos = 5_000 * MS;
 const WARNED_FROM: Nanos = 1_000 * MS;
 /// It names no other job within this time, so a disk that stays slow does not flood it.
 const WARNINGS_APART: Nanos = 60_000 * MS;
+/// How long an idle journal waits for the rest of a burst, whose last packet may be lost.
+const BURST_TIME: Nanos = MS;
+/// It stops waiting at this many bytes, because their write takes longer than another sync.
+const BURST_BYTES: u64 = 512 << 10;
 
 #[derive(Default)]
 pub(super) struct DiskWait {
@@ -40,6 +47,10 @@ pub(super) struct DiskWait {
     /// The most room that the journal has had. It has nearly as much whenever it has a spare segment.
     room_max: u64,
     is_short: bool,
+    /// The highest proposal has said that another one follows.
+    pub expects_more: bool,
+    /// The idle journal waits for that proposal until this time.
+    burst_deadline: Option<Nanos>,
 }
 
 impl DiskWait {
@@ -109,10 +120,32 @@ impl Acceptor {
         self.disk.is_running() || self.disk.owes_turn
     }
 
-    /// Puts a turn off if a job runs. Otherwise fires the timers that were put off. Returns whether a job runs.
+    /// Whether the open frame should stay open after this turn.
+    #[inline]
+    pub fn awaits_burst(&self) -> bool {
+        self.disk.burst_deadline.is_some()
+    }
+
+    /// Begins, continues or ends the wait for the rest of a burst. Returns whether the wait goes on.
+    #[inline]
+    fn review_burst(&mut self, now: Nanos, out: &mut Outbox) -> bool {
+        let deadline = self.disk.burst_deadline.take().unwrap_or(now + BURST_TIME);
+        // A frame that outgrew its room would make the disk look full.
+        let most = BURST_BYTES.min(self.frame_room / 2);
+        self.disk.expects_more = self.disk.expects_more
+            && now < deadline
+            && out.journal().is_some_and(|frame| frame.wanted() && frame.fits(0, most));
+        if self.disk.expects_more {
+            self.disk.burst_deadline = Some(deadline);
+            out.arm(BURST, deadline);
+        }
+        self.disk.expects_more
+    }
+
+    /// Returns true if this turn must wait for a job or a burst. Otherwise fires the timers that were put off.
     #[inline]
     pub(super) fn puts_turn_off(&mut self, now: Nanos, out: &mut Outbox) -> bool {
-        self.disk.owes_turn = self.disk.is_running();
+        self.disk.owes_turn = self.disk.is_running() || self.review_burst(now, out);
         if self.disk.owes_turn {
             self.report_reading(out);
             return true;
@@ -125,10 +158,10 @@ impl Acceptor {
         false
     }
 
-    /// Returns whether this timer must wait for the running job.
+    /// Returns whether this timer must wait for a job or a burst.
     #[inline]
     pub(super) fn puts_timer_off(&mut self, timer: usize) -> bool {
-        let waits = self.disk.is_running() && timer != SLOW_DISK;
+        let waits = (self.disk.is_running() || self.awaits_burst()) && timer != SLOW_DISK;
         self.disk.timers |= u16::from(waits) << timer;
         waits
     }

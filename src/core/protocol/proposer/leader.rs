@@ -116,6 +116,11 @@ impl Leader {
 }
 
 impl Proposer {
+    /// Whether entries wait in a batch that may still grow.
+    pub fn has_open_batch(&self) -> bool {
+        self.proposals.has_open_batch()
+    }
+
     /// Whether this proposer leads in this ballot.
     pub(super) fn leads_ballot(&self, ballot: Ballot) -> bool {
         self.stage() == Stage::Leading && ballot == self.proposals.ballot()
@@ -209,7 +214,9 @@ impl Proposer {
             self.proposals.write_checkpoint(if new { 0 } else { self.leader.flow.needed_from() });
         }
         self.leader.queue.drain_all(&mut self.proposals);
-        if self.leader.turned_until.saturating_sub(frontier) < NAGLE_INSTANCES {
+        // The client of this node's replica has already waited for as long as that pays.
+        let has_own_calls = self.has_replica && self.leader.queue.heard(self.setup.me.id) == now;
+        if has_own_calls || self.leader.turned_until.saturating_sub(frontier) < NAGLE_INSTANCES {
             self.proposals.close_batch();
         }
         self.leader.turned_until = self.proposals.proposed_until();
@@ -254,37 +261,47 @@ impl Proposer {
         }
         let wanted = (closed_until - self.leader.sent_until) * cost(self.setup.layout.packet);
         let mut credit = self.leader.flow.credit_for(wanted, now, out);
-        while self.leader.sent_until < closed_until {
-            if out.host().is_wide && self.leader.flow.fills_link(self.frontier()) {
-                return; // the next decision makes room
-            }
-            let instance = self.leader.sent_until;
-            let length = self.proposals.window().bytes(instance).map_or(0, <[u8]>::len);
-            let mut length = self.setup.layout.batch_packet(length);
-            let is_long = length > self.setup.layout.packet;
-            if is_long {
-                (length, credit) = (self.fragments_length(instance, out), self.leader.flow.open());
-            }
-            // Every receiver allows the cost of the longest packet. Fragments may exceed that, and must still leave.
-            if cost(length.min(PACKET_MAX)) > credit {
-                if !core::mem::replace(&mut self.leader.blocked, true) {
-                    out.arm(FLOW, now + FlowControl::AGAIN);
-                }
-                return;
-            }
-            if out.room() < 256 {
-                out.again();
-                return;
-            }
-            credit = credit.saturating_sub(cost(length));
-            self.send_2a(now, instance, out);
-            if is_long {
+        let mut next = self.admit_next(now, &mut credit, out);
+        while let Some(instance) = next {
+            next = self.admit_next(now, &mut credit, out);
+            self.send_2a(now, instance, next.is_some(), out);
+            if self.proposals.window().long_batch(instance).is_some() {
                 self.proposals.sent_long(instance);
             }
-            self.leader.flow.sent(instance, length);
-            self.leader.sent_until += 1;
         }
-        self.unblock(out);
+    }
+
+    /// Returns the next instance that may leave in this turn, and counts it as sent.
+    #[inline]
+    fn admit_next(&mut self, now: Nanos, credit: &mut u64, out: &mut Outbox) -> Option<u64> {
+        let instance = self.leader.sent_until;
+        if instance >= self.proposals.proposed_until() {
+            self.unblock(out);
+            return None;
+        }
+        if out.host().is_wide && self.leader.flow.fills_link(self.frontier()) {
+            return None; // the next decision makes room
+        }
+        let length = self.proposals.window().bytes(instance).map_or(0, <[u8]>::len);
+        let mut length = self.setup.layout.batch_packet(length);
+        if length > self.setup.layout.packet {
+            (length, *credit) = (self.fragments_length(instance, out), self.leader.flow.open());
+        }
+        // Every receiver allows the cost of the longest packet. Fragments may exceed that, and must still leave.
+        if cost(length.min(PACKET_MAX)) > *credit {
+            if !core::mem::replace(&mut self.leader.blocked, true) {
+                out.arm(FLOW, now + FlowControl::AGAIN);
+            }
+            return None;
+        }
+        if out.room() < 256 {
+            out.again();
+            return None;
+        }
+        *credit = credit.saturating_sub(cost(length));
+        self.leader.flow.sent(instance, length);
+        self.leader.sent_until += 1;
+        Some(instance)
     }
 
     /// Nobody's reading holds the leader back.
@@ -295,7 +312,8 @@ impl Proposer {
     }
 
     /// Proposes an instance, perhaps not for the first time [Lamport01 §2.2, phase 2 (a)].
-    pub(super) fn send_2a(&mut self, now: Nanos, instance: u64, out: &mut Outbox) {
+    /// `has_more` says that another new proposal leaves in this turn.
+    pub(super) fn send_2a(&mut self, now: Nanos, instance: u64, has_more: bool, out: &mut Outbox) {
         self.leader.told_watermark = (self.decided_until(), 0);
         let again = self.leader.sendings.mark(instance, now, out.sequence());
         // Nobody else waits for these votes, and the next proposal tells all what is decided.
@@ -304,6 +322,8 @@ impl Proposer {
         let asks = u64::from(self.leader.looping_calls) >= streak
             && self.proposals.sessions().level >= level::MEMBERS;
         let (to, flags) = (To::Group(Role::Acceptor), if asks { flags::ASK } else { 0 });
+        let has_more = has_more && self.proposals.sessions().level >= level::BURSTS;
+        let flags = flags | if has_more { flags::WAITING } else { 0 };
         if again {
             self.repeat_2a(now, self.proposals.proposed_batch(instance), out);
         } else if self.proposals.window().long_batch(instance).is_some() {

@@ -52,7 +52,7 @@ impl Proposer {
                 left -= 1;
                 out.count_repeats(1);
                 self.pause_long_entries(now);
-                self.send_2a(now, instance, out);
+                self.send_2a(now, instance, false, out);
             }
         }
     }
@@ -114,7 +114,7 @@ impl Proposer {
         let probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
         for instance in probe.iter().cycle().take(PROBE_PACKETS) {
             out.count_repeats(1);
-            self.send_2a(now, *instance, out);
+            self.send_2a(now, *instance, false, out);
         }
         if probe.is_empty() {
             self.watermark(To::Group(Role::Acceptor), flags::ASK, out);

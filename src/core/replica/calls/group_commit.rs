@@ -6,8 +6,8 @@
 //! That only delays independent arrivals, and callers that take longer than a sync to return. Both show within a
 //! few rounds. Then nothing is held for a while. A lone caller is never held, and reads no clock.
 //!
-//! Hundreds of callers may take about as long to return as a sync does. They then go in two halves, so that one
-//! half returns while the disk writes for the other.
+//! A round may keep the processors busy for as long as a sync takes, because it has many bytes or hundreds of
+//! slow callers. The callers then go in two halves, so that one half returns while the disk writes for the other.
 
 use crate::limits::MS;
 use crate::protocol::Nanos;
@@ -22,10 +22,13 @@ const BYTES_MAX: usize = 512 << 10;
 /// After this many more bad rounds than good ones, nothing is held for a pause. That doubles while it does not help.
 const MISSES_MAX: u8 = 4;
 const PAUSE: Range<Nanos> = 16 * MS..512 * MS;
-/// With fewer callers, the second set of packets and wake-ups costs more than the halves gain.
-const HALVED_MIN: usize = 128;
-/// After this long, one whole round shows whether halves still pay.
-const HALVED_TIME: Nanos = 256 * MS;
+/// With fewer bytes in a round, or fewer slow callers, the second sync costs more than the halves gain.
+const HALVED_BYTES: usize = 128 << 10;
+const HALVED_CALLERS: usize = 128;
+/// Callers count as slow after this many slow rounds in a row. A busy host causes single ones.
+const SLOW_ROUNDS: u8 = 8;
+/// After this long, one whole round shows whether they are still slow.
+const SLOW_TIME: Nanos = 256 * MS;
 
 /// Where a replica's commands are.
 #[derive(Clone, Copy)]
@@ -53,15 +56,18 @@ pub(super) struct GroupCommit {
     misses: u8,
     pause: Nanos,
     paused_until: Nanos,
-    /// Until then a hold waits only for half of the callers.
-    halved_until: Option<Nanos>,
+    slow_rounds: u8,
+    /// The callers count as slow until this time.
+    slow_until: Nanos,
+    /// A hold waits only for half of the callers.
+    is_halved: bool,
 }
 
 struct Round {
     /// `None`: its commands are decided.
     begun: Option<Nanos>,
     deadline: Nanos,
-    /// Callers that are not back by then keep the disk idle for half as long as the decision took.
+    /// Callers that are not back by then keep the disk idle for as long as the decision took.
     slow_from: Nanos,
 }
 
@@ -103,18 +109,21 @@ impl GroupCommit {
     #[inline]
     fn missing(&self, unapplied: usize, queued: usize) -> usize {
         let away = unapplied + self.returning;
-        if self.halved_until.is_some() { away.saturating_sub(queued).div_ceil(2) } else { away }
+        if self.is_halved { away.saturating_sub(queued).div_ceil(2) } else { away }
     }
 
     fn holds_several(&mut self, backlog: Backlog, now: Nanos) -> bool {
-        self.halved_until.take_if(|until| now >= *until);
+        if let Some(length) = backlog.queued_bytes.checked_div(backlog.queued) {
+            let callers = backlog.queued + backlog.unapplied + self.returning;
+            self.is_halved = callers * length >= HALVED_BYTES || now < self.slow_until;
+        }
         let missing = self.missing(backlog.unapplied, backlog.queued);
         if missing > 0 && now >= self.paused_until && !self.is_deserted {
             let deadline = now + FLIGHT_MAX;
             let round = self.round.get_or_insert(Round { begun: Some(now), deadline, slow_from: Nanos::MAX });
             if let Some(begun) = round.begun.take_if(|_| backlog.is_decided) {
                 round.deadline = now + (2 * (now - begun)).min(RETURN_MAX);
-                round.slow_from = now + (now - begun) / 2;
+                round.slow_from = now + (now - begun);
             }
             if now < round.deadline && backlog.queued_bytes < BYTES_MAX && !backlog.has_reader {
                 return true;
@@ -122,14 +131,24 @@ impl GroupCommit {
         }
         if let Some(round) = self.round.take() {
             let are_looping = self.strangers == 0;
-            if are_looping && now >= round.slow_from && backlog.queued >= HALVED_MIN {
-                self.halved_until.get_or_insert(now + HALVED_TIME);
+            if !self.is_halved {
+                self.note_pace(
+                    now,
+                    are_looping && now >= round.slow_from && backlog.queued >= HALVED_CALLERS,
+                );
             }
             self.judge(now, missing == 0 && are_looping);
         }
         // The other half is still expected, unless the hold has failed.
         (self.returning, self.strangers) = (if missing == 0 { self.returning } else { 0 }, 0);
         false
+    }
+
+    fn note_pace(&mut self, now: Nanos, is_slow: bool) {
+        self.slow_rounds = if is_slow { self.slow_rounds.saturating_add(1) } else { 0 };
+        if self.slow_rounds >= SLOW_ROUNDS {
+            self.slow_until = now + SLOW_TIME;
+        }
     }
 
     fn judge(&mut self, now: Nanos, has_paid: bool) {

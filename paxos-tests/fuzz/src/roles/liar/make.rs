@@ -30,7 +30,9 @@ impl Liar {
         let sender = if role == Role::Acceptor { self.acceptor(input) } else { self.sender(role, input) };
         let got_flags_later = matches!(kind, Kind::Phase1a | Kind::Phase2a | Kind::JoinAnswer);
         let has_flags = kind.flags() != 0 && (!got_flags_later || self.knows(Kind::Phase2aFragment));
-        let flags = if has_flags { input.byte() & kind.flags() } else { 0 };
+        let predates_bursts = kind.whole() == Kind::Phase2a && !self.knows(Kind::LogDigest);
+        let known = if predates_bursts { wire::flags::ASK } else { kind.flags() };
+        let flags = if has_flags { input.byte() & known } else { 0 };
         match kind {
             Kind::Hello => {
                 let body = self.hello(input);

@@ -246,3 +246,22 @@ fn an_empty_frame_does_not_follow_a_slow_write_at_once() {
     assert!(!asks_for_frame(written));
     assert!(asks_for_frame(written + CONFIRM_AFTER));
 }
+
+#[test]
+fn a_write_waits_for_the_end_of_a_burst_but_not_for_a_lost_packet() {
+    const MORE: u8 = flags::WAITING;
+    let waits_after = |mut bench: Bench, proposals: &[(Nanos, u64, u8)]| {
+        for &(now, instance, flags) in proposals {
+            bench.hears_first(P1, flags, &Phase2a::new(instance, 0, 1), &batch("a"));
+            bench.role.turn(now, &mut bench.out);
+        }
+        bench.role.awaits_burst().then_some(bench)
+    };
+    let durable = || Durable::new().bench;
+    assert!(waits_after(durable(), &[(0, 0, MORE), (1, 1, 0)]).is_none());
+    assert!(waits_after(durable(), &[(0, 1, 0), (1, 0, MORE)]).is_none(), "the end came first");
+    assert!(waits_after(Bench::member(), &[(0, 0, MORE)]).is_none(), "there is no disk");
+    let mut bench = waits_after(durable(), &[(0, 0, MORE), (MS / 2, 1, MORE)]).expect("more should follow");
+    assert_eq!(bench.fire_next_timer(Nanos::MAX), Some(MS));
+    assert!(bench.turn().iter().any(|packet| packet.contains("2b")) && !bench.role.awaits_burst());
+}

@@ -1,0 +1,50 @@
+//! What a round of durable calls costs. These counts predict its speed on any machine.
+
+use crate::run;
+use paxos_sim::world::{CallLoop, RoundCosts};
+
+/// A burst takes some time on the link, so an acceptor needs several reads for it.
+const NODES: &str = "there is no multicast; nodes 1 2 3; 3 durable acceptors; 3 replicas; \
+                     expect replicas answer within 20s; expect proposer 1 leads within 9s; pass 1s; \
+                     disk of acceptors takes 1ms; links carry 10000 Mbit/s";
+const CALLERS: usize = 256;
+
+/// The costs of these rounds at the leader, after as many others.
+fn costs(setting: &str, bytes: usize, rounds: usize) -> RoundCosts {
+    let mut world = run(&format!("segments of 4096 KiB; {setting}{NODES}"));
+    let load = CallLoop { replica: 1, callers: CALLERS, bytes, rounds };
+    let [_, costs] = [(); 2].map(|()| world.loop_calls(load).unwrap_or_else(|failure| panic!("{failure}")));
+    assert_eq!((costs.writes.len(), costs.held_tails), (3, 0));
+    costs
+}
+
+#[test]
+fn a_round_of_short_calls_takes_one_sync() {
+    for writes in costs("", 64, 20).writes.values() {
+        assert_eq!(writes.len(), 20, "{writes:?}");
+    }
+}
+
+#[test]
+fn below_level_6_a_follower_writes_before_the_burst_has_ended() {
+    let writes = &costs("programs have level 5; ", 64, 20).writes[&2];
+    assert!(writes.len() > 30, "{writes:?}");
+}
+
+#[test]
+fn a_round_of_long_calls_takes_two_syncs_of_equal_size() {
+    for writes in costs("", 1024, 6).writes.values() {
+        // The callers need one round to form halves, which may leave a remainder for the last write.
+        assert!(writes.len() <= 13, "{writes:?}");
+        assert!(writes[2..12].iter().all(|bytes| (128 << 10..140 << 10).contains(bytes)), "{writes:?}");
+    }
+}
+
+#[test]
+fn reused_segments_take_each_byte_once() {
+    let setting = "checkpoints every 256 instances; acceptors keep 4096 KiB; ";
+    for writes in costs(setting, 1024, 100).writes.values() {
+        let ratio = writes.iter().sum::<u64>() as f64 / (100 * CALLERS * 1024) as f64;
+        assert!((1.0..=1.1).contains(&ratio), "{ratio}: {writes:?}");
+    }
+}
