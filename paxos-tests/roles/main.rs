@@ -11,6 +11,7 @@ mod clients;
 mod copies;
 mod crowds;
 mod disk_faults;
+mod elections;
 mod flow;
 mod health;
 mod lasting_faults;

@@ -87,6 +87,8 @@ pub struct MemberCommand {
     pub awaits_vote: bool,
     /// The version that it asks for; 0 before its first request.
     asked: u32,
+    /// That list only repeats the present one, so the command outlasts a refusal.
+    renews: bool,
     /// The highest id that it chose for a new node, and that a client or learner had.
     occupied: u16,
     result: Option<Result<MemberOutcome, ChangeRefusal>>,
@@ -110,7 +112,15 @@ impl MemberOutcome {
 
 impl MemberCommand {
     pub fn new(change: MemberChange, founders: Vec<ListedNode>) -> MemberCommand {
-        MemberCommand { change, founders, awaits_vote: false, asked: 0, occupied: 0, result: None }
+        MemberCommand {
+            change,
+            founders,
+            awaits_vote: false,
+            asked: 0,
+            renews: false,
+            occupied: 0,
+            result: None,
+        }
     }
 
     /// `None` while it runs.
@@ -120,7 +130,7 @@ impl MemberCommand {
 
     /// A leader may refuse the list that was asked for.
     pub fn hears(&mut self, body: &Members) {
-        if self.result.is_none() && self.asked != 0 && body.declined.get() == self.asked {
+        if self.result.is_none() && !self.renews && self.asked != 0 && body.declined.get() == self.asked {
             match ChangeRefusal::from_wire(body.cause, body.culprit.get()) {
                 Some(ChangeRefusal::IdTaken { id }) => self.occupied = self.occupied.max(id),
                 refusal => self.result = refusal.map(Err),
@@ -173,6 +183,7 @@ impl MemberCommand {
             }
             _ => return Err(ChangeRefusal::Level),
         }
+        self.renews = next == list;
         next.version = list.version + 1;
         if view.sessions.level < level::SEATS {
             next.last_id = 0;
@@ -246,7 +257,10 @@ impl MemberCommand {
             }
             MemberChange::Lead { id } if list.leader == Some(id) => {
                 let leads = (leader.epoch(), leader.proposer()) == (list.epoch, id);
-                return Ok(if leads { Step::Done(Some(id)) } else { Step::Wait });
+                // Otherwise a new version of the same list ends the wait that follows the node's failures.
+                if leads || (1..=list.version).contains(&self.asked) {
+                    return Ok(if leads { Step::Done(Some(id)) } else { Step::Wait });
+                }
             }
             MemberChange::Lead { id } => next.leader = Some(id),
             MemberChange::LeadAny if list.leader.is_none() => return Ok(Step::Done(None)),

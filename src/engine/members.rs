@@ -105,8 +105,7 @@ fn follow(
                     "the command is still reading the log; give it a longer timeout"
                 }
                 Some(list) if list.leader.is_some_and(|id| *change == MemberChange::Lead { id }) => {
-                    "the node is preferred, but does not lead yet. If `paxos status` finds it healthy, it waits because \
-                     of its earlier failures. To end that wait, run this command with `any`, and then again with the id"
+                    "the node is preferred, but does not lead yet; `paxos status` shows whether it is healthy"
                 }
                 Some(list)
                     if list.planned().nodes.iter().any(|node| !node.seat.votes()) && list.ends.is_none() =>

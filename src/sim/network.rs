@@ -96,6 +96,8 @@ pub struct Network {
     pub holds: Vec<Cut>,
     /// Some hear only each other, and nobody else hears them.
     pub islands: Vec<Vec<Who>>,
+    /// The extra delay between the roles with two ids.
+    pub distances: Vec<([u16; 2], Nanos)>,
     /// These hear each other, whatever else is cut.
     connected: Vec<Who>,
     /// These do not count among them, although their role does.
@@ -121,6 +123,18 @@ impl Network {
 
     fn is_connected(&self, who: ProcessId) -> bool {
         lives_on(&self.connected, who) && !lives_on(&self.excepted, who)
+    }
+
+    pub fn cut_hosts(&mut self, from: u16, to: u16) {
+        let roles = |id| Role::GROUPS.map(|role| Some(Who { role, id: Some(id) }));
+        for from in roles(from) {
+            self.cuts.extend(roles(to).map(|to| Cut { from, to, ..Cut::default() }));
+        }
+    }
+
+    pub fn distance(&self, from: u16, to: u16) -> Nanos {
+        let found = self.distances.iter().rfind(|(hosts, _)| *hosts == [from, to] || *hosts == [to, from]);
+        found.map_or(0, |(_, time)| *time)
     }
 
     /// Nothing is cut any more.

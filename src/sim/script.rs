@@ -39,6 +39,7 @@
 //! proposer 1 sleeps 3s of every 4s
 //! packets come alone            clocks drift 5%              (for those who start from now on)
 //! timers late by 3ms            suspicion after 400ms        (5 s if nothing is said)
+//! heartbeats every 100ms                                     (2/5 of the suspicion time if nothing is said)
 //! checkpoints every 64 instances                             acceptors keep 20 KiB  (for those who start from now on)
 //! leaders propose 16 instances ahead                         (at most; 2,048 if nothing is said)
 //! acceptors hold 20 KiB                                      (in memory, and read the rest from their disks)
@@ -51,6 +52,7 @@
 //! acceptor 1 hears no group acceptors                        (nor does any other role of its node)
 //! acceptor 1, proposer 2 are cut off                         (from all others, not from each other)
 //! nobody is cut off
+//! host 1 hears no host 2        hosts 1 and 2 are 40ms apart (each way; a host has all roles with that id)
 //! hold 1b from acceptor 1       hold all from proposer 2 to acceptor 1         release
 //! acceptors hear of an instance far ahead
 //! acceptors hear of ballots far above
@@ -507,6 +509,15 @@ pub enum Sentence {
     Release,
     CutOff(Vec<Who>),
     NobodyCutOff,
+    /// No role with the id `to` hears a role with the id `from`.
+    CutHosts {
+        from: u16,
+        to: u16,
+    },
+    /// Packets between the roles with these two ids take so much longer.
+    Distance([u16; 2], Nanos),
+    /// The period of the heartbeat for those who start from now on.
+    Heartbeat(Nanos),
     HearsAgain(Who),
     FarAhead,
     FarAbove,

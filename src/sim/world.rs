@@ -120,6 +120,7 @@ pub(super) struct Conditions {
     pub doubles: bool,
     /// Suspicion time.
     pub suspect: Nanos,
+    pub heartbeat: Option<Nanos>,
     /// Learners begin with the oldest instance that acceptors keep, if those trim their logs.
     pub sizes: LogSizes,
     /// Everybody gets a copy of what is sent to its groups.
@@ -238,6 +239,7 @@ impl World {
                 set_back: false,
                 doubles: false,
                 suspect: 5_000 * MS,
+                heartbeat: None,
                 sizes: LogSizes::default(),
                 unicast: false,
                 is_named: false,

@@ -294,7 +294,7 @@ impl Judge {
             Body::Ack(_, records) => self.acks(place, packet, records),
             Body::Hello(..) | Body::Submit(..) | Body::Phase1a(_) | Body::Fetch(..) => {}
             Body::Members(..) | Body::Settings(..) | Body::SeatReport(..) | Body::Bundle(..) => {}
-            Body::Join(_) | Body::ExpiredLife(_) | Body::ProcessStatus(_) => {}
+            Body::Join(_) | Body::ExpiredLife(_) | Body::ProcessStatus(_) | Body::Reach(_) => {}
             // Observers have no part in the cluster.
             Body::Probe(..) | Body::Tally(..) => {}
             // Neither have addresses.

@@ -18,6 +18,7 @@ mod nack;
 mod phase1;
 mod phase2;
 mod probe;
+mod reach;
 mod read;
 mod rejoin;
 mod relay;
@@ -55,6 +56,7 @@ pub use nack::Nack;
 pub use phase1::{Life, Phase1a, Phase1b, RUNS_MAX, Run};
 pub use phase2::{Phase2a, Phase2b};
 pub use probe::{Probe, ProbeTarget, Purpose};
+pub use reach::Reach;
 pub use read::{ReadIndex, ReadRequest};
 pub use rejoin::{ExpiredLife, FoundingMember, Join, JoinAnswer, NewLog, Witness};
 pub use relay::Relay;
@@ -268,6 +270,8 @@ kinds! {
     Bundle = 46 (packets: &'a [u8]),
     /// Two voters compare their decided logs.
     LogDigest = 47,
+    /// A proposer tells the others whom it hears.
+    Reach = 48,
 }
 
 /// What a kind's declaration says beside its fields.

@@ -31,6 +31,8 @@ pub const SERVICES: u8 = RECOVERIES;
 pub const BUSY_DISKS: u8 = RECOVERIES;
 /// The level of release 0.7.
 pub const RULES: u8 = 6;
+/// It lets proposers tell each other whom they hear.
+pub const REACH: u8 = RULES;
 /// Acceptors that greet with this level compare their logs, whatever the level of the log is.
 pub const LOG_DIGESTS: u8 = RULES;
 /// It lets a door send the arguments of a command as a snapshot would store them.
@@ -67,6 +69,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::Report(_) if packet.sender.role == Role::Acceptor => BUSY_DISKS,
         Body::Bundle(..) => BUNDLES,
         Body::LogDigest(_) => LOG_DIGESTS,
+        Body::Reach(_) => REACH,
         Body::Settings(..) => MEMBERS,
         Body::SeatReport(..) => SEATS,
         Body::ReadRequest(_) | Body::ReadIndex(..) => READS,

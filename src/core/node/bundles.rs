@@ -181,9 +181,10 @@ fn may_join(run: &Transmit<'_>) -> bool {
 }
 
 fn is_routine(header: &Header) -> bool {
-    const KINDS: [Kind; 15] = [
+    const KINDS: [Kind; 16] = [
         Kind::Hello,
         Kind::Heartbeat,
+        Kind::Reach,
         Kind::Phase2b,
         Kind::JoinAnswer,
         Kind::Report,

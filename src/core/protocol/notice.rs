@@ -56,8 +56,8 @@ pub enum Stop {
 /// Something worth telling a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// This proposer asks the acceptors for promises.
-    Campaign { ballot: Ballot },
+    /// This proposer asks the acceptors for promises. `former` had the term before it.
+    Campaign { ballot: Ballot, former: u16, cause: CampaignCause },
     /// It leads.
     Leading { ballot: Ballot, from: u64 },
     /// It follows another proposer.
@@ -70,18 +70,12 @@ pub enum Notice {
     Suspected { proposer: u16 },
     /// Another proposer is heard, for the first time or again.
     Returned { proposer: u16 },
-    /// Another proposer should have taken the lead by now, and has not.
-    PassedOver { proposer: u16 },
-    /// The leader does not serve everybody.
-    Unserved { proposer: u16 },
     /// This proposer has just started, and only `heard` of the `acceptors` answer so far.
     AwaitsMajority { heard: usize, acceptors: usize },
     /// Only `heard` of the `acceptors` answer this proposer, which is no majority.
     NoMajority { heard: usize, acceptors: usize },
     /// A majority answers this proposer, but nothing gets decided.
     Stalled,
-    /// This proposer hears no clients, though others do.
-    Deaf,
     /// This process was not running for much of the time.
     Asleep,
     /// This proposer may lead again.
@@ -171,11 +165,9 @@ impl Notice {
     pub fn is_warning(self, durable: bool) -> bool {
         match self {
             Notice::Suspected { .. }
-            | Notice::PassedOver { .. }
-            | Notice::Unserved { .. }
+            | Notice::Campaign { cause: CampaignCause::Unserved { .. } | CampaignCause::Reach, .. }
             | Notice::NoMajority { .. }
             | Notice::Stalled
-            | Notice::Deaf
             | Notice::Asleep
             | Notice::Doubted
             | Notice::OtherConfiguration { .. }
@@ -206,7 +198,7 @@ impl Notice {
             (Notice::Returned { proposer }, Notice::Suspected { proposer: suspected }) => {
                 proposer == suspected
             }
-            (Notice::Fit, Notice::NoMajority { .. } | Notice::Stalled | Notice::Deaf | Notice::Asleep)
+            (Notice::Fit, Notice::NoMajority { .. } | Notice::Stalled | Notice::Asleep)
             | (Notice::SaveArrived, Notice::AwaitsSave)
             | (Notice::Undisputed, Notice::Disputed { .. })
             | (Notice::Room, Notice::Full)
@@ -232,7 +224,6 @@ impl Notice {
                 | Notice::AwaitsMajority { .. }
                 | Notice::NoMajority { .. }
                 | Notice::Stalled
-                | Notice::Deaf
                 | Notice::Asleep
                 | Notice::CatchingUp { .. }
                 | Notice::CaughtUp { .. }
@@ -244,6 +235,47 @@ impl Notice {
                 | Notice::Member { .. }
                 | Notice::Sees { .. }
         )
+    }
+}
+
+/// Why a proposer campaigns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CampaignCause {
+    NoLeader,
+    Silent,
+    Unfit,
+    Exited,
+    Restarted,
+    Unserved { asker: ProcessId },
+    Reach,
+    Precedence,
+    Members,
+    Fenced,
+    LostDecision,
+    Retry,
+}
+
+impl CampaignCause {
+    fn explain(self, former: u16, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoLeader => f.write_str("no leader is known"),
+            Self::Silent => write!(f, "proposer {former} has fallen silent"),
+            Self::Unfit => write!(f, "proposer {former} says that it cannot lead; its log says why"),
+            Self::Exited => write!(f, "proposer {former} has left"),
+            Self::Restarted => write!(f, "proposer {former} has restarted"),
+            Self::Unserved { asker: ProcessId { role, id, .. } } => {
+                write!(f, "proposer {former} does not answer {role} {id}; check the network between them")
+            }
+            Self::Reach => write!(
+                f,
+                "proposer {former} reaches fewer acceptors than this one; `paxos status` names the broken link"
+            ),
+            Self::Precedence => write!(f, "proposer {former} hands over to the preferred or lower id"),
+            Self::Members => f.write_str("the voters have changed"),
+            Self::Fenced => f.write_str("an acceptor is rejoining"),
+            Self::LostDecision => f.write_str("a decided instance must be recovered from the acceptors"),
+            Self::Retry => f.write_str("nobody has taken over since this proposer stepped down"),
+        }
     }
 }
 
@@ -372,7 +404,10 @@ impl fmt::Display for Stop {
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Notice::Campaign { ballot } => write!(f, "campaigning for the lead with ballot {ballot}"),
+            Notice::Campaign { ballot, former, cause } => {
+ write!(f, "campaigning for the lead with ballot {ballot}, because ")?;
+ cause.explain(former, f)
+}
             Notice::Leading { ballot, from } => {
                 write!(f, "leading in ballot {ballot}, starting at instance {from}")
             }
@@ -393,15 +428,6 @@ impl fmt::Display for Notice {
                  its process and the network"
             ),
             Notice::Returned { proposer } => write!(f, "proposer {proposer} is up"),
-            Notice::PassedOver { proposer } => write!(
-                f,
-                "proposer {proposer} did not take the lead in time, so the next proposer may take it"
-            ),
-            Notice::Unserved { proposer } => write!(
-                f,
-                "the leader, proposer {proposer}, does not answer a client or learner, so another proposer \
-                 may take over; check the network between them"
-            ),
             Notice::Asleep => f.write_str(
                 "this process was paused or starved of CPU time, so it lets another proposer lead; check \
                  the load of its host",
@@ -417,10 +443,6 @@ impl fmt::Display for Notice {
             Notice::Stalled => f.write_str(
                 "this proposer made no progress within `suspect`, so it lets another proposer lead; `paxos \
                  status` shows whether acceptors are full, slow or without a log",
-            ),
-            Notice::Deaf => f.write_str(
-                "other proposers hear clients but this one hears none, so it lets another proposer lead; \
-                 check the firewall of its host",
             ),
             Notice::Fit => {
                 f.write_str("this proposer reaches a majority of the acceptors and is eligible to lead")

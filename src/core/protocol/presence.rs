@@ -6,9 +6,9 @@
 //! packet brings the number back. Nothing is believed that was sent before.
 //!
 //! An answer counts for packets from the same address, and until the sender leaves a later question
-//! without an answer for half the suspicion time. Learners wait longer, since they elect nobody. While a
-//! sender is heard it is asked again and again. So nobody can keep a process alive for long with packets
-//! that this one has missed. The clocks of the hosts do not matter.
+//! without an answer for half the suspicion time and a round trip. Learners wait longer, since they elect
+//! nobody. While a sender is heard it is asked again and again. So nobody can keep a process alive for long
+//! with packets that this one has missed. The clocks of the hosts do not matter.
 //!
 //! Clients and learners, the *guests*, may be thousands. Four rules keep their cost constant:
 //!
@@ -94,6 +94,8 @@ struct KnownStart {
     /// When the first of these questions left. Its number differs from that of the repetitions.
     timed: Option<Nanos>,
     samples: u8,
+    /// The latest of these samples.
+    round_trip: Nanos,
     /// Its latest answer came through a group, or it has asked this guest through one since.
     needs_detour: bool,
 }
@@ -198,6 +200,7 @@ impl Presence {
             asked: [Asked::default(); 2],
             timed: None,
             samples: 0,
+            round_trip: 0,
             needs_detour: false,
         });
         self.waiting.retain(|waiting| waiting.at != at);
@@ -290,8 +293,8 @@ impl Presence {
             });
         }
         let asked = known.asked[usize::from(!is_known)];
-        let believed =
-            answers || is_known && (asked.first == 0 || now.saturating_sub(asked.first) < self.patience);
+        let timeout = self.patience + known.round_trip;
+        let believed = answers || is_known && (asked.first == 0 || now.saturating_sub(asked.first) < timeout);
         let age = known.answer.map_or(0, |answer| now - answer.at);
         if !believed || age >= self.patience && (age >= IDLE_RENEWAL || !self.is_routine(packet)) {
             self.ask(now, at, from, !is_known, self.question_delay(packet, believed));
@@ -325,9 +328,11 @@ impl Presence {
     /// The start at this place has answered a question that was sent once.
     fn measure(&mut self, now: Nanos, at: usize, from: SocketAddr) {
         let known = self.known[at].as_mut().expect("the caller has found it");
-        let (Role::Proposer | Role::Acceptor, Some(sent)) = (known.sender.role, known.timed.take()) else {
+        let Some(sent) = known.timed.take() else { return };
+        known.round_trip = now - sent;
+        if !matches!(known.sender.role, Role::Proposer | Role::Acceptor) {
             return;
-        };
+        }
         self.sample = Some((known.sender, now - sent));
         known.samples = known.samples.saturating_add(1);
         if now - sent >= NEAR && known.samples < SAMPLES {

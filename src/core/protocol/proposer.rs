@@ -42,7 +42,7 @@ mod survey;
 
 use super::catch_up::CatchUpTimer;
 use super::election::Election;
-use super::notice::{Notice, Stop};
+use super::notice::{CampaignCause, Notice, Stop};
 use super::outbox::{Outbox, To};
 use super::safety::ballots::Stage;
 use super::safety::epochs::Listing;
@@ -143,8 +143,8 @@ impl Proposer {
             disk_patience: DiskPatience::default(),
             catch_up: CatchUpTimer::for_window(&setup),
             repairs: Repairs::default(),
-            follower: Follower::new(setup.suspect),
-            candidate: CampaignState::new(!setup.seed),
+            follower: Follower::default(),
+            candidate: CampaignState::default(),
             leader: Leader::new(&setup, &acceptors),
             levels: PeerLevels::default(),
             guests: GuestList::new(&setup),
@@ -230,8 +230,13 @@ impl Proposer {
         self.stage() == Stage::Leading || window.known() - window.frontier() <= NEARLY
     }
 
-    fn should_lead(&self, now: Nanos) -> bool {
-        self.may_lead() && self.election.should_lead(now, self.fitness.unfit, self.is_ready())
+    fn cause_to_lead(&self, now: Nanos) -> Option<CampaignCause> {
+        self.election.cause_to_lead(now, self.fitness.unfit, self.is_ready()).filter(|_| self.may_lead())
+    }
+
+    /// Stretches a timeout that suits a LAN. An answer may need a challenge, a promise, a fetch and a vote.
+    fn with_round_trips(&self, timeout: Nanos) -> Nanos {
+        timeout + 4 * self.election.round_trip
     }
 
     /// Whether a majority of the acceptors was heard within this time.
@@ -375,14 +380,14 @@ impl Proposer {
             && ballot.proposer() != self.setup.me.id
             && self.stage() == Stage::Following
         {
-            self.election.leads(said.at, ballot, 0);
+            self.election.renew(said.at, ballot);
         }
     }
 }
 
 impl Process for Proposer {
     fn start(&mut self, now: Nanos, out: &mut Outbox) {
-        self.fitness.progress = now;
+        (self.fitness.progress, self.candidate.started) = (now, Some(now));
         self.candidate.starts_at = now + candidate::SETTLE.min(self.setup.heartbeat);
         self.election.start(now);
         self.identity.hello(0, out);
@@ -423,7 +428,7 @@ impl Process for Proposer {
         }
         if packet.sender.role == Role::Proposer {
             if self.is_outdated(packet.sender) {
-                return self.election.ends(packet.sender);
+                return self.election.ends(now, packet.sender);
             }
             let known = self.election.alive(now, packet.sender, out);
             if !known && !matches!(packet.body, Body::Heartbeat(_)) {
@@ -437,19 +442,20 @@ impl Process for Proposer {
             }
             Body::Phase2b(..) => self.voted(now, from, packet, out),
             Body::Phase2a(body, _) => {
-                self.hears_leader(now, body.ballot(packet.sender), from, packet, out);
+                self.hears_leader(now, body.ballot(packet.sender), from, out);
                 self.hears_proposal(body, packet);
                 out.admit_run();
             }
             Body::Watermark(body) => {
                 let ballot = body.ballot.get();
-                self.hears_leader(now, ballot, from, packet, out);
+                self.hears_leader(now, ballot, from, out);
                 self.proposals.learn(packet);
                 if packet.has(flags::ASK) {
                     self.follower.reader.asked_behind(ballot, body.proposed_until.get());
                 }
             }
             Body::Heartbeat(_) => self.hears_heartbeat(now, from, packet, out),
+            Body::Reach(_) => self.election.hears(now, packet, self.highest()),
             Body::Phase1a(body) => self.proposals.heard_of(body.ballot.get()),
             Body::Phase1b(..) => self.hears_1b(now, from, packet, out),
             Body::Nack(body) if body.refused.get() == self.proposals.ballot() => {
@@ -498,7 +504,7 @@ impl Process for Proposer {
                 self.leader.flow.ends(packet.sender);
                 self.levels.forget(packet.sender);
                 if packet.sender.role == Role::Proposer {
-                    self.election.ends(packet.sender);
+                    self.election.ends(now, packet.sender);
                 }
             }
             Body::Hello(..) if packet.sender.role == Role::Acceptor && packet.header.log.get() == 0 => {
@@ -549,6 +555,7 @@ impl Process for Proposer {
         match timer {
             HEARTBEAT => {
                 self.identity.hello(0, out);
+                self.tell_reach(now, out);
                 self.heartbeat(To::Group(Role::Proposer), 0, out);
                 if self.leads() {
                     self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
@@ -606,8 +613,8 @@ impl Process for Proposer {
         }
         self.learn_members(now, out);
         self.tell_ready(now, out);
-        if self.stage() == Stage::Following && now >= self.candidate.starts_at && self.should_lead(now) {
-            self.campaign_if_heard(now, out);
+        if self.stage() == Stage::Following {
+            self.campaign_in_turn(now, out);
         }
         if self.stage() == Stage::Preparing {
             self.continue_phase1(now, out);

@@ -207,6 +207,11 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
             index: id(index)?.into(),
         })),
         [some @ .., "recover"] => Sentence::Recover(several(some)?),
+        ["host", to, "hears", "no", "host", from] => Sentence::CutHosts { from: id(from)?, to: id(to)? },
+        ["hosts", one, "and", other, "are", time, "apart"] => {
+            Sentence::Distance([id(one)?, id(other)?], duration(time)?)
+        }
+        ["heartbeats", "every", time] => Sentence::Heartbeat(duration(time)?.max(paxos_core::limits::MS)),
         ["nobody", "is", "cut", "off"] => Sentence::NobodyCutOff,
         ["the", "cluster", "moves"] => Sentence::Migrate,
         ["there", "is", "no", "multicast"] => Sentence::NoMulticast,

@@ -345,6 +345,7 @@ impl World {
             if packet == sent.packet {
                 self.packets.hold(packet);
             }
+            let delay = delay + self.network.distance(sent.origin.me.id, me.id);
             let arrives = What::Arrive { packet, from, socket };
             if held {
                 self.held.push((start, arrives));

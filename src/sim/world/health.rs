@@ -178,7 +178,10 @@ impl World {
             let who = Who { role: Role::Acceptor, id: Some(id) };
             if self.sync_time(who) >= 500 * MS {
                 let trouble = self.chance.pick(&[DiskTrouble::HANGS, DiskTrouble::Slow(0)]);
-                self.trouble(who, DiskTrouble::Slow(0));
+                // A write that hangs already goes on hanging, so that `status` still sees it.
+                if DiskTrouble::Slow(self.sync_time(who)) != DiskTrouble::HANGS {
+                    self.trouble(who, DiskTrouble::Slow(0));
+                }
                 self.trouble(who, trouble);
             }
         }

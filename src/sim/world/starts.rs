@@ -315,6 +315,10 @@ impl World {
         }
     }
 
+    fn heartbeat(&self) -> paxos_core::protocol::Nanos {
+        self.conditions.heartbeat.unwrap_or(self.conditions.suspect * 2 / 5)
+    }
+
     /// What a role knows of the others when it starts.
     fn roster(&self, me: ProcessId, host: &Host) -> Roster {
         let (unicast, suspect) = (self.conditions.unicast, self.conditions.suspect);
@@ -325,7 +329,7 @@ impl World {
             is_named: self.conditions.is_named,
             multicast: Role::GROUPS.map(|role| (!unicast).then(|| ([239, 0, 0, 1], role as u16).into())),
             members: if unicast { all.map(listed).collect() } else { Vec::new() },
-            heartbeat: suspect * 2 / 5,
+            heartbeat: self.heartbeat(),
             suspect,
         };
         Roster::new(&directory, me)
@@ -343,7 +347,7 @@ impl World {
             acceptors: self.founders().to_vec(),
             // An operator who gives up a migrated log also deletes the line `continues`.
             continues: self.cluster > super::CLUSTER && (self.is_moving() || self.budget.promised),
-            heartbeat: self.conditions.suspect * 2 / 5,
+            heartbeat: self.heartbeat(),
             suspect: self.conditions.suspect,
             seed: self.chance.draw(),
             sizes: self.conditions.sizes,

@@ -249,6 +249,12 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             },
             &[],
         ),
+        encoded(
+            proposer,
+            0,
+            &Reach { acceptors: 2, askers: core::array::from_fn(|at| u8::from(at == 1)) },
+            &[],
+        ),
     ]
 }
 

@@ -290,12 +290,22 @@ impl ClusterJudge<'_> {
             else {
                 continue;
             };
+            // The lead moves away from a broken link, which must not hide it.
+            let has_yielded = |proposer: &&ObservedProcess| {
+                let reports = [Some(&proposer.last), proposer.before.as_ref()];
+                proposer.sender.id < leader.sender.id
+                    && !proposer.is(state::UNFIT)
+                    && reports.iter().all(|one| one.is_some_and(|one| one.status.heard.get() & 1 << at == 0))
+            };
+            let former = self.cluster.live(Role::Proposer, self.now).find(has_yielded);
             let (leader, name) = (self.name(leader), self.full_name(acceptor));
             let message = if reports.iter().flatten().all(|report| report.status.heard.get() & 1 << at == 0) {
                 format!("the leader, {leader}, does not hear {name}, though it runs")
             } else if acceptor.misses_leader() && acceptor.before.is_some_and(|before| before.misses_leader())
             {
                 format!("{name} does not hear the leader, {leader}")
+            } else if let Some(former) = former {
+                format!("{} does not hear {name}, and leaves the lead to {leader}", self.name(former))
             } else {
                 continue;
             };

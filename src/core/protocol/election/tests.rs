@@ -19,8 +19,6 @@ struct Bench {
     out: Outbox,
     now: Nanos,
     sequence: u64,
-    /// The ballot that this proposer leads.
-    own: Option<Ballot>,
     /// It waits for somebody better to take the lead.
     waits: bool,
 }
@@ -29,7 +27,9 @@ impl Bench {
     /// Of the proposer with this id.
     fn new(id: u16) -> Bench {
         let out = Outbox::new(LAYOUT, proposer(id, 9));
-        Bench { election: Election::new(id, SUSPECT), out, now: 0, sequence: 0, own: None, waits: false }
+        let mut election = Election::new(id, SUSPECT);
+        election.start(0);
+        Bench { election, out, now: 0, sequence: 0, waits: false }
     }
 
     /// A heartbeat of a first start that knows of no ballot.
@@ -44,7 +44,8 @@ impl Bench {
         let stamp = Stamp { sequence: self.sequence, log: 0, flags };
         let packet = TestPacket::new(sender, stamp, &body, &[]);
         self.election.alive(self.now, sender, &mut self.out);
-        self.election.heartbeat(self.now, &packet.parse(), self.own)
+        self.election.hears(self.now, &packet.parse(), ballot);
+        self.election.cause_to_offer(self.now, sender.id).is_some()
     }
 
     /// Time passes as it does for a process that is awake.
@@ -76,7 +77,7 @@ impl Bench {
     }
 
     fn should_lead(&self) -> bool {
-        self.election.should_lead(self.now, false, true)
+        self.election.cause_to_lead(self.now, false, true).is_some()
     }
 }
 
@@ -86,7 +87,10 @@ impl Bench {
 fn who_is_alone_should_lead_however_it_stands() {
     let bench = Bench::new(7);
     assert!(bench.election.alone());
-    assert!(bench.election.should_lead(0, false, true) && bench.election.should_lead(0, true, false));
+    assert!(
+        bench.election.cause_to_lead(0, false, true).is_some()
+            && bench.election.cause_to_lead(0, true, false).is_some()
+    );
 }
 
 #[test]
@@ -102,7 +106,7 @@ fn who_knows_all_that_is_decided_goes_before_a_lower_id_that_does_not() {
     let (mut low, mut high) = (Bench::new(1), Bench::new(2));
     low.hears(2, READY);
     high.hears(1, 0);
-    assert!(!low.election.should_lead(0, false, false) && high.should_lead());
+    assert!(low.election.cause_to_lead(0, false, false).is_none() && high.should_lead());
     high.hears(1, READY);
     assert!(!high.should_lead(), "it caught up");
 }
@@ -112,8 +116,8 @@ fn who_is_fit_goes_before_everybody_who_is_not() {
     let (mut low, mut high) = (Bench::new(1), Bench::new(2));
     low.hears(2, 0);
     high.hears(1, READY | flags::UNFIT);
-    assert!(!low.election.should_lead(0, true, true), "even one that lags is better");
-    assert!(high.election.should_lead(0, false, false));
+    assert!(low.election.cause_to_lead(0, true, true).is_none(), "even one that lags is better");
+    assert!(high.election.cause_to_lead(0, false, false).is_some());
 }
 
 #[test]
@@ -121,7 +125,10 @@ fn when_all_are_unfit_somebody_should_lead_all_the_same() {
     let (mut low, mut high) = (Bench::new(1), Bench::new(2));
     low.hears(2, READY | flags::UNFIT);
     high.hears(1, READY | flags::UNFIT);
-    assert!(low.election.should_lead(0, true, true) && !high.election.should_lead(0, true, true));
+    assert!(
+        low.election.cause_to_lead(0, true, true).is_some()
+            && high.election.cause_to_lead(0, true, true).is_none()
+    );
 }
 
 #[test]
@@ -135,7 +142,7 @@ fn of_any_proposers_that_know_each_other_exactly_one_should_lead() {
                 bench.hears(other, if unfit { flags::UNFIT } else { 0 } | if ready { READY } else { 0 });
             }
             let (unfit, ready) = state(*id);
-            bench.election.should_lead(0, unfit, ready)
+            bench.election.cause_to_lead(0, unfit, ready).is_some()
         });
         assert_eq!(leaders.count(), 1, "{states:b}");
     }
@@ -157,12 +164,10 @@ fn who_should_lead_and_does_not_is_passed_over_after_half_the_suspicion_time() {
     let mut high = Bench::new(2);
     high.waits = true;
     high.hears(1, READY);
-    high.notices();
     high.wait(SUSPECT / 2 - 1);
     assert!(!high.should_lead());
     high.wait(1);
     assert!(high.should_lead());
-    assert_eq!(high.notices(), [Notice::PassedOver { proposer: 1 }]);
 }
 
 // ---------------------------------------------------------------------- signs of life
@@ -257,39 +262,34 @@ fn a_leader_that_works_is_left_alone() {
 
 #[test]
 fn a_leader_leads_no_longer_once_it_says_so_or_ends_or_starts_anew() {
-    for how in 0..4 {
+    for cause in [Cause::Unfit, Cause::Exited, Cause::Restarted] {
         let mut bench = led();
-        match how {
-            0 => _ = bench.hears_of(proposer(2, 1), READY, BALLOT),
-            1 => _ = bench.hears_of(proposer(2, 1), LEADING | flags::UNFIT, BALLOT),
-            2 => bench.election.ends(proposer(2, 1)),
+        match cause {
+            Cause::Unfit => _ = bench.hears_of(proposer(2, 1), LEADING | flags::UNFIT, BALLOT),
+            Cause::Exited => bench.election.ends(bench.now, proposer(2, 1)),
             _ => _ = bench.hears_of(proposer(2, 2), READY, Ballot::ZERO),
         }
-        assert!(bench.should_lead(), "{how}");
-        bench.election.leads(bench.now, BALLOT, 0);
-        assert!(bench.should_lead(), "{how}: a delayed packet");
+        assert_eq!(bench.election.cause_to_lead(bench.now, false, true), Some(cause));
+        bench.election.renew(bench.now, BALLOT);
+        assert!(bench.should_lead(), "{cause:?}: a delayed packet");
     }
 }
 
-/// It was sent just before its sender took the lead, to another group than what the leader said then.
 #[test]
-fn a_heartbeat_that_was_overtaken_says_nothing_of_the_lead() {
+fn a_candidate_has_a_term_for_as_long_as_it_is_fit() {
     let mut bench = Bench::new(1);
-    bench.wait(SUSPECT);
-    bench.hears(2, READY);
-    bench.election.leads(bench.now, BALLOT, bench.sequence + 2);
-    bench.hears_of(proposer(2, 1), READY, BALLOT);
+    bench.wait_hearing(3 * SUSPECT, &[(proposer(2, 1), READY, BALLOT)]);
     assert!(!bench.should_lead());
-    bench.sequence += 1;
-    bench.hears_of(proposer(2, 1), READY, BALLOT);
-    assert!(bench.should_lead(), "this one came after it");
+    bench.hears_of(proposer(2, 1), READY | flags::UNFIT, BALLOT);
+    assert!(bench.should_lead());
 }
 
 #[test]
 fn a_ballot_that_was_promised_must_be_led_within_half_the_suspicion_time() {
     let mut bench = Bench::new(1);
     bench.wait(SUSPECT);
-    bench.election.claims(bench.now, BALLOT);
+    bench.election.campaign(bench.now, Ballot::new(2, 1, 9), Cause::NoLeader);
+    bench.election.promised(bench.now, BALLOT);
     bench.wait(SUSPECT / 2 - 1);
     assert!(!bench.should_lead());
     bench.wait(1);
@@ -302,18 +302,16 @@ fn a_ballot_that_was_promised_must_be_led_within_half_the_suspicion_time() {
 fn leading() -> Bench {
     let mut bench = Bench::new(2);
     bench.wait(SUSPECT);
-    bench.own = Some(BALLOT);
-    bench.election.campaign(BALLOT);
+    bench.election.campaign(bench.now, BALLOT, Cause::NoLeader);
     bench
 }
 
 #[test]
-fn the_lead_is_offered_to_a_lower_id_that_has_stayed_up_and_hears() {
+fn the_lead_is_offered_to_a_lower_id_that_has_stayed_up() {
     let better = |ballot| [(proposer(1, 1), READY, ballot)];
     let mut bench = leading();
     assert!(!bench.wait_hearing(SUSPECT, &better(BALLOT)), "it has only come");
     assert!(bench.wait_hearing(1_000 * MS, &better(BALLOT)));
-    assert!(!bench.wait_hearing(SUSPECT, &better(Ballot::new(2, 1, 1))), "it does not hear us");
     assert!(!bench.wait_hearing(SUSPECT, &[(proposer(3, 1), READY, BALLOT)]), "a higher id");
     for start in 2..9 {
         let again = [(proposer(1, start), READY, BALLOT)];
@@ -325,9 +323,10 @@ fn the_lead_is_offered_to_a_lower_id_that_has_stayed_up_and_hears() {
 fn who_fails_again_and_again_is_trusted_ever_more_rarely() {
     let mut bench = leading();
     let mut last = 0;
-    for _ in 0..5 {
+    for round in 4..9 {
         // It leads, and is unfit.
-        bench.hears_of(proposer(1, 1), READY | flags::UNFIT, BALLOT);
+        bench.hears_of(proposer(1, 1), READY | flags::UNFIT, Ballot::new(round, 1, 1));
+        bench.election.campaign(bench.now, Ballot::new(round, 2, 9), Cause::Unfit);
         let begun = bench.now;
         while !bench.wait_hearing(1_000 * MS, &[(proposer(1, 1), READY, BALLOT)]) {}
         assert!(bench.now - begun > last, "each time is longer");

@@ -1,17 +1,19 @@
 //! Clients and learners that ask in vain.
 //!
 //! A leader cannot know that it is deaf or mute to clients or learners. Its followers can: they
-//! hear that somebody asks for the same thing again and again.
+//! hear that somebody asks for the same thing again and again. One of them then *rescues* that asker by
+//! taking the lead.
 
 use crate::limits::MS;
 use crate::protocol::Nanos;
-use wire::ProcessId;
+use crate::protocol::election::Backoff;
+use wire::{ProcessId, Role};
 
 /// How many askers are watched at once. One that is not served is enough.
 const ASKERS_MAX: usize = 8;
 /// An asker that has not asked again for this long is served. Learners ask again after 0.4 s at the
 /// latest, clients after 0.1 s, and some of that is lost.
-const SERVED: Nanos = 1_000 * MS;
+pub(super) const SERVED: Nanos = 1_000 * MS;
 /// Somebody asks in vain only after at least this long.
 const PATIENCE_MIN: Nanos = 2 * SERVED;
 
@@ -19,6 +21,17 @@ const PATIENCE_MIN: Nanos = 2 * SERVED;
 const CROWD_MIN: u32 = 64;
 /// So the leader counts as faulty only if none of the watched ones has got anything for so many timeouts.
 const CROWD_PATIENCE: u64 = 5;
+/// Only another outage can show whether an asker's path is mended, so a rescue holds for so many suspicion times.
+const HOLD: u64 = 64;
+
+/// See [`wire::Reach::askers`].
+type AskerSet = [u8; 32];
+
+/// The byte and the bit of an asker in a set.
+fn place(who: ProcessId) -> (usize, u8) {
+    let number = who.id as u8 ^ if who.role == Role::Learner { 128 } else { 0 };
+    (usize::from(number / 8), 1 << (number % 8))
+}
 
 /// A client that submits an entry, or a learner that lacks an instance.
 #[derive(Clone, Copy, Debug)]
@@ -39,39 +52,27 @@ impl Asker {
     }
 }
 
-/// How well the leader serves those who ask.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Service {
-    Good,
-    /// Somebody has waited for the suspicion time.
-    Slow,
-    /// Somebody has waited for one and a half suspicion times, although the leader was told.
-    None,
-}
-
+#[derive(Default)]
 pub(super) struct Askers {
-    /// How long somebody may wait before the service counts as slow.
-    pub patience: Nanos,
     askers: heapless::Vec<Asker, ASKERS_MAX>,
-    /// A bit for the low byte of each id that has asked since that time.
-    seen: ([u128; 2], Nanos),
+    /// Those who have asked since `period_began`, and in the period before.
+    seen: [AskerSet; 2],
+    period_began: Nanos,
     /// When a crowd was seen last, and when it began or a watched asker last got something.
     crowd: Option<(Nanos, Nanos)>,
+    /// The leader hears these and keeps deciding, so they wait only because of the load (invariant 35).
+    pub queued: AskerSet,
+    /// While its rescue holds, this process neither hands the lead back nor rescues the same askers again.
+    pub hold: Backoff,
+    rescued: AskerSet,
+    pub rescued_from: u16,
 }
 
 impl Askers {
-    pub(super) fn new(suspect: Nanos) -> Askers {
-        Askers {
-            patience: suspect.max(PATIENCE_MIN),
-            askers: heapless::Vec::new(),
-            seen: ([0; 2], 0),
-            crowd: None,
-        }
-    }
-
     /// Somebody asks for the entry or instance with this number.
     pub(super) fn asks(&mut self, now: Nanos, who: ProcessId, number: u64) {
-        self.seen.0[usize::from(who.id >> 7 & 1)] |= 1 << (who.id & 127);
+        let (byte, bit) = place(who);
+        self.seen[0][byte] |= bit;
         let new = Asker { who, number, since: now, asked: now, hopeless: false };
         match self.askers.iter_mut().find(|asker| (asker.who.role, asker.who.id) == (who.role, who.id)) {
             // Each start asks for the first number again, also if the one before it was served.
@@ -86,16 +87,29 @@ impl Askers {
         self.crowd = self.crowd.map(|(seen, _)| (seen, now));
     }
 
+    pub(super) fn heard_lately(&self) -> AskerSet {
+        core::array::from_fn(|byte| self.seen[0][byte] | self.seen[1][byte])
+    }
+
+    /// This process takes the lead for those who ask now.
+    pub(super) fn rescue(&mut self, now: Nanos, leader: u16, suspect: Nanos) {
+        let (asking, earlier) =
+            (self.heard_lately(), if self.hold.waits(now) { self.rescued } else { [0; 32] });
+        self.rescued = core::array::from_fn(|byte| earlier[byte] | asking[byte]);
+        self.rescued_from = leader;
+        self.hold.fail(now, HOLD * suspect);
+    }
+
     /// Whether a crowd explains why some wait.
-    fn is_excused(&mut self, now: Nanos) -> bool {
-        if self.seen.0.iter().map(|bits| bits.count_ones()).sum::<u32>() > CROWD_MIN {
+    fn is_excused(&mut self, now: Nanos, patience: Nanos) -> bool {
+        if self.seen[0].iter().map(|bits| bits.count_ones()).sum::<u32>() > CROWD_MIN {
             self.crowd = Some((now, self.crowd.map_or(now, |(_, progress)| progress)));
         }
-        if now >= self.seen.1 + SERVED {
-            self.seen = ([0; 2], now);
+        if now >= self.period_began + SERVED {
+            (self.seen, self.period_began) = ([[0; 32], self.seen[0]], now);
         }
-        self.crowd.take_if(|(seen, _)| now >= *seen + self.patience);
-        self.crowd.is_some_and(|(_, progress)| now < progress + CROWD_PATIENCE * self.patience)
+        self.crowd.take_if(|(seen, _)| now >= *seen + patience);
+        self.crowd.is_some_and(|(_, progress)| now < progress + CROWD_PATIENCE * patience)
     }
 
     /// Another leader gets as much time as the one before it.
@@ -103,87 +117,80 @@ impl Askers {
         self.askers.iter_mut().for_each(|asker| asker.since = now);
     }
 
-    /// Judges the leader, which may be this process.
-    pub(super) fn look(&mut self, now: Nanos, leads: bool) -> Service {
-        let patience = self.patience;
+    /// Returns somebody who has asked in vain for this time, and whom this process should rescue.
+    pub(super) fn look(&mut self, now: Nanos, time: Nanos, leads: bool) -> Option<ProcessId> {
+        let patience = time.max(PATIENCE_MIN);
         if self.askers.iter().any(|asker| asker.is_served(now)) {
             self.note_progress(now);
         }
         self.askers.retain(|asker| !asker.is_served(now));
-        if self.is_excused(now) {
+        if self.is_excused(now, patience) {
             self.begin(now);
         }
-        let mut worst = Service::Good;
-        for asker in &mut self.askers {
-            let waits = now.saturating_sub(asker.since);
-            asker.hopeless |= leads && waits >= patience;
-            worst = worst.max(match waits {
-                _ if asker.hopeless => Service::Good,
-                waits if waits >= patience + patience / 2 => Service::None,
-                waits if waits >= patience => Service::Slow,
-                _ => Service::Good,
-            });
-        }
-        worst
+        self.askers.iter_mut().find_map(|asker| {
+            // The time since its last request does not count, because the answer may have come.
+            let (waited, (byte, bit)) = (asker.asked.saturating_sub(asker.since), place(asker.who));
+            let ignored = self.queued[byte] | if self.hold.waits(now) { self.rescued[byte] } else { 0 };
+            asker.hopeless |= leads && waited >= patience / 2;
+            (waited >= patience && !asker.hopeless && ignored & bit == 0).then_some(asker.who)
+        })
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::Role;
 
     const SUSPECT: Nanos = 5_000 * MS;
     const CLIENT: ProcessId = ProcessId { role: Role::Client, id: 1, incarnation: 9 };
 
-    /// Somebody asks for number 7 every 100 ms for so long. Returns what is found at the end.
-    fn asks_for(askers: &mut Askers, now: &mut Nanos, time: Nanos, leads: bool) -> Service {
+    /// Somebody asks for number 7 every 100 ms for so long. Returns whether it needs a rescue then.
+    fn asks_for(askers: &mut Askers, now: &mut Nanos, time: Nanos, leads: bool) -> bool {
         let end = *now + time;
-        let mut found = Service::Good;
+        let mut found = None;
         while *now < end {
             askers.asks(*now, CLIENT, 7);
             *now += 100 * MS;
-            found = askers.look(*now, leads);
+            found = askers.look(*now, SUSPECT, leads);
         }
-        found
+        found == Some(CLIENT)
     }
 
     #[test]
     fn who_asks_for_the_same_again_and_again_is_not_served() {
-        let (mut askers, mut now) = (Askers::new(SUSPECT), 0);
-        assert_eq!(asks_for(&mut askers, &mut now, SUSPECT - 100 * MS, false), Service::Good);
-        assert_eq!(asks_for(&mut askers, &mut now, 100 * MS, false), Service::Slow);
-        assert_eq!(asks_for(&mut askers, &mut now, SUSPECT / 2, false), Service::None);
+        let (mut askers, mut now) = (Askers::default(), 0);
+        assert!(!asks_for(&mut askers, &mut now, SUSPECT, false));
+        assert!(asks_for(&mut askers, &mut now, 100 * MS, false));
         askers.begin(now);
-        assert_eq!(askers.look(now, false), Service::Good, "another one leads");
+        assert_eq!(askers.look(now, SUSPECT, false), None, "another one leads");
     }
 
     #[test]
     fn who_asks_for_something_later_is_served() {
-        let mut askers = Askers::new(SUSPECT);
+        let mut askers = Askers::default();
         for second in 0..60 {
             askers.asks(second * 1_000 * MS, CLIENT, 7 + second);
-            assert_eq!(askers.look(second * 1_000 * MS, false), Service::Good);
+            assert_eq!(askers.look(second * 1_000 * MS, SUSPECT, false), None);
         }
     }
 
     #[test]
     fn a_process_that_starts_again_and_again_does_not_ask_in_vain() {
-        let mut askers = Askers::new(SUSPECT);
+        let mut askers = Askers::default();
         for incarnation in 0..60 {
             askers.asks(incarnation * 500 * MS, ProcessId { incarnation, ..CLIENT }, 0);
-            assert_eq!(askers.look(incarnation * 500 * MS, false), Service::Good);
+            assert_eq!(askers.look(incarnation * 500 * MS, SUSPECT, false), None);
         }
     }
 
     #[test]
     fn who_asked_us_in_vain_says_nothing_against_the_next_leader_until_it_is_served() {
-        let (mut askers, mut now) = (Askers::new(SUSPECT), 0);
+        let (mut askers, mut now) = (Askers::default(), 0);
         asks_for(&mut askers, &mut now, SUSPECT, true);
         askers.begin(now);
-        assert_eq!(asks_for(&mut askers, &mut now, 4 * SUSPECT, false), Service::Good);
+        assert!(!asks_for(&mut askers, &mut now, 4 * SUSPECT, false));
         now += SUSPECT;
-        assert_eq!(askers.look(now, false), Service::Good);
-        assert_eq!(asks_for(&mut askers, &mut now, 2 * SUSPECT, false), Service::None, "it had been served");
+        assert_eq!(askers.look(now, SUSPECT, false), None);
+        assert!(asks_for(&mut askers, &mut now, 2 * SUSPECT, false), "it had been served");
     }
 }

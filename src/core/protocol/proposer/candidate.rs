@@ -1,8 +1,7 @@
 //! A campaign: phase 1, span by span, until the proposer leads.
 
-use super::super::notice::{Notice, Stop};
+use super::super::notice::{CampaignCause, Notice, Stop};
 use super::super::outbox::{Outbox, To};
-use super::super::random::Random;
 use super::super::safety::proposals::{Preparation, PromiseNews};
 use super::super::safety::ranges::RangeSet;
 use super::fences::FenceBackoff;
@@ -14,7 +13,7 @@ use zerocopy::IntoBytes;
 
 /// How long a new proposer listens for others before it leads: a round trip on a LAN, generously.
 /// As often it asks the acceptors for a sign of life when it would lead and does not hear a
-/// majority of them.
+/// majority of them. It also pauses this long after it has lost a ballot.
 pub(super) const SETTLE: Nanos = 50 * MS;
 /// After this many requests the acceptors send their promises to all proposers, instead of this
 /// proposer's own address.
@@ -24,20 +23,15 @@ const STALE: Nanos = 300 * MS;
 /// It also waits for this many timeouts. On an overloaded host a single turn may take that long, and
 /// the proposer needs several to ask for the log and get it.
 const STALE_TIMEOUTS: u32 = 6;
-/// How long a proposer that was cut off listens for the former leader. The two may first have to ask each
-/// other whether they run.
-const RECONNECT: Nanos = 200 * MS;
+/// A new proposer listens no longer than this for a distant leader.
+const LISTEN_MAX: Nanos = 500 * MS;
 /// Time in which acceptors can take what is proposed to them again.
 const REWINDS_APART: Nanos = 100 * MS;
 
+#[derive(Default)]
 pub(super) struct CampaignState {
-    random: Random,
     /// No campaign begins before.
     pub starts_at: Nanos,
-    /// How many times in a row this proposer lost its ballot, each time within the suspicion time
-    /// of the last one; and when it last did.
-    failures: u32,
-    failed_at: Nanos,
     pub fences: FenceBackoff,
     /// How often promises were asked for in this campaign.
     asks: u32,
@@ -49,79 +43,54 @@ pub(super) struct CampaignState {
     timeouts: (Nanos, u32),
     /// Acceptors that miss old instances get them proposed again, but not before this time.
     rewinds_at: Nanos,
-    /// This proposer lost the leader while it heard no majority either.
-    pub was_cut_off: bool,
+    /// When this process started, until it first hears a majority.
+    pub started: Option<Nanos>,
 }
 
 impl CampaignState {
-    pub fn new(seed: u64) -> CampaignState {
-        CampaignState {
-            random: Random::new(seed),
-            starts_at: 0,
-            failures: 0,
-            failed_at: 0,
-            fences: FenceBackoff::default(),
-            asks: 0,
-            fetched_until: 0,
-            progress: 0,
-            timeouts: (0, 0),
-            rewinds_at: 0,
-            was_cut_off: false,
-        }
-    }
-
     /// Counts a timeout. Returns whether phase 1 has stood still for too long.
     fn is_stale(&mut self, now: Nanos) -> bool {
         let (since, count) = self.timeouts;
         self.timeouts = (self.progress, if since == self.progress { count + 1 } else { 1 });
         now.saturating_sub(self.progress) > STALE && self.timeouts.1 >= STALE_TIMEOUTS
     }
-
-    /// Puts the next campaign off. Two proposers that depose each other again and again wait longer
-    /// each time.
-    pub fn put_off(&mut self, now: Nanos, suspect: Nanos) {
-        let wait = self.random.between(5 * MS, 30 * MS);
-        self.failures = if now < self.failed_at + suspect { (self.failures + 1).min(6) } else { 0 };
-        self.failed_at = now;
-        self.starts_at = now + (wait << self.failures);
-    }
 }
 
 impl Proposer {
-    /// If no majority of the acceptors is heard, the leader may only seem dead.
-    pub(super) fn notice_cut_off(&mut self, now: Nanos) {
-        let is_cut_off = !self.hears_majority(now, self.setup.suspect);
-        self.candidate.was_cut_off = is_cut_off && self.election.excuse_leader();
-    }
-
-    /// Campaigns, unless no majority of the acceptors is heard. They would promise in vain, and
-    /// another leader that is not heard either would lose the lead for nothing.
-    pub(super) fn campaign_if_heard(&mut self, now: Nanos, out: &mut Outbox) {
-        // A proposer that is cut off may miss the leader somewhat sooner than the acceptors.
-        if !self.hears_majority(now, self.setup.suspect / 2) {
-            self.notice_cut_off(now);
-            if now >= self.acceptors.asked + SETTLE {
-                self.acceptors.ask(now, out);
-                out.arm(CAMPAIGN, now + SETTLE);
+    /// Campaigns if it is this proposer's turn, and it hears a majority of the acceptors. Any majority
+    /// includes one whose votes renew the term of a working leader, so they serve as a pre-vote [Ongaro14 §9.6].
+    pub(super) fn campaign_in_turn(&mut self, now: Nanos, out: &mut Outbox) {
+        if self.candidate.started.is_some() && self.hears_majority(now, self.setup.suspect) {
+            // No round trip is measured yet, but a leader takes about as long to answer as the acceptors did.
+            if let Some(started) = self.candidate.started.take().filter(|_| !self.highest().is_zero()) {
+                self.candidate.starts_at = self.candidate.starts_at.max(now + LISTEN_MAX.min(now - started));
+                out.arm(CAMPAIGN, self.candidate.starts_at);
             }
-        } else if core::mem::take(&mut self.candidate.was_cut_off) {
-            // The leader may have worked all the time [Ongaro14 §9.6].
-            self.heartbeat(To::Group(Role::Proposer), flags::ASK, out);
-            self.candidate.starts_at = now + RECONNECT.min(self.setup.suspect / 2);
-            out.arm(CAMPAIGN, self.candidate.starts_at);
-        } else {
-            self.campaign(now, out);
+        }
+        let Some(cause) = self.cause_to_lead(now).filter(|_| now >= self.candidate.starts_at) else { return };
+        if self.hears_majority(now, self.setup.suspect / 2) {
+            self.campaign(now, cause, out);
+        } else if now >= self.acceptors.asked + SETTLE {
+            self.acceptors.ask(now, out);
+            out.arm(CAMPAIGN, now + SETTLE);
         }
     }
 
-    pub(super) fn campaign(&mut self, now: Nanos, out: &mut Outbox) {
+    pub(super) fn campaign(&mut self, now: Nanos, cause: CampaignCause, out: &mut Outbox) {
         let Some(ballot) = self.proposals.campaign() else { return };
-        self.election.campaign(ballot);
+        let former = self.election.campaign(now, ballot, cause);
+        match cause {
+            CampaignCause::Unserved { .. } => self.follower.askers.rescue(now, former, self.setup.suspect),
+            CampaignCause::Silent | CampaignCause::Exited | CampaignCause::Restarted => self.end_hold(),
+            _ => {}
+        }
+        self.leader.rto.set_path(out.host().round_trips.quorum);
         self.leader.announced = false;
         self.fitness.progress = now;
         self.candidate.asks = 0;
         self.catch_up.begin_anew();
-        out.notice(Notice::Campaign { ballot });
+        self.become_fit(out);
+        out.notice(Notice::Campaign { ballot, former, cause });
         self.tell_members(To::Group(Role::Acceptor), 0, out); // they ignore an epoch that they do not know
         self.heartbeat(To::Group(Role::Proposer), 0, out);
         self.ask_for_span(now, out);

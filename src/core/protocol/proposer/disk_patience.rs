@@ -14,7 +14,7 @@ const DOUBLINGS_MAX: u32 = 6;
 pub(super) struct DiskPatience {
     /// The highest ballot and the frontier at the last look, and when either last changed.
     seen: (Ballot, u64),
-    since: Nanos,
+    pub since: Nanos,
     /// Something was decided in that ballot.
     is_fruitful: bool,
     /// Ballots that decided nothing while a disk was slow.
@@ -42,7 +42,6 @@ impl Proposer {
         // An acceptor that seems quick may be full or deaf. Then the slow one is needed after all.
         let has_time = now + suspect < patience.since + (suspect << patience.fruitless);
         let is_excused = is_any_slow && (has_time || !self.acceptors.has_quick_majority(now));
-        self.election.awaits_disks = is_excused;
         if is_excused {
             patience.excused_at = now;
             self.follower.askers.begin(now);

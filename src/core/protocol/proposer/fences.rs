@@ -8,9 +8,10 @@
 use super::Nanos;
 use crate::limits::{ACCEPTORS_MAX, MS};
 use crate::protocol::safety::quorum::Acceptors;
+use core::ops::Range;
 use wire::Ballot;
 
-/// The wait after the second fence of a life.
+/// The wait after the second fence of a life, on a LAN.
 const SHORTEST: Nanos = 2 * MS;
 
 /// By acceptor: the life that asked for its last fence, and the wait that followed.
@@ -19,13 +20,12 @@ pub(super) struct FenceBackoff([(u64, Nanos); ACCEPTORS_MAX]);
 
 impl FenceBackoff {
     /// Counts a fence that has ended this proposer's ballot, and returns the time to wait.
-    pub fn wait_after(&mut self, fence: Ballot, acceptors: &Acceptors, suspect: Nanos) -> Nanos {
+    pub fn wait_after(&mut self, fence: Ballot, acceptors: &Acceptors, waits: Range<Nanos>) -> Nanos {
         // The first ballot of an epoch is a fence, too, but no acceptor has asked for it.
         let asker = acceptors.index(fence.proposer()).filter(|_| fence != Ballot::floor(fence.epoch()));
         let Some((life, wait)) = asker.map(|at| &mut self.0[at]) else { return 0 };
         let is_repeated = core::mem::replace(life, fence.incarnation()) == fence.incarnation();
-        // The followers would take the lead after half of `suspect`.
-        *wait = if is_repeated { (2 * *wait).max(SHORTEST).min(suspect / 4) } else { 0 };
+        *wait = if is_repeated { (2 * *wait).max(SHORTEST + waits.start).min(waits.end) } else { 0 };
         *wait
     }
 }
@@ -36,11 +36,11 @@ mod tests {
 
     fn waits<const N: usize>(fences: [Ballot; N]) -> [u64; N] {
         let (mut backoff, acceptors) = (FenceBackoff::default(), Acceptors::new(&[0, 1, 2, 3, 4]));
-        fences.map(|fence| backoff.wait_after(fence, &acceptors, 40 * MS) / MS)
+        fences.map(|fence| backoff.wait_after(fence, &acceptors, 0..10 * MS) / MS)
     }
 
     #[test]
-    fn the_wait_doubles_up_to_a_quarter_of_the_suspicion_time() {
+    fn the_wait_doubles_up_to_its_limit() {
         assert_eq!(waits([1, 3, 5, 7, 9, 11].map(|round| Ballot::new(round, 2, 70))), [0, 2, 4, 8, 10, 10]);
     }
 

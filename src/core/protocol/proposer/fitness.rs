@@ -1,16 +1,13 @@
 //! Whether this proposer had better leave the lead to another one.
 
 use super::super::election::Backoff;
-use super::super::notice::Notice;
+use super::super::notice::{CampaignCause, Notice};
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
 use super::{Nanos, Proposer};
 use crate::limits::MS;
 use wire::Role;
 
-/// A leader that heard no client does not try again for so many suspicion times, unless it hears
-/// one. While it follows, clients have no reason to send to it, so silence says nothing.
-const DEAF: u64 = 8;
 /// The processes of a cluster start one after the other. For this long, a proposer that has never
 /// heard a majority waits for one without a warning.
 const START_GRACE: Nanos = 10_000 * MS;
@@ -29,9 +26,7 @@ enum FirstContact {
 pub(super) struct Fitness {
     pub unfit: bool,
     /// How long it stays so.
-    lapse: Backoff,
-    /// When it became so because it heard no client.
-    deaf_since: Option<Nanos>,
+    pub lapse: Backoff,
     /// The frontier when it became so.
     failed_at: u64,
     /// When there was last progress, or nothing to do.
@@ -39,16 +34,9 @@ pub(super) struct Fitness {
     first_contact: FirstContact,
 }
 
-impl Fitness {
-    /// An operator has named this proposer as the leader, so it tries again at once.
-    pub fn forget_lapses(&mut self) {
-        self.lapse = Backoff::default();
-    }
-}
-
 impl Proposer {
     pub(super) fn judge_self(&mut self, now: Nanos, out: &mut Outbox) {
-        let suspect = self.setup.suspect;
+        let (suspect, patience) = (self.setup.suspect, self.with_round_trips(self.setup.suspect));
         let has_work = match self.stage() {
             Stage::Following => false,
             Stage::Preparing => true,
@@ -58,7 +46,7 @@ impl Proposer {
             self.fitness.progress = now;
         }
         let alone = !self.hears_majority(now, suspect) && now >= suspect;
-        let stuck = now.saturating_sub(self.fitness.progress.max(self.disk_patience.excused_at)) >= suspect;
+        let stuck = now.saturating_sub(self.fitness.progress.max(self.disk_patience.excused_at)) >= patience;
         if self.hears_majority(now, suspect) {
             self.fitness.first_contact = FirstContact::Settled;
         }
@@ -68,26 +56,20 @@ impl Proposer {
             self.become_unfit(now, Notice::Stalled, out);
         } else if self.election.sleeps() {
             self.become_unfit(now, Notice::Asleep, out);
+        } else if !self.fitness.lapse.waits(now) || self.frontier() > self.fitness.failed_at {
+            // While nobody decides anything, the trouble may be everybody's, so each attempt waits longer.
+            self.become_fit(out);
         }
         if !self.hears_majority(now, suspect / 2) {
             self.acceptors.ask(now, out);
         }
-        // The others fail, too. If something was decided since this one failed, the trouble is theirs, and
-        // it tries again at once. Else it may be everybody's, such as full disks, and haste would only
-        // cost the acceptors more promises.
-        let needed = self.frontier() > self.fitness.failed_at && self.election.all_unfit(now);
-        let hears_again = self.fitness.deaf_since.is_some_and(|since| self.leader.client_heard > since);
-        let over = needed || hears_again || !self.fitness.lapse.waits(now);
-        if self.stage() == Stage::Following && over && !alone {
-            self.become_fit(out);
-        }
-        if self.stage() != Stage::Following && (alone || self.fitness.unfit && !self.should_lead(now)) {
-            self.step_down(now, out);
+        if !self.follows() && (alone || self.fitness.unfit && self.election.has_fit_rival()) {
+            self.step_down(now, CampaignCause::Retry, out);
         }
         // A process asks in vain for a decided instance: no acceptor is known to hold it. In a new
         // ballot phase 1 finds it again, see `Proposals::prepared`.
-        if self.leads() && self.repairs.asked_in_vain(suspect) || self.lags_behind_acceptor(now) {
-            self.step_down(now, out);
+        if self.leads() && self.repairs.asked_in_vain(patience) || self.lags_behind_acceptor(now) {
+            self.step_down(now, CampaignCause::LostDecision, out);
         }
     }
 
@@ -95,7 +77,7 @@ impl Proposer {
     /// once it has moved the instance to disk, or trimmed it. A new campaign learns the decision from it.
     fn lags_behind_acceptor(&self, now: Nanos) -> bool {
         let is_stuck = self.stage() == Stage::Leading
-            && now.saturating_sub(self.fitness.progress) >= self.setup.suspect / 4;
+            && now.saturating_sub(self.fitness.progress) >= self.with_round_trips(self.setup.suspect / 4);
         let mut heard = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
         is_stuck && heard.any(|said| said.at > self.fitness.progress && said.complete_until > self.frontier())
     }
@@ -124,11 +106,10 @@ impl Proposer {
         if !core::mem::replace(&mut self.fitness.unfit, true) {
             // Without a majority it is fit as soon as it hears one again.
             if self.hears_majority(now, self.setup.suspect) {
-                let deaf = matches!(why, Notice::Deaf);
-                self.fitness.lapse.fail(now, self.setup.suspect * if deaf { DEAF } else { 1 });
-                self.fitness.deaf_since = deaf.then_some(now);
+                self.fitness.lapse.fail(now, self.setup.suspect);
                 self.fitness.failed_at = self.frontier();
             }
+            self.end_hold();
             out.notice(why);
             self.heartbeat(To::Group(Role::Proposer), 0, out);
         }
@@ -138,17 +119,6 @@ impl Proposer {
         if core::mem::take(&mut self.fitness.unfit) {
             out.notice(Notice::Fit);
             self.heartbeat(To::Group(Role::Proposer), 0, out);
-        }
-    }
-
-    /// A follower says that clients ask in vain. A leader that hears no client at all is deaf.
-    pub(super) fn clients_wait(&mut self, now: Nanos, out: &mut Outbox) {
-        // A follower still reports a waiting client for a second after its last request.
-        if self.leads() && now.saturating_sub(self.leader.client_heard) >= self.follower.askers.patience {
-            self.become_unfit(now, Notice::Deaf, out);
-            if !self.should_lead(now) {
-                self.step_down(now, out);
-            }
         }
     }
 }

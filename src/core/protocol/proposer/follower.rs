@@ -1,42 +1,32 @@
 //! Following: who leads, and whether the leader serves the clients and learners.
 
 use super::super::flow::ReadReporter;
-use super::super::notice::Notice;
+use super::super::notice::{CampaignCause, Notice};
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
-use super::askers::{Askers, Service};
+use super::askers::Askers;
+use super::candidate::SETTLE;
 use super::{CAMPAIGN, FLOW, Nanos, Proposer, RETRANSMIT};
 use core::net::SocketAddr;
-use wire::{Ballot, Packet, Role, flags};
+use wire::{Ballot, Role, flags};
 
+#[derive(Default)]
 pub(super) struct Follower {
     /// The ballot of the leader that was reported last.
     ballot: Ballot,
+    /// The highest ballot when the leader was last judged.
+    judged: Ballot,
     pub reader: ReadReporter,
     /// Clients and learners that ask the leader for something.
     pub askers: Askers,
 }
 
-impl Follower {
-    pub fn new(suspect: Nanos) -> Follower {
-        Follower { ballot: Ballot::ZERO, reader: ReadReporter::default(), askers: Askers::new(suspect) }
-    }
-}
-
 impl Proposer {
     /// A packet of another proposer that leads `ballot`.
-    pub(super) fn hears_leader(
-        &mut self,
-        now: Nanos,
-        ballot: Ballot,
-        from: SocketAddr,
-        packet: &Packet<'_>,
-        out: &mut Outbox,
-    ) {
+    pub(super) fn hears_leader(&mut self, now: Nanos, ballot: Ballot, from: SocketAddr, out: &mut Outbox) {
         self.outranked(now, ballot, false, out);
         self.follower.reader.heard(ballot, from);
-        self.election.leads(now, ballot, packet.header.sequence());
-        self.candidate.was_cut_off &= !self.election.is_led();
+        self.election.renew(now, ballot);
         if ballot > self.follower.ballot && self.stage() == Stage::Following {
             self.follower.ballot = ballot;
             self.follower.askers.begin(now);
@@ -48,6 +38,9 @@ impl Proposer {
     /// it follows. A `fence` is no rival, only an acceptor that comes back, so the proposer may try
     /// again sooner.
     pub(super) fn outranked(&mut self, now: Nanos, by: Ballot, fence: bool, out: &mut Outbox) {
+        if !fence {
+            self.election.promised(now, by);
+        }
         if !self.proposals.outranked(by) {
             return;
         }
@@ -56,29 +49,21 @@ impl Proposer {
             true => Notice::Fenced { acceptor: by.proposer(), own },
             false => Notice::Deposed { own, by },
         });
-        let (candidate, suspect) = (&mut self.candidate, self.setup.suspect);
+        self.step_down(now, if fence { CampaignCause::Fenced } else { CampaignCause::Retry }, out);
         if fence {
-            candidate.starts_at = now + candidate.fences.wait_after(by, &self.acceptors.set, suspect);
-        } else {
-            candidate.put_off(now, suspect);
-        }
-        self.give_way(now, out);
-        if !fence {
-            self.election.claims(now, by);
+            let waits = self.election.round_trip..self.with_round_trips(self.setup.suspect / 4);
+            self.candidate.starts_at = now + self.candidate.fences.wait_after(by, &self.acceptors.set, waits);
+            out.arm(CAMPAIGN, self.candidate.starts_at);
         }
     }
 
-    /// Gives up the lead, or a campaign, and lets others try first.
-    pub(super) fn step_down(&mut self, now: Nanos, out: &mut Outbox) {
-        self.candidate.put_off(now, self.setup.suspect);
-        self.give_way(now, out);
-    }
-
-    fn give_way(&mut self, now: Nanos, out: &mut Outbox) {
+    /// Gives up the lead, or a campaign. `cause` explains its next campaign, unless another proposer comes first.
+    pub(super) fn step_down(&mut self, now: Nanos, cause: CampaignCause, out: &mut Outbox) {
+        self.candidate.starts_at = now + SETTLE;
+        self.election.resign(now, cause);
         self.proposals.step_down();
         self.leader.end();
         self.fitness.progress = now;
-        self.follower.askers.begin(now);
         self.repairs.forget_requests();
         self.heartbeat(To::Group(Role::Proposer), 0, out);
         out.disarm(RETRANSMIT);
@@ -88,27 +73,25 @@ impl Proposer {
 
     /// Judges the other proposers, and the leader.
     pub(super) fn judge_others(&mut self, now: Nanos, out: &mut Outbox) {
-        let follows = self.stage() == Stage::Following;
-        let waits = follows
-            && self.may_lead()
-            && self.hears_majority(now, self.setup.suspect)
-            && !self.should_lead(now);
-        if self.election.look(now, waits, out) {
+        let can_lead = self.follows() && self.may_lead() && self.hears_majority(now, self.setup.suspect);
+        self.election.round_trip = out.host().round_trips.farthest;
+        if self.election.look(now, can_lead, out) {
             self.heartbeat(To::Group(Role::Proposer), flags::ASK, out);
         }
-        if self.election.is_led() {
-            self.candidate.was_cut_off = false;
-        } else if follows && !self.hears_majority(now, self.setup.suspect) {
-            self.notice_cut_off(now); // also if another follower, cut off with this one, should lead
-        }
-        let service = self.follower.askers.look(now, !follows);
-        if service >= Service::Slow && follows {
-            self.heartbeat(To::Group(Role::Proposer), flags::WAITING, out);
-        }
-        if service == Service::None && waits {
-            self.election.depose(now, out);
+        // A wait counts against the leader only during its term, and only if this process could have done better.
+        let is_new =
+            core::mem::replace(&mut self.follower.judged, self.proposals.highest()) != self.highest();
+        if is_new || self.follows() && !(can_lead && self.election.is_led()) {
             self.follower.askers.begin(now);
         }
+        self.follower.askers.queued = self.election.heard_by_leader();
+        let (patience, leads) = (self.with_round_trips(self.setup.suspect), !self.follows());
+        self.election.judge_service(now, self.follower.askers.look(now, patience, leads));
+    }
+
+    /// Something has changed, so earlier rescues say nothing any more.
+    pub(super) fn end_hold(&mut self) {
+        self.follower.askers.hold = Default::default();
     }
 
     /// The leader of this ballot, or of a lower one, offers this proposer the lead.
@@ -119,7 +102,7 @@ impl Proposer {
             && self.hears_majority(now, self.setup.suspect);
         let free = self.stage() == Stage::Following && now >= self.candidate.starts_at;
         if able && free && ballot >= self.highest() {
-            self.campaign(now, out);
+            self.campaign(now, self.election.cause_of_offer(), out);
         }
     }
 }

@@ -1,10 +1,12 @@
 //! What proposers tell each other: that they run, how fit they are to lead, and how far they know the log.
 
+use super::super::notice::CampaignCause;
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
+use super::askers::SERVED;
 use super::{Nanos, Proposer, READY_INTERVAL};
 use core::net::SocketAddr;
-use wire::{Body, Heartbeat, Packet, Role, flags};
+use wire::{Body, Heartbeat, Packet, Reach, Role, flags, level};
 
 impl Proposer {
     pub(super) fn heartbeat(&self, to: To, ask: u8, out: &mut Outbox) {
@@ -15,6 +17,17 @@ impl Proposer {
         flags |= if self.is_ready() { flags::READY } else { 0 };
         let body = Heartbeat { ballot: self.highest().into(), decided_until: self.decided_until().into() };
         out.send_flagged(to, flags, &body, &[]);
+    }
+
+    pub(super) fn tell_reach(&mut self, now: Nanos, out: &mut Outbox) {
+        if self.proposals.sessions().level >= level::REACH {
+            // Over a shorter time, lost packets would move the lead.
+            let acceptors = self.acceptors.count_within(now, 2 * self.setup.suspect) as u8;
+            let decides = !self.follows() && now < self.disk_patience.since + SERVED;
+            let askers = if decides { self.follower.askers.heard_lately() } else { [0; 32] };
+            self.election.reach = Some(acceptors);
+            out.send(To::Group(Role::Proposer), &Reach { acceptors, askers }, &[]);
+        }
     }
 
     /// Repeats the first heartbeat when another proposer has answered that it runs. The two have ignored each
@@ -47,8 +60,13 @@ impl Proposer {
         let Body::Heartbeat(body) = packet.body else { return };
         self.proposals.heard_of(body.ballot.get());
         self.proposals.heard_decided(body.decided_until.get());
-        let own = (self.leads() && !self.fitness.unfit).then_some(self.proposals.ballot());
-        if self.election.heartbeat(now, packet, own) {
+        self.election.hears(now, packet, self.highest());
+        // A proposer that knows only a lower ballot does not hear this one.
+        let may_offer = self.leads() && !self.fitness.unfit && body.ballot.get() >= self.proposals.ballot();
+        let (id, askers) = (packet.sender.id, &self.follower.askers);
+        let is_due =
+            |cause| !askers.hold.waits(now) || cause == CampaignCause::Reach && id != askers.rescued_from;
+        if may_offer && self.election.cause_to_offer(now, id).is_some_and(is_due) {
             self.heartbeat(To::Peer(from), flags::WAITING, out);
         } else if packet.has(flags::ASK) {
             self.heartbeat(To::Peer(from), 0, out);
@@ -56,10 +74,8 @@ impl Proposer {
         if packet.has(flags::ASK) && self.leads() {
             self.watermark(To::Peer(from), 0, out); // it names the ballot that is led
         }
-        match packet.has(flags::WAITING) {
-            true if packet.has(flags::LEADING) => self.offered(now, body.ballot.get(), out),
-            true => self.clients_wait(now, out),
-            false => {}
+        if packet.has(flags::WAITING) && packet.has(flags::LEADING) {
+            self.offered(now, body.ballot.get(), out);
         }
     }
 }

@@ -151,7 +151,7 @@ impl Proposer {
             if body.entry(client, piece).is_some() {
                 self.hears_entry(now, from, packet.sender, out);
             }
-            if self.should_lead(now) && now >= self.leader.explained {
+            if self.cause_to_lead(now).is_some() && now >= self.leader.explained {
                 self.leader.explained = now + EXPLAIN;
                 self.announce(now, To::Group(Role::Client), 0, out);
             }

@@ -4,6 +4,7 @@
 //! would stop the cluster or lose a state. By itself it gives a newcomer its vote, hands a seat to a
 //! successor, and records the new site of a node that has moved.
 
+use super::super::notice::CampaignCause;
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
 use super::super::safety::epochs::epoch_of;
@@ -160,13 +161,13 @@ impl Proposer {
             self.guests.retire(node.id);
             self.survey.forget_replica(node.id);
         }
-        let is_preferred = |list: &MemberList| list.leader == Some(self.setup.me.id);
-        if is_preferred(&list) && !self.proposals.members().is_some_and(is_preferred) {
-            self.fitness.forget_lapses();
+        if list.leader == Some(self.setup.me.id) {
+            self.fitness.lapse = Default::default(); // The operator vouches for it.
         }
+        self.end_hold();
         out.follow_members(&list);
         self.log.follow_members(&list);
-        self.election.follow_members(&list);
+        self.election.follow_members(now, &list);
         let voters = self.proposals.adopt(list);
         self.tell_members(To::Group(Role::Acceptor), 0, out);
         if was_active {
@@ -181,8 +182,8 @@ impl Proposer {
         out.disarm(RETRANSMIT);
         out.disarm(FLOW);
         match (was_active, self.may_lead()) {
-            (true, true) => self.campaign(now, out),
-            (true, false) => self.step_down(now, out),
+            (true, true) => self.campaign(now, CampaignCause::Members, out),
+            (true, false) => self.step_down(now, CampaignCause::Members, out),
             (false, _) => self.heartbeat(To::Group(Role::Proposer), 0, out),
         }
     }
@@ -290,7 +291,7 @@ impl Proposer {
     }
 
     fn patience(&self) -> Nanos {
-        INQUIRY.max(self.setup.suspect / 2)
+        self.with_round_trips(INQUIRY.max(self.setup.suspect / 2))
     }
 
     /// A node says nothing during a pause, and its first reports afterwards may be outdated. So one that is not

@@ -277,6 +277,10 @@ impl Liar {
                 let [asked, first, until, digest, top] = [(); 5].map(|()| U64::new(self.instance(input)));
                 self.encode(sender, flags, &wire::LogDigest { asked, first, until, digest, top }, &[], input)
             }
+            Kind::Reach => {
+                let body = wire::Reach { acceptors: input.byte(), askers: [input.byte(); 32] };
+                self.encode(sender, flags, &body, &[], input)
+            }
             Kind::Bundle => {
                 let inner = self.encode(sender, 0, &wire::Hello::greeting(1), &[], input);
                 self.encode(

@@ -106,7 +106,7 @@ fn who_hears_no_majority_of_the_acceptors_does_not_campaign() {
     bench.answered = false;
     bench.wait(SUSPECT); // what was heard at the start counts no more
     let Driver { role, out, now, .. } = &mut bench.driver;
-    role.step_down(*now, out);
+    role.step_down(*now, CampaignCause::Retry, out);
     bench.says("");
     bench.wait(SUSPECT);
     assert!(bench.says("1a").is_empty());
@@ -135,6 +135,18 @@ fn a_lower_id_leads_when_the_leader_offers_it_the_lead() {
     assert!(bench.says("1a").is_empty(), "the other one works");
     bench.heartbeat_of(2, flags::READY | flags::LEADING | flags::WAITING, ballot, 0);
     assert_eq!(bench.says("1a"), ["P1 1a 3.P1 from 0 → acceptors"]);
+}
+
+#[test]
+fn the_lead_is_offered_only_to_a_proposer_that_hears_the_leader() {
+    for (ballot, is_offered) in [(Ballot::ZERO, false), (OWN, true)] {
+        let mut bench = Bench::leading();
+        for _ in 0..7 {
+            bench.heartbeat_of(0, flags::READY, ballot, 0);
+            bench.wait(1_000 * MS);
+        }
+        assert_eq!(bench.says("heartbeat").iter().any(|line| line.contains("(waiting)")), is_offered);
+    }
 }
 
 #[test]
