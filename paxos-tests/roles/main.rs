@@ -8,6 +8,7 @@ mod acceptors;
 mod calm;
 mod checkpoints;
 mod clients;
+mod congestion;
 mod copies;
 mod crowds;
 mod disk_faults;

@@ -55,7 +55,6 @@ pub struct Driver {
     /// The time for which [`ROSTER_TIMER`] is armed.
     roster_deadline: Option<Nanos>,
     encrypts: bool,
-    is_loopback: bool,
     /// How many copies of each proposal leave from here.
     copies: usize,
     buffers: ReceiveBuffers,
@@ -172,7 +171,6 @@ impl Driver {
             gate: Gate::new(setup, roster.is_unicast(), options),
             roster,
             roster_deadline: None,
-            is_loopback: true,
             copies: 1,
             buffers: ReceiveBuffers::default(),
         }
@@ -180,7 +178,7 @@ impl Driver {
 
     /// Says whether all packets stay on this host. Otherwise they share a link of limited speed.
     pub fn set_loopback(&mut self, is_loopback: bool) {
-        self.is_loopback = is_loopback;
+        self.host_mut().is_loopback = is_loopback;
         if !is_loopback && self.me.role == Role::Proposer {
             self.roster.spread_copies();
         }
@@ -414,7 +412,7 @@ impl Driver {
     pub fn set_buffers<R: Process + ?Sized>(&mut self, buffers: ReceiveBuffers, role: &mut R) {
         self.buffers = buffers;
         let link = match self.copies {
-            _ if self.is_loopback => usize::MAX,
+            _ if self.out.host().is_loopback => usize::MAX,
             1 => LAN_SPACE,
             // Every copy passes this host's link. In a switch, packets take a third less space than
             // in a receive buffer.

@@ -237,6 +237,17 @@ pub const CREDIT_SHARE: (u64, u64) = (5, 8);
 /// round trip: a sync takes one, and a late wake-up another.
 pub const LAN_SPACE: usize = (512 << 10) * CREDIT_SHARE.1 as usize / CREDIT_SHARE.0 as usize;
 
+/// What a sender may have in flight before it knows its path: one run of packets. A fast network needs three round
+/// trips from there to what [`LAN_SPACE`] allows. A short queue would drop most of a larger first flight.
+pub const FIRST_WINDOW: usize = 64 << 10;
+
+/// Every call waits behind the batches that the leader's path has not taken yet. When they would take this long,
+/// the clients with the most entries must pause.
+pub const LEADER_BACKLOG: u64 = 100 * MS;
+
+/// Receivers behind narrow paths that a leader can spare its proposals.
+pub const SPARED_MAX: usize = 16;
+
 /// Send buffer to ask for, in bytes, where a process sends copies of a packet to several others. The kernel
 /// grants twice that. So the process waits before its packets overflow the 512 KiB or more that the port of
 /// a switch holds.

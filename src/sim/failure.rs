@@ -52,6 +52,8 @@ pub enum Rule {
     Archive = 31,
     /// A node confirms only what its next start will read, and serves only the order that its peers hold.
     PeersOrder = 34,
+    /// No sender keeps offering a path much more than it carries.
+    Load = 35,
 }
 
 impl Rule {
@@ -70,6 +72,7 @@ impl Rule {
             Rule::Procedures => "backups restore",
             Rule::Archive => "a current archive restores",
             Rule::PeersOrder => "a node serves only the order that its peers and its next start hold",
+            Rule::Load => "load only slows",
             Rule::Epochs => "no quorum mixes two sets",
             Rule::Seats => "a seat belongs to one host",
             Rule::OneOrder => "a cluster has one live order, and a seat has one disk",

@@ -27,6 +27,7 @@ mod explorer;
 pub mod failure;
 mod file_faults;
 pub mod layout;
+pub mod links;
 pub mod network;
 pub mod packets;
 mod perform;

@@ -1,6 +1,7 @@
 //! What happens to a packet between its sender and each of its receivers.
 
 use super::chance::Chance;
+use super::links::Links;
 use paxos_core::protocol::Nanos;
 use wire::{Kind, ProcessId, Role};
 
@@ -62,8 +63,7 @@ pub struct Weather {
     pub damaged: u64,
     /// What a packet takes longer at most.
     pub delay: Nanos,
-    /// What each process can send, in Mbit/s. 0: there is no limit.
-    pub link_rate: u64,
+    pub links: Links,
 }
 
 impl Weather {
@@ -75,9 +75,6 @@ impl Weather {
 /// A packet takes this long when nothing delays it, and something that the two processes decide.
 const DELAY: Nanos = 10_000;
 const DISTANCE: Nanos = 30_000;
-/// Bytes of the Ethernet, IP and UDP headers, and of the queue in front of a link.
-const HEADERS: u64 = 42;
-const QUEUE: u64 = 1 << 20;
 
 /// What becomes of a packet for one receiver.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -104,8 +101,6 @@ pub struct Network {
     excepted: Vec<Who>,
     /// By sender's and receiver's place: a burst of losses goes on (Gilbert 1960).
     bursting: Vec<Vec<bool>>,
-    /// By process: when its link has sent all that is queued.
-    drained: Vec<Nanos>,
 }
 
 impl Network {
@@ -164,28 +159,10 @@ impl Network {
         self.holds.iter().any(|hold| hold.concerns(hop))
     }
 
-    /// Queues a datagram at the link of a process. Returns how long it takes to leave, or `None` if the
-    /// queue is full.
-    pub fn enqueue(&mut self, now: Nanos, start: usize, length: usize) -> Option<Nanos> {
-        let rate = self.weather.link_rate;
-        if rate == 0 {
-            return Some(0);
-        }
-        if self.drained.len() <= start {
-            self.drained.resize(start + 1, 0);
-        }
-        let time = |bytes: u64| bytes * 8_000 / rate;
-        let wait = self.drained[start].saturating_sub(now) + time(length as u64 + HEADERS);
-        (wait <= time(QUEUE)).then(|| {
-            self.drained[start] = now + wait;
-            wait
-        })
-    }
-
     /// What becomes of a packet that no cut stops.
     pub fn fate(&mut self, chance: &mut Chance, link: (usize, usize)) -> Fate {
         let pair = (link.0 * 31 + link.1) as u64;
-        let usual = DELAY + pair * 0x9E37_79B9 % DISTANCE;
+        let usual = DELAY + pair * 0x9E37_79B9 % DISTANCE + self.weather.links.latency;
         let weather = &self.weather;
         if weather.is_fair() {
             return Fate { copies: [Some(usual), None], damaged: false };

@@ -217,7 +217,9 @@ impl World {
             Turn::Replay(percent) => weather.replayed = percent,
             Turn::Damage(percent) => weather.damaged = percent,
             Turn::Delay(time) => weather.delay = time,
-            Turn::LinkRate(rate) => weather.link_rate = rate,
+            Turn::Uplinks(shape) => weather.links.uplinks = Some(shape),
+            Turn::Latency(time) => weather.links.latency = time,
+            Turn::Downlink(who, shape) => weather.links.downlinks.push((who, shape)),
         }
     }
 
@@ -236,6 +238,7 @@ impl World {
                     Counter::Packets => counts.sent.iter().sum(),
                     Counter::Campaigns => counts.campaigns,
                     Counter::Overflows => counts.overflowed,
+                    Counter::Drops => counts.dropped,
                 };
                 let count = count(self.counts()) - count(&self.baseline);
 

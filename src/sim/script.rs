@@ -47,6 +47,8 @@
 //! lose 30%                      lose 10% in bursts of 20     duplicate 10%         reorder 20%
 //! replay 1%                     damage 2%                    delay 3ms
 //! links carry 10 Mbit/s                                      (from each process, behind a queue of 1 MB)
+//! links carry 20 Mbit/s behind 64 KiB                        acceptor 3 receives 5 Mbit/s behind 64 KiB
+//! links take 15ms                                            (each way)
 //! learner 1 hears nothing       proposer 1 hears no 2b       nobody hears acceptor 3
 //! acceptors hear no proposer 1  learner 1 hears again        group learners is deaf
 //! acceptor 1 hears no group acceptors                        (nor does any other role of its node)
@@ -108,7 +110,7 @@
 //! expect ballots still for 10s within 60s                        expect acceptors whole within 5s
 //! expect clients done within 3s          expect everybody caught up within 3s    (acceptors and proposers)
 //! expect level 2 within 3s               expect clients wait within 3s           expect 90 instances within 1s
-//! begin counting                         expect at most 90 packets               (or campaigns, or overflows)
+//! begin counting                         expect at most 90 packets               (or campaigns, overflows, drops)
 //! expect the cluster moved within 5s                             (at once if it does not move)
 //! ```
 //!
@@ -123,6 +125,7 @@ mod parse;
 
 use super::failure::Failure;
 use super::file_faults::{DataFile, FileFault};
+use super::links::LinkShape;
 use super::network::{Cut, Who};
 use super::stream::Shape;
 use crate::world::archive::ArchiveStep;
@@ -153,8 +156,9 @@ pub enum Turn {
     Replay(u64),
     Damage(u64),
     Delay(Nanos),
-    /// In Mbit/s.
-    LinkRate(u64),
+    Uplinks(LinkShape),
+    Downlink(Who, LinkShape),
+    Latency(Nanos),
 }
 
 /// Where in its turn a process crashes.
@@ -320,6 +324,8 @@ pub enum Counter {
     Campaigns,
     /// Packets that a full receive buffer dropped.
     Overflows,
+    /// Packets that the full queue of a link dropped.
+    Drops,
 }
 
 /// What must have come about.

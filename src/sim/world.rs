@@ -82,6 +82,8 @@ pub struct Counts {
     pub warnings: u64,
     /// Packets lost because a receive buffer was full.
     pub overflowed: u64,
+    /// Packets lost because the queue of a link was full.
+    pub dropped: u64,
     /// Damaged packets, by why they were refused.
     pub refused: [u64; Refusal::COUNT],
     /// How many copies of the latest proposal left its leader.
@@ -98,6 +100,7 @@ impl Default for Counts {
             datagrams: 0,
             arrivals: 0,
             overflowed: 0,
+            dropped: 0,
             refused: [0; Refusal::COUNT],
             copies: 0,
         }

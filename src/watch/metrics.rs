@@ -55,6 +55,8 @@ const METRICS: &[Metric] = metrics! {
         |s| s.in_flight.get().into();
     GAUGE "paxos_credit_bytes" SENDERS, "Bytes that it may send before receivers have read more, as their buffers count.",
         |s| s.credit.get().into();
+    GAUGE "paxos_path_rate_bytes_per_second" SENDERS, "What congestion control estimates that its path carries; 0 if unknown.",
+        |s| s.path_rate() as f64;
     COUNTER "paxos_packets_received_total" &[], "Packets read, refused ones included.", |s| s.received.get() as f64;
     COUNTER "paxos_packets_sent_total" &[], "Packets sent.", |s| s.sent.get() as f64;
     COUNTER "paxos_packets_unsent_total" &[], "Packets that the kernel refused to send.", |s| s.unsent.get() as f64;
@@ -118,6 +120,14 @@ const PULSE_GAUGES: [PulseGauge; 4] = [
     ("paxos_replica_turn_age_seconds", "Time since its thread last took a turn.", |p| p.age().as_secs_f64()),
 ];
 
+/// Each decided instance or entry stands for one first sending. The packets sent would count every unicast copy.
+fn repeated_share(process: &ObservedProcess) -> f64 {
+    let Some(before) = &process.before else { return 0.0 };
+    let (new, old) = (&process.last.status, &before.status);
+    let repeats = new.repeats.get().saturating_sub(old.repeats.get()) as f64;
+    repeats / (repeats + new.decided_until.get().saturating_sub(old.decided_until.get()) as f64).max(1.0)
+}
+
 /// The page that a scraper reads.
 pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
     let mut page = MetricsPage(String::new());
@@ -154,6 +164,13 @@ pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
     let servers = live.iter().filter(|process| process.sender.role != Role::Client);
     let lags = servers.map(|process| (labels(process), process.lag() as f64));
     page.gauge("paxos_lag_instances", "How far the process is behind what is decided.", lags);
+    let repeats = live.iter().filter(|process| SENDERS.contains(&process.sender.role));
+    let repeats = repeats.map(|process| (labels(process), repeated_share(process)));
+    page.gauge(
+        "paxos_repeated_ratio",
+        "Share of repeats among the values' packets between its last two reports.",
+        repeats,
+    );
     for metric in METRICS {
         let has_it =
             |process: &&&ObservedProcess| metric.of.is_empty() || metric.of.contains(&process.sender.role);

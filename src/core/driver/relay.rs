@@ -213,7 +213,24 @@ impl RelayTree {
             (*since, *sum) = (now, 0);
         }
         *sum += (bytes * self.all) as u64;
-        if *sum >= much && now >= self.avoided_until {
+        if *sum >= much {
+            self.prolong(now);
+        }
+    }
+
+    /// Congestion control holds the proposals back. It keeps the queues short and the pace even, so neither the
+    /// round trip nor a burst would show that the link is full.
+    pub fn note_full_path(&mut self, now: Nanos) {
+        if self.round_trip >= FAR {
+            self.slow_until = now + SLOW_KEPT;
+        }
+        if self.has_long_queues(now) {
+            self.prolong(now);
+        }
+    }
+
+    fn prolong(&mut self, now: Nanos) {
+        if now >= self.avoided_until {
             if !self.pays(now) {
                 self.answered = now; // the relays may have stopped, so their old answers must age
                 self.relays.iter_mut().for_each(|relay| relay.owed = None);

@@ -16,7 +16,7 @@ mod silence;
 
 use super::relay::{Forwarding, RelayTree};
 use super::{ADDRESSES_MAX, Directory, ListedMember, Transmit};
-use crate::limits::{GUEST_LEASE, MS, ROSTER_MAX};
+use crate::limits::{GUEST_LEASE, MS, ROSTER_MAX, SPARED_MAX};
 use crate::node::is_hosted;
 use crate::protocol::{Nanos, Outbox, To, listens_to};
 use alloc::vec::Vec;
@@ -57,6 +57,8 @@ pub struct Roster {
     last: usize,
     /// Who passes this process's proposals on. `None`: all copies leave from here.
     relays: Option<RelayTree>,
+    /// See [`Outbox::spared`].
+    spared: heapless::Vec<SocketAddr, SPARED_MAX>,
     /// When this process last sent proposals or a watermark to all.
     proposed: Option<Nanos>,
     /// See [`crate::protocol::outbox::HostFacts::is_wide`].
@@ -114,6 +116,7 @@ impl Roster {
             heard: Vec::with_capacity(if is_unicast { ROSTER_MAX } else { 0 }),
             last: 0,
             relays: None,
+            spared: heapless::Vec::new(),
             proposed: None,
             is_wide: false,
             forwarding: Forwarding::default(),
@@ -227,6 +230,10 @@ impl Roster {
     #[inline]
     pub fn spread(&mut self, now: Nanos, out: &mut Outbox, held: &[u8]) -> usize {
         if self.is_unicast() && !out.is_empty() {
+            if self.spared != out.spared() {
+                self.spared = out.spared().iter().copied().collect();
+                self.list();
+            }
             self.ration(now, out);
             self.trailer = out.layout().trailer;
             self.beats.decide(now, self.is_wide, out, held);
@@ -248,6 +255,9 @@ impl Roster {
             if out.host().round_trips.distance < super::relay::FAR && self.beats.active == now {
                 relays.note_round_trip(now, out.vote_round_trip());
                 relays.sends(now, new);
+                if new > 0 && out.is_path_full() {
+                    relays.note_full_path(now);
+                }
             }
             relays.ask(now, out);
         }

@@ -198,14 +198,14 @@ impl CatchUpTimer {
                 out.notice(Notice::CaughtUp { until: frontier });
             }
             self.waiting = None;
-            self.request_size = RequestSize::default();
+            self.request_size.end();
             return None;
         }
         let network = if self.local_until.is_some() { 0 } else { out.host().round_trips.through_leader() };
         self.path = network + self.patience.extra(now, frontier);
         let flows = core::mem::take(&mut self.flows);
         if flows {
-            self.request_size.note_turn(now);
+            self.request_size.note_turn(now, network);
         }
         let Some(waiting) = &mut self.waiting else {
             self.wait(now, frontier, None, 0);
@@ -236,6 +236,9 @@ impl CatchUpTimer {
         let doublings = if in_vain { waiting.doublings + 1 } else { 0 };
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
             out.notice(Notice::CatchingUp { from: frontier, until: known });
+        }
+        if let Some(asked) = overdue.filter(|_| self.probed.is_none() && !out.host().is_loopback) {
+            self.request_size.note_tail(now, asked.saturating_sub(self.highest.max(frontier)));
         }
         let size = self.limit().min(self.reach).min(self.request_size.next_request(known, out));
         let until = known.min(frontier + size).min(self.local_until.unwrap_or(u64::MAX));

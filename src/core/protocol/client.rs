@@ -25,12 +25,13 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::attendance::Attendance;
+use super::congestion::Controller;
 use super::notice::Stop;
 use super::outbox::{Outbox, To};
 use super::rto::Rto;
 use super::safety::identity::IdentityCheck;
 use super::{Nanos, Process, Setup};
-use crate::limits::{ACCEPTORS_MAX, CLIENT_BYTES, MS, NAGLE_INSTANCES};
+use crate::limits::{ACCEPTORS_MAX, CLIENT_BYTES, FIRST_WINDOW, LEADER_BACKLOG, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
 use long_entries::LongEntries;
 use resume::Resumption;
@@ -42,6 +43,7 @@ const HEARTBEAT: usize = 0;
 const RETRANSMIT: usize = 1;
 const SETTLE: usize = 2;
 const QUESTION: usize = 3;
+const PACE: usize = 4;
 
 /// How long a new client waits for an earlier one with its id to answer. Only then does it submit
 /// anything, which would replace the earlier session. A round trip on a LAN, generously.
@@ -169,6 +171,7 @@ pub struct Client {
     /// How often it has gone over to another cluster.
     moves: u32,
     progress: ClientProgress,
+    path: Controller,
     rto: Rto,
     /// Something got through since the retransmission timer was set.
     progressed: bool,
@@ -223,6 +226,8 @@ impl Client {
             successor: None,
             moves: 0,
             progress: ClientProgress::default(),
+            path: Controller::new(setup.layout.packet, FIRST_WINDOW, window.min(wire::BEYOND_BITS))
+                .one_of_many(),
             rto: Rto::new(2 * MS, 100 * MS),
             progressed: false,
             timer_set: false,
@@ -523,7 +528,7 @@ impl Process for Client {
     fn timer(&mut self, now: Nanos, timer: usize, out: &mut Outbox) {
         match timer {
             SETTLE => (self.settled, self.identity.yields_id) = (true, false),
-            QUESTION => {} // the turn asks again
+            QUESTION | PACE => {} // The turn sends what is due.
             HEARTBEAT => self.attend(now, out),
             _ => {
                 self.timer_set = false;
@@ -560,7 +565,8 @@ impl Process for Client {
 
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
         self.attendance.turn(0, out);
-        self.rto.set_path(out.host().round_trips.through_leader());
+        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.path.queued_round_trip() };
+        self.rto.set_path(out.host().round_trips.through_leader().max(queued));
         if self.ended || self.sends_at_once() {
             self.flush();
         }
@@ -601,6 +607,7 @@ impl Process for Client {
         let in_flight = self.sent_until - self.decided_until;
         status.in_flight = u32::try_from(in_flight).expect("no more than the window has").into();
         status.credit = self.ack.credit;
+        status.set_path_rate(self.path.rate());
         status.values = self.progress.decided.into();
         // A client that has since been idle does not know whether the path is still blocked.
         let is_recent = now < self.detour_ends + DETOUR_TIME;

@@ -178,6 +178,8 @@ struct TrackedReceiver {
     is_server: bool,
     /// Like `left`, but for too short a time to tell a person.
     is_bypassed: bool,
+    /// See [`FlowControl::spare`].
+    is_spared: bool,
     /// When the leader last stopped waiting for it.
     left_at: Option<Nanos>,
     /// How many times the time has doubled for which it must then keep up.
@@ -202,6 +204,7 @@ impl TrackedReceiver {
             left: false,
             is_server: sender.role != Role::Learner,
             is_bypassed: false,
+            is_spared: false,
             left_at: None,
             doublings: 0,
         }
@@ -222,7 +225,7 @@ impl TrackedReceiver {
     }
 
     fn is_awaited(&self) -> bool {
-        !self.left && !self.is_bypassed
+        !self.left && !self.is_bypassed && !self.is_spared
     }
 
     fn silence(&self, now: Nanos) -> Nanos {
@@ -503,10 +506,12 @@ impl FlowControl {
         least.into_iter().chain(majority).min().unwrap_or_else(unknown)
     }
 
-    /// Whether the instances from this one on take all that the leader's own link may queue. That is a third
-    /// of the window, so that they fit the send buffer beside repairs and the questions to the relays.
-    pub fn fills_link(&self, undecided: u64) -> bool {
-        self.sent.since(undecided.clamp(self.sent.first, self.sent.until)) > share(self.own_space) / 3
+    /// These receivers and their nodes get no proposals from now on, so the leader must not wait for them.
+    pub fn spare(&mut self, spared: impl Iterator<Item = ProcessId> + Clone) {
+        for receiver in &mut self.receivers {
+            let process = receiver.process();
+            receiver.is_spared = spared.clone().any(|one| one == process || are_siblings(one, process));
+        }
     }
 
     /// Whether a leader that is held back may ask for reports again. All receivers answer, so it asks many

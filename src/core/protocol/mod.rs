@@ -19,6 +19,7 @@ pub mod acceptor;
 mod attendance;
 pub mod catch_up;
 pub mod client;
+mod congestion;
 pub mod election;
 pub mod flow;
 pub mod json_line;

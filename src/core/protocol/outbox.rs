@@ -20,7 +20,7 @@ use super::notice::{Notice, Stop};
 use super::safety::output::LineOutput;
 use super::safety::persist::Backlog;
 use crate::journal::Frame;
-use crate::limits::{OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES};
+use crate::limits::{OUTBOX_BYTES, OUTBOX_PACKETS, READ_INSTANCES, SPARED_MAX};
 use core::net::SocketAddr;
 use wire::sealing::{Destination, SEQUENCE_MAX, Sealer};
 use wire::{FixedBody, HEADER_LEN, Hello, Layout, PACKET_MAX, ProcessId, Range, Role, Stamp};
@@ -60,6 +60,8 @@ pub struct Outbox {
     guest: GuestState,
     counters: OutboxCounters,
     vote_round_trip: Nanos,
+    is_path_full: bool,
+    spared: heapless::Vec<SocketAddr, SPARED_MAX>,
     members: Option<wire::MemberList>,
     has_new_members: bool,
     /// What seals the packets. `None`: they are not sealed.
@@ -95,6 +97,8 @@ impl Outbox {
             guest: GuestState::default(),
             counters: OutboxCounters::default(),
             vote_round_trip: 0,
+            is_path_full: false,
+            spared: heapless::Vec::new(),
             members: None,
             has_new_members: false,
             sealer: None,

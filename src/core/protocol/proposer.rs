@@ -6,6 +6,7 @@
 //! - [`follower`]: follows a leader, and judges whether that one serves the clients and learners.
 //! - [`candidate`]: runs phase 1. `fences` delays it while an acceptor rejoins.
 //! - [`leader`]: takes values through phase 2. `resend` and `repair` send again what others miss.
+//! - `path`: keeps the leader within what the network carries. `stragglers` spares those behind narrower paths.
 //! - [`controls`], [`levels`], [`retention`]: raise the level, and record what replicas have saved.
 //! - [`forwarding`]: sends clients on after a migration.
 //! - `guests`: gives each id to one client or learner.
@@ -33,11 +34,13 @@ mod leader;
 mod levels;
 mod long_entries;
 mod members;
+mod path;
 mod repair;
 mod resend;
 mod retention;
 mod sendings;
 mod sibling;
+mod stragglers;
 mod survey;
 
 use super::catch_up::CatchUpTimer;
@@ -83,6 +86,7 @@ const CATCH_UP: usize = 3;
 const IDLE: usize = 4;
 const CAMPAIGN: usize = 5;
 const FLOW: usize = 6;
+const PACE: usize = 7;
 
 /// A proposer that lags by no more instances knows "all" that is decided: the rest is on its way.
 const NEARLY: u64 = 256;
@@ -487,6 +491,10 @@ impl Process for Proposer {
             {
                 self.leader.flow.heard(now, packet.sender, &body.room, out);
                 self.leader.flow.delivered(packet.sender, body.delivered_until.get());
+                self.leader.stragglers.note_progress(from, body.delivered_until.get());
+                if packet.sender.role == Role::Acceptor {
+                    self.confirm_reading(now, packet.sender.id, body.room.read_until.get());
+                }
             }
             // Acceptors whose disks are not mounted must not found a new log while a proposer knows
             // what is decided in one.
@@ -657,6 +665,7 @@ impl Process for Proposer {
         if leads {
             let in_flight = self.leader.sent_until.saturating_sub(self.frontier());
             status.in_flight = u32::try_from(in_flight).unwrap_or(u32::MAX).into();
+            status.set_path_rate(self.leader.path.rate());
             status.credit = u32::try_from(self.leader.flow.open()).unwrap_or(u32::MAX).into();
         }
     }

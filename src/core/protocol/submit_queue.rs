@@ -26,6 +26,9 @@ const CLIENTS_LEAST: usize = 16;
 /// A client that was silent for this long has no share in the credit any more: 1 s.
 const ACTIVE: Nanos = 1_000_000_000;
 
+/// On a full path an ack tells of so many arrivals and decisions together, if as many decisions are still to come.
+const ACK_EVERY: u64 = 6;
+
 /// How often a client is told directly which session is the latest, before its group is.
 const DIRECT_ANSWERS: usize = 3;
 
@@ -49,6 +52,8 @@ struct ClientSession {
     credit: u32,
     /// An ack is owed.
     due: bool,
+    /// The sum of the logged and the decided entries at the last ack. `None`: the next one must not wait.
+    acked: Option<u64>,
     /// Entries that came too early wait in a pool. Entry n has its place there in field n modulo
     /// the length.
     waiting: [u16; BEYOND_BITS],
@@ -64,6 +69,10 @@ pub struct AckLimits {
     pub free: u64,
     /// The longest packet, bytes.
     pub packet: usize,
+    /// Too many batches wait for the leader's path.
+    pub is_backlogged: bool,
+    /// Every ack takes room from the proposals.
+    pub is_path_full: bool,
 }
 
 pub struct SubmitQueue {
@@ -164,6 +173,7 @@ impl SubmitQueue {
                 self.owe(at);
             }
         } else {
+            session.acked = None;
             self.owe(at);
             if known {
                 return;
@@ -230,7 +240,7 @@ impl SubmitQueue {
         now: Nanos,
         sessions: &Sessions,
         body: Ack,
-        AckLimits { space, free, packet }: AckLimits,
+        AckLimits { space, free, packet, is_backlogged, is_path_full }: AckLimits,
         out: &mut Outbox,
     ) {
         if !self.owes_acks() {
@@ -244,6 +254,7 @@ impl SubmitQueue {
         let whole = share(space).min(free * cost(packet));
         let least = FIRST_PACKETS as u64 * cost(packet);
         let credit = (whole / self.active.0).max(least).min(u32::MAX.into()) as u32;
+        let fair_share = if is_backlogged { self.mean_backlog(sessions) } else { u64::MAX };
         let mut records: heapless::Vec<AckRecord, 18> = heapless::Vec::new();
         let layout = out.layout();
         let room = layout.room_behind(size_of::<Ack>()) - 20; // the header of IPv6 is that much longer
@@ -273,9 +284,21 @@ impl SubmitQueue {
         for &at in &self.due {
             let session = &mut self.clients[usize::from(at)];
             session.due = false;
+            let undecided = session.undecided(sessions);
+            let events = 2 * session.logged - undecided;
+            if is_path_full
+                && undecided > ACK_EVERY
+                && session.acked.is_some_and(|acked| events < acked + ACK_EVERY)
+            {
+                continue;
+            }
+            session.acked = Some(events);
             session.credit =
                 session.credit.saturating_mul(2).clamp(FIRST_PACKETS * cost(packet) as u32, credit);
             let mut record = sessions.ack(session.client, session.incarnation);
+            if undecided >= fair_share {
+                session.credit = 0;
+            }
             record.credit = session.credit.into();
             session.received(&mut record);
             add(record, self.is_crowded.then_some(session.at), out);
@@ -286,6 +309,15 @@ impl SubmitQueue {
         }
         self.due.clear();
         self.turned_away.clear();
+    }
+
+    /// How many undecided entries a client has on average, among those that have any. It is never 0.
+    fn mean_backlog(&self, sessions: &Sessions) -> u64 {
+        let backlogs =
+            self.clients.iter().map(|session| session.undecided(sessions)).filter(|entries| *entries > 0);
+        let (clients, entries) =
+            backlogs.fold((0, 0), |(clients, sum), entries| (clients + 1, sum + entries));
+        u64::checked_div(entries, clients).unwrap_or(1)
     }
 
     /// The address of the only client that an ack is owed to. That ack need not wake the other
@@ -347,6 +379,7 @@ impl SubmitQueue {
             shared_until: 0,
             credit: 0,
             due: false,
+            acked: None,
             waiting: [NONE; BEYOND_BITS],
             waits: 0,
         };
@@ -417,6 +450,13 @@ impl SubmitQueue {
 }
 
 impl ClientSession {
+    /// How many of its entries are in the log, and not decided.
+    #[inline]
+    fn undecided(&self, sessions: &Sessions) -> u64 {
+        let applied = sessions.get(self.client);
+        self.logged.saturating_sub(if applied.incarnation == self.incarnation { applied.next } else { 0 })
+    }
+
     /// Fills in which entries have come.
     fn received(&self, record: &mut AckRecord) {
         let came = |number: u64| self.waiting[(number % BEYOND_BITS as u64) as usize] != NONE;

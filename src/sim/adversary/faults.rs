@@ -28,7 +28,7 @@ pub(crate) enum Area {
 }
 
 /// All kinds, with their names. Each run has some of them, and always the last one.
-pub(crate) const FAULTS: [(&str, Area, Move); 65] = [
+pub(crate) const FAULTS: [(&str, Area, Move); 66] = [
     ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
     ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
     ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),
@@ -92,6 +92,7 @@ pub(crate) const FAULTS: [(&str, Area, Move); 65] = [
     ("packets are late, doubled or old", Area::Network, Adversary::packets_are_late),
     ("packets are damaged", Area::Network, Adversary::packets_are_damaged),
     ("packets of a process are held back", Area::Network, Adversary::packets_are_held),
+    ("links are narrow", Area::Network, Adversary::links_are_narrow),
     ("an address changes", Area::Network, Adversary::address_changes),
     ("a fault ends", Area::Network, Adversary::relieve),
 ];
@@ -204,7 +205,7 @@ impl Adversary {
         }
     }
 
-    fn anybody(&mut self, world: &World) -> String {
+    pub(super) fn anybody(&mut self, world: &World) -> String {
         match self.chance.below(6) {
             0..=2 => format!("acceptor {}", self.acceptor()),
             3 | 4 => self.proposer(world),

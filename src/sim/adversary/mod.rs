@@ -18,6 +18,7 @@ mod examination;
 mod faults;
 mod life_cycle;
 mod members;
+mod narrow_links;
 mod openings;
 mod service;
 mod siege;
@@ -48,6 +49,8 @@ enum Episode {
     Siege,
     /// Every majority has a slow disk, if the cluster allows that.
     Crawl,
+    /// A client fills narrow links.
+    Import,
     /// A bare majority recovers, and must do without the others.
     Survivors,
     /// Everybody recovers, and must catch up.
@@ -225,6 +228,9 @@ impl Adversary {
         if cluster.ordinary && !cluster.has_checkpoints && chance.percent(5) {
             episodes.extend([Episode::Abandonment, Episode::Recovery]);
         }
+        if cluster.ordinary && chance.percent(20) {
+            episodes.push(Episode::Import);
+        }
         for _ in 0..chance.pick(&[1, 1, 2, 3]) {
             if chance.percent(if focus == Some(Area::Disks) { 40 } else { 10 }) {
                 episodes.push(Episode::Crawl);
@@ -287,6 +293,7 @@ impl Adversary {
                 Episode::Siege => self.besiege(world),
                 Episode::Crawl if self.may_crawl(world) => self.crawl(world),
                 Episode::Crawl => {}
+                Episode::Import => self.import(world),
                 Episode::Survivors => self.leave_survivors(world),
                 Episode::Recovery => self.recover(world),
                 Episode::Examination => self.examine(world),

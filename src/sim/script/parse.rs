@@ -5,6 +5,7 @@ use super::{
     MemberStep, Moment, One, Requests, Sentence, ServiceKind, Turn, VolumeFate,
 };
 use crate::file_faults::{Block, BlockFault, DataFile, FileFault};
+use crate::links::LinkShape;
 use crate::network::{Cut, Who};
 use crate::stream::Shape;
 use crate::world::archive::ArchiveStep;
@@ -367,9 +368,21 @@ fn weather(words: &[&str]) -> Understood<Option<Turn>> {
         ["replay", share] => Turn::Replay(percent(share)?),
         ["damage", share] => Turn::Damage(percent(share)?),
         ["delay", time] => Turn::Delay(duration(time)?),
-        ["links", "carry", rate, "Mbit/s"] => Turn::LinkRate(number(rate)?),
+        ["links", "carry", shape @ ..] => Turn::Uplinks(link_shape(shape)?),
+        ["links", "take", time] => Turn::Latency(duration(time)?),
+        [_, _, "receives", shape @ ..] => Turn::Downlink(who(&words[..2])?, link_shape(shape)?),
         _ => return Ok(None),
     }))
+}
+
+/// `20 Mbit/s`, `20 Mbit/s behind 64 KiB`
+fn link_shape(words: &[&str]) -> Understood<LinkShape> {
+    let (rate, kib) = match words {
+        [rate, "Mbit/s"] => (rate, 1024),
+        [rate, "Mbit/s", "behind", kib, "KiB"] => (rate, at_most(1 << 21, number(kib)?)?),
+        _ => return Err(unknown(words)),
+    };
+    Ok(LinkShape { mbit_per_s: number(rate)?, queue: kib * 1024 })
 }
 
 fn network(words: &[&str]) -> Understood<Option<Sentence>> {
@@ -435,6 +448,7 @@ fn expectation(words: &[&str]) -> Understood<Expectation> {
         ["at", "most", count, "packets"] => Expectation::AtMost(number(count)?, Counter::Packets),
         ["at", "most", count, "campaigns"] => Expectation::AtMost(number(count)?, Counter::Campaigns),
         ["at", "most", count, "overflows"] => Expectation::AtMost(number(count)?, Counter::Overflows),
+        ["at", "most", count, "drops"] => Expectation::AtMost(number(count)?, Counter::Drops),
         ["level", word, "within", time] => {
             Expectation::Level { level: level(word)?, within: duration(time)? }
         }

@@ -6,6 +6,7 @@ use crate::address;
 use crate::chance::mix;
 use crate::check::contacts;
 use crate::failure::{Failure, hold};
+use crate::links::Offer;
 use crate::network::{Hop, damage};
 use crate::packets::PacketId;
 use crate::process::{Program, READ_ORDER, RoleState, SocketId};
@@ -275,7 +276,19 @@ impl World {
     }
 
     fn enqueue(&mut self, sent: &Old) -> Option<Nanos> {
-        self.network.enqueue(self.now, sent.origin.start, self.packets.bytes(sent.packet).len())
+        let offer = self.offer_of(sent);
+        let wait = self.network.weather.links.send((sent.origin.start, sent.origin.me), offer);
+        self.counts.dropped += u64::from(wait.is_none());
+        wait
+    }
+
+    fn offer_of(&self, sent: &Old) -> Offer {
+        Offer {
+            now: self.now,
+            kind: sent.kind,
+            length: self.packets.bytes(sent.packet).len(),
+            is_shared: false,
+        }
     }
 
     /// Carries a packet to the process that has this address.
@@ -320,7 +333,15 @@ impl World {
         let audience = READ_ORDER.iter().copied().filter(shares).filter_map(|role| process.io.role(role));
         let mut hops =
             audience.map(|to| Hop { from: sent.origin.me, to: to.me, kind: sent.kind.whole(), group, link });
-        let passes = wait.is_some() && hops.clone().all(|hop| self.network.passes(&hop));
+        let wait = wait.filter(|_| hops.clone().all(|hop| self.network.passes(&hop)));
+        let offer = Offer { is_shared: group.is_some() && !self.conditions.unicast, ..self.offer_of(sent) };
+        // Both links work at the same time, so the slower one decides when the packet arrives.
+        let wait = wait.and_then(|first| {
+            let second = self.network.weather.links.receive((start, me), |who| process.hosts(who), offer);
+            self.counts.dropped += u64::from(second.is_none());
+            Some(first.max(second?))
+        });
+        let passes = wait.is_some();
         let held = passes && hops.any(|hop| self.network.holds(&hop));
         let fate = if passes { self.network.fate(&mut self.chance, link) } else { Default::default() };
         if let Some(told) = told {

@@ -264,7 +264,7 @@ impl World {
         };
         let mut driver = Driver::new(&setup, self.roster(setup.me, &process.io.host), options);
         driver.host_mut().whereabouts = Some(self.whereabouts(&process.io.host, None));
-        driver.set_loopback(!self.conditions.unicast);
+        driver.set_loopback(false);
         // Release 0.2 does not report what a replica has saved, and a replica's hello must say that it does.
         driver.host_mut().level = if role == Role::Learner && self.is_replica(id) {
             process.level.max(level::CONTROLS)

@@ -57,7 +57,7 @@ impl World {
 
     /// Looks into every role, except an acceptor that is ahead of its disk.
     pub(crate) fn audit(&mut self) -> Checked {
-        let mut checked = Ok(());
+        let mut checked = self.network.weather.links.check();
         for process in self.processes.iter_mut().flatten().filter(|process| !process.io.host.is_copy) {
             let is_ahead = process.is_acceptor_ahead();
             for role in process.roles().filter(|role| role.me.role != Role::Acceptor || !is_ahead) {

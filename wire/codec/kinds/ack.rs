@@ -71,7 +71,8 @@ record! {
         pub status: u8 as Status,
         /// Zero.
         pub reserved: u8 as Zero,
-        /// How many bytes may be on their way to the leader, as the kernel counts them.
+        /// How many bytes may be on their way to the leader, as the kernel counts them. With 0 the client
+        /// should pause while it has undecided entries.
         pub credit: U32,
         /// The number of the session. If the session is superseded, the number of its successor.
         pub incarnation: U64 as Hex,

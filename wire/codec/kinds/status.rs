@@ -104,7 +104,8 @@ body! {
         pub sync_max_us: U32,
         /// Writes to its log that were made durable.
         pub syncs: U64,
-        /// Time that these took, together, µs.
+        /// Time that these took, together, µs. Leader and client, from release 0.7 on: the estimated
+        /// rate of its path, bytes per second.
         pub sync_total_us: U64,
         /// Memory that the process takes (resident), bytes.
         pub memory: U64,
@@ -208,6 +209,16 @@ impl ProcessStatus {
     /// For how long a write has been running, if none has ended since the previous status.
     pub fn running_write_us(&self) -> Option<u32> {
         Some(self.sync_max_us.get()).filter(|us| *us > 0 && self.sync_p50_us == 0)
+    }
+
+    /// What congestion control estimates for the path of a leader or client, in bytes per second. 0: unknown.
+    pub fn path_rate(&self) -> u64 {
+        self.sync_total_us.get()
+    }
+
+    /// These roles write no log, so the field is free, and older watchers still accept the packet.
+    pub fn set_path_rate(&mut self, rate: u64) {
+        self.sync_total_us = rate.into();
     }
 
     /// Sets this bit of [`state`] where it holds.

@@ -14,7 +14,7 @@ const ORDER: [Role; 5] = [Role::Acceptor, Role::Learner, Role::Proposer, Role::C
 /// Listeners of one group.
 pub struct GroupList {
     all: Vec<SocketAddr>,
-    /// How many get proposals and votes through a sibling. They come first.
+    /// How many get proposals and votes through a sibling, or are spared them. They come first.
     sharers: usize,
     /// How many are heard. The silent members follow them.
     present: usize,
@@ -50,7 +50,10 @@ impl Roster {
             let remote = roles.clone().flat_map(|role| of_role(heard, role));
             let remote = remote.filter(move |known| !own.is_some_and(|own| are_siblings(own, known.sender)));
             let hosts = sharing_role(group).map_or(&[][..], |role| of_role(heard, role));
-            let shares = move |known: &&RosterEntry| hosts.iter().any(|host| shares_with(known, host));
+            let spared = if group == Role::Acceptor { &self.spared[..] } else { &[] };
+            let shares = move |known: &&RosterEntry| {
+                hosts.iter().any(|host| shares_with(known, host)) || spared.contains(&known.address)
+            };
             full.all.clear();
             attentive.all.clear();
             for is_sharer in [true, false] {

@@ -6,8 +6,8 @@
 use super::super::flow::{cost, share};
 use super::super::outbox::{Outbox, To};
 use super::super::safety::acceptor_state::AcceptorState;
-use super::Acceptor;
-use crate::limits::NAGLE_INSTANCES;
+use super::{Acceptor, Nanos};
+use crate::limits::{MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
 use wire::Room;
 use wire::{Ballot, Packet, Phase2a, Report, Role, flags};
@@ -15,6 +15,12 @@ use wire::{Ballot, Packet, Phase2a, Report, Role, flags};
 /// The queue of a leader with this many instances under way is long. If receive buffers are small,
 /// a quarter of what they hold is enough.
 pub(super) const QUEUE_LONG: u64 = 128;
+
+/// After a loss the leader must be able to tell a queue from a disk. So for this many proposals it gets a report
+/// whenever they add up to that cost.
+const EAGER: (u32, u64) = (4_096, 6_000);
+/// It always does after such a write, which could pass for a queue even without a loss.
+const SLOW_WRITE: Nanos = 10 * MS;
 
 pub(super) struct VoteTiming {
     /// The promised ballot. The next fields are about its leader.
@@ -27,6 +33,10 @@ pub(super) struct VoteTiming {
     /// The same as of the last report, and the cost of the proposals since then.
     reported_until: u64,
     unreported: u64,
+    /// For how many more proposals it reports early, see [`EAGER`].
+    eager: u32,
+    is_disk_slow: bool,
+    has_link: bool,
     /// Instances that it had under way when it sent the latest.
     queue: u64,
     queue_long: u64,
@@ -49,6 +59,9 @@ impl VoteTiming {
             read_until: 0,
             reported_until: 0,
             unreported: 0,
+            eager: 0,
+            is_disk_slow: false,
+            has_link: false,
             queue: 0,
             queue_long: QUEUE_LONG,
             due: false,
@@ -97,6 +110,8 @@ impl VoteTiming {
     pub fn accepted(&mut self, body: &Phase2a, packet: &Packet<'_>, in_order: bool) {
         self.is_asked = packet.has(flags::ASK) && (self.is_asked || !self.has_unvoted);
         let instance = body.instance.get();
+        self.eager =
+            if (1..instance).contains(&self.read_until) { EAGER.0 } else { self.eager.saturating_sub(1) };
         self.read_until = self.read_until.max(instance + 1);
         self.unreported += cost(packet.header.length.get().into());
         self.queue = instance.saturating_sub(body.decided_until.get());
@@ -117,6 +132,11 @@ impl VoteTiming {
     #[inline]
     pub fn is_report_due(&self) -> bool {
         self.unreported > self.window() / 4
+            || self.has_link && (self.eager > 0 || self.is_disk_slow) && self.unreported > EAGER.1
+    }
+
+    pub fn note_write(&mut self, time: Nanos, out: &Outbox) {
+        (self.is_disk_slow, self.has_link) = (time >= SLOW_WRITE, !out.host().is_loopback);
     }
 
     pub fn report_reading(&mut self, out: &mut Outbox) {

@@ -1,36 +1,61 @@
-//! Sizes catch-up requests by the speed of the link.
+//! Sizes catch-up requests by what the path carries.
 //!
-//! An acceptor sends a whole answer at once. Its votes, and the proposals that it relays, wait behind that at its
-//! link. The link spreads the answer out, so the asker can measure its speed.
+//! An acceptor sends a whole answer at once, so an answer is one flight of a [`Controller`]. The acceptor's votes,
+//! and the proposals that it relays, wait behind it. The link spreads the answer out, so the asker can measure it.
 
 use super::{Nanos, Outbox};
 use crate::limits::{CATCH_UP_MAX, MS};
+use crate::protocol::congestion::Controller;
 
-/// An answer should take a link no longer than this. Over a long path it may take as long as the round trip.
+/// The queue that an answer may cause on a short path.
 const ANSWER_TIME: Nanos = 20 * MS;
 /// The same for a node while the log grows. Without its vote, every call waits for that of its helper.
 const BUSY_ANSWER_TIME: Nanos = 4 * MS;
 const REQUEST_MIN: u64 = 16;
+/// A full queue cuts off the end of an answer. Random loss rarely takes so many packets in a row.
+const TAIL: u64 = 8;
+/// The controller counts each instance as so many bytes. Their true length shows in their pace.
+const INSTANCE: u64 = wire::PACKET_MAX as u64;
 
 #[derive(Default)]
 pub(super) struct RequestSize {
-    /// The limit of the last request, in instances.
-    request: Option<u64>,
-    /// When the first and the last repairs of the present answer were read.
-    times: Option<(Nanos, Nanos)>,
+    /// `None`: nothing is missing.
+    path: Option<Controller>,
+    /// When the present answer would have been asked for, if its sender had not waited for a disk.
+    began: Option<Nanos>,
+    /// How many repairs it has brought, and how many of them the controller has seen.
     repairs: u64,
+    measured: u64,
     /// The end of the log at the last request.
     known: u64,
 }
 
 impl RequestSize {
+    /// The gap is closed.
+    #[inline]
+    pub fn end(&mut self) {
+        (self.path, self.known) = (None, 0);
+    }
+
     pub fn count_repair(&mut self) {
         self.repairs += 1;
     }
 
-    /// A turn has read repairs.
-    pub fn note_turn(&mut self, now: Nanos) {
-        self.times.get_or_insert((now, now)).1 = now;
+    /// A turn has read repairs. `delay` is the round trip of a request without queues.
+    pub fn note_turn(&mut self, now: Nanos, delay: Nanos) {
+        let Some(path) = &mut self.path else { return };
+        let began = *self.began.get_or_insert(now.saturating_sub(delay));
+        while self.measured < self.repairs {
+            self.measured += 1;
+            path.measure(now, began, self.measured * INSTANCE, INSTANCE);
+        }
+    }
+
+    /// The answer is overdue, and so many instances at its end have not come.
+    pub fn note_tail(&mut self, now: Nanos, missing: u64) {
+        if let Some((path, began)) = self.path.as_mut().zip(self.began).filter(|_| missing > TAIL) {
+            path.lost(now, began);
+        }
     }
 
     /// Ends the present answer, and returns how many instances to ask for next.
@@ -39,14 +64,12 @@ impl RequestSize {
         let is_modest =
             out.guest().is_crowded == Some(true) || out.guest().traits & wire::traits::PASSIVE != 0;
         let initial = if is_modest { REQUEST_MIN } else { CATCH_UP_MAX };
-        let (request, repairs) = (self.request.get_or_insert(initial), core::mem::take(&mut self.repairs));
+        let path = self
+            .path
+            .get_or_insert_with(|| Controller::new(INSTANCE as usize, (initial * INSTANCE) as usize, 0));
         let is_busy = core::mem::replace(&mut self.known, known) < known && !out.host().siblings.is_empty();
-        if let Some((first, last)) = self.times.take() {
-            let time = if is_busy { BUSY_ANSWER_TIME } else { ANSWER_TIME }
-                .max(out.host().round_trips.through_leader());
-            let fitting = (repairs * time).checked_div(last - first).unwrap_or(u64::MAX);
-            *request = fitting.clamp(REQUEST_MIN, CATCH_UP_MAX.min(2 * *request));
-        }
-        *request
+        path.queue = if is_busy { BUSY_ANSWER_TIME } else { ANSWER_TIME };
+        (self.began, self.repairs, self.measured) = (None, 0, 0);
+        (path.limit() / INSTANCE).clamp(REQUEST_MIN, CATCH_UP_MAX)
     }
 }

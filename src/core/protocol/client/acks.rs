@@ -4,6 +4,7 @@ use super::super::flow::cost;
 use super::super::notice::{Notice, Stop};
 use super::super::outbox::Outbox;
 use super::{AcceptorsHeard, Client, FIRST_CREDIT, Nanos};
+use crate::limits::FIRST_WINDOW;
 use core::net::SocketAddr;
 use wire::{AckRecord, Body, Packet, Retention, SessionStatus, flags};
 use zerocopy::FromZeros;
@@ -55,6 +56,7 @@ impl Client {
             self.ack.received_until = self.decided_until.into();
             self.sent_until = self.decided_until;
             self.rto.progress();
+            self.path.restart(FIRST_WINDOW);
             self.ack_sequence = (packet.sender.incarnation, 0);
             self.direct_failures = 0;
             self.timer_set &= self.knows_latest; // it can be asked at once
@@ -115,6 +117,7 @@ impl Client {
         {
             self.rto.measured(now.saturating_sub(self.slots[self.slot(last)].sent));
         }
+        self.path.confirm(now, record.heard_until(), false);
         if record.heard_until() > self.detoured_until {
             self.direct_failures = 0;
         }

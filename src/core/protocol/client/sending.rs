@@ -3,7 +3,7 @@
 use super::super::flow::cost;
 use super::super::outbox::{Outbox, To};
 use super::super::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
-use super::{Client, DETOUR_TIME, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos};
+use super::{Client, DETOUR_TIME, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos, PACE};
 use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
 /// The client backs off after it has sent an entry this often. The leader is then refusing it, not losing it.
@@ -42,6 +42,9 @@ impl Client {
         let again = slot.sends > 0;
         out.count_repeats(u64::from(again));
         (slot.sent, slot.sends, slot.sequence) = (now, slot.sends.saturating_add(1), out.sequence());
+        if !out.host().is_loopback && !out.is_sibling(to) {
+            self.path.sent(now, slot.sequence, FRONT + slot.length, again);
+        }
         let body = Submit { ends: slot.ends.into(), ..Submit::new(self.session, number) };
         let (place, end) = (slot.place as usize, FRONT + slot.length);
         let packet = &mut self.bytes[place..][..end + self.setup.layout.trailer];
@@ -52,17 +55,29 @@ impl Client {
         }
     }
 
+    /// Whether the leader wants nothing more until it has decided some of this client's entries.
+    #[inline]
+    pub(super) fn is_paused(&self) -> bool {
+        self.ack.credit == 0 && self.leader.is_some() && self.decided_until < self.sent_until
+    }
+
     pub(super) fn send_new(&mut self, now: Nanos, out: &mut Outbox) {
         let credit = match self.leader {
             Some(_) => u64::from(self.ack.credit.get()),
             None => FIRST_CREDIT * cost(self.setup.layout.packet),
         };
         let mut in_flight = self.in_flight();
+        if in_flight == 0 {
+            self.path.forget_flight();
+        }
         // An ack can tell of no entries beyond that.
         let reach = self.ack.received_until.get().max(self.decided_until) + BEYOND_BITS as u64;
         while self.sent_until < self.closed_until.min(reach) {
             let price = cost(self.slots[self.slot(self.sent_until)].length + HEADER_LEN);
-            if in_flight > 0 && in_flight + price > credit {
+            if in_flight > 0 && in_flight + price > credit
+                || self.is_paused()
+                || !self.path.is_clear(now, PACE, out)
+            {
                 return;
             }
             in_flight += price;
@@ -85,7 +100,10 @@ impl Client {
         }
         let was_answered = !core::mem::replace(&mut self.is_overdue, true);
         let (Some(&first), leader) = (probe.first(), self.direct.map(To::Peer)) else { return };
-        let probe = probe.iter().cycle().take(PROBE_PACKETS);
+        if may_be_lost {
+            self.path.lost(now, self.slots[self.slot(first)].sent);
+        }
+        let probe = probe.iter().cycle().take(self.path.probes());
         // A leader in this node loses nothing, and answers at once unless it has stepped down.
         let asks_sibling = was_answered && self.slots[self.slot(first)].sends < SIBLING_SENDS;
         if let Some(sibling) = leader.filter(|leader| asks_sibling && out.is_sibling(*leader)) {
@@ -114,6 +132,10 @@ impl Client {
             let doublings = slot.sends.saturating_sub(PROMPT_SENDS).min(10);
             let waited = now.saturating_sub(slot.sent) > self.rto.round_trip() << doublings;
             if lost && !self.ack.has(number) && (slot.sends < RESEND_LIMIT || waited) {
+                self.path.lost(now, slot.sent);
+                if !self.path.is_clear(now, PACE, out) {
+                    return;
+                }
                 self.send(now, number, out);
             }
         }

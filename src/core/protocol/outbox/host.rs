@@ -45,6 +45,8 @@ pub struct HostFacts {
     pub round_trips: RoundTrips,
     /// See [`crate::protocol::LogSizes::headroom`].
     pub headroom: usize,
+    /// All packets stay on this host, so they meet no link that could be congested.
+    pub is_loopback: bool,
     /// Whether any group is a unicast group.
     pub is_unicast: bool,
     /// The node bundles the heartbeats of its roles, so these should fall together.
@@ -80,6 +82,7 @@ impl HostFacts {
             local_log: None,
             round_trips: RoundTrips::default(),
             headroom: 0,
+            is_loopback: true,
             is_unicast: false,
             beats_in_step: false,
             is_wide: false,

@@ -1,7 +1,9 @@
 //! What a role publishes about itself. The driver and the engine can only read it.
 
 use super::Outbox;
+use crate::limits::SPARED_MAX;
 use crate::protocol::Nanos;
+use core::net::SocketAddr;
 
 /// The standing of a client or learner with the servers.
 #[derive(Clone, Copy, Debug, Default)]
@@ -44,13 +46,29 @@ impl Outbox {
         self.vote_round_trip
     }
 
+    /// Whether congestion control holds the leader back.
+    #[inline]
+    pub fn is_path_full(&self) -> bool {
+        self.is_path_full
+    }
+
+    /// The receivers that should get no copies of proposals, because their paths cannot carry them.
+    #[inline]
+    pub fn spared(&self) -> &[SocketAddr] {
+        &self.spared
+    }
+
+    pub(in crate::protocol) fn publish_spared(&mut self, spared: heapless::Vec<SocketAddr, SPARED_MAX>) {
+        self.spared = spared;
+    }
+
     pub(in crate::protocol) fn publish_guest(&mut self, state: GuestState) {
         self.guest = state;
     }
 
     #[inline]
-    pub(in crate::protocol) fn publish_vote_round_trip(&mut self, time: Nanos) {
-        self.vote_round_trip = time;
+    pub(in crate::protocol) fn publish_path(&mut self, vote_round_trip: Nanos, is_full: bool) {
+        (self.vote_round_trip, self.is_path_full) = (vote_round_trip, is_full);
     }
 
     #[inline]

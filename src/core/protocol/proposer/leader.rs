@@ -7,17 +7,19 @@
 //! 4. At the end of the turn the proposer learns that, and the submit queue acknowledges the
 //!    entries to their clients.
 
+use super::super::congestion::Controller;
 use super::super::flow::{FlowControl, cost};
 use super::super::outbox::{Outbox, To};
 use super::super::rto::Rto;
 use super::super::safety::ballots::Stage;
 use super::super::safety::quorum::Acceptors;
 use super::super::safety::window::VoteNews;
-use super::super::submit_queue::{AckLimits, SubmitQueue};
+use super::super::submit_queue::SubmitQueue;
 use super::controls::ControlQueue;
 use super::sendings::Sendings;
-use super::{FLOW, HeardAcceptor, IDLE, Nanos, Proposer, RETRANSMIT, Setup};
-use crate::limits::{ACCEPTORS_MAX, MS, NAGLE_INSTANCES};
+use super::stragglers::Stragglers;
+use super::{FLOW, HeardAcceptor, IDLE, Nanos, PACE, Proposer, RETRANSMIT, Setup};
+use crate::limits::{ACCEPTORS_MAX, FIRST_WINDOW, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
 use wire::{
     Ack, Ballot, Body, CHECKPOINT, DIGESTED, MIGRATION, PACKET_MAX, Packet, Phase2a, Role, flags, level,
@@ -37,6 +39,8 @@ pub(super) struct Leader {
     pub queue: SubmitQueue,
     pub controls: ControlQueue,
     pub flow: FlowControl,
+    pub path: Controller,
+    pub stragglers: Stragglers,
     pub rto: Rto,
     pub sendings: Sendings,
     /// Instances below were sent in this ballot.
@@ -54,6 +58,10 @@ pub(super) struct Leader {
     /// Every packet of this leader before this sequence number has reached the acceptor, or is
     /// lost.
     pub heard_until: [u64; ACCEPTORS_MAX],
+    /// The same by its reports too, which do not wait for its disk.
+    pub confirmed_until: [u64; ACCEPTORS_MAX],
+    /// By acceptor: the instances below have counted as arrived or as lost.
+    pub judged_until: [u64; ACCEPTORS_MAX],
     /// By acceptor: when the learner of this node gets a vote again, see [`Proposer::count_for`].
     pub next_samples: [Nanos; ACCEPTORS_MAX],
     /// Since when the retransmission timer runs; progress puts it off.
@@ -77,6 +85,8 @@ impl Leader {
             queue: SubmitQueue::new(setup.layout.entry_room(), setup.sizes.pipeline as u16),
             controls: ControlQueue::default(),
             flow: FlowControl::new(8 * setup.sizes.pipeline as usize, setup.suspect, acceptors.majority()),
+            path: Controller::new(setup.layout.packet, FIRST_WINDOW, setup.sizes.pipeline as usize),
+            stragglers: Stragglers::default(),
             rto: Rto::new(4 * MS, 50 * MS),
             sendings: Sendings::new(setup.sizes.proposer_window()),
             sent_until: 0,
@@ -86,6 +96,8 @@ impl Leader {
             blocked: false,
             measured_until: 0,
             heard_until: [0; ACCEPTORS_MAX],
+            confirmed_until: [0; ACCEPTORS_MAX],
+            judged_until: [0; ACCEPTORS_MAX],
             next_samples: [0; ACCEPTORS_MAX],
             waiting_since: None,
             client_heard: 0,
@@ -102,6 +114,8 @@ impl Leader {
         (self.sent_until, self.measured_until, self.waiting_since) = (first, first, None);
         self.turned_until = first;
         self.heard_until.fill(0);
+        self.confirmed_until.fill(0);
+        self.judged_until.fill(first);
         self.sendings.forget_from(first);
         self.flow.begin(first);
     }
@@ -111,6 +125,8 @@ impl Leader {
         (self.announced, self.blocked) = (false, false);
         (self.since, self.waiting_since) = (None, None);
         self.queue.clear();
+        self.path.restart(FIRST_WINDOW);
+        self.stragglers = Stragglers::default();
         self.controls = ControlQueue::default();
     }
 }
@@ -220,6 +236,10 @@ impl Proposer {
             self.proposals.close_batch();
         }
         self.leader.turned_until = self.proposals.proposed_until();
+        if self.leader.sent_until == frontier {
+            self.leader.path.forget_flight();
+        }
+        self.review_stragglers(now, out);
         self.send_missed(now, out);
         self.send_new(now, out);
         if out.host().is_wide {
@@ -229,12 +249,8 @@ impl Proposer {
             (self.leader.told_watermark, self.leader.idle_timer_set) = ((self.decided_until(), 1), false);
             self.watermark(To::Group(Role::Acceptor), 0, out);
         }
-        let limits = AckLimits {
-            space: self.space,
-            free: self.setup.sizes.pipeline.saturating_sub(self.proposals.proposed_until() - frontier),
-            packet: self.setup.layout.packet,
-        };
         if self.leader.queue.owes_acks() && !self.raises_new_log() {
+            let limits = self.ack_limits(out);
             self.leader.queue.acknowledge(now, self.proposals.sessions(), self.ack(now), limits, out);
         }
         self.set_timers(now, out);
@@ -279,11 +295,11 @@ impl Proposer {
             self.unblock(out);
             return None;
         }
-        if out.host().is_wide && self.leader.flow.fills_link(self.frontier()) {
-            return None; // the next decision makes room
+        if !self.leader.path.is_clear(now, PACE, out) {
+            self.unblock(out);
+            return None;
         }
-        let length = self.proposals.window().bytes(instance).map_or(0, <[u8]>::len);
-        let mut length = self.setup.layout.batch_packet(length);
+        let mut length = self.packet_length(instance);
         if length > self.setup.layout.packet {
             (length, *credit) = (self.fragments_length(instance, out), self.leader.flow.open());
         }
@@ -316,10 +332,15 @@ impl Proposer {
     pub(super) fn send_2a(&mut self, now: Nanos, instance: u64, has_more: bool, out: &mut Outbox) {
         self.leader.told_watermark = (self.decided_until(), 0);
         let again = self.leader.sendings.mark(instance, now, out.sequence());
+        if !out.host().is_loopback {
+            self.leader.path.sent(now, out.sequence(), self.packet_length(instance), again);
+        }
+        // On a full path the next proposal follows soon, and votes for all would only take its room.
+        let is_queued = self.leader.path.is_limiting() && instance + 1 < self.proposals.proposed_until();
         // Nobody else waits for these votes, and the next proposal tells all what is decided.
         // The simulator, whose pipelines are short, gets here sooner.
         let streak = u64::from(STREAK).min(self.setup.sizes.pipeline.div_ceil(16));
-        let asks = u64::from(self.leader.looping_calls) >= streak
+        let asks = (is_queued || u64::from(self.leader.looping_calls) >= streak)
             && self.proposals.sessions().level >= level::MEMBERS;
         let (to, flags) = (To::Group(Role::Acceptor), if asks { flags::ASK } else { 0 });
         let has_more = has_more && self.proposals.sessions().level >= level::BURSTS;
@@ -371,6 +392,9 @@ impl Proposer {
         }
         if self.leads_ballot(ballot) && news == VoteNews::New {
             self.leader.heard_until[acceptor] = body.heard_until();
+            if !out.host().is_loopback {
+                self.judge_path(now, acceptor, from, packet, out);
+            }
             self.measure(now, from, body, out);
             if self.leader.rto.is_watching() && self.proposals.can_advance() {
                 self.leader.rto.answered(now, body.heard_until());

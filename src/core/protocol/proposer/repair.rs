@@ -25,8 +25,6 @@ pub(super) const KEPT: Nanos = 1_000 * MS;
 
 /// In a crowd, the second request for an instance within this time has it sent to all learners.
 const COMMON: Nanos = 5 * MS;
-/// A round trip that seems longer than this says more about losses than about a queue.
-const QUEUED_MAX: Nanos = 500 * MS;
 
 /// The role and id of a process that asks.
 type AskerId = (Role, u16);
@@ -68,7 +66,7 @@ pub(super) struct Repairs {
     source: usize,
     /// The instances that single learners of a crowd have got last, and when.
     singles: heapless::HistoryBuf<(u64, Nanos), 64>,
-    /// The latest repairs for a crowd: to whom, of which instance, and when.
+    /// The latest repairs: to whom, of which instance, and when.
     served: heapless::HistoryBuf<((To, u64), Nanos), 64>,
     /// The acceptor that gets the answers of other acceptors through this leader.
     forwards_to: Option<SocketAddr>,
@@ -110,15 +108,9 @@ impl Repairs {
         now < handed.kept_until
     }
 
-    /// Whether a crowd may get this repair now, and notes it if so. What was sent since `queued_since` may
-    /// still wait at the leader's link, so it is not repeated, and there is only so much of it.
-    fn admits(&mut self, now: Nanos, repair: (To, u64), queued_since: Nanos) -> bool {
-        let is_full = self.served.is_full() && self.served.oldest().is_some_and(|(_, at)| *at > queued_since);
-        let admits = !is_full && !self.served.iter().any(|(sent, at)| *sent == repair && *at > queued_since);
-        if admits {
-            self.served.write((repair, now));
-        }
-        admits
+    /// Whether this repair was sent so recently that it may still wait at the leader's link.
+    fn is_queued(&self, repair: (To, u64), queued_since: Nanos) -> bool {
+        self.served.iter().any(|(sent, at)| *at > queued_since && *sent == repair)
     }
 
     /// Whether another learner has just missed this instance too, so that probably many have.
@@ -204,6 +196,7 @@ impl Proposer {
         {
             self.proposals.fill(last.until); // it is blind there until something is decided
         }
+        self.judge_asker(now, packet.sender, from, body.have_until.get(), out);
         let decided_until = self.decided_until();
         let asker = (packet.sender.role, packet.sender.id);
         let Some(first) = RangeRecord::all(ranges).next().map(|range| range.first) else { return };
@@ -223,7 +216,7 @@ impl Proposer {
         let served_from =
             u64::from(first == 0 && asker.0 == Role::Learner && !(0..decided_until).all(is_held));
         // Votes take this long because proposals wait at the same link.
-        let queued_since = now.saturating_sub(self.leader.rto.round_trip().min(QUEUED_MAX));
+        let queued_since = now.saturating_sub(self.leader.path.round_trip());
         let mut elsewhere = RangeSet::default();
         for range in RangeRecord::all(ranges) {
             let until = range.until.min(decided_until).min(range.first.saturating_add(CATCH_UP_MAX));
@@ -244,9 +237,13 @@ impl Proposer {
                     continue;
                 }
                 let to = if shared { To::Group(Role::Learner) } else { To::Peer(from) };
-                if is_crowded && !self.repairs.admits(now, (to, instance), queued_since) {
+                let length = if out.is_sibling(to) { 0 } else { self.packet_length(instance) };
+                if self.repairs.is_queued((to, instance), queued_since)
+                    || !self.leader.path.try_send_extra(now, length)
+                {
                     continue;
                 }
+                self.repairs.served.write(((to, instance), now));
                 let sequence = out.sequence();
                 repair.send(to, out);
                 self.repairs.sent += out.sequence() - sequence;
@@ -258,8 +255,9 @@ impl Proposer {
             }
         }
         if let Some(missing) = elsewhere.ranges().first()
-            && (!is_crowded || self.repairs.admits(now, (To::Peer(from), missing.first), queued_since))
+            && !self.repairs.is_queued((To::Peer(from), missing.first), queued_since)
         {
+            self.repairs.served.write(((To::Peer(from), missing.first), now));
             self.repairs.hand_on(asker, first);
             let helper = self.delegate(now, from, packet, missing.first, &elsewhere, out);
             // A seal may wait for this acceptor, which perhaps hears no other acceptor (invariant 25).

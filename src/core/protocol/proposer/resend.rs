@@ -2,18 +2,10 @@
 
 use super::super::outbox::{Outbox, To};
 use super::super::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
-use super::sendings::Sending;
-use super::{Nanos, Proposer, RETRANSMIT};
-use crate::limits::MS;
+use super::{Nanos, PACE, Proposer, RETRANSMIT};
 use core::net::SocketAddr;
 use wire::{Phase2b, Range, Role, flags};
 
-/// An instance that was sent [`RESEND_LIMIT`] times is sent again after this time at the latest, if
-/// it is one of the first [`INSISTED`].
-const MISSED_MAX: Nanos = 20 * MS;
-/// The leader never gives up on this many undecided instances: no later one can be delivered before
-/// them.
-pub(super) const INSISTED: u64 = 32;
 /// Instances that a turn sends again at most.
 const RESEND: usize = 128;
 
@@ -22,7 +14,7 @@ impl Proposer {
     /// out, though it has heard packets that left later. The order of packets tells of a loss, not
     /// the time that has passed, which a long queue stretches (RFC 9002 §6.1.1).
     pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
-        self.leader.rto.set_path(out.host().round_trips.quorum);
+        self.leader.rto.set_path(out.host().round_trips.quorum.max(self.leader.path.queued_round_trip()));
         if !self.may_have_lost() {
             return;
         }
@@ -43,10 +35,13 @@ impl Proposer {
                     break; // all that comes after it was sent later
                 }
                 let early = now.saturating_sub(sending.at) < waited;
-                if !lost || early || !self.is_due(now, instance, sending) || self.has_majority(instance) {
+                // After so many attempts the acceptors probably have no space. The timer's probes find out.
+                let is_refused = sending.times >= RESEND_LIMIT && sending.at >= self.fitness.progress;
+                if !lost || early || is_refused || self.has_majority(instance) {
                     continue;
                 }
-                if left == 0 || out.room() == 0 {
+                self.leader.path.lost(now, sending.at);
+                if left == 0 || out.room() == 0 || !self.leader.path.is_clear(now, PACE, out) {
                     return; // the next votes show the rest
                 }
                 left -= 1;
@@ -66,15 +61,6 @@ impl Proposer {
             && (first.times != 1 || heard.iter().any(|until| first.sequence + REORDER_THRESHOLD < *until))
     }
 
-    /// Whether it is time to send an instance again. If an acceptor has not taken it after many
-    /// attempts, it probably has no space, so the leader tries ever more rarely.
-    fn is_due(&self, now: Nanos, instance: u64, sending: Sending) -> bool {
-        let doublings = sending.times.saturating_sub(RESEND_LIMIT).min(8);
-        let wait = (self.leader.rto.round_trip() << doublings).min(MISSED_MAX);
-        let waited = now.saturating_sub(sending.at) > wait;
-        sending.times < RESEND_LIMIT || waited && instance - self.frontier() < INSISTED
-    }
-
     fn has_majority(&self, instance: u64) -> bool {
         let votes = self.proposals.window().tally.count(self.proposals.ballot(), instance);
         votes >= self.acceptors.set.majority()
@@ -92,7 +78,7 @@ impl Proposer {
             let sending = self.leader.sendings.get(top - 1);
             if sending.times == 1 {
                 self.leader.rto.measured(now.saturating_sub(sending.at));
-                out.publish_vote_round_trip(self.leader.rto.round_trip());
+                out.publish_path(self.leader.rto.round_trip(), self.leader.path.is_limiting());
             }
         }
     }

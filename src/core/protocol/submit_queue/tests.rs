@@ -13,7 +13,8 @@ fn ack() -> Ack {
     Ack { ballot: B1.into(), ..Ack::new_zeroed() }
 }
 
-const LIMITS: AckLimits = AckLimits { space: 200_000, free: 1000, packet: 1472 };
+const LIMITS: AckLimits =
+    AckLimits { space: 200_000, free: 1000, packet: 1472, is_backlogged: false, is_path_full: false };
 
 /// Where a client sends from.
 fn address(client: u16) -> SocketAddr {

@@ -1,6 +1,5 @@
 //! Values that are decided, and what is sent again.
 
-use super::super::resend::INSISTED;
 use super::*;
 use crate::limits::NAGLE_INSTANCES;
 use crate::protocol::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
@@ -85,7 +84,7 @@ fn who_takes_nothing_at_all_is_not_flooded_with_all_that_is_on_its_way() {
         bench.hears(Role::Client, 1, 0, &Submit::new(1, number), &piece);
     }
     let proposed = bench.says("2a").len();
-    assert!(proposed as u64 > INSISTED + 10, "{proposed}");
+    assert!(proposed > 42, "{proposed}");
     for _ in 0..2_000 {
         bench.now += MS / 2;
         bench.submits(0); // what answers it goes to others, and counts
@@ -98,7 +97,7 @@ fn who_takes_nothing_at_all_is_not_flooded_with_all_that_is_on_its_way() {
     let again = bench.says("2a");
     let times = |instance: u64| again.iter().filter(|line| line.contains(&format!(" i{instance} "))).count();
     assert!(times(0) > 20, "{} times in a second", times(0));
-    assert_eq!(times(INSISTED), usize::from(RESEND_LIMIT) - 1, "as often as bad luck asks for");
+    assert_eq!(times(PROBE_PACKETS as u64), usize::from(RESEND_LIMIT) - 1, "as often as bad luck asks for");
 }
 
 #[test]

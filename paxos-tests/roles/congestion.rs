@@ -1,0 +1,85 @@
+//! Imports over narrow links (invariant 35). The simulator itself fails a run in which a link is flooded.
+
+use crate::{run, run_seed};
+
+const NODES: &str = "suspicion after 600ms; acceptors have 4096 KiB; proposers have 4096 KiB; segments of 16384 KiB; \
+                     nodes 1 2 3; 3 durable acceptors; 3 proposers; disk of acceptors takes 1ms; \
+                     expect proposer 1 leads within 9s; pass 2s; begin counting";
+const UNICAST: &str = "there is no multicast";
+
+/// A link of 10 Mbit/s carries 880 of these values in a second.
+fn import(values: u64) -> String {
+    format!("client 11 submits {values} values of 1300 bytes")
+}
+
+#[test]
+fn an_import_fills_a_narrow_link_and_lets_other_values_pass() {
+    for (conditions, queue) in [("", 64), ("", 1500), ("links take 15ms", 64), ("", 16)] {
+        run(&format!(
+            "{conditions}; {NODES}; links carry 10 Mbit/s behind {queue} KiB; {}; pass 2s; expect at most 0 campaigns; \
+             begin counting; expect 1400 more delivered within 2s; expect at most 100 drops; \
+             client 12 submits 1 value; pass 700ms; expect client 12 ended; expect at most 0 campaigns",
+            import(5000)
+        ));
+    }
+}
+
+#[test]
+fn a_slow_disk_is_not_taken_for_a_queue() {
+    run(&format!(
+        "{NODES}; disk of acceptors takes 60ms; links carry 10 Mbit/s behind 64 KiB; {}; pass 1s; \
+         expect 1400 more delivered within 2s",
+        import(3000)
+    ));
+}
+
+#[test]
+fn the_pace_follows_a_link_that_changes() {
+    run(&format!(
+        "{NODES}; links carry 40 Mbit/s behind 64 KiB; {}; pass 300ms; links carry 4 Mbit/s behind 64 KiB; pass 4s; \
+         links carry 40 Mbit/s behind 64 KiB; expect 2500 more delivered within 1s; expect at most 0 campaigns",
+        import(6000)
+    ));
+}
+
+#[test]
+fn a_link_without_a_queue_is_not_flooded() {
+    run(&format!(
+        "{NODES}; links carry 20 Mbit/s behind 4 KiB; {}; pass 3s; expect 1000 more delivered within 3s",
+        import(8000)
+    ));
+}
+
+#[test]
+fn many_clients_share_the_link_to_the_leader() {
+    let clients: String =
+        (11..31).map(|id| format!("client {id} submits 300 values of 1300 bytes; ")).collect();
+    run(&format!(
+        "{UNICAST}; {NODES}; acceptor 1 receives 10 Mbit/s behind 64 KiB; {clients}expect 3300 delivered within 5s; \
+         expect at most 0 campaigns"
+    ));
+}
+
+#[test]
+fn a_node_behind_a_narrower_link_slows_nobody_and_votes_when_it_is_needed() {
+    for (seed, (narrow, other, queue)) in [(3, 2, 64), (2, 3, 128)].into_iter().enumerate() {
+        run_seed(
+            seed as u64,
+            &format!(
+                "{UNICAST}; {NODES}; links carry 20 Mbit/s behind 64 KiB; acceptor {narrow} receives 5 Mbit/s behind {queue} KiB; \
+             {}; pass 2s; expect 3000 more delivered within 3s; crash acceptor {other}; \
+             expect 200 more delivered within 3s; expect at most 0 campaigns; calm; expect all delivered within 5s",
+                import(7000)
+            ),
+        );
+    }
+}
+
+#[test]
+fn a_learner_catches_up_through_a_short_queue() {
+    run(&format!(
+        "{NODES}; {}; expect clients done within 5s; learner 9 receives 40 Mbit/s behind 32 KiB; \
+         learners have 4096 KiB; start learner 9; expect all delivered within 2s; expect at most 1000 drops",
+        import(4000)
+    ));
+}

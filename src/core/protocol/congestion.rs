@@ -1,0 +1,379 @@
+//! Congestion control: fill a path, and never flood it (invariant 35, RFC 8085 §3.1).
+//!
+//! A sender notes what leaves, and what has arrived. That gives samples of the round trip and of the delivery
+//! rate. Two rules then bound the bytes in flight:
+//!
+//! 1. **A long queue must stay short.** As in BBR, the *window* is the rate times twice the *base* round trip,
+//!    plus a short queue. If the queue never empties, the sender now and then drains its own part. What remains
+//!    becomes the base, so a flow that fills the queue cannot starve this one.
+//! 2. **A short queue must not overflow.** A loss lowers the *ceiling*, which then grows as slowly as the window
+//!    of TCP (RFC 9002 §7). A sender below a ceiling paces its packets.
+//!
+//! Loss counts only while a queue stands, because the engine must work when half of all packets are lost at
+//! random. A policer has no queue, but drops far more than that. The sender then paces itself by what gets through.
+//! On a fast network none of this acts.
+
+use super::rto::PROBE_PACKETS;
+use super::{Nanos, Outbox};
+use crate::limits::MS;
+use alloc::collections::VecDeque;
+
+const SECOND: Nanos = 1_000 * MS;
+/// The queue that a sender may keep. It outlasts most pauses of a host, and is far shorter than `suspect`.
+const QUEUE: Nanos = 25 * MS;
+/// A shorter delay is noise, and no sign of a queue.
+const NOISE: Nanos = 2 * MS;
+/// The best of so many samples counts, because a disk or a lost answer delays single ones.
+const SAMPLES: usize = 8;
+/// So many packets may always be in flight. With fewer, only timeouts would reveal a loss.
+const PACKETS_MIN: u64 = 6;
+/// The base holds for this time, or for so many round trips. Then a drain measures it again.
+const BASE_LIFE: (Nanos, u64) = (2 * SECOND, 16);
+/// A longer route is believed after one or two such periods.
+const DISTANCE_LIFE: Nanos = 60 * SECOND;
+/// After this time or so many round trips without a loss, the path has become wider.
+const CAUTION: (Nanos, u64) = (3 * SECOND, 64);
+/// The share of repeats is judged in periods with at least this length, and so many packets.
+const PERIOD: (Nanos, u64) = (250 * MS, 256);
+/// Behind a policer each packet needs more than so many repeats. Half of all packets lost at random cost under two.
+const REPEATS_MAX: u64 = 3;
+/// After so many such periods in a row, a policer is assumed for this time.
+const POLICED: (u32, Nanos) = (3, 20 * SECOND);
+/// What the pacer allows in this time leaves at once, so that packets still form runs.
+const BURST: Nanos = 2 * MS;
+/// No wait follows a longer round trip. The samples may be old, and only a packet brings new ones.
+const ROUND_TRIP_MAX: Nanos = 250 * MS;
+
+#[derive(Clone, Copy)]
+struct SentPacket {
+    sequence: u64,
+    at: Nanos,
+    /// The bytes that were ever sent, and those that were in flight. Both include this packet.
+    total: u64,
+    flight: u64,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Sample {
+    round_trip: Nanos,
+    flight: u64,
+    /// Bytes per second.
+    rate: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Ceiling {
+    bytes: u64,
+    lowered_at: Nanos,
+    /// Until then it grows slowly.
+    cautious_until: Nanos,
+}
+
+/// The bytes that were sent in one [`PERIOD`].
+#[derive(Clone, Copy, Default)]
+struct Period {
+    began: Nanos,
+    new: u64,
+    repeated: u64,
+    /// How many periods before it looked like a policer.
+    streak: u32,
+}
+
+/// The congestion controller of one path.
+pub struct Controller {
+    packet: u64,
+    /// See [`QUEUE`].
+    pub queue: Nanos,
+    unconfirmed: VecDeque<SentPacket>,
+    sent: u64,
+    confirmed: u64,
+    samples: heapless::HistoryBuf<Sample, SAMPLES>,
+    /// The least round trip, the largest flight and the highest rate among the samples.
+    recent: Sample,
+    /// The latest round trips that surely include no disk, and until when they count.
+    prompt: (heapless::HistoryBuf<Nanos, { SAMPLES / 2 }>, Nanos),
+    /// The least of those and the recent one.
+    round_trip: Nanos,
+    /// See [`Controller::rate`].
+    rate: u64,
+    /// The least round trips of this period and the last, and the end of this one.
+    distance: ([Nanos; 2], Nanos),
+    /// The round trip without the sender's own queue, and when it was last seen.
+    base: (Nanos, Nanos),
+    window: u64,
+    /// Since when the queue has been too long.
+    excess_since: Option<Nanos>,
+    /// The limit while the sender drains its queue.
+    drain: Option<u64>,
+    ceiling: Option<Ceiling>,
+    /// Many clients may share one short queue, so their ceilings can fall below [`PACKETS_MIN`]. Only the pacer heeds that.
+    is_one_of_many: bool,
+    period: Period,
+    /// The bytes per second that a policer allows, and until when.
+    policed: (u64, Nanos),
+    /// When the path will have carried what was paced, and what nobody confirms.
+    paced_until: Nanos,
+    extras_until: Nanos,
+}
+
+impl Controller {
+    /// Begins with a `window` of so many bytes, and can time so many `packets` in flight.
+    pub fn new(packet: usize, window: usize, packets: usize) -> Controller {
+        Controller {
+            packet: packet as u64,
+            queue: QUEUE,
+            unconfirmed: VecDeque::with_capacity(packets),
+            sent: 0,
+            confirmed: 0,
+            samples: heapless::HistoryBuf::new(),
+            recent: Sample::default(),
+            prompt: (heapless::HistoryBuf::new(), 0),
+            round_trip: 0,
+            rate: 0,
+            distance: ([Nanos::MAX; 2], 0),
+            base: (Nanos::MAX, 0),
+            window: window as u64,
+            excess_since: None,
+            drain: None,
+            ceiling: None,
+            is_one_of_many: false,
+            period: Period::default(),
+            policed: (0, 0),
+            paced_until: 0,
+            extras_until: 0,
+        }
+    }
+
+    pub fn one_of_many(self) -> Controller {
+        Controller { is_one_of_many: true, ..self }
+    }
+
+    /// Forgets all about the path, because packets take another one from now on.
+    pub fn restart(&mut self, window: usize) {
+        self.forget_flight();
+        let unconfirmed = core::mem::take(&mut self.unconfirmed);
+        *self = Controller {
+            unconfirmed,
+            is_one_of_many: self.is_one_of_many,
+            ..Controller::new(self.packet as usize, window, 0)
+        };
+    }
+
+    /// How many bytes may be in flight.
+    #[inline]
+    pub fn limit(&self) -> u64 {
+        let ceiling = self.ceiling.map_or(u64::MAX, |ceiling| ceiling.bytes);
+        self.window.min(ceiling).min(self.drain.unwrap_or(u64::MAX)).max(self.floor())
+    }
+
+    /// What the path carries, in bytes per second. A sender that has too little to send never lowers it.
+    pub fn rate(&self) -> u64 {
+        self.rate
+    }
+
+    /// How many bytes arrive in this time at the present pace. The samples alone would count lost ones too.
+    pub fn carries(&self, time: Nanos) -> u64 {
+        (self.recent.rate.saturating_mul(time) / SECOND).min(self.limit() * time / self.round_trip.max(1))
+    }
+
+    /// The round trip while packets queue, and otherwise 0. A shorter timeout would only lengthen the queue.
+    #[inline]
+    pub fn queued_round_trip(&self) -> Nanos {
+        if self.is_loaded() && self.round_trip >= self.distance().saturating_add(NOISE) {
+            self.round_trip()
+        } else {
+            0
+        }
+    }
+
+    #[inline]
+    pub fn round_trip(&self) -> Nanos {
+        self.round_trip.min(ROUND_TRIP_MAX)
+    }
+
+    /// How many packets to repeat after a timeout.
+    pub fn probes(&self) -> usize {
+        if self.is_crowded() { 1 } else { PROBE_PACKETS }
+    }
+
+    /// Whether the path sets the pace.
+    #[inline]
+    pub fn is_limiting(&self) -> bool {
+        4 * self.recent.flight >= 3 * self.limit()
+    }
+
+    /// Whether a packet may leave now. If not, a confirmation or this `timer` brings the next chance. The probes
+    /// after a timeout need not ask (RFC 9002 §7.5).
+    #[inline]
+    pub fn is_clear(&self, now: Nanos, timer: usize, out: &mut Outbox) -> bool {
+        let (has_room, is_early) =
+            (self.sent - self.confirmed < self.limit(), self.paced_until > now + BURST);
+        if has_room && is_early {
+            out.arm(timer, self.paced_until - BURST / 2);
+        }
+        has_room && !is_early
+    }
+
+    /// A packet leaves, for the first time or again.
+    #[inline]
+    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, is_repeat: bool) {
+        self.sent += length as u64;
+        let period = &mut self.period;
+        *if is_repeat { &mut period.repeated } else { &mut period.new } += length as u64;
+        if now >= period.began + PERIOD.0 && period.new + period.repeated >= PERIOD.1 * self.packet {
+            self.end_period(now);
+        }
+        if self.unconfirmed.len() == self.unconfirmed.capacity() {
+            self.unconfirmed.pop_back(); // The next record counts its bytes.
+        }
+        let flight = self.sent - self.confirmed;
+        self.unconfirmed.push_back(SentPacket { sequence, at: now, total: self.sent, flight });
+        if now < self.policed.1 {
+            let until = self.paced_until.max(now) + length as u64 * SECOND / self.policed.0;
+            self.paced_until = until.min(now + ROUND_TRIP_MAX);
+        } else if let Some(ceiling) = self.ceiling {
+            // The pace is a quarter above the rate, so that it only spreads bursts (RFC 9002 §7.7).
+            let until = self.paced_until.max(now) + length as u64 * self.round_trip() / ceiling.bytes * 4 / 5;
+            self.paced_until = until.min(now + BURST + self.round_trip());
+        }
+    }
+
+    /// Whether a packet that nobody confirms may leave, and counts it if so. Such packets get the same limit in
+    /// each round trip. They share the queue with the others, so the limit falls until both fit.
+    pub fn try_send_extra(&mut self, now: Nanos, length: usize) -> bool {
+        let has_room = self.extras_until <= now + self.round_trip();
+        if has_room {
+            self.extras_until = self.extras_until.max(now) + length as u64 * self.round_trip() / self.limit();
+        }
+        has_room
+    }
+
+    /// Every packet below this sequence number has arrived, or is lost.
+    /// `is_prompt` says that the receiver has answered without waiting for its disk, as it does otherwise.
+    pub fn confirm(&mut self, now: Nanos, until: u64, is_prompt: bool) {
+        let count = self.unconfirmed.partition_point(|packet| packet.sequence < until);
+        let Some(newest) = self.unconfirmed.drain(..count).next_back() else { return };
+        let bytes = newest.total - core::mem::replace(&mut self.confirmed, newest.total);
+        if is_prompt {
+            self.prompt.0.write(now.saturating_sub(newest.at));
+            self.prompt.1 = now + SECOND;
+        }
+        self.measure(now, newest.at, newest.flight, bytes);
+    }
+
+    /// Nothing that was sent matters any more, so no confirmation may ever come.
+    #[inline]
+    pub fn forget_flight(&mut self) {
+        self.unconfirmed.clear();
+        self.confirmed = self.sent;
+    }
+
+    /// So many `bytes` have arrived. The last of them left at `sent_at`, at the end of this `flight`.
+    pub fn measure(&mut self, now: Nanos, sent_at: Nanos, flight: u64, bytes: u64) {
+        let round_trip = now.saturating_sub(sent_at).max(1);
+        let sample = Sample { round_trip, flight, rate: flight.saturating_mul(SECOND) / round_trip };
+        self.samples.write(sample);
+        self.recent = self.samples.iter().fold(sample, |best, sample| Sample {
+            round_trip: best.round_trip.min(sample.round_trip),
+            flight: best.flight.max(sample.flight),
+            rate: best.rate.max(sample.rate),
+        });
+        let prompt = self.prompt.0.iter().copied().filter(|_| now < self.prompt.1);
+        self.round_trip = prompt.fold(self.recent.round_trip, Nanos::min);
+        let is_saturated = self.is_limiting() && self.drain.is_none();
+        self.rate = if is_saturated { self.recent.rate } else { self.rate.max(sample.rate) };
+        self.update_base(now, sample);
+        self.update_window(now);
+        self.raise_ceiling(now, bytes);
+    }
+
+    /// A packet that left at this time is lost. That counts once in a round trip, because the packets that are
+    /// still in flight were sent too fast as well.
+    pub fn lost(&mut self, now: Nanos, sent_at: Nanos) {
+        if self.queued_round_trip() > 0 && self.ceiling.is_none_or(|ceiling| sent_at >= ceiling.lowered_at) {
+            let used = self.ceiling.map_or(u64::MAX, |ceiling| ceiling.bytes).min(self.recent.flight);
+            let bytes = (used * 3 / 4).max(if self.is_one_of_many { self.packet } else { self.floor() });
+            // Only a loss of paced packets shows that the path is full. A mere burst can overflow a short queue.
+            let caution = self.ceiling.map_or(0, |_| CAUTION.0.min(CAUTION.1 * self.round_trip));
+            self.ceiling = Some(Ceiling { bytes, lowered_at: now, cautious_until: now + caution });
+        }
+    }
+
+    #[cold]
+    fn end_period(&mut self, now: Nanos) {
+        let Period { began, new, repeated, streak } = self.period;
+        // In an outage there are only repeats.
+        let streak = if new > self.floor() && repeated > REPEATS_MAX * new { streak + 1 } else { 0 };
+        if streak >= POLICED.0 {
+            self.policed = ((new.saturating_mul(SECOND) / (now - began)).max(self.floor()), now + POLICED.1);
+        } else if 16 * repeated < new {
+            self.policed.0 = self.policed.0.saturating_add(self.policed.0 / 4);
+        }
+        self.period = Period { began: now, new: 0, repeated: 0, streak };
+    }
+
+    fn update_base(&mut self, now: Nanos, sample: Sample) {
+        let (least, period_end) = &mut self.distance;
+        if now >= *period_end {
+            (*least, *period_end) = ([Nanos::MAX, least[0]], now + DISTANCE_LIFE);
+        }
+        least[0] = least[0].min(sample.round_trip);
+        self.base.0 = self.base.0.min(sample.round_trip);
+        if self.recent.round_trip < self.distance() + self.queue / 2 {
+            (self.base.1, self.drain) = (now, None);
+        } else if now >= self.base.1 + BASE_LIFE.0.max(BASE_LIFE.1 * self.base.0) {
+            let drain = self.drain.unwrap_or(self.recent.flight / 8).max(self.floor());
+            self.drain = Some(drain);
+            // The last packet may exceed the limit, and may span many datagrams.
+            if sample.flight <= drain + 2 * wire::SPAN_MAX as u64 {
+                (self.base, self.drain) = ((self.recent.round_trip, now), None);
+            }
+        }
+    }
+
+    fn update_window(&mut self, now: Nanos) {
+        let allowed = 2 * self.base.0 + self.queue;
+        let fitting = self.recent.rate.saturating_mul(allowed) / SECOND;
+        if self.recent.round_trip <= allowed || self.recent.flight <= self.floor() {
+            self.excess_since = None;
+            self.window = self.window.max(fitting.min(2 * self.recent.flight));
+        } else if now >= *self.excess_since.get_or_insert(now) + self.queue / 4 {
+            // After a pause of a host the late answers come at once. Behind a queue they keep coming.
+            self.window = self.window.min(fitting);
+        }
+    }
+
+    /// In each round trip it grows by half a packet at first, and later by an eighth.
+    fn raise_ceiling(&mut self, now: Nanos, confirmed: u64) {
+        let Some(ceiling) = &mut self.ceiling else { return };
+        ceiling.bytes += match now < ceiling.cautious_until {
+            true => (confirmed * self.packet / 2).div_ceil(ceiling.bytes),
+            false => confirmed / 8,
+        };
+        self.ceiling.take_if(|ceiling| ceiling.bytes > 2 * self.window);
+    }
+
+    #[inline]
+    fn distance(&self) -> Nanos {
+        self.distance.0[0].min(self.distance.0[1])
+    }
+
+    /// Whether this sender has enough to send that a queue may be its own.
+    #[inline]
+    fn is_loaded(&self) -> bool {
+        self.recent.flight >= self.floor() * 3 / 4 || self.is_crowded()
+    }
+
+    #[inline]
+    fn is_crowded(&self) -> bool {
+        self.ceiling.is_some_and(|ceiling| ceiling.bytes < self.floor())
+    }
+
+    #[inline]
+    fn floor(&self) -> u64 {
+        PACKETS_MIN * self.packet
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,126 @@
+//! The controller alone at one link, where a second flow is easy to add. The scenarios have whole clusters.
+
+use super::*;
+use crate::limits::{FIRST_WINDOW, US};
+use crate::protocol::random::Random;
+use crate::protocol::tests::{LAYOUT, setup};
+
+const PACKET: usize = 1_500;
+
+#[derive(Clone, Copy, Debug)]
+struct Link {
+    mbit_per_s: u64,
+    queue_packets: u64,
+    round_trip: Nanos,
+    loss_percent: u64,
+}
+
+/// Shares of the link's capacity in percent, after the first two seconds.
+#[derive(Debug, Default)]
+struct Outcome {
+    offered: u64,
+    carried: [u64; 2],
+    longest_wait: Nanos,
+}
+
+/// Sends as fast as the controller allows, perhaps beside a flow that behaves like TCP Reno.
+fn run(link: Link, has_rival: bool) -> Outcome {
+    const END: Nanos = 22 * SECOND;
+    let mut out = Outbox::new(LAYOUT, setup(wire::Role::Client, 1, 9).me);
+    let slot = PACKET as u64 * 8_000 / link.mbit_per_s;
+    let (mut controller, mut random) = (Controller::new(PACKET, FIRST_WINDOW, 2_048), Random::new(1));
+    let (mut answers, mut outcome, mut free_at) = (VecDeque::new(), Outcome::default(), 0);
+    let (mut sequence, mut rival_flight, mut rival_window, mut halved_at) = (0, 0.0, 10.0_f64, 0);
+    for now in (1..END / (50 * US)).map(|tick| tick * 50 * US) {
+        while let Some(&(_, is_rival, number, sent_at, is_lost)) =
+            answers.front().filter(|(at, ..)| *at <= now)
+        {
+            answers.pop_front();
+            rival_flight -= f64::from(u8::from(is_rival));
+            match (is_rival, is_lost) {
+                (true, true) if sent_at > halved_at => {
+                    (rival_window, halved_at) = (rival_window.max(4.0) / 2.0, now)
+                }
+                (true, true) => {}
+                (true, false) => rival_window += if halved_at == 0 { 1.0 } else { 1.0 / rival_window },
+                (false, _) => {
+                    controller.confirm(now, number + 1, false);
+                    if is_lost {
+                        controller.lost(now, sent_at);
+                    }
+                }
+            }
+        }
+        let is_rival = has_rival && random.between(0, 2) == 0;
+        if is_rival && rival_flight < rival_window {
+            rival_flight += 1.0;
+        } else if !is_rival && controller.is_clear(now, 0, &mut out) {
+            sequence += 1;
+            controller.sent(now, sequence, PACKET, false);
+        } else {
+            continue;
+        }
+        free_at = now.max(free_at);
+        let fits = free_at - now < link.queue_packets * slot;
+        free_at += u64::from(fits) * slot;
+        let is_lost = !fits || random.between(0, 100) < link.loss_percent;
+        answers.push_back((free_at + link.round_trip, is_rival, sequence, now, is_lost));
+        if now >= 2 * SECOND {
+            outcome.offered += 1;
+            outcome.carried[usize::from(is_rival)] += u64::from(fits);
+            outcome.longest_wait = outcome.longest_wait.max(free_at - now);
+        }
+    }
+    let percent = |packets| packets * slot * 100 / (END - 2 * SECOND);
+    Outcome { offered: percent(outcome.offered), carried: outcome.carried.map(percent), ..outcome }
+}
+
+fn links() -> impl Iterator<Item = Link> {
+    (0..8).map(|case| Link {
+        mbit_per_s: [20, 100][case % 2],
+        queue_packets: [43, 1_000][case / 2 % 2],
+        round_trip: [MS / 2, 30 * MS][case / 4],
+        loss_percent: 0,
+    })
+}
+
+#[test]
+fn a_link_is_filled_but_neither_flooded_nor_delayed() {
+    for link in links() {
+        let outcome = run(link, false);
+        assert!(outcome.offered <= 103 && outcome.carried[0] >= 90, "{link:?}: {outcome:?}");
+        assert!(outcome.longest_wait < 80 * MS, "{link:?}: {outcome:?}");
+    }
+}
+
+#[test]
+fn a_link_is_shared_with_a_flow_that_only_heeds_losses() {
+    for link in links() {
+        let outcome = run(link, true);
+        assert!(outcome.carried.iter().all(|share| *share >= 20), "{link:?}: {outcome:?}");
+    }
+}
+
+#[test]
+fn random_loss_does_not_empty_the_link() {
+    for link in links().map(|link| Link { loss_percent: 50, ..link }) {
+        let outcome = run(link, false);
+        assert!(outcome.offered <= 103 && outcome.carried[0] >= 80, "{link:?}: {outcome:?}");
+    }
+}
+
+#[test]
+fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
+    let mut controller = Controller::new(PACKET, FIRST_WINDOW, 0);
+    controller.measure(MS, 0, 100_000, 100_000);
+    let before = (controller.limit(), controller.rate());
+    for call in 1..100 {
+        controller.measure((call + 1) * SECOND, call * SECOND, 200, 200);
+    }
+    controller.lost(100 * SECOND, 99 * SECOND);
+    controller.measure(100 * SECOND + MS, 100 * SECOND, 100_000, 100_000);
+    for answer in 0..20 {
+        controller.measure(101 * SECOND + answer, 100 * SECOND, 100_000, 5_000);
+    }
+    assert_eq!((controller.limit(), controller.rate()), before);
+}
