@@ -60,6 +60,8 @@ struct Waiting {
     asked: Option<u64>,
     /// Nothing came since it was asked for.
     silent: bool,
+    /// The request may still wait for the disk of its sender.
+    may_be_held: bool,
     doublings: u32,
 }
 
@@ -140,6 +142,15 @@ impl CatchUpTimer {
         if self.waiting.as_ref().is_some_and(ours) {
             (self.flows, self.highest) = (true, self.highest.max(instance));
             self.request_size.count_repair();
+        }
+    }
+
+    /// A write has ended after this time. A request that waited for it leaves only now, so no answer is late.
+    pub fn note_write(&mut self, time: Nanos) {
+        if let Some(waiting) = &mut self.waiting
+            && core::mem::take(&mut waiting.may_be_held)
+        {
+            waiting.until += time;
         }
     }
 
@@ -259,7 +270,15 @@ impl CatchUpTimer {
             None => now + self.path / 4 + self.random.between(500 * US, 2 * MS),
             Some(_) => now + self.path + (self.random.between(ANSWER.start, ANSWER.end) << doublings.min(6)),
         };
-        self.waiting = Some(Waiting { frontier, moved: now, until, asked, silent: true, doublings });
+        self.waiting = Some(Waiting {
+            frontier,
+            moved: now,
+            until,
+            asked,
+            silent: true,
+            may_be_held: asked.is_some(),
+            doublings,
+        });
     }
 }
 

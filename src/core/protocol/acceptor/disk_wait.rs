@@ -105,6 +105,7 @@ impl Acceptor {
         self.disk.is_slow = false;
         if self.disk.is_write {
             self.disk.last_write = (now - since).min(PACE_MAX);
+            self.catch_up.note_write(now - since);
             self.vote_timing.note_write(now - since, out);
         }
         out.disarm(SLOW_DISK);

@@ -25,6 +25,8 @@ pub(super) const KEPT: Nanos = 1_000 * MS;
 
 /// In a crowd, the second request for an instance within this time has it sent to all learners.
 const COMMON: Nanos = 5 * MS;
+/// A round trip that seems longer than this says more about losses than about a queue.
+const QUEUED_MAX: Nanos = 500 * MS;
 
 /// The role and id of a process that asks.
 type AskerId = (Role, u16);
@@ -215,8 +217,9 @@ impl Proposer {
         let is_held = |instance| self.proposals.repair(instance).is_some();
         let served_from =
             u64::from(first == 0 && asker.0 == Role::Learner && !(0..decided_until).all(is_held));
-        // Votes take this long because proposals wait at the same link.
-        let queued_since = now.saturating_sub(self.leader.path.round_trip());
+        // Proposals wait at the same link. A crowd also waits for processors, which only the votes show.
+        let busy = if is_crowded { self.leader.rto.round_trip().min(QUEUED_MAX) } else { 0 };
+        let queued_since = now.saturating_sub(self.leader.path.round_trip().max(busy));
         let mut elsewhere = RangeSet::default();
         for range in RangeRecord::all(ranges) {
             let until = range.until.min(decided_until).min(range.first.saturating_add(CATCH_UP_MAX));
