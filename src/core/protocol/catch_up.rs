@@ -393,7 +393,7 @@ mod tests {
             }
             until - frontier
         });
-        assert_eq!(sizes, [40, 41, 82, 164, 328, CATCH_UP_MAX]);
+        assert_eq!(sizes, [40, 42, 84, 168, 336, CATCH_UP_MAX]);
     }
 
     #[test]

@@ -283,7 +283,7 @@ impl Controller {
         let is_saturated = self.is_limiting() && self.drain.is_none();
         self.rate = if is_saturated { self.recent.rate } else { self.rate.max(sample.rate) };
         self.update_base(now, sample);
-        self.update_window(now);
+        self.update_window(now, sample);
         self.raise_ceiling(now, bytes);
     }
 
@@ -331,15 +331,15 @@ impl Controller {
         }
     }
 
-    fn update_window(&mut self, now: Nanos) {
+    fn update_window(&mut self, now: Nanos, sample: Sample) {
         let allowed = 2 * self.base.0 + self.queue;
-        let fitting = self.recent.rate.saturating_mul(allowed) / SECOND;
+        let fitting = |rate: u64| rate.saturating_mul(allowed) / SECOND;
         if self.recent.round_trip <= allowed || self.recent.flight <= self.floor() {
             self.excess_since = None;
-            self.window = self.window.max(fitting.min(2 * self.recent.flight));
+            self.window = self.window.max(fitting(sample.rate).min(2 * sample.flight));
         } else if now >= *self.excess_since.get_or_insert(now) + self.queue / 4 {
             // After a pause of a host the late answers come at once. Behind a queue they keep coming.
-            self.window = self.window.min(fitting);
+            self.window = self.window.min(fitting(self.recent.rate));
         }
     }
 

@@ -29,7 +29,8 @@ fn run(link: Link, has_rival: bool) -> Outcome {
     let mut out = Outbox::new(LAYOUT, setup(wire::Role::Client, 1, 9).me);
     let slot = PACKET as u64 * 8_000 / link.mbit_per_s;
     let (mut controller, mut random) = (Controller::new(PACKET, FIRST_WINDOW, 2_048), Random::new(1));
-    let (mut answers, mut outcome, mut free_at) = (VecDeque::new(), Outcome::default(), 0);
+    let mut answers = VecDeque::<(Nanos, bool, u64, Nanos, bool)>::new();
+    let (mut outcome, mut free_at) = (Outcome::default(), 0);
     let (mut sequence, mut rival_flight, mut rival_window, mut halved_at) = (0, 0.0, 10.0_f64, 0);
     for now in (1..END / (50 * US)).map(|tick| tick * 50 * US) {
         while let Some(&(_, is_rival, number, sent_at, is_lost)) =
