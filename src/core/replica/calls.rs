@@ -29,6 +29,7 @@ use crate::protocol::Nanos;
 use crate::protocol::client::Client;
 use crate::protocol::safety::sessions::Session;
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::ops::Range;
 use group_commit::{Backlog, GroupCommit};
 use queue::CommandQueue;
@@ -109,6 +110,8 @@ pub struct Calls {
     /// The client's session, once the replica has caught up with its first entry.
     session: Option<Session>,
     queued: CommandQueue,
+    /// Holds one command in its envelope, until the client has copied it.
+    sealed: Vec<u8>,
     admission: Admission,
     group_commit: GroupCommit,
     /// The commands that await `apply`, also those whose callers have left.
@@ -436,7 +439,8 @@ impl Calls {
                     let context = self.briefing.context.filter(|_| has_room);
                     let context = context.map(|context| Context { change: None, ..context });
                     let envelope = Envelope { time, id, tick: None, context, note, command: bytes };
-                    offer(client, &envelope.seal(session.incarnation, sequence))
+                    envelope.seal_into(session.incarnation, sequence, &mut self.sealed);
+                    offer(client, &self.sealed)
                 }
             };
             self.unapplied += 1;

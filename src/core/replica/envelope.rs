@@ -190,13 +190,20 @@ impl<'a> Envelope<'a> {
 
     /// The value to submit with this session and sequence number.
     pub fn seal(&self, session: u64, sequence: u64) -> Vec<u8> {
+        let mut value = Vec::with_capacity(OVERHEAD_MAX + self.command.len());
+        self.seal_into(session, sequence, &mut value);
+        value
+    }
+
+    /// Like [`Envelope::seal`], but replaces the contents of `value`.
+    pub fn seal_into(&self, session: u64, sequence: u64, value: &mut Vec<u8>) {
         let flag = |is_set: bool, flag: u8| if is_set { flag } else { 0 };
         let change = self.context.and_then(|context| context.change);
         let scope = self.id.and(self.context).map(|context| context.scope);
         let scope = scope.filter(|scope| *scope != Scope::SHARED);
-        let mut value = Vec::with_capacity(OVERHEAD_MAX + self.command.len());
+        value.clear();
         value.extend_from_slice(MAGIC);
-        put_numbers(&mut value, [session, sequence]);
+        put_numbers(value, [session, sequence]);
         value.push(
             flag(self.time.is_some(), HAS_TIME)
                 | flag(self.id.is_some(), HAS_ID)
@@ -212,33 +219,32 @@ impl<'a> Envelope<'a> {
                 | flag(matches!(self.note, Some(ShapeNote::TakesName { .. })), TAKES_NAME),
         );
         let id = self.id.into_iter().flat_map(|id| [id.client, id.sequence]);
-        put_numbers(&mut value, self.time.into_iter().chain(id).chain(self.tick));
-        put_numbers(&mut value, self.context.into_iter().flat_map(|context| [context.seen, context.base]));
+        put_numbers(value, self.time.into_iter().chain(id).chain(self.tick));
+        put_numbers(value, self.context.into_iter().flat_map(|context| [context.seen, context.base]));
         match change {
-            Some(Change::Rebase { skew }) => put_numbers(&mut value, [skew]),
+            Some(Change::Rebase { skew }) => put_numbers(value, [skew]),
             Some(Change::Upgrade { service, version } | Change::Begin { service, version }) => {
-                put_numbers(&mut value, [version.into()]);
+                put_numbers(value, [version.into()]);
                 value.extend_from_slice(&service.to_be_bytes());
             }
-            None => put_numbers(&mut value, scope.map(|scope| scope.0)),
+            None => put_numbers(value, scope.map(|scope| scope.0)),
         }
         match self.note {
             Some(ShapeNote::TakesName { service, outcomes }) => {
-                put_numbers(&mut value, [outcomes]);
+                put_numbers(value, [outcomes]);
                 value.extend_from_slice(&service.to_be_bytes());
             }
             Some(ShapeNote::Declares(Declaration { service, version, replaces })) => {
-                put_numbers(&mut value, [version.into(), replaces]);
+                put_numbers(value, [version.into(), replaces]);
                 value.extend_from_slice(&service.to_be_bytes());
             }
             Some(ShapeNote::Validated(Validation { service, highest, door })) => {
-                put_numbers(&mut value, [service, highest.into()]);
-                door.inspect(|door| door.write(&mut value));
+                put_numbers(value, [service, highest.into()]);
+                door.inspect(|door| door.write(value));
             }
             None => {}
         }
         value.extend_from_slice(self.command);
-        value
     }
 
     pub fn door_mark(&self) -> Option<DoorMark> {
