@@ -11,11 +11,12 @@ use std::time::Instant;
 
 /// The callers, their number, the bytes of a value, and the least ratio to OmniPaxos with real and with
 /// simulated disks.
-const LOADS: [(Style, usize, usize, [Option<f64>; 2]); 5] = [
+const LOADS: [(Style, usize, usize, [Option<f64>; 2]); 6] = [
     (Style::Tasks, 1, 64, [None, None]),
-    (Style::Threads, 32, 64, [Some(0.9), Some(1.3)]),
-    (Style::Tasks, 256, 64, [Some(1.0), Some(1.5)]),
-    (Style::Tasks, 256, 1024, [Some(0.9), None]),
+    (Style::Threads, 32, 64, [Some(1.0), Some(1.5)]),
+    (Style::Tasks, 256, 64, [Some(1.0), Some(1.7)]),
+    (Style::Tasks, 256, 1024, [Some(1.0), Some(1.3)]),
+    (Style::Tasks, 4096, 1024, [None, Some(1.1)]),
     (Style::Rate, 10_000, 1024, [None, None]),
 ];
 

@@ -49,7 +49,8 @@ impl Cluster {
         ensure!(init.status.success(), "{}", String::from_utf8_lossy(&init.stderr));
         // With the defaults a short run would only measure fresh memory, and never trim.
         let written = fs::read_to_string(path.join("paxos.conf"))?;
-        let short = with_settings(written.lines(), &["keep 64MiB".into(), "cache 16MiB".into()]);
+        let short =
+            with_settings(written.lines(), &["keep 64MiB", "cache 16MiB", "mtu 1500"].map(String::from));
         fs::write(path.join("paxos.conf"), with_settings(short.lines(), &site.set))?;
         let lan = Lan::new(format!("lan{port}"), count, &site.link)?;
         let start = |id: u16| {
