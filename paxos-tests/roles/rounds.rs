@@ -48,3 +48,12 @@ fn reused_segments_take_each_byte_once() {
         assert!((1.0..=1.1).contains(&ratio), "{ratio}: {writes:?}");
     }
 }
+
+#[test]
+fn callers_that_take_a_millisecond_to_return_cost_no_watermarks() {
+    let mut world = run(&format!("segments of 4096 KiB; {NODES}; program of learner 1 takes 1ms"));
+    let before = world.sent(wire::Kind::Watermark);
+    world.loop_calls(CallLoop { replica: 1, callers: CALLERS, bytes: 64, rounds: 20 }).unwrap();
+    let watermarks = world.sent(wire::Kind::Watermark) - before;
+    assert!(watermarks < 5, "{watermarks}");
+}

@@ -34,6 +34,8 @@ const STREAK: u8 = 8;
 
 /// A call that follows the last decision within this time belongs to a loop.
 const CALL_PAUSE: Nanos = MS / 2;
+/// The same for calls that come together, because their replica has waited for the last caller.
+const ROUND_PAUSE: Nanos = 3 * MS;
 
 pub(super) struct Leader {
     pub queue: SubmitQueue,
@@ -70,6 +72,8 @@ pub(super) struct Leader {
     pub client_heard: Nanos,
     /// How many entries in a row came from a loop of calls at this node's replica.
     looping_calls: u8,
+    /// How long after a decision the next calls of that loop may come.
+    call_pause: Nanos,
     /// When this proposer last told clients that it does not lead yet.
     explained: Nanos,
     /// The watermark that was told last, and how often since then.
@@ -102,6 +106,7 @@ impl Leader {
             waiting_since: None,
             client_heard: 0,
             looping_calls: 0,
+            call_pause: CALL_PAUSE,
             explained: 0,
             told_watermark: (0, 0),
             idle_timer_set: false,
@@ -147,9 +152,11 @@ impl Proposer {
         let Body::Submit(body, piece) = packet.body else { return };
         let client = packet.sender.id;
         self.leader.client_heard = now;
+        let has_several = body.entry(client, piece).is_some_and(|entry| entry.count() > 1);
+        self.leader.call_pause = if has_several { ROUND_PAUSE } else { CALL_PAUSE };
         let is_looping = self.has_replica
             && client == self.setup.me.id
-            && (now < self.fitness.progress + CALL_PAUSE
+            && (now < self.fitness.progress + self.leader.call_pause
                 || self.frontier() < self.proposals.proposed_until());
         self.leader.looping_calls = if is_looping { self.leader.looping_calls.saturating_add(1) } else { 0 };
         let migrates = client == MIGRATION;
@@ -420,7 +427,9 @@ impl Proposer {
         let times = leader.told_watermark.1;
         if !leader.idle_timer_set && times < IDLE_DELAYS.len() && leader.sent_until == frontier {
             leader.idle_timer_set = true;
-            out.arm(IDLE, now + IDLE_DELAYS[times]);
+            // The next calls of a loop will carry the watermark.
+            let pause = if leader.looping_calls >= STREAK { leader.call_pause } else { 0 };
+            out.arm(IDLE, now + IDLE_DELAYS[times].max(pause));
         }
     }
 
