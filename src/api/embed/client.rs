@@ -4,7 +4,7 @@ mod lean;
 
 use super::fork::ProcessBound;
 use super::hub::{ClientEnd, ClientSlot, Hub, HubGuard, HubOwner, HubState, TurnHook};
-use super::{Config, Error, Failure, FailureKind};
+use super::{Config, Error, Failure, FailureKind, Ticket};
 use paxos_core::limits::VALUE_MAX;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol;
@@ -26,23 +26,6 @@ pub struct Client {
     session: ProcessBound<ClientSession>,
     /// Its id is drawn, so the earlier values with that id are those of strangers.
     is_auto: bool,
-}
-
-/// Tells one submitted value from others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Ticket(u64);
-
-impl Ticket {
-    /// Its place among the values of this client, from 1.
-    pub fn number(self) -> u64 {
-        self.0
-    }
-}
-
-impl From<u64> for Ticket {
-    fn from(number: u64) -> Ticket {
-        Ticket(number)
-    }
 }
 
 /// Dropping it ends the client.

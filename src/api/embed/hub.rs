@@ -8,12 +8,15 @@
 
 mod guests;
 mod lease;
+mod signals;
 mod turns;
 
 pub use guests::{ClientEnd, ClientSlot, LearnerSlot, TurnHook};
 pub use lease::Waiter;
+pub use signals::NodeSignals;
 
-use super::node::NodeSignals;
+use super::sync::thread::{self, JoinHandle};
+use super::sync::{Condvar, Mutex, MutexGuard};
 use super::{Error, Failure, FailureKind, lock, spawn};
 use lease::Lease;
 use paxos_engine::poller::{Events, Poller};
@@ -22,9 +25,8 @@ use std::cell::Cell;
 use std::ops::Deref;
 use std::panic::{self, AssertUnwindSafe};
 use std::ptr;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::task::Waker;
-use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use wire::Role;
 
@@ -69,19 +71,19 @@ struct Holder(usize);
 
 impl Holder {
     fn of(hub: &Hub) -> Holder {
-        Holder(HELD.replace(ptr::from_ref(hub).addr()))
+        Holder(HELD.with(|held| held.replace(ptr::from_ref(hub).addr())))
     }
 }
 
 impl Drop for Holder {
     fn drop(&mut self) {
-        HELD.set(self.0);
+        HELD.with(|held| held.set(self.0));
     }
 }
 
 /// Whether this thread is taking the turn of any hub.
 pub fn is_any_held_here() -> bool {
-    HELD.get() != 0
+    HELD.with(Cell::get) != 0
 }
 
 impl HubOwner {
@@ -205,7 +207,7 @@ impl Hub {
     /// Within a turn, the lock would wait for itself.
     #[inline]
     pub fn refuse_reentry(&self) -> Result<(), Error> {
-        if HELD.get() == ptr::from_ref(self).addr() { Err(Error::Reentrant) } else { Ok(()) }
+        if HELD.with(Cell::get) == ptr::from_ref(self).addr() { Err(Error::Reentrant) } else { Ok(()) }
     }
 
     pub fn reload_keys(&self) -> Result<(), Error> {

@@ -10,11 +10,10 @@ pub use options::LearnerOptions;
 pub(super) use subscription::Subscription;
 
 use super::fork::ProcessBound;
-use super::{Config, Error, Failure};
-use paxos_core::protocol::json_line;
+use super::{Config, Error, Failure, Value};
 use paxos_core::protocol::learner::Lack;
 use paxos_core::protocol::safety::succession::LogPhase;
-use paxos_core::protocol::safety::value_list::{HEAD, Position, ValueOrigin};
+use paxos_core::protocol::safety::value_list::{HEAD, Position};
 use readiness::Readiness;
 use std::fmt;
 use std::future;
@@ -34,29 +33,6 @@ pub struct Learner {
     /// Made for the first future. It watches the subscription's descriptor, so it is dropped first.
     readiness: ProcessBound<Option<Readiness>>,
     subscription: ProcessBound<Subscription>,
-}
-
-/// A value that is decided.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Value<'a> {
-    /// Its place in the order.
-    pub position: Position,
-    /// The id of the client that submitted it.
-    pub client: u16,
-    /// The number of the client's session. Each start of a client has a larger one.
-    pub session: u64,
-    /// How many values of the client come before it, those of its earlier sessions included.
-    pub sequence: u64,
-    /// Its bytes, as they were submitted.
-    pub bytes: &'a [u8],
-}
-
-impl Value<'_> {
-    /// Appends the line that `paxos learner --format json` prints for it.
-    pub fn write_json(&self, output: &mut Vec<u8>) {
-        let &Value { position, client, session, sequence, bytes } = self;
-        json_line::print(output, &ValueOrigin { position, client, session, sequence }, bytes);
-    }
 }
 
 impl Learner {

@@ -2,8 +2,6 @@
 
 mod waits;
 
-pub(super) use waits::NodeSignals;
-
 use super::fork::ProcessBound;
 use super::hub::HubOwner;
 use super::learner::Subscription;

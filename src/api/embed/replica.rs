@@ -5,39 +5,34 @@
 
 mod advice;
 mod applier;
+mod board;
 mod callback;
-mod callers;
 mod events;
-mod group;
 mod handle;
-mod machine;
+mod machine_lock;
+mod mailbox;
 mod peers;
-mod pending;
-mod reads;
+mod replies;
 mod request;
 mod saver;
 mod shared;
+mod signals;
 mod status;
+mod turn;
 mod waits;
 mod worker;
 
 pub use events::{Event, Events};
-pub use group::Replies;
-pub(crate) use machine::Hosted;
-pub use machine::{DigestJob, Snapshot, StateMachine};
-pub use paxos_core::replica::events::{Emission, EventId, EventStart, ParseEventIdError};
-pub use paxos_core::replica::{ParseRequestIdError, RequestId, Timers};
-pub(super) use pending::sleep;
-pub use pending::{PendingCall, PendingCalls};
 pub use request::request_id;
 pub use status::ReplicaStatus;
-pub use wire::Agreement;
 
+use super::calls::{PendingCall, PendingCalls, Replies};
 use super::fork::ProcessBound;
 use super::hub::HubOwner;
 use super::transfer::SharedSecrets;
-use super::{CallError, Client, Config, Error, Failure, lock};
+use super::{CallError, Client, Config, Error, Failure, RequestId, StateMachine, lock};
 use handle::Handle;
+use mailbox::Message;
 use std::any::Any;
 use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
@@ -242,7 +237,7 @@ impl<M: StateMachine> Replica<M> {
         let shared = &self.blocking()?.shared;
         shared.check_running()?;
         let (done, result) = mpsc::channel();
-        shared.mailbox.send(worker::Event::Save(done));
+        shared.mailbox.send(Message::Save(done));
         match result.recv_timeout(timeout) {
             Ok(saved) => saved,
             Err(RecvTimeoutError::Timeout) => Err(Error::TimedOut),
@@ -265,7 +260,7 @@ impl<M: StateMachine> Replica<M> {
         self.read(timeout, |_| ())?;
         loop {
             let (done, result) = mpsc::channel();
-            shared.mailbox.send(worker::Event::Upgrade(version, done));
+            shared.mailbox.send(Message::Upgrade(version, done));
             let result = result.recv_timeout(timeout.saturating_sub(begun.elapsed()));
             shared.check_running()?;
             let refused =
@@ -306,7 +301,7 @@ impl<M> Replica<M> {
         handle.client.reload_keys()?;
         lock(&handle.shared.secrets).reload().map_err(Error::Configuration)?;
         let (done, result) = mpsc::channel();
-        handle.shared.mailbox.send(worker::Event::ReloadKeys(done));
+        handle.shared.mailbox.send(Message::ReloadKeys(done));
         result.recv().unwrap_or_else(|_| Err(self.failure().unwrap_or_else(Failure::closed).into_error()))
     }
 

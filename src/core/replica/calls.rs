@@ -273,10 +273,8 @@ impl Calls {
     }
 
     /// Empties the batch, and keeps the replies that belong to calls.
-    ///
-    /// Returns whether the batch had any reply.
-    pub fn applied(&mut self, batch: &mut ReplyBatch) -> bool {
-        let Some(last) = batch.last.take() else { return false };
+    pub fn applied(&mut self, batch: &mut ReplyBatch) {
+        let Some(last) = batch.last.take() else { return };
         self.briefing.status.applied = Some(last);
         self.briefing.has_unstarted_timers = self.briefing.has_timers; // until the next briefing knows
         let mut index = self.next_reply_index();
@@ -292,7 +290,6 @@ impl Calls {
             }
             index += count as usize;
         }
-        true
     }
 
     /// The state machine has applied this many commands, of any client, in this time.

@@ -7,7 +7,8 @@
 
 use super::Hub;
 use crate::embed::sync::thread::{self, ThreadId};
-use crate::embed::sync::{AtomicBool, Condvar, Events, Instant, Mutex, Poller, lock};
+use crate::embed::sync::{AtomicBool, Condvar, Instant, Mutex, lock};
+use paxos_engine::poller::{Events, Poller};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, PoisonError};
 use std::task::{Poll, Wake, Waker};
@@ -33,6 +34,8 @@ pub enum Waiter {
 pub struct Lease {
     /// Changes only under the lock.
     is_granted: AtomicBool,
+    /// The hub's thread has noticed the lease. It takes a turn after it has cleared this.
+    is_standing_by: AtomicBool,
     state: Mutex<LeaseState>,
     returned: Condvar,
 }
@@ -67,6 +70,7 @@ impl Lease {
         }
         let _ = poller.notify(); // this thread may have taken a notification that the caller needs
         let mut state = lock(&self.state);
+        self.is_standing_by.store(true, Relaxed);
         while self.is_granted.load(Relaxed) {
             let idle = state.ended.map_or(Duration::ZERO, |ended| ended.elapsed());
             match STANDBY.checked_sub(idle) {
@@ -79,6 +83,7 @@ impl Lease {
                 let _ = poller.notify(); // a timeout of its own would cost each of the caller's waits two system calls
             }
         }
+        self.is_standing_by.store(false, Relaxed);
         true
     }
 
@@ -147,8 +152,8 @@ impl Hub {
 
     /// Whether the hub's thread takes a turn within [`STANDBY`], unless the holder waits again.
     #[inline]
-    pub fn is_leased(&self) -> bool {
-        self.lease.is_granted.load(Relaxed)
+    pub fn is_standing_by(&self) -> bool {
+        self.lease.is_standing_by.load(Relaxed)
     }
 
     /// The holder will not wait for a while.

@@ -2,7 +2,7 @@
 
 use super::{Hub, HubGuard};
 use crate::embed::Failure;
-use crate::embed::sync::Events;
+use paxos_engine::poller::Events;
 use std::task::Waker;
 use std::time::Duration;
 
@@ -24,9 +24,9 @@ impl Hub {
 
     /// Releases the lock, and then runs the wakers.
     pub fn release(mut state: HubGuard<'_>) {
-        // A single waker leaves the list its memory.
+        // The list keeps its memory, and a single waker needs no other.
         let last = state.wakers.pop();
-        let others = (!state.wakers.is_empty()).then(|| std::mem::take(&mut state.wakers));
+        let others = (!state.wakers.is_empty()).then(|| state.wakers.split_off(0));
         drop(state);
         if let Some(others) = others {
             others.into_iter().for_each(Waker::wake);

@@ -1,8 +1,8 @@
 //! How a node, or another thread, ends the wait of a subscription.
 
-use crate::embed::lock;
+use crate::embed::sync::{Mutex, lock};
 use paxos_engine::poller::Poller;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::task::{Poll, Wake, Waker};
 
 /// Makes a descriptor readable. It keeps none open.

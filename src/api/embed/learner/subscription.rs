@@ -2,11 +2,10 @@
 //!
 //! The node lends the learner out while its values are consumed.
 
-use super::Value;
 use super::bell::{PollerBell, ReplicaBell};
 use crate::embed::hub::{HubOwner, LearnerSlot, Waiter};
-use crate::embed::replica::sleep;
-use crate::embed::{Config, Error, Failure, FailureKind};
+use crate::embed::wait::sleep;
+use crate::embed::{Config, Error, Failure, FailureKind, Value};
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::deliver::ValueFormat;

@@ -1,28 +1,9 @@
 //! Waits for a node's leadership, or its end.
 
 use super::Node;
-use crate::embed::signal::Signal;
+use crate::embed::hub::NodeSignals;
 use crate::embed::{Error, Failure};
-use std::task::Waker;
 use std::time::Duration;
-
-#[derive(Default)]
-pub struct NodeSignals {
-    /// By whether the node leads.
-    leadership: [Signal; 2],
-    end: Signal,
-}
-
-impl NodeSignals {
-    #[inline]
-    pub fn turned(&self, is_leader: bool, wakers: &mut Vec<Waker>) {
-        self.leadership[usize::from(is_leader)].raise(wakers);
-    }
-
-    pub fn ended(&self, wakers: &mut Vec<Waker>) {
-        self.leadership.iter().chain([&self.end]).for_each(|signal| signal.raise(wakers));
-    }
-}
 
 impl Node {
     /// Waits until [`Node::is_leader`] has this value. A deposed leader learns of that late, so two nodes

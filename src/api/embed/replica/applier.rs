@@ -1,23 +1,21 @@
-//! Applies commands and answers callers.
+//! Applies batches of commands, in whichever thread holds the applier.
 //!
-//! The replica's thread does this. For a [non-blocking](StateMachine::is_nonblocking) state machine a
-//! node's reactor does it too, which saves each call a wake-up. The reactor leaves everything unusual
-//! to the thread.
+//! That is the replica's thread. For a [non-blocking](StateMachine::is_nonblocking) state machine it may also
+//! be one that takes a node's [turn](super::turn).
 
-use super::callers::CallerState;
-use super::events::has_events;
-use super::machine::MachineState;
+use super::board::has_events;
+use super::machine_lock::MachineState;
+use super::mailbox::Message;
+use super::replies::{ReplyDelay, ReplyGuard, hand_out};
 use super::shared::Shared;
-use super::worker::Event;
-use super::{StateMachine, advice, callback};
+use super::{advice, callback};
 use crate::embed::hub::Hub;
-use crate::embed::{Failure, lock};
+use crate::embed::{Failure, StateMachine};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::value_list::{ValueCursor, ValueOrigin};
-use paxos_core::replica::calls::{Calls, ReplyBatch};
-use paxos_core::replica::{Replica, Status};
-use paxos_engine::reactor::Reactor;
+use paxos_core::replica::service::Verdict;
+use paxos_core::replica::{Briefing, Replica, Status};
 use std::mem;
 use std::ops::ControlFlow;
 use std::panic::{self, AssertUnwindSafe};
@@ -25,157 +23,70 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 use wire::level;
 
-/// After applying this many bytes the reactor lets the replica's thread see whether a save is due.
-const UNWATCHED_MAX: usize = 4 << 20;
-
 pub struct Applier {
     pub core: Replica,
     id: u16,
-    pub is_nonblocking: bool,
     /// Why a command was not applied. The replica's thread ends the replica then.
     pub failure: Option<Failure>,
     /// When that thread will look again by itself.
     pub wakes_at: Nanos,
     /// Bytes that were applied since it last looked.
     pub unwatched: usize,
+    /// The holder of the applier runs these, or passes them on if it also holds the hub's lock.
+    pub wakers: Vec<Waker>,
     /// The status whose troubles were logged.
     logged: Status,
     reply: Vec<u8>,
-    /// Those to this replica's own commands, until the callers are locked for all of them at once.
-    replies: ReplyBatch,
-    /// How many commands the last batch had and how long it took, until the callers are locked.
-    measurement: Option<(u64, Nanos)>,
+}
+
+/// One run of [`Applier::apply_batch`].
+struct Batch<'a, M> {
+    shared: &'a Shared<M>,
+    state: &'a mut MachineState<M>,
+    hub: Option<&'a Hub>,
+    /// The lock of the replies, if it stays here between commands.
+    replies: Option<ReplyGuard<'a>>,
+    commands: u64,
+    took: Nanos,
 }
 
 impl Applier {
-    pub fn new(core: Replica, id: u16, is_nonblocking: bool) -> Applier {
+    pub fn new(core: Replica, id: u16) -> Applier {
         Applier {
             core,
             id,
-            is_nonblocking,
             failure: None,
             wakes_at: 0,
             unwatched: 0,
+            wakers: Vec::new(),
             logged: Status::default(),
             reply: Vec::new(),
-            replies: ReplyBatch::default(),
-            measurement: None,
         }
     }
 
-    /// Takes the learner's news if that needs no waiting. Returns false if the replica's thread must look.
-    pub fn serve_in_reactor<M: StateMachine>(
+    /// Applies what the learner has delivered, and answers the callers. The core must take the values.
+    /// `hub` is the one whose thread may stand in if a command blocks.
+    pub fn apply_batch<M: StateMachine>(
         &mut self,
         shared: &Shared<M>,
-        reactor: &mut Reactor,
-        wakers: &mut Vec<Waker>,
-    ) -> bool {
-        if !self.is_nonblocking || !self.core.may_answer() || reactor.has_learner_stopped() {
-            return false;
-        }
-        let (Some(learner), Some(mut state)) = (reactor.learner_mut(), shared.machine.try_lock()) else {
-            return false;
-        };
-        if self.core.expects_slow_digest(learner) {
-            return false;
-        }
-        if self.core.takes_values(learner) {
-            self.apply((shared, None), learner, &mut state, wakers);
-        }
-        learner.clear_values();
-        if !self.core.is_current(learner) {
-            self.answer(shared, &mut shared.callers.lock(), wakers);
-            return false;
-        }
-        self.core.observe(learner);
-        let now = shared.clock.now();
-        let briefing = self.core.brief(now, learner);
-        let status = briefing.status;
-        self.log_changes(status);
-        let has_chore =
-            learner.is_save_wanted() && !self.core.is_saving() || !learner.link().readings.is_empty();
-        let (session, mut callers) = (*learner.session(self.id), shared.callers.lock());
-        self.report(&mut callers.calls);
-        let is_tick_sooner =
-            callers.calls.brief(now, briefing, &session).is_some_and(|due| due < self.wakes_at);
-        shared.signals.published(&status, wakers);
-        if let Some(client) = reactor.client() {
-            callers.calls.advance(&session, client);
-        }
-        self.answer(shared, &mut callers, wakers);
-        !(callers.has_answers()
-            || is_tick_sooner
-            || has_chore
-            || self.unwatched >= UNWATCHED_MAX
-            || !self.core.may_answer())
-    }
-
-    /// Applies what the learner has delivered, and wakes the callers. The core must take the values.
-    pub fn apply_in_thread<M: StateMachine>(
-        &mut self,
-        shared: &Shared<M>,
-        node: Option<&Hub>,
-        learner: &Learner,
-    ) {
-        let (mut state, mut wakers) = (shared.machine.lock(), Vec::new());
-        self.apply((shared, node), learner, &mut state, &mut wakers);
-        self.answer(shared, &mut shared.callers.lock(), &mut wakers);
-        wakers.into_iter().for_each(Waker::wake);
-    }
-
-    /// Publishes the status, and what callers need to submit. Advances the reads. Returns when the
-    /// next turn is due for a timer or a read.
-    pub fn publish<M>(&mut self, shared: &Shared<M>, learner: &mut Learner) -> Option<Nanos> {
-        let now = shared.clock.now();
-        let briefing = self.core.brief(now, learner);
-        let status = briefing.status;
-        self.log_changes(status);
-        let mut callers = shared.callers.lock();
-        let tick = callers.calls.brief(now, briefing, learner.session(self.id));
-        if self.core.is_current(learner) {
-            callers.calls.complete_reads(now, learner);
-        }
-        let due = callers.calls.request_reads(learner).then_some(now).or(tick);
-        drop(callers);
-        let mut wakers = Vec::new();
-        shared.signals.published(&status, &mut wakers);
-        wakers.into_iter().for_each(Waker::wake);
-        due
-    }
-
-    #[inline]
-    fn log_changes(&mut self, status: Status) {
-        advice::log_changes(self.id, mem::replace(&mut self.logged, status), status);
-    }
-
-    /// Gives callers all that is ready, and runs the closures of reads. Only the replica's thread may.
-    pub fn answer_with_looks<M: StateMachine>(&mut self, shared: &Shared<M>) {
-        let (mut state, mut wakers) = (shared.machine.lock(), Vec::new());
-        self.answer_in_thread(shared);
-        state.look(|| shared.cluster_time(), |machine| shared.callers.run_looks(machine, &mut wakers));
-        wakers.into_iter().for_each(Waker::wake);
-    }
-
-    fn apply<M: StateMachine>(
-        &mut self,
-        (shared, node): (&Shared<M>, Option<&Hub>),
-        learner: &Learner,
         state: &mut MachineState<M>,
-        wakers: &mut Vec<Waker>,
+        learner: &Learner,
+        hub: Option<&Hub>,
     ) {
-        let mut result = Ok(());
+        if !learner.values().0.has_next(&ValueCursor::default()) {
+            return;
+        }
         if has_events(state.machine()) {
             state.service.keeps_events = learner.sessions().level >= level::SHAPES;
             state.service.tags_keys_from = learner.sessions().level_begins(level::SERVICES);
         }
-        M::run_batch(&mut || result = self.apply_values((shared, node), learner, state));
-        if has_events(state.machine()) {
-            wakers.append(&mut shared.events.take_wakers());
-        }
+        let (mut batch, mut result) =
+            (Batch { shared, state, hub, replies: None, commands: 0, took: 0 }, Ok(()));
+        M::run_batch(&mut || result = self.apply_values(&mut batch, learner));
+        self.answer_batch(batch);
         state.is_whole &= result.is_ok();
         if let Some(failure) = result.err().or_else(|| shared.is_closing.load(Relaxed).then(Failure::closed))
         {
-            self.answer(shared, &mut shared.callers.lock(), wakers); // the replies to earlier commands hold
             // The core stops at once, because the state may lack values that the learner has delivered.
             if state.is_whole {
                 self.core.close()
@@ -186,92 +97,98 @@ impl Applier {
         }
     }
 
+    /// See [`Replica::brief`]. This also logs new troubles.
+    #[inline]
+    pub fn brief(&mut self, now: Nanos, learner: &mut Learner) -> Briefing {
+        let briefing = self.core.brief(now, learner);
+        advice::log_changes(self.id, mem::replace(&mut self.logged, briefing.status), briefing.status);
+        briefing
+    }
+
+    /// Wakers may call the library, so this thread must hold neither the hub's lock nor a later one.
+    pub fn wake(&mut self) {
+        self.wakers.drain(..).for_each(Waker::wake);
+    }
+
     fn apply_values<M: StateMachine>(
         &mut self,
-        (shared, node): (&Shared<M>, Option<&Hub>),
+        batch: &mut Batch<'_, M>,
         learner: &Learner,
-        state: &mut MachineState<M>,
     ) -> Result<(), Failure> {
-        let (values, held) = learner.values();
-        if !values.has_next(&ValueCursor::default()) {
-            return Ok(());
-        }
-        let (begun, mut commands) = (shared.clock.now(), 0);
+        let ((values, held), begun) = (learner.values(), batch.shared.clock.now());
         let end = values.try_for_each(held, |origin, bytes| {
-            if shared.is_closing.load(Relaxed) {
+            if batch.shared.is_closing.load(Relaxed) {
                 return ControlFlow::Break(Ok(()));
             }
-            commands += 1;
-            match self.apply_value((shared, node), state, origin, bytes) {
+            match self.apply_value(batch, origin, bytes) {
                 Ok(()) => ControlFlow::Continue(()),
                 failed => ControlFlow::Break(failed),
             }
         });
         end.break_value().transpose()?;
-        self.measurement = (commands > 0).then(|| (commands, shared.clock.now() - begun));
-        self.core.set_needs(state.service.needs());
+        batch.took = batch.shared.clock.now() - begun;
+        self.core.set_needs(batch.state.service.needs());
         Ok(())
     }
 
     #[inline(always)] // so that the loop keeps its state in registers
     fn apply_value<M: StateMachine>(
         &mut self,
-        (shared, node): (&Shared<M>, Option<&Hub>),
-        state: &mut MachineState<M>,
+        batch: &mut Batch<'_, M>,
         origin: &ValueOrigin,
         bytes: &[u8],
     ) -> Result<(), Failure> {
+        let service = &mut batch.state.service;
         self.reply.clear();
-        let verdict =
-            panic::catch_unwind(AssertUnwindSafe(|| state.service.apply(origin, bytes, &mut self.reply)))
-                .map_err(|_| Failure::of_callback(state.service.callback(), origin.position))?
-                .map_err(Failure::unsupported)?;
-        if has_events(state.machine()) && mem::take(&mut state.service.has_new_events) {
-            shared.events.publish(state.service.events());
+        let verdict = panic::catch_unwind(AssertUnwindSafe(|| service.apply(origin, bytes, &mut self.reply)))
+            .map_err(|_| Failure::of_callback(service.callback(), origin.position))?
+            .map_err(Failure::unsupported)?;
+        if has_events(&service.machine.0) && mem::take(&mut service.has_new_events) {
+            batch.shared.events.publish(service.events());
         }
         self.core.applied(origin.position, bytes.len());
         self.unwatched += bytes.len() + size_of::<ValueOrigin>();
-        if origin.client == self.id && self.is_nonblocking {
-            self.replies.push(origin, verdict, &self.reply);
-        } else if origin.client == self.id {
-            // The next command may take long. Only the end of a lease is sure to bring a turn then, in which
-            // the hub's thread finds the reply and runs its waker.
-            if !M::has_callbacks() && self.core.may_answer() && node.is_some_and(Hub::is_leased) {
-                lock(&shared.replies).push(origin, verdict, &self.reply);
-            } else {
-                self.replies.push(origin, verdict, &self.reply);
-                self.answer_in_thread(shared);
-            }
+        batch.commands += 1;
+        if origin.client == self.id {
+            self.queue_reply(batch, origin, verdict);
         }
         if self.core.wants_digest() {
-            take_digest(&mut self.core, shared, state)?;
+            take_digest(&mut self.core, batch.shared, batch.state)?;
         }
         Ok(())
     }
 
-    #[inline(never)]
-    fn answer_in_thread<M>(&mut self, shared: &Shared<M>) {
-        let mut wakers = Vec::new();
-        self.answer(shared, &mut shared.callers.lock(), &mut wakers);
-        wakers.into_iter().for_each(Waker::wake);
-    }
-
-    fn answer<M>(&mut self, shared: &Shared<M>, callers: &mut CallerState, wakers: &mut Vec<Waker>) {
-        if !self.is_nonblocking {
-            callers.calls.applied(&mut lock(&shared.replies));
-        }
-        self.report(&mut callers.calls);
-        if self.core.may_answer() {
-            callers.answer(wakers);
+    #[inline(always)]
+    fn queue_reply<M>(&mut self, batch: &mut Batch<'_, M>, origin: &ValueOrigin, verdict: Verdict) {
+        let mut replies = batch.lock_replies();
+        replies.push(origin, verdict, &self.reply);
+        match batch.shared.replies.delay {
+            ReplyDelay::Batch => batch.replies = Some(replies),
+            // This asks under the lock, so the turn that ends the standby cannot miss the reply.
+            ReplyDelay::Standby if batch.hub.is_some_and(Hub::is_standing_by) && self.core.may_answer() => {}
+            ReplyDelay::Standby | ReplyDelay::Zero => {
+                hand_out(replies, &mut batch.shared.callers.lock(), self.core.may_answer(), &mut self.wakers);
+                self.wake();
+            }
         }
     }
 
-    /// Tells the calls what was applied since the last time.
-    fn report(&mut self, calls: &mut Calls) {
-        if let Some((commands, took)) = self.measurement.take() {
-            calls.measure(commands, took);
+    /// If a command has failed, the replies to the earlier ones still hold.
+    fn answer_batch<M: StateMachine>(&mut self, mut batch: Batch<'_, M>) {
+        if has_events(batch.state.machine()) {
+            self.wakers.append(&mut batch.shared.events.take_wakers());
         }
-        calls.applied(&mut self.replies);
+        let replies = batch.lock_replies();
+        let mut callers = batch.shared.callers.lock();
+        callers.calls.measure(batch.commands, batch.took);
+        hand_out(replies, &mut callers, self.core.may_answer(), &mut self.wakers);
+    }
+}
+
+impl<'a, M> Batch<'a, M> {
+    #[inline]
+    fn lock_replies(&mut self) -> ReplyGuard<'a> {
+        self.replies.take().unwrap_or_else(|| self.shared.replies.lock())
     }
 }
 
@@ -289,7 +206,7 @@ pub fn take_digest<M: StateMachine>(
     callback::run("digest", || match state.machine().digest_job() {
         Some(job) => {
             core.digest_deferred(now);
-            shared.mailbox.send(Event::Copied(job));
+            shared.mailbox.send(Message::Copied(job));
         }
         None => core.digested(state.machine().digest()),
     })

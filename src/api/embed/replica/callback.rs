@@ -7,6 +7,6 @@ pub fn run<T>(name: &str, callback: impl FnOnce() -> T) -> Result<T, Failure> {
     panic::catch_unwind(AssertUnwindSafe(callback)).map_err(|_| failed(name))
 }
 
-pub fn failed(name: &str) -> Failure {
+fn failed(name: &str) -> Failure {
     Failure::new(FailureKind::StateMachine, format!("the state machine failed in `{name}`"))
 }

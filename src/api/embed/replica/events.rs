@@ -1,16 +1,18 @@
 //! Follows the events of a typed service. Subscribers read a board with its own lock, so they never wait for
 //! `apply`. [`paxos_core::replica::events`] makes the decisions.
 
-use super::{Replica, StateMachine, sleep};
+use super::Replica;
+use super::board::{SharedBoard, has_events};
 use crate::embed::fork::ProcessBound;
 use crate::embed::typed::json;
-use crate::embed::{Error, Failure, lock};
-use paxos_core::replica::events::{EventBoard, EventId, EventRecord, EventStart, EventTail, SubscriberId};
+use crate::embed::wait::sleep;
+use crate::embed::{Error, Failure, StateMachine, lock};
+use paxos_core::replica::events::{EventId, EventRecord, EventStart, SubscriberId};
 use serde::de::DeserializeOwned;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
-use std::{fmt, future, mem};
+use std::{fmt, future};
 use wire::level;
 
 /// Something that a service has [emitted](crate::Context::emit).
@@ -26,13 +28,6 @@ pub struct Events(ProcessBound<Registration>);
 struct Registration {
     shared: Arc<SharedBoard>,
     id: SubscriberId,
-}
-
-/// No other lock is taken while the board's is held.
-#[derive(Default)]
-pub struct SharedBoard {
-    board: Mutex<EventBoard>,
-    end: OnceLock<Error>,
 }
 
 impl<M: StateMachine> Replica<M> {
@@ -200,38 +195,6 @@ impl Registration {
         }
         Ok(lock(&self.shared.board).take(self.id).map_err(|_| Error::EventsLost)?.map(Event))
     }
-}
-
-impl SharedBoard {
-    /// Call this before the state machine's lock is released, so that a read sees the id of its own state.
-    pub fn publish(&self, tail: &EventTail) {
-        lock(&self.board).publish(tail);
-    }
-
-    /// Those of the subscribers that have news.
-    pub fn take_wakers(&self) -> Vec<Waker> {
-        mem::take(&mut lock(&self.board).due)
-    }
-
-    pub fn wake(&self) {
-        self.take_wakers().into_iter().for_each(Waker::wake);
-    }
-
-    pub fn fail(&self, error: Error) {
-        self.end.get_or_init(|| error);
-        lock(&self.board).wake_all();
-        self.wake();
-    }
-
-    fn last(&self) -> EventId {
-        lock(&self.board).last()
-    }
-}
-
-/// For a typed service in Rust this is a constant, so one without events runs none of their code.
-#[inline]
-pub fn has_events<M: StateMachine>(machine: &M) -> bool {
-    machine.event_bytes_kept().is_some()
 }
 
 impl Drop for Registration {

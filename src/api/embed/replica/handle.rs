@@ -1,18 +1,17 @@
 //! A running replica as its callers see it. Dropping it saves the state and ends the replica.
 
-use super::StateMachine;
-use super::callers::{Admitted, Look};
-use super::pending::{PendingCall, PendingCalls};
 use super::shared::Shared;
 use super::worker::Worker;
+use crate::embed::calls::{Admitted, Look, PendingCall, PendingCalls};
 use crate::embed::hub::HubOwner;
-use crate::embed::{Client, Config, Error, Failure, Judgement, Shape, lock, spawn};
+use crate::embed::sync::Mutex;
+use crate::embed::sync::thread::{self, JoinHandle, ThreadId};
+use crate::embed::{Client, Config, Error, Failure, Judgement, Shape, StateMachine, lock, spawn};
 use paxos_core::limits::VALUE_MAX;
 use paxos_core::replica::RequestId;
 use paxos_core::replica::calls::Command;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle, ThreadId};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long closing waits for new timers to start.

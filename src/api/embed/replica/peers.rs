@@ -1,16 +1,15 @@
 //! Serves a replica's state to its peers, and fetches theirs. Each transfer has a thread.
 
-use super::StateMachine;
+use super::callback;
+use super::mailbox::{Mailbox, Message};
 use super::shared::Shared;
-use super::worker::{Event, Mailbox};
 use crate::embed::learner::Subscription;
 use crate::embed::transfer::{self, Download, Secrets, Server, SharedSecrets, Uploads};
-use crate::embed::{Config, Failure, FailureKind, lock, spawn};
+use crate::embed::{Config, Failure, FailureKind, StateMachine, lock, spawn};
 use paxos_engine::status::pulse::SharedPulse;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::panic::{self, AssertUnwindSafe};
 use std::sync::{Arc, Mutex, mpsc};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -22,7 +21,7 @@ pub struct Peers {
     mailbox: Mailbox,
     pub secrets: SharedSecrets,
     server: Option<Server>,
-    /// Its threads may wait for the replica's thread, so the queue of events must be dropped first.
+    /// Its threads may wait for the replica's thread, so the queue of messages must be dropped first.
     uploads: Uploads,
     /// The incarnation and the address of the learner for which the server listens.
     serves: Option<(u64, SocketAddr)>,
@@ -81,7 +80,7 @@ impl Peers {
         let mailbox = self.mailbox.clone();
         let snapshot = move || {
             let (asker, answer) = mpsc::channel();
-            mailbox.send(Event::Asked(asker));
+            mailbox.send(Message::Asked(asker));
             answer.recv().ok()
         };
         let started = TcpListener::bind(address)
@@ -101,45 +100,35 @@ impl Peers {
         }
     }
 
-    /// [`Event::Offered`] or [`Event::Transferred`] follows.
+    /// [`Message::Offered`] or [`Message::Transferred`] follows.
     pub fn fetch(&mut self, peer: SocketAddr, timeout: Duration) -> Result<(), Failure> {
         self.asked = Some(peer);
         let (mailbox, secrets) = (self.mailbox.clone(), lock(&self.secrets).clone());
         let fetch = move || {
             let download = transfer::connect(peer).and_then(|stream| {
-                mailbox.send(Event::Connected(stream.try_clone()?));
+                mailbox.send(Message::Connected(stream.try_clone()?));
                 transfer::fetch(stream, &secrets, timeout)
             });
             mailbox.send(match download {
-                Ok(download) => Event::Offered(Box::new(download)),
-                Err(error) => Event::Transferred(Err(error)),
+                Ok(download) => Message::Offered(Box::new(download)),
+                Err(error) => Message::Transferred(Err(error)),
             });
         };
         spawn("fetch", fetch).map(drop)
     }
 
-    /// [`Event::Transferred`] follows, or [`Event::RestorePanicked`].
+    /// [`Message::Transferred`] follows, or [`Message::RestoreFailed`].
     pub fn restore<M: StateMachine>(
         &mut self,
-        mut download: Download,
+        download: Download,
         shared: Arc<Shared<M>>,
     ) -> Result<(), Failure> {
         if let Some(peer) = self.asked {
             log::info!(target: "paxos", "loading the state of the replica at {peer}");
         }
         let restore = move || {
-            let restored = panic::catch_unwind(AssertUnwindSafe(|| {
-                let mut state = shared.machine.lock();
-                state.is_whole = false;
-                state.service.restore(&std::mem::take(&mut download.bookkeeping), &mut download)?;
-                let position = download.position;
-                download.finish()?;
-                state.service.restored(position);
-                shared.events.publish(state.service.events());
-                state.is_whole = true;
-                Ok(())
-            }));
-            shared.mailbox.send(restored.map_or(Event::RestorePanicked, Event::Transferred));
+            let restored = restore(download, &shared);
+            shared.mailbox.send(restored.map_or_else(Message::RestoreFailed, Message::Transferred));
         };
         self.restoring = Some(spawn("restore", restore)?);
         Ok(())
@@ -179,6 +168,23 @@ impl Drop for Peers {
     fn drop(&mut self) {
         self.disconnect();
     }
+}
+
+/// The outer error ends the replica. After the inner one it asks another peer.
+fn restore<M: StateMachine>(mut download: Download, shared: &Shared<M>) -> Result<io::Result<()>, Failure> {
+    let (mut state, position) = (shared.machine.lock(), download.position);
+    state.is_whole = false;
+    let loaded = callback::run("restore", || {
+        state.service.restore(&std::mem::take(&mut download.bookkeeping), &mut download)?;
+        download.finish()?;
+        state.service.restored(position);
+        Ok(())
+    })?;
+    if loaded.is_ok() {
+        shared.events.publish(state.service.events());
+        state.is_whole = true;
+    }
+    Ok(loaded)
 }
 
 fn secrets(config: &Config) -> Result<Secrets, Failure> {

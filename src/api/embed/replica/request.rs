@@ -1,6 +1,6 @@
 //! Request ids for a program that has no scheme of its own.
 
-use super::RequestId;
+use paxos_core::replica::RequestId;
 use paxos_engine::clock;
 use std::cell::RefCell;
 use std::sync::Mutex;

@@ -1,10 +1,10 @@
 //! Loads a replica's snapshot, and writes new ones in a thread that also computes digests.
 
-use super::machine::{Hosted, MachineState};
-use super::worker::{Event, Mailbox};
-use super::{DigestJob, Snapshot, StateMachine, callback};
+use super::callback;
+use super::machine_lock::MachineState;
+use super::mailbox::{Mailbox, Message};
 use crate::embed::directory::SnapshotDirectory;
-use crate::embed::{Failure, FailureKind, Position, lock, spawn};
+use crate::embed::{DigestJob, Failure, FailureKind, Hosted, Position, Snapshot, StateMachine, lock, spawn};
 use paxos_core::replica::Service;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::store::{AHEAD, Displaced, SnapshotStore, StoredState};
@@ -57,11 +57,11 @@ impl Saver {
                 match job {
                     Job::Save(head, displaced, state) => {
                         let written = lock(&writer).save(head, displaced, |to| write(state, to));
-                        mailbox.send(Event::Written(written))
+                        mailbox.send(Message::Written(written))
                     }
                     Job::Digest(job) => {
                         let digest = panic::catch_unwind(AssertUnwindSafe(job));
-                        mailbox.send(Event::Digested(digest.ok().and_then(Result::ok)));
+                        mailbox.send(Message::Digested(digest.ok().and_then(Result::ok)));
                     }
                     Job::SetAside(head, state) => {
                         if let Err(error) = lock(&writer).set_aside(head, |to| write(state, to)) {
@@ -91,14 +91,14 @@ impl Saver {
         Some(last)
     }
 
-    /// [`Event::Written`] follows.
+    /// [`Message::Written`] follows.
     pub fn write(&self, head: SnapshotHead, displaced: Displaced, state: Snapshot) {
         self.jobs
             .send(Some(Job::Save(head, displaced, state)))
             .expect("the thread runs until this is dropped");
     }
 
-    /// [`Event::Digested`] follows.
+    /// [`Message::Digested`] follows.
     pub fn digest(&self, job: DigestJob) {
         self.jobs.send(Some(Job::Digest(job))).expect("the thread runs until this is dropped");
     }

@@ -1,10 +1,9 @@
 //! What a replica says about itself.
 
-use super::Agreement;
 use super::shared::Shared;
 use crate::embed::{Error, FailureKind, Position, lock};
 use std::time::Duration;
-use wire::ReplicaCondition;
+use wire::{Agreement, ReplicaCondition};
 
 /// How a replica fares. `paxos status`, `paxos top` and the exporter show the same.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,36 +1,8 @@
 //! Waits for a replica's readiness, its end, or a condition on its state.
 
-use super::{Replica, StateMachine};
-use crate::embed::signal::Signal;
-use crate::embed::{Error, Failure, Position};
-use paxos_core::replica::Status;
-use std::task::Waker;
+use super::Replica;
+use crate::embed::{Error, Failure, Position, StateMachine};
 use std::time::{Duration, Instant};
-
-/// One for each kind of wait, so that commands do not wake a task that only awaits a failure.
-#[derive(Default)]
-pub struct ReplicaSignals {
-    ready: Signal,
-    progress: Signal,
-    end: Signal,
-}
-
-impl ReplicaSignals {
-    /// Callers can now see this status.
-    #[inline]
-    pub fn published(&self, status: &Status, wakers: &mut Vec<Waker>) {
-        self.progress.raise(wakers);
-        if status.is_ready {
-            self.ready.raise(wakers);
-        }
-    }
-
-    pub fn ended(&self) {
-        let mut wakers = Vec::new();
-        [&self.ready, &self.progress, &self.end].into_iter().for_each(|signal| signal.raise(&mut wakers));
-        wakers.into_iter().for_each(Waker::wake);
-    }
-}
 
 impl<M> Replica<M> {
     /// Waits until the replica [is ready](super::ReplicaStatus::is_ready).

@@ -1,33 +1,35 @@
 //! The replica's thread. It runs the learner, applies commands, and performs the core's actions.
 
 use super::applier::{Applier, take_digest};
-use super::callers::Callers;
-use super::machine::{Hosted, MachineLock, MachineState};
+use super::machine_lock::{MachineLock, MachineState};
+use super::mailbox::{Mailbox, Message};
 use super::peers::Peers;
+use super::replies::ReplyQueue;
 use super::saver::Saver;
 use super::shared::{Shared, end_pulse};
-use super::waits::ReplicaSignals;
-use super::{DigestJob, Snapshot, StateMachine, advice, callback};
+use super::signals::ReplicaSignals;
+use super::turn::ReplicaHook;
+use super::{advice, callback};
+use crate::embed::calls::Callers;
 use crate::embed::hub::{Hub, HubOwner};
 use crate::embed::learner::Subscription;
-use crate::embed::transfer::Download;
-use crate::embed::{Client, Config, Error, Failure, FailureKind, Position, lock};
+use crate::embed::sync::mpsc::{Receiver, Sender};
+use crate::embed::sync::{Instant, Mutex, lock, thread};
+use crate::embed::{Client, Config, Error, Failure, FailureKind, Hosted, Position, StateMachine};
+use paxos_core::protocol::Nanos;
+use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::sessions::Session;
 use paxos_core::replica::service::Unsupported;
 use paxos_core::replica::snapshot::SnapshotHead;
-use paxos_core::replica::{Action, Capture, NoSave, Replica, Service, UpgradeRefusal};
+use paxos_core::replica::{Action, Capture, NoSave, Replica, Service};
 use paxos_engine::clock::{self, Clock};
 use paxos_engine::status::pulse::SharedPulse;
 use std::io::{self, ErrorKind};
-use std::net::TcpStream;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::mpsc::{self, Receiver, Sender};
-use std::sync::{Arc, Mutex, OnceLock, Weak};
-use std::task::Waker;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 /// The longest time between two turns.
 pub const TICK: Duration = Duration::from_millis(100);
@@ -39,53 +41,16 @@ const REST_BYTES: usize = 32 << 10;
 
 const VOLATILE: &str = "the state machine offers neither `snapshot` nor `position`";
 
-/// What other threads tell the replica's thread.
-pub enum Event {
-    Close,
-    Save(Sender<Result<(), Error>>),
-    /// See [`Replica::upgrade`].
-    Upgrade(u32, Sender<Result<bool, UpgradeRefusal>>),
-    ReloadKeys(Sender<Result<(), Error>>),
-    Written(io::Result<u64>),
-    /// The state was copied for a digest, which the saver should compute.
-    Copied(DigestJob),
-    Digested(Option<u64>),
-    /// A peer wants the state.
-    Asked(Sender<(SnapshotHead, Snapshot)>),
-    Connected(TcpStream),
-    Offered(Box<Download>),
-    Transferred(io::Result<()>),
-    RestorePanicked,
-}
-
-#[derive(Clone)]
-pub struct Mailbox {
-    events: Sender<Event>,
-    /// That of the present learner, for which the thread waits.
-    bell: Arc<Mutex<Option<Waker>>>,
-}
-
-impl Mailbox {
-    /// Drops the event if the thread has ended.
-    pub fn send(&self, event: Event) {
-        let _ = self.events.send(event);
-        self.wake();
-    }
-
-    pub fn wake(&self) {
-        lock(&self.bell).iter().for_each(Waker::wake_by_ref);
-    }
-}
-
 pub struct Worker<M> {
     pub shared: Arc<Shared<M>>,
     pub client: Arc<Client>,
+    applier: Arc<Mutex<Applier>>,
     node: Option<Arc<HubOwner>>,
     id: u16,
     is_nonblocking: bool,
     /// When the client was last seen running.
     client_checked: Instant,
-    events: Receiver<Event>,
+    messages: Receiver<Message>,
     peers: Peers,
     saver: Saver,
     /// Callers of [`super::Replica::save`].
@@ -120,9 +85,7 @@ impl<M: StateMachine> Worker<M> {
         machine: M,
         pulse: &Arc<SharedPulse>,
     ) -> Result<(Worker<M>, Subscription), Failure> {
-        let (sender, events) = mpsc::channel();
-        let (mailbox, is_nonblocking) =
-            (Mailbox { events: sender, bell: Arc::default() }, machine.is_nonblocking());
+        let ((mailbox, messages), is_nonblocking) = (Mailbox::new(), machine.is_nonblocking());
         callback::run("position", || machine.position())?; // first, so that the next line has one suspect
         let service = callback::run("load_records", || Service::new(Hosted(machine)))?;
         let mut service = service.map_err(Failure::unsupported)?;
@@ -135,10 +98,9 @@ impl<M: StateMachine> Worker<M> {
         let hub = node.filter(|_| is_nonblocking).map_or_else(Weak::new, |node| Arc::downgrade(node.hub()));
         let worker = Worker {
             shared: Arc::new(Shared {
-                applier: Mutex::new(Applier::new(core, id, is_nonblocking)),
+                replies: ReplyQueue::new(&service),
                 machine: MachineLock::new(service),
                 callers: Callers::new(hub),
-                replies: Mutex::default(),
                 clock: Clock::start(),
                 failure: OnceLock::new(),
                 is_closing: false.into(),
@@ -150,11 +112,12 @@ impl<M: StateMachine> Worker<M> {
                 secrets: Arc::clone(&peers.secrets),
             }),
             client: Arc::new(client),
+            applier: Arc::new(Mutex::new(Applier::new(core, id))),
             node: node.cloned(),
             id,
             is_nonblocking,
             client_checked: Instant::now(),
-            events,
+            messages,
             peers,
             saver,
             save_waiters: Vec::new(),
@@ -165,7 +128,8 @@ impl<M: StateMachine> Worker<M> {
         }
         worker.shared.events.publish(worker.shared.machine.lock().service.events());
         let learner = worker.open_learner(config, stored.resume_at())?;
-        worker.client.set_hook(Arc::clone(&worker.shared) as _);
+        let (shared, applier) = (Arc::clone(&worker.shared), Arc::clone(&worker.applier));
+        worker.client.set_hook(Arc::new(ReplicaHook { shared, applier, is_nonblocking }));
         Ok((worker, learner))
     }
 
@@ -173,22 +137,24 @@ impl<M: StateMachine> Worker<M> {
         let result = panic::catch_unwind(AssertUnwindSafe(|| self.take_turns(learner)));
         let panicked = |_| Err(Failure::new(FailureKind::Internal, "the replica's thread has panicked"));
         if let Err(failure) = result.unwrap_or_else(panicked) {
-            self.fail(&mut lock(&self.shared.applier).core, failure);
+            self.fail(&mut lock(&self.applier).core, failure);
         }
     }
 
     fn take_turns(&mut self, mut learner: Subscription) -> Result<(), Failure> {
-        let (shared, mut timeout) = (Arc::clone(&self.shared), Duration::ZERO);
-        let mut may_rest = false;
+        let (shared, applier) = (Arc::clone(&self.shared), Arc::clone(&self.applier));
+        let (mut timeout, mut may_rest) = (Duration::ZERO, false);
         loop {
             if may_rest {
                 shared.callers.rest(|| learner.rest(timeout.min(REST)));
             }
             let turned = learner.turn(Some(timeout));
-            let mut event = turned.is_err().then(|| self.events.recv_timeout(timeout).ok()).flatten();
-            let applier = &mut *lock(&shared.applier);
+            let mut message = turned.is_err().then(|| self.messages.recv_timeout(timeout).ok()).flatten();
+            let applier = &mut *lock(&applier);
             if turned.is_ok() && !learner.is_empty() && applier.core.takes_values(learner.role()) {
-                applier.apply_in_thread(&shared, self.node.as_deref().map(|node| &**node), learner.role());
+                let mut state = shared.machine.lock();
+                applier.apply_batch(&shared, &mut state, learner.role(), Some(self.client.hub()));
+                applier.wake(); // Under the lock, a callback that waits for the replica gets an error.
             }
             let core = &mut applier.core;
             if let Some(failure) = applier.failure.take() {
@@ -199,8 +165,8 @@ impl<M: StateMachine> Worker<M> {
             }
             core.observe(learner.role());
             shared.pulse.beat(core.level());
-            while let Some(event) = event.take().or_else(|| self.events.try_recv().ok()) {
-                self.handle(core, &mut learner, event)?;
+            while let Some(message) = message.take().or_else(|| self.messages.try_recv().ok()) {
+                self.handle(core, &mut learner, message)?;
             }
             timeout = TICK;
             while let Some(action) = core.poll(shared.clock.now(), learner.role()) {
@@ -231,13 +197,13 @@ impl<M: StateMachine> Worker<M> {
                         self.fail(core, advice::explain(stop, is_new, &self.saver, &self.peers.refusals))
                     }
                     Action::Exit => {
-                        applier.publish(&shared, learner.role());
+                        self.publish(applier, learner.role());
                         return Ok(());
                     }
                 }
             }
             timeout = timeout.min(self.serve_callers(applier, &mut learner));
-            may_rest = !learner.is_empty() && applier.unwatched < REST_BYTES && !applier.is_nonblocking;
+            may_rest = !learner.is_empty() && applier.unwatched < REST_BYTES && !self.is_nonblocking;
             (applier.wakes_at, applier.unwatched) = (shared.clock.now() + clock::nanos(timeout), 0);
         }
     }
@@ -249,7 +215,7 @@ impl<M: StateMachine> Worker<M> {
         };
         learner.role().demand_whole_order();
         learner.is_nonblocking = self.is_nonblocking;
-        *lock(&self.shared.mailbox.bell) = Some(learner.bell());
+        self.shared.mailbox.set_bell(learner.bell());
         Ok(learner)
     }
 
@@ -281,10 +247,10 @@ impl<M: StateMachine> Worker<M> {
     /// Submits queued calls, and completes reads and saves. Returns how long the thread may sleep.
     fn serve_callers(&mut self, applier: &mut Applier, learner: &mut Subscription) -> Duration {
         let is_current = applier.core.is_current(learner.role());
-        let tick = applier.publish(&self.shared, learner.role());
+        let tick = self.publish(applier, learner.role());
         let served = self.advance_calls(learner.role().session(self.id), is_current);
         if applier.core.may_answer() && self.shared.callers.lock().has_answers() {
-            applier.answer_with_looks(&self.shared);
+            self.answer_with_looks(applier);
         }
         if is_current && !applier.core.is_saving() {
             for waiter in self.save_waiters.drain(..) {
@@ -297,6 +263,33 @@ impl<M: StateMachine> Worker<M> {
             self.fail(&mut applier.core, failure);
         }
         tick.map_or(TICK, |due| Duration::from_nanos(due.saturating_sub(self.shared.clock.now())))
+    }
+
+    /// Publishes the status, and what callers need to submit. Advances the reads. Returns when the
+    /// next turn is due for a timer or a read.
+    fn publish(&self, applier: &mut Applier, learner: &mut Learner) -> Option<Nanos> {
+        let now = self.shared.clock.now();
+        let briefing = applier.brief(now, learner);
+        let (status, mut callers) = (briefing.status, self.shared.callers.lock());
+        let tick = callers.calls.brief(now, briefing, learner.session(self.id));
+        if applier.core.is_current(learner) {
+            callers.calls.complete_reads(now, learner);
+        }
+        let due = callers.calls.request_reads(learner).then_some(now).or(tick);
+        drop(callers);
+        self.shared.signals.published(&status, &mut applier.wakers);
+        applier.wake();
+        due
+    }
+
+    /// Gives callers all that is ready, and runs the closures of reads.
+    fn answer_with_looks(&self, applier: &mut Applier) {
+        let (shared, mut state) = (&self.shared, self.shared.machine.lock());
+        shared.callers.lock().answer(&mut applier.wakers);
+        applier.wake(); // A closure may take long.
+        state
+            .look(|| shared.cluster_time(), |machine| shared.callers.run_looks(machine, &mut applier.wakers));
+        applier.wake();
     }
 
     /// Fails if the client has ended.
@@ -319,27 +312,27 @@ impl<M: StateMachine> Worker<M> {
         &mut self,
         core: &mut Replica,
         learner: &mut Subscription,
-        event: Event,
+        message: Message,
     ) -> Result<(), Failure> {
-        match event {
-            Event::Close => self.fail(core, Failure::closed()),
-            Event::Save(waiter) => {
+        match message {
+            Message::Close => self.fail(core, Failure::closed()),
+            Message::Save(waiter) => {
                 core.request_save();
                 self.save_waiters.push(waiter);
             }
-            Event::Upgrade(version, done) => {
+            Message::Upgrade(version, done) => {
                 let _ = done.send(core.upgrade(self.shared.clock.now(), version)); // it may have timed out
             }
-            Event::ReloadKeys(done) => {
+            Message::ReloadKeys(done) => {
                 let _ = done.send(learner.reload_keys()); // its caller waits for nothing else
             }
-            Event::Written(result) => {
+            Message::Written(result) => {
                 core.snapshot_written(self.shared.clock.now(), result.as_ref().ok().copied());
                 self.note_save(core, result.err().map(|error| error.to_string()));
             }
-            Event::Copied(job) => self.saver.digest(job),
-            Event::Digested(digest) => core.digest_finished(self.shared.clock.now(), digest),
-            Event::Asked(peer) => {
+            Message::Copied(job) => self.saver.digest(job),
+            Message::Digested(digest) => core.digest_finished(self.shared.clock.now(), digest),
+            Message::Asked(peer) => {
                 if let Some(position) = core.offer()
                     && let Some(Some(snapshot)) =
                         self.inspect(core, "snapshot", |state| state.machine().snapshot())
@@ -348,8 +341,8 @@ impl<M: StateMachine> Worker<M> {
                     let _ = peer.send((SnapshotHead { position, bookkeeping }, snapshot)); // its thread waits for nothing else
                 }
             }
-            Event::Connected(connection) => self.peers.connection = Some(connection),
-            Event::Offered(download) => match core.offered(download.position, &download.bookkeeping) {
+            Message::Connected(connection) => self.peers.connection = Some(connection),
+            Message::Offered(download) => match core.offered(download.position, &download.bookkeeping) {
                 Ok(true) => self.peers.restore(*download, Arc::clone(&self.shared))?,
                 Ok(false) => self.peers.finish(&Ok(())),
                 Err(reason) if reason.is_outdated() => {
@@ -360,7 +353,7 @@ impl<M: StateMachine> Worker<M> {
                     self.peers.finish(&Err(io::Error::new(ErrorKind::InvalidInput, reason.to_string())))
                 }
             },
-            Event::Transferred(result) => {
+            Message::Transferred(result) => {
                 self.peers.finish(&result);
                 match result {
                     Ok(()) => {
@@ -378,9 +371,7 @@ impl<M: StateMachine> Worker<M> {
                     },
                 }
             }
-            Event::RestorePanicked => {
-                self.fail(core, callback::failed("restore"));
-            }
+            Message::RestoreFailed(failure) => self.fail(core, failure),
         }
         Ok(())
     }

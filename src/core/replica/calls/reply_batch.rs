@@ -38,6 +38,11 @@ pub struct ReplySlice<'a> {
 
 impl ReplyBatch {
     #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.last.is_none()
+    }
+
+    #[inline]
     pub fn push(&mut self, command: &ValueOrigin, verdict: Verdict, reply: &[u8]) {
         let ValueOrigin { session, sequence, position, .. } = *command;
         match self.runs.last_mut() {

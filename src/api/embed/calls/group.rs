@@ -3,7 +3,6 @@
 //! A group costs four allocations, however many calls it has. A waker may call the library, and so may
 //! its destructor. So nothing here runs or drops one under the lock.
 
-use super::callers::Callers;
 use crate::embed::CallError;
 use crate::embed::fork::Origin;
 use crate::embed::sync::{Mutex, lock};
@@ -13,16 +12,17 @@ use std::sync::Weak;
 use std::task::{Poll, Waker};
 use std::{fmt, mem};
 
-pub struct Group {
+/// `Q` is the queue from which a caller can withdraw these calls.
+pub struct Group<Q> {
     /// The id of the call with index 0.
     pub first: CallId,
     /// Weak, so that a forgotten future keeps no queue alive.
-    pub callers: Weak<Callers>,
+    pub callers: Weak<Q>,
     pub origin: Origin,
     replies: Mutex<Replies>,
 }
 
-/// What became of each command of [`Replica::call_many`](super::Replica::call_many), in their order.
+/// What became of each command of [`Replica::call_many`](crate::Replica::call_many), in their order.
 #[derive(Default)]
 pub struct Replies {
     slots: Vec<Slot>,
@@ -55,7 +55,7 @@ impl Replies {
         self.slots.is_empty()
     }
 
-    /// What [`Replica::try_call`](super::Replica::try_call) would have returned for the command with this index.
+    /// What [`Replica::try_call`](crate::Replica::try_call) would have returned for the command with this index.
     pub fn get(&self, index: usize) -> Option<Result<&[u8], CallError>> {
         self.slots.get(index).map(|slot| self.read(slot))
     }
@@ -103,8 +103,8 @@ impl fmt::Debug for Replies {
     }
 }
 
-impl Group {
-    pub fn new(callers: Weak<Callers>, calls: Range<CallId>) -> Group {
+impl<Q> Group<Q> {
+    pub fn new(callers: Weak<Q>, calls: Range<CallId>) -> Group<Q> {
         let slots = vec![Slot::Waiting; (calls.end - calls.start) as usize];
         let replies = Mutex::new(Replies { slots, ..Replies::default() });
         Group { first: calls.start, callers, origin: Origin::here(), replies }
@@ -112,7 +112,7 @@ impl Group {
 
     /// A group of calls that have failed before they were queued.
     #[cold]
-    pub fn failed(count: usize, error: &CallError) -> Group {
+    pub fn failed(count: usize, error: &CallError) -> Group<Q> {
         let group = Group::new(Weak::new(), 0..count as CallId);
         group.fail(0..count as CallId, |_| error.clone(), &mut Vec::new());
         group

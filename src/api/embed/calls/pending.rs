@@ -1,8 +1,8 @@
 //! Calls and reads in flight, as their callers see them.
 
-use super::group::{Group, Replies};
-use crate::embed::sync::Instant;
-use crate::embed::sync::thread::{self, Thread};
+use super::callers::Group;
+use super::group::Replies;
+use crate::embed::wait::sleep;
 use crate::embed::{CallError, Error, fork, hub};
 use paxos_core::replica::calls::CallId;
 use std::fmt;
@@ -10,7 +10,7 @@ use std::marker::PhantomData;
 use std::ops::Range;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker, ready};
+use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
 /// A call in flight, and a future for its reply. Dropping it withdraws the caller.
@@ -21,7 +21,7 @@ pub struct PendingCall<M, T> {
     machine: PhantomData<fn() -> M>,
 }
 
-/// The calls of [`Replica::call_many_async`](super::Replica::call_many_async), and a future for all their
+/// The calls of [`Replica::call_many_async`](crate::Replica::call_many_async), and a future for all their
 /// replies. Dropping it withdraws the commands that are still queued.
 #[must_use = "dropping it withdraws the commands that are still queued"]
 pub struct PendingCalls {
@@ -37,14 +37,14 @@ struct Claim {
 
 impl<M> PendingCall<M, Vec<u8>> {
     #[inline]
-    pub(super) fn new(group: Arc<Group>, id: CallId) -> PendingCall<M, Vec<u8>> {
+    pub(crate) fn new(group: Arc<Group>, id: CallId) -> PendingCall<M, Vec<u8>> {
         let claim = Claim { group: Some(group), calls: id..id + 1 };
         PendingCall { claim, convert: <[u8]>::to_vec, machine: PhantomData }
     }
 
     /// A call that has failed before it was queued.
     #[cold]
-    pub(super) fn refused(error: Error) -> PendingCall<M, Vec<u8>> {
+    pub(crate) fn refused(error: Error) -> PendingCall<M, Vec<u8>> {
         PendingCall::new(Arc::new(Group::failed(1, &CallError::NotSubmitted(error))), 0)
     }
 }
@@ -53,7 +53,7 @@ impl<M, T> PendingCall<M, T> {
     /// Blocks until the reply comes, or withdraws the caller after `timeout`.
     ///
     /// # Errors
-    /// As [`super::Replica::try_call`].
+    /// As [`crate::Replica::try_call`].
     ///
     /// # Panics
     /// If the future has completed already.
@@ -70,13 +70,13 @@ impl<M, T> PendingCall<M, T> {
 }
 
 impl PendingCalls {
-    pub(super) fn new(group: Arc<Group>, count: usize) -> PendingCalls {
+    pub(crate) fn new(group: Arc<Group>, count: usize) -> PendingCalls {
         let calls = group.first..group.first + count as CallId;
         PendingCalls { claim: Claim { group: Some(group), calls } }
     }
 
     /// Calls that have failed before they were queued.
-    pub(super) fn refused(error: Error, count: usize) -> PendingCalls {
+    pub(crate) fn refused(error: Error, count: usize) -> PendingCalls {
         PendingCalls::new(Arc::new(Group::failed(count, &CallError::NotSubmitted(error))), count)
     }
 
@@ -189,25 +189,5 @@ impl<M, T> fmt::Debug for PendingCall<M, T> {
 impl fmt::Debug for PendingCalls {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("PendingCalls").finish_non_exhaustive()
-    }
-}
-
-/// Parks this thread until `poll` is ready, or for `timeout`.
-pub fn sleep<T>(timeout: Duration, poll: impl Fn(&Waker) -> Poll<T>) -> Option<T> {
-    let (waker, begun) = (Waker::from(Arc::new(Unparker(thread::current()))), Instant::now());
-    loop {
-        match (poll(&waker), timeout.saturating_sub(begun.elapsed())) {
-            (Poll::Ready(value), _) => return Some(value),
-            (Poll::Pending, Duration::ZERO) => return None,
-            (Poll::Pending, left) => thread::park_timeout(left),
-        }
-    }
-}
-
-struct Unparker(Thread);
-
-impl Wake for Unparker {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
     }
 }

@@ -1,15 +1,33 @@
-//! Wakes the threads and tasks that wait for a condition. Raising a signal that nobody awaits costs one load.
+//! How threads and tasks wait for a condition.
 
-use super::lock;
-use super::replica::sleep;
+use super::sync::thread::{self, Thread};
+use super::sync::{AtomicBool, Instant, Mutex, lock};
 use std::collections::BTreeMap;
 use std::future;
-use std::sync::Mutex;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
-use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::task::{Poll, Waker};
+use std::task::{Poll, Wake, Waker};
 use std::time::Duration;
 
+/// Parks this thread until `poll` is ready, or for `timeout`.
+pub fn sleep<T>(timeout: Duration, poll: impl Fn(&Waker) -> Poll<T>) -> Option<T> {
+    thread_local!(static WAKER: Waker = Unparker::waker());
+    let begun = Instant::now();
+    let park = |waker: &Waker| loop {
+        if let Poll::Ready(value) = poll(waker) {
+            return Some(value);
+        }
+        match timeout.saturating_sub(begun.elapsed()) {
+            Duration::ZERO => return None,
+            left => thread::park_timeout(left),
+        }
+    };
+    // The destructor of another thread-local may call the library after this one is gone.
+    WAKER.try_with(park).unwrap_or_else(|_| park(&Unparker::waker()))
+}
+
+/// Wakes all who wait for a condition. Raising a signal that nobody awaits costs one load.
 #[derive(Default)]
 pub struct Signal {
     is_awaited: AtomicBool,
@@ -62,5 +80,19 @@ impl Listener<'_> {
 impl Drop for Listener<'_> {
     fn drop(&mut self) {
         let _waker = lock(&self.signal.wakers).remove(&self.id);
+    }
+}
+
+struct Unparker(Thread);
+
+impl Unparker {
+    fn waker() -> Waker {
+        Arc::new(Unparker(thread::current())).into()
+    }
+}
+
+impl Wake for Unparker {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
     }
 }

@@ -3,7 +3,7 @@
 //! A call is queued, submitted, answered and withdrawn under this lock. So it is in exactly one of those
 //! states for whoever holds it, and a timeout never races with a reply.
 
-use super::group::Group;
+use super::group;
 use crate::embed::hub::{self, Hub};
 use crate::embed::sync::{Mutex, MutexGuard, lock};
 use crate::embed::{CallError, Error};
@@ -25,6 +25,8 @@ const GROUP_BYTES: usize = 64 << 10;
 
 /// The closure of an asynchronous read. It gets the state machine, in the replica's thread.
 pub type Look = Box<dyn FnOnce(&dyn Any) + Send>;
+
+pub type Group = group::Group<Callers>;
 
 pub struct Callers {
     /// The node whose reactor applies the commands, if one does. A waiting caller may run it.

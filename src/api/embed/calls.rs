@@ -1,0 +1,9 @@
+//! Calls in flight, between their callers and a replica. Nothing here knows the state machine.
+
+mod callers;
+mod group;
+mod pending;
+
+pub use callers::{Admitted, CallerState, Callers, Look};
+pub use group::Replies;
+pub use pending::{PendingCall, PendingCalls};

@@ -1,0 +1,182 @@
+//! The program's state machine.
+
+pub mod hosted;
+
+use super::{Emission, Position, Recorded, Shape, Timers, Value};
+use paxos_core::replica::service::FIRST_VERSION;
+use std::io::{self, Read, Write};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+/// What a service does with the values of the cluster.
+///
+/// All replicas apply the same commands in the same order. So `apply` must depend on nothing but the
+/// state and the command: not on the host's clock, on random numbers, or on the order of a hash map.
+/// [`StateMachine::timers`] supplies a time that is the same everywhere.
+pub trait StateMachine: Send + 'static {
+    /// Applies the next command. `reply` is empty. What is put there is what [`crate::Replica::call`] returns
+    /// in the process that has submitted the command.
+    fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>);
+
+    /// Returns a view of the state as it is now, for a snapshot. Another thread writes it while `apply`
+    /// goes on, so this should take little time. `None`: no snapshot now.
+    ///
+    /// A new replica asks at its start, to learn whether the acceptors should keep the log for it.
+    fn snapshot(&self) -> Option<Snapshot> {
+        None
+    }
+
+    /// Puts the state of a snapshot in the place of this one.
+    ///
+    /// # Errors
+    /// When the bytes cannot be read, or are no state.
+    fn restore(&mut self, _from: &mut dyn Read) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// The position of the last command that this state holds. Only a state machine that keeps it
+    /// itself, as a database does in the transaction of the command, has an answer. It needs no
+    /// snapshots to go on after a restart. The position must be durable: acceptors trim up to it.
+    ///
+    /// For timers, request ids and versions, such a state machine also needs [`StateMachine::store_record`].
+    fn position(&self) -> Option<Position> {
+        None
+    }
+
+    /// Lets a database keep the library's timers, replies and version. It runs after every value, and after
+    /// `restore`. Append the record to the earlier ones, or drop those if it `replaces` them. Store the position,
+    /// and commit. No other method may commit, so that a crash keeps all of a value's effects or none.
+    fn store_record(&mut self, _position: Position, _record: &[u8], _replaces: bool) {}
+
+    /// Returns the stored records, joined in their order, or no bytes in a new database. It runs once, at the
+    /// start. `Some` turns [`StateMachine::store_record`] on.
+    fn load_records(&mut self) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Names the service, with up to 32 ASCII letters, digits, `-`, `_` or `.`. Services with different names
+    /// can share one order, and never a state. Each gets all commands. It needs protocol level 3.
+    fn service_name(&self) -> Option<&str> {
+        None
+    }
+
+    /// The versions of the service that this code can apply. Add one whenever `apply`, `on_timer` or the
+    /// format of snapshots changes, and keep the former behaviour until [`crate::Replica::upgrade`] has
+    /// switched the service. A new service begins with the lowest.
+    fn service_versions(&self) -> RangeInclusive<u32> {
+        FIRST_VERSION..=FIRST_VERSION
+    }
+
+    /// Tells the active version: at the start, around each `restore`, and after an upgrade. Keep it in a field
+    /// for the other methods, and change nothing else.
+    fn set_service_version(&mut self, _version: u32) {}
+
+    /// The service switches to this version, and may convert its state. This runs once, at the same place in the
+    /// order on every replica, before [`StateMachine::set_service_version`].
+    fn on_upgrade(&mut self, _version: u32) {}
+
+    /// An empty replica of an unnamed service prefers the state of a peer whose state machine has the same type.
+    #[doc(hidden)]
+    fn machine_type_name(&self) -> Option<&str> {
+        Some(std::any::type_name::<Self>())
+    }
+
+    /// Turns on cluster time and timers: return a field of the state machine, always the same. The
+    /// library saves and restores that field, so `snapshot` and `restore` leave it out.
+    fn timers(&mut self) -> Option<&mut Timers> {
+        None
+    }
+
+    /// A timer has fired. Like `apply`, this runs at the same place in the order on every replica.
+    fn on_timer(&mut self, _key: &[u8]) {}
+
+    /// A hash of the state, which must be equal wherever the states are. Replicas compare it about once
+    /// a second, and one that differs from a majority stops. It should take little time.
+    fn digest(&self) -> Option<u64> {
+        None
+    }
+
+    /// Copies the state, so that another thread computes the digest. `None`: ask [`StateMachine::digest`].
+    #[doc(hidden)]
+    fn digest_job(&self) -> Option<DigestJob> {
+        None
+    }
+
+    /// Once a shape is recorded, only digests of the same scheme are compared. The scheme may change only in
+    /// [`StateMachine::set_recorded_shape`].
+    #[doc(hidden)]
+    fn digest_scheme(&self) -> u64 {
+        0
+    }
+
+    /// `Some`: this is a typed service, whose commands and replies have the common JSON format.
+    #[doc(hidden)]
+    fn command_shape(&self) -> Option<Arc<Shape>> {
+        None
+    }
+
+    /// Applies a typed command that a door has judged, without the program's validators.
+    #[doc(hidden)]
+    fn apply_judged(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
+        self.apply(command, reply);
+    }
+
+    /// Tells a typed service the active version's shape, before each `restore` and whenever it changes.
+    #[doc(hidden)]
+    fn set_recorded_shape(&mut self, _recorded: Recorded<'_>) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// `Some`: this typed service emits events, and replicas keep this many bytes of them.
+    #[doc(hidden)]
+    fn event_bytes_kept(&self) -> Option<usize> {
+        None
+    }
+
+    /// Returns the events since the last call. The first call comes before any command.
+    #[doc(hidden)]
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        Vec::new()
+    }
+
+    /// Surrounds each run of commands, so that a binding takes its interpreter's lock only once.
+    #[doc(hidden)]
+    fn run_batch(batch: &mut dyn FnMut())
+    where
+        Self: Sized,
+    {
+        batch();
+    }
+
+    /// Surrounds all work of the replica's thread, so that a binding registers that thread only once.
+    #[doc(hidden)]
+    fn run_thread(work: impl FnOnce() + Send)
+    where
+        Self: Sized,
+    {
+        work();
+    }
+
+    /// Whether the wakers of calls run a program's callbacks. Then only the replica's thread hands out replies,
+    /// each before the next command, so that the callbacks neither overlap nor pass each other.
+    #[doc(hidden)]
+    fn has_callbacks() -> bool
+    where
+        Self: Sized,
+    {
+        false
+    }
+
+    /// Whether `apply`, `on_timer` and `digest` never wait, and may run in any thread. A [node](crate::Node)
+    /// then runs them in its reactor, which makes calls quicker. While they run, the node does not vote.
+    /// They must not use the node or its client, which return [`crate::Error::Reentrant`].
+    fn is_nonblocking(&self) -> bool {
+        false
+    }
+}
+
+/// Writes a state to a snapshot.
+pub type Snapshot = Box<dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send>;
+
+/// Computes the digest of a copy of a state. It fails if the state cannot be encoded.
+pub type DigestJob = Box<dyn FnOnce() -> io::Result<u64> + Send>;

@@ -1,0 +1,47 @@
+//! Where a replica posts the events of its service for subscribers.
+
+use crate::embed::sync::{Mutex, lock};
+use crate::embed::{Error, StateMachine};
+use paxos_core::replica::events::{EventBoard, EventId, EventTail};
+use std::mem;
+use std::sync::OnceLock;
+use std::task::Waker;
+
+/// No other lock is taken while the board's is held.
+#[derive(Default)]
+pub struct SharedBoard {
+    pub board: Mutex<EventBoard>,
+    pub end: OnceLock<Error>,
+}
+
+impl SharedBoard {
+    /// Call this before the state machine's lock is released, so that a read sees the id of its own state.
+    pub fn publish(&self, tail: &EventTail) {
+        lock(&self.board).publish(tail);
+    }
+
+    /// Those of the subscribers that have news.
+    pub fn take_wakers(&self) -> Vec<Waker> {
+        mem::take(&mut lock(&self.board).due)
+    }
+
+    pub fn wake(&self) {
+        self.take_wakers().into_iter().for_each(Waker::wake);
+    }
+
+    pub fn fail(&self, error: Error) {
+        self.end.get_or_init(|| error);
+        lock(&self.board).wake_all();
+        self.wake();
+    }
+
+    pub fn last(&self) -> EventId {
+        lock(&self.board).last()
+    }
+}
+
+/// For a typed service in Rust this is a constant, so one without events runs none of their code.
+#[inline]
+pub fn has_events<M: StateMachine>(machine: &M) -> bool {
+    machine.event_bytes_kept().is_some()
+}

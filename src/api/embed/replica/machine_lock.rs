@@ -1,0 +1,119 @@
+//! The lock around a replica's state machine.
+
+use crate::embed::sync::{FairGuard, FairMutex};
+use crate::embed::{Hosted, Position, StateMachine};
+use paxos_core::protocol::Nanos;
+use paxos_core::replica::Service;
+use paxos_core::replica::service::Machine;
+use paxos_core::replica::snapshot::SnapshotHead;
+use std::ops::{Deref, DerefMut};
+use std::panic::AssertUnwindSafe;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
+
+/// A mutex that knows its holder, so that a nested use of the replica fails instead of deadlocking.
+/// It is eventually fair, so readers cannot starve the commands.
+pub struct MachineLock<M> {
+    /// A reader's panic changes nothing, and writers maintain `is_whole`.
+    state: AssertUnwindSafe<FairMutex<MachineState<M>>>,
+    /// See [`this_thread`]; 0 for nobody. A thread only asks whether it wrote this itself, so any order will do.
+    holder: AtomicUsize,
+}
+
+pub struct MachineState<M> {
+    pub service: Service<Hosted<M>>,
+    /// False after a failed `restore` or `apply`. Nobody may see half a state.
+    pub is_whole: bool,
+}
+
+pub struct MachineGuard<'a, M> {
+    state: FairGuard<'a, MachineState<M>>,
+    holder: &'a AtomicUsize,
+}
+
+impl<M> MachineState<M> {
+    pub fn machine(&self) -> &M {
+        &self.service.machine.0
+    }
+}
+
+impl<M: StateMachine> MachineState<M> {
+    /// The rest of a snapshot that is taken now, after the command at this position.
+    pub fn head(&mut self, position: Position) -> SnapshotHead {
+        SnapshotHead { position, bookkeeping: self.service.bookkeeping() }
+    }
+
+    /// Runs a read, in which timers count from the `present` cluster time.
+    pub fn look<T>(&mut self, present: impl FnOnce() -> Option<Nanos>, look: impl FnOnce(&M) -> T) -> T {
+        /// Also after a panic, because the next digest must not depend on the read.
+        struct Reset<'a, M: StateMachine>(&'a mut MachineState<M>);
+        impl<M: StateMachine> Drop for Reset<'_, M> {
+            fn drop(&mut self) {
+                self.0.service.set_present(None);
+            }
+        }
+        if self.service.machine.timers().is_some() {
+            self.service.set_present(present());
+        }
+        look(Reset(self).0.machine())
+    }
+}
+
+impl<M> MachineLock<M> {
+    pub fn new(service: Service<Hosted<M>>) -> MachineLock<M> {
+        MachineLock {
+            state: AssertUnwindSafe(FairMutex::new(MachineState { service, is_whole: true })),
+            holder: AtomicUsize::new(0),
+        }
+    }
+
+    pub fn lock(&self) -> MachineGuard<'_, M> {
+        self.guard(self.state.lock())
+    }
+
+    pub fn lock_within(&self, timeout: Duration) -> Option<MachineGuard<'_, M>> {
+        self.state.try_lock_for(timeout).map(|state| self.guard(state))
+    }
+
+    /// Like [`MachineLock::lock`], if nobody holds it and the state is whole.
+    pub fn try_lock(&self) -> Option<MachineGuard<'_, M>> {
+        let state = self.state.try_lock()?;
+        state.is_whole.then(|| self.guard(state))
+    }
+
+    fn guard<'a>(&'a self, state: FairGuard<'a, MachineState<M>>) -> MachineGuard<'a, M> {
+        self.holder.store(this_thread(), Relaxed);
+        MachineGuard { state, holder: &self.holder }
+    }
+
+    pub fn is_held_here(&self) -> bool {
+        self.holder.load(Relaxed) == this_thread()
+    }
+}
+
+/// A number that no other running thread has.
+#[inline]
+fn this_thread() -> usize {
+    thread_local!(static MARK: u8 = const { 0 });
+    MARK.with(|mark| std::ptr::from_ref(mark).addr())
+}
+
+impl<M> Drop for MachineGuard<'_, M> {
+    fn drop(&mut self) {
+        self.holder.store(0, Relaxed);
+    }
+}
+
+impl<M> Deref for MachineGuard<'_, M> {
+    type Target = MachineState<M>;
+
+    fn deref(&self) -> &MachineState<M> {
+        &self.state
+    }
+}
+
+impl<M> DerefMut for MachineGuard<'_, M> {
+    fn deref_mut(&mut self) -> &mut MachineState<M> {
+        &mut self.state
+    }
+}

@@ -1,0 +1,30 @@
+//! The changes of a replica that a program can wait for.
+
+use crate::embed::wait::Signal;
+use paxos_core::replica::Status;
+use std::task::Waker;
+
+/// One for each kind of wait, so that commands do not wake a task that only awaits a failure.
+#[derive(Default)]
+pub struct ReplicaSignals {
+    pub ready: Signal,
+    pub progress: Signal,
+    pub end: Signal,
+}
+
+impl ReplicaSignals {
+    /// Callers can now see this status.
+    #[inline]
+    pub fn published(&self, status: &Status, wakers: &mut Vec<Waker>) {
+        self.progress.raise(wakers);
+        if status.is_ready {
+            self.ready.raise(wakers);
+        }
+    }
+
+    pub fn ended(&self) {
+        let mut wakers = Vec::new();
+        [&self.ready, &self.progress, &self.end].into_iter().for_each(|signal| signal.raise(&mut wakers));
+        wakers.into_iter().for_each(Waker::wake);
+    }
+}
