@@ -78,6 +78,7 @@ if [[ $wants_all ]]; then
     section default-profile "$suite/peers/calls.sh" --default-profile "${simulated[@]}" --rounds 5
     section python "$target/measure/bin/python" "$suite/python/compare.py" 7
     section large-state "$target/measure/bin/python" "$suite/python/large_state.py" 1000000 1
+    section sqlite-batches "$target/measure/bin/python" "$suite/python/batches.py" "$target"
     section archive env RESULTS="$results/archive" "$suite/cost/run_archive_link.sh" "$here" 40
     section congestion "$suite/hosts/run.sh" congestion
     section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 3 --seconds 2

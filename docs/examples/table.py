@@ -1,7 +1,7 @@
 """An SQLite database that is the same everywhere: python3 table.py ID paxos.conf STATEMENT...
 
-The position of the last statement is stored in the statement's own transaction. So after a crash the
-database resumes exactly where it stopped. The library's records are stored there too, so a retry with a
+Each batch of statements is one transaction, which also stores the position of the last one. So after a crash
+the database resumes exactly where it stopped. The library's records are stored there too, so a retry with a
 request id is safe. Snapshots let a new replica join after the log is trimmed. A statement that would give
 another result on each replica is refused. It needs Python 3.11.
 """
@@ -33,12 +33,13 @@ DATE_FUNCTIONS = ("date", "time", "datetime", "julianday", "unixepoch", "strftim
 
 def authorize(action: int, first: str | None, second: str | None, database: str | None, _: str | None) -> int:
     """Keeps a statement from touching the transaction, the position, and what only this replica has."""
-    actions = (sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_ATTACH, sqlite3.SQLITE_PRAGMA)
+    is_transaction = action in (sqlite3.SQLITE_TRANSACTION, sqlite3.SQLITE_SAVEPOINT)
+    is_control = is_transaction or action in (sqlite3.SQLITE_ATTACH, sqlite3.SQLITE_PRAGMA)
     is_temporary = action == sqlite3.SQLITE_INSERT and database == "temp"
     is_local = is_temporary or not {first, second}.isdisjoint(("dbstat", "sqlite_stmt"))
     is_column = action in (sqlite3.SQLITE_READ, sqlite3.SQLITE_UPDATE)
     is_position = first == "position" or (second == "position" and not is_column)
-    return sqlite3.SQLITE_DENY if action in actions or is_local or is_position else sqlite3.SQLITE_OK
+    return sqlite3.SQLITE_DENY if is_control or is_local or is_position else sqlite3.SQLITE_OK
 
 
 class Database(paxos.StateMachine):
@@ -47,6 +48,9 @@ class Database(paxos.StateMachine):
         self.sqlite.execute("CREATE TABLE IF NOT EXISTS position (at TEXT, record BLOB)")
         self.calendar = sqlite3.connect(":memory:", check_same_thread=False)
         self.refusal = ""
+        # These belong to the open batch.
+        self.statements: list[bytes] = []
+        self.records: list[tuple[paxos.Position, bytes, bool]] = []
         # The authorizer does not see the functions in a column's default, so they are replaced instead.
         for (name,) in self.sqlite.execute(UNSTEADY).fetchall():
             self.sqlite.create_function(name, -1, functools.partial(self.refuse, name))
@@ -94,24 +98,41 @@ class Database(paxos.StateMachine):
         return b"".join(row[0] for row in self.sqlite.execute("SELECT record FROM position ORDER BY rowid"))
 
     def store_record(self, position: paxos.Position, record: bytes, replaces: bool) -> None:
+        self.records.append((position, record, replaces))
+
+    def on_batch_end(self) -> None:
         with self.sqlite:  # commits, or rolls back after an exception
-            if not self.sqlite.in_transaction:
-                self.sqlite.execute("BEGIN IMMEDIATE")
-            if replaces:
-                self.sqlite.execute("DELETE FROM position")
-            self.sqlite.execute("INSERT INTO position VALUES (?, ?)", (str(position), record))
+            self.begin()
+            for position, record, replaces in self.records:
+                if replaces:
+                    self.sqlite.execute("DELETE FROM position")
+                self.sqlite.execute("INSERT INTO position VALUES (?, ?)", (str(position), record))
+        self.statements, self.records = [], []
 
     def apply(self, command: paxos.Value) -> bytes:
-        self.sqlite.execute("BEGIN IMMEDIATE")
+        self.begin()
+        self.sqlite.execute("SAVEPOINT statement")
         try:
             result: object = self.run(command.bytes)
+            self.statements.append(command.bytes)
         except (sqlite3.Error, ValueError) as error:
-            self.sqlite.rollback()
             # Errors without a code come from Python's own checks of the text.
             if getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF not in WRONG_STATEMENT:
+                self.sqlite.rollback()
                 raise
+            if self.sqlite.in_transaction:
+                self.sqlite.execute("ROLLBACK TO statement")
             result, self.refusal = self.refusal or str(error), ""
+        if self.sqlite.in_transaction:
+            self.sqlite.execute("RELEASE statement")
         return json.dumps(result, default=bytes.hex).encode()
+
+    def begin(self) -> None:
+        if not self.sqlite.in_transaction:
+            self.sqlite.execute("BEGIN IMMEDIATE")
+            # A failed `INSERT OR ROLLBACK` has taken the earlier statements of its batch back, too.
+            for statement in self.statements:
+                self.run(statement)
 
     def run(self, statement: bytes) -> list[object]:
         self.sqlite.set_authorizer(authorize)
@@ -121,7 +142,8 @@ class Database(paxos.StateMachine):
             self.sqlite.set_authorizer(None)
 
 
-id, conf, *statements = sys.argv[1:]
-with paxos.Replica(conf, int(id), f"table-{id}", Database(f"table-{id}.db")) as database:
-    for statement in statements:
-        print(database.call(statement.encode(), request_id=paxos.request_id()).decode(), flush=True)
+if __name__ == "__main__":
+    id, conf, *statements = sys.argv[1:]
+    with paxos.Replica(conf, int(id), f"table-{id}", Database(f"table-{id}.db")) as database:
+        for statement in statements:
+            print(database.call(statement.encode(), request_id=paxos.request_id()).decode(), flush=True)

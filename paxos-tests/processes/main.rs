@@ -6,6 +6,7 @@
 //! --include-ignored`.
 
 mod attack;
+mod batches;
 mod bench;
 mod call_groups;
 mod clients;

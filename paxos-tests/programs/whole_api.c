@@ -8,6 +8,7 @@
 #include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -292,6 +293,28 @@ static void closing_completes_pending_calls(void) {
     assert(p.kind == PAXOS_KIND_CLOSED && p.outcome == PAXOS_OUTCOME_NOT_SUBMITTED);
 }
 
+static atomic_int committed, commit_result;
+static int commit(void *context) {
+    if (commit_result == 0) committed = (int)((state *)context)->count;
+    return commit_result;
+}
+
+static void replies_wait_for_the_end_of_their_batch(void) {
+    state s = {0};
+    paxos_service service = {.size = sizeof service, .machine = {.context = &s, .apply = apply}, .on_batch_end = commit};
+    paxos_node *node = paxos_node_open_text(CONF, 1, "batches");
+    paxos_replica *replica = paxos_node_replica(node, &service);
+    for (int i = 1; i <= 20; i++) assert(call(replica, NULL, "x") == (uint64_t)i && committed == i);
+    commit_result = 5;
+    paxos_bytes reply;
+    assert(paxos_call(replica, "x", 1, LONG, &reply) == PAXOS_ENDED && strstr(paxos_error(), "`on_batch_end`: it has returned 5"));
+    paxos_replica_close(replica);
+    s = (state){0}, service.size = offsetof(paxos_service, on_batch_end); /* as a program of release 0.6 has it */
+    replica = paxos_node_replica(node, &service);
+    assert(replica && call(replica, NULL, "x") == 22);
+    paxos_replica_close(replica), paxos_node_close(node);
+}
+
 static void a_new_node_joins(void) {
     paxos_member_list list;
     paxos_node *first = paxos_node_open_text("acceptors unicast 1=127.0.0.1:7300\nproposers unicast 1=127.0.0.1:7301\n"
@@ -321,6 +344,7 @@ int main(void) {
     paxos_node_close(node);
     a_slow_command_moves_no_callback_to_another_thread();
     closing_completes_pending_calls();
+    replies_wait_for_the_end_of_their_batch();
     a_new_node_joins();
     paxos_set_logger(0, NULL, NULL);
     assert(messages > 0);

@@ -1,12 +1,16 @@
 """docs/examples/table.py."""
 
+import contextlib
+import json
 import runpy
+import signal
 import sqlite3
 import subprocess
 import sys
 from pathlib import Path
 
 import paxos
+import pytest
 from machines import LONG, until
 
 TABLE = Path(__file__).resolve().parents[2] / "docs/examples/table.py"
@@ -21,7 +25,7 @@ def table(id, *statements, pragma=None):
             connection.execute({pragma or ""!r})
             return connection
         sqlite3.connect = connect
-        runpy.run_path({str(TABLE)!r})
+        runpy.run_path({str(TABLE)!r}, run_name="__main__")
     """
     command = [sys.executable, "-c", code, str(id), "paxos.conf", *statements]
     return subprocess.run(command, capture_output=True, text=True, timeout=LONG, check=False)
@@ -59,7 +63,7 @@ def test_a_statement_that_is_not_deterministic_is_refused(config):
 
 def test_a_new_replica_gets_a_snapshot_and_a_changed_row_is_noticed(config, monkeypatch):
     monkeypatch.setattr(sys, "argv", ["table.py", "2", "paxos.conf", "CREATE TABLE t AS SELECT 1 AS x"])
-    database = runpy.run_path(str(TABLE))["Database"]
+    database = runpy.run_path(str(TABLE), run_name="__main__")["Database"]
     first, second = database("table-2.db"), database("table-3.db")
     second.restore(first.snapshot())
     assert (second.position(), second.digest()) == (first.position(), first.digest())
@@ -67,3 +71,60 @@ def test_a_new_replica_gets_a_snapshot_and_a_changed_row_is_noticed(config, monk
     with paxos.Replica(config, 2, "table-2", first), paxos.Replica(config, 3, "table-3", second) as wrong:
         assert wrong.call(b"SELECT x FROM t", LONG) == b"[[2]]"
         until(lambda: wrong.status().agreement is paxos.Agreement.DISPUTED)
+
+
+def committed(path):
+    """The rows of `t` that another connection sees."""
+    with contextlib.closing(sqlite3.connect(path, timeout=LONG)) as sqlite:
+        return [x for (x,) in sqlite.execute("SELECT x FROM t ORDER BY rowid")]
+
+
+def test_a_wrong_statement_leaves_the_rest_of_its_batch(config):
+    wrong = [b"INSERT OR %s INTO t VALUES (9), (0)" % how for how in (b"ROLLBACK", b"FAIL", b"ABORT")]
+    wrong += [b"RELEASE statement", wrong[0]]
+    statements = [one for x, bad in enumerate(wrong) for one in (b"INSERT INTO t VALUES (%d)" % x, bad)]
+    with paxos.Replica(config, 2, "table-2", runpy.run_path(str(TABLE))["Database"]("t.db")) as replica:
+        replica.call(b"CREATE TABLE t (x UNIQUE)", LONG)
+        replies = replica.call_many(statements, LONG)
+        assert [reply == b"[]" for reply in replies] == [True, False] * len(wrong)
+        assert committed("t.db") == list(range(len(wrong)))
+
+
+@pytest.mark.parametrize("statement", ["BEGIN", "INSERT INTO t", "INSERT INTO position", "COMMIT", "done"])
+def test_a_kill_applies_no_statement_twice_and_loses_none(config, statement):
+    """Each run dies just before such a statement, or right after a commit."""
+    code = f"""if True:
+        import os, runpy, sys, paxos
+        left = int(sys.argv[1])
+        def trace(sql):
+            global left
+            left -= sql.startswith({statement!r})
+            if left == 0:
+                os.kill(os.getpid(), 9)
+        class Mortal(runpy.run_path({str(TABLE)!r})["Database"]):
+            def on_batch_end(self):
+                super().on_batch_end()
+                trace("done")
+        database = Mortal("table-2.db")
+        database.sqlite.set_trace_callback(trace)
+        with paxos.Replica("paxos.conf", 2, "table-2", database) as replica:
+            for first in range(100 * int(sys.argv[1]), 10**6, 5):
+                replica.call_many([b"INSERT INTO t VALUES (%d)" % (first + x) for x in range(5)], {LONG})
+                print(*range(first, first + 5), flush=True)
+    """
+    assert table(2, "CREATE TABLE t (x)").returncode == 0
+    answered = set()
+    for count in "3", "8", "14":
+        run = subprocess.run(
+            [sys.executable, "-c", code, count], capture_output=True, timeout=LONG, check=False
+        )
+        assert run.returncode == -signal.SIGKILL, run.stderr
+        answered |= {int(x) for x in run.stdout.split()}
+        assert answered <= set(committed("table-2.db"))
+    rows = json.loads(table(2, "SELECT x FROM t").stdout)
+    with paxos.Learner(config, 9) as learner:
+        log = []
+        while b"SELECT" not in (value := learner.receive(LONG).bytes):
+            log += [value] if value.startswith(b"INSERT") else []
+    assert answered
+    assert [b"INSERT INTO t VALUES (%d)" % x for (x,) in rows] == log

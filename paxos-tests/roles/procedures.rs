@@ -18,6 +18,18 @@ fn sweep_to(event: &str, seeds: u64, script: impl Fn(u64) -> String) {
 }
 
 #[test]
+fn a_database_that_stops_within_a_batch_applies_all_of_it_again() {
+    sweep_to("batch rolled back", 12, |_| {
+        let calls = "replicas get 10 calls; expect replicas answer within 20s";
+        format!(
+            "nodes 1 2 3; suspicion after 400ms; 3 durable acceptors; 3 replicas with timers; {calls}; \
+             crash replica 3; state machines have version 2; restart replica 1; restart replica 2; {calls}; \
+             replica 1 upgrades; pass 3s; state machines have version 1; revive replica 3; pass 1s; {calls}"
+        )
+    });
+}
+
+#[test]
 fn a_backup_under_load_restores_with_its_state() {
     sweep(6, |_| {
         format!(

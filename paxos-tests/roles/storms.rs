@@ -38,7 +38,7 @@ fn nodes_keep_the_order_through_crashes_with_pending_writes() {
 fn a_service_keeps_its_state_through_its_life_cycle() {
     let coverage =
         explore(100, Scope { has_nodes: None, has_replicas: Some(true), ..Scope::default() }, "--service");
-    reaches(&coverage, &["trimmed", "fetched", "save failed", "retried", "tick"]);
+    reaches(&coverage, &["trimmed", "fetched", "save failed", "retried", "tick", "batch committed"]);
     reaches(&coverage, &["migrated", "recovered", "restored"]);
     reaches(&coverage, &["segment reused", "reused segment torn", "reused segment damaged"]);
 }

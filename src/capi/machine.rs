@@ -78,7 +78,8 @@ pub struct paxos_service {
     pub on_upgrade: Option<unsafe extern "C" fn(context: *mut c_void, version: u32) -> c_int>,
     /// Lets a database with `position` have timers, request ids and versions. Runs after every value and every
     /// restore, in their thread. Append the record to the earlier ones, or drop those if `replaces` is 1. Store the
-    /// position, and commit. No other function may commit. Returns 0, or anything else to end the replica.
+    /// position, and commit, unless `on_batch_end` does. No other function may commit. Returns 0, or anything else
+    /// to end the replica.
     pub store_record: Option<
         unsafe extern "C" fn(
             context: *mut c_void,
@@ -91,6 +92,12 @@ pub struct paxos_service {
     /// Appends the stored records in their order. Returns 0, or anything else after a failure. Runs in the thread
     /// that opens the replica.
     pub load_records: Option<unsafe extern "C" fn(context: *mut c_void, records: *mut paxos_buffer) -> c_int>,
+    /// Lets a database commit once for many commands. Keep one transaction open in the other functions, store the
+    /// position in it, and commit only here. Replies, snapshots and digests wait for it. Runs after the commands that
+    /// have arrived together and after every restore, in their thread, and once while the replica opens. So there may
+    /// be nothing to commit. Each replica has its own batches, so the state must not depend on where they end.
+    /// Returns 0, or anything else to end the replica. It does not run after a failure: roll back then.
+    pub on_batch_end: Option<unsafe extern "C" fn(context: *mut c_void) -> c_int>,
 }
 
 pub struct Machine {
@@ -124,7 +131,8 @@ impl Machine {
         // SAFETY: as the caller promises. Every version of the struct begins with its size.
         let size = unsafe { *arg(service.cast::<usize>(), "service")? };
         let size_in_0_3 = mem::offset_of!(paxos_service, service_name);
-        if size != size_of::<paxos_service>() && size != size_in_0_3 {
+        let size_in_0_6 = mem::offset_of!(paxos_service, on_batch_end);
+        if ![size_in_0_3, size_in_0_6, size_of::<paxos_service>()].contains(&size) {
             return Err(Fault::invalid("`size` is not the `sizeof(paxos_service)` of this library"));
         }
         // SAFETY: zero is a null pointer, or a missing function.
@@ -253,6 +261,15 @@ impl StateMachine for Machine {
             end_replica();
         }
         Some(buffer.bytes)
+    }
+
+    fn on_batch_end(&mut self) -> io::Result<()> {
+        let on_batch_end = self.service.on_batch_end.ok_or(io::ErrorKind::Unsupported)?;
+        // SAFETY: as above.
+        match self.look(|context| unsafe { on_batch_end(context) }) {
+            0 => Ok(()),
+            result => Err(io::Error::other(format!("it has returned {result}"))),
+        }
     }
 
     fn service_name(&self) -> Option<&str> {

@@ -312,7 +312,8 @@ typedef struct paxos_service {
   int (*on_upgrade)(void *context, uint32_t version);
   // Lets a database with `position` have timers, request ids and versions. Runs after every value and every
   // restore, in their thread. Append the record to the earlier ones, or drop those if `replaces` is 1. Store the
-  // position, and commit. No other function may commit. Returns 0, or anything else to end the replica.
+  // position, and commit, unless `on_batch_end` does. No other function may commit. Returns 0, or anything else
+  // to end the replica.
   int (*store_record)(void *context,
                       const struct paxos_position *position,
                       const uint8_t *record,
@@ -321,6 +322,12 @@ typedef struct paxos_service {
   // Appends the stored records in their order. Returns 0, or anything else after a failure. Runs in the thread
   // that opens the replica.
   int (*load_records)(void *context, struct paxos_buffer *records);
+  // Lets a database commit once for many commands. Keep one transaction open in the other functions, store the
+  // position in it, and commit only here. Replies, snapshots and digests wait for it. Runs after the commands that
+  // have arrived together and after every restore, in their thread, and once while the replica opens. So there may
+  // be nothing to commit. Each replica has its own batches, so the state must not depend on where they end.
+  // Returns 0, or anything else to end the replica. It does not run after a failure: roll back then.
+  int (*on_batch_end)(void *context);
 } paxos_service;
 
 // How a replica fares. Flags are 0 or 1.

@@ -2,8 +2,8 @@
 //!
 //! A host owns the state machine, a learner and a client. After each turn of the learner it
 //!
-//! 1. applies the delivered values to its [`Service`] if [`Replica::takes_values`], and tells
-//!    [`Replica::applied`], [`Replica::set_needs`] and then [`Replica::observe`];
+//! 1. applies the delivered values to its [`Service`] if [`Replica::takes_values`], ends the batch, and
+//!    tells [`Replica::applied`], [`Replica::set_needs`] and then [`Replica::observe`];
 //! 2. performs each [`Action`] that [`Replica::poll`] returns;
 //! 3. passes [`Replica::brief`] to [`calls::Calls`], lets that advance, and hands out its answers
 //!    while [`Replica::may_answer`].

@@ -1,5 +1,6 @@
 //! The program's state machine.
 
+pub mod callback;
 pub mod hosted;
 
 use super::{Emission, Position, Recorded, Shape, Timers, Value};
@@ -46,12 +47,27 @@ pub trait StateMachine: Send + 'static {
     /// Lets a database keep the library's timers, replies and version. It runs after every value, and after
     /// `restore`. Append the record to the earlier ones, or drop those if it `replaces` them. Store the position,
     /// and commit. No other method may commit, so that a crash keeps all of a value's effects or none.
+    /// With [`StateMachine::on_batch_end`], commit there instead.
     fn store_record(&mut self, _position: Position, _record: &[u8], _replaces: bool) {}
 
     /// Returns the stored records, joined in their order, or no bytes in a new database. It runs once, at the
     /// start. `Some` turns [`StateMachine::store_record`] on.
     fn load_records(&mut self) -> Option<Vec<u8>> {
         None
+    }
+
+    /// Lets a database commit once for many commands. Keep one transaction open in the other methods, store the
+    /// position in it, and commit only here. Replies, snapshots and digests wait for this method.
+    ///
+    /// It runs after the commands that have arrived together, after `restore`, and once at the start. So there may
+    /// be nothing to commit. Each replica has its own batches, so the state must not depend on where they end.
+    /// It does not run after a failure, and the open transaction must then be rolled back.
+    ///
+    /// # Errors
+    /// An error ends the replica, and the next start applies the batch again. The default returns
+    /// [`io::ErrorKind::Unsupported`] at the start, which turns this method off.
+    fn on_batch_end(&mut self) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
     }
 
     /// Names the service, with up to 32 ASCII letters, digits, `-`, `_` or `.`. Services with different names
@@ -158,7 +174,7 @@ pub trait StateMachine: Send + 'static {
     }
 
     /// Whether the wakers of calls run a program's callbacks. Then only the replica's thread hands out replies,
-    /// each before the next command, so that the callbacks neither overlap nor pass each other.
+    /// so that the callbacks neither overlap nor pass each other.
     #[doc(hidden)]
     fn has_callbacks() -> bool
     where
@@ -167,9 +183,9 @@ pub trait StateMachine: Send + 'static {
         false
     }
 
-    /// Whether `apply`, `on_timer` and `digest` never wait, and may run in any thread. A [node](crate::Node)
-    /// then runs them in its reactor, which makes calls quicker. While they run, the node does not vote.
-    /// They must not use the node or its client, which return [`crate::Error::Reentrant`].
+    /// Whether `apply`, `on_timer`, `on_batch_end` and `digest` never wait, and may run in any thread. A
+    /// [node](crate::Node) then runs them in its reactor, which makes calls quicker. While they run, the node does
+    /// not vote. They must not use the node or its client, which return [`crate::Error::Reentrant`].
     fn is_nonblocking(&self) -> bool {
         false
     }

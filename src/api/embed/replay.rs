@@ -2,6 +2,7 @@
 
 pub(super) mod files;
 
+use super::machine::callback;
 use super::{Codec, Failure, FailureKind, Hosted, Position, StateMachine, Value};
 use files::ArchiveFiles;
 use paxos_core::procedures::archive::{
@@ -67,6 +68,8 @@ pub struct Replayed<M> {
 struct Player<M, C> {
     service: Service<Hosted<M>>,
     condition: C,
+    /// The condition looks at the state after each value, so each is a batch.
+    is_search: bool,
     /// Whether the condition held before the next value. `None`: it has not been asked yet.
     held: Option<bool>,
     was_ever_false: bool,
@@ -142,9 +145,11 @@ impl Replay {
         let plan = archive.plan(self.start.map_or(departure, Departure::At), self.end).map_err(unreadable)?;
         let mut service = Service::new(Hosted(machine)).map_err(Failure::unsupported)?;
         let wanted = self.load_state(&mut archive, &plan, &mut service)?..plan.stop;
+        callback::end_batch(&mut service)?;
         let mut player = Player {
             service,
             condition,
+            is_search: matches!(departure, Departure::Oldest),
             held: None,
             was_ever_false: false,
             reply: Vec::new(),
@@ -161,6 +166,9 @@ impl Replay {
                 let mut outcomes = values.map(|value| player.step(&value, &plan));
                 outcome = outcomes.find(|outcome| *outcome != Ok(false)).unwrap_or(Ok(false));
             });
+            if outcome.is_ok() {
+                callback::end_batch(&mut player.service)?;
+            }
         }
         Ok((player, outcome?))
     }
@@ -216,6 +224,9 @@ impl<M: StateMachine, C: FnMut(&M) -> bool> Player<M, C> {
         applied
             .map_err(|_| Failure::of_callback(self.service.callback(), position))?
             .map_err(Failure::unsupported)?;
+        if self.is_search {
+            callback::end_batch(&mut self.service)?;
+        }
         let is_found = held.is_some_and(|held| self.ask() && !held);
         if is_found || plan.last.is_some_and(|last| last.position == position) {
             let command = Value { position, client, session, sequence, bytes: value.bytes }.command();

@@ -6,7 +6,6 @@
 mod advice;
 mod applier;
 mod board;
-mod callback;
 mod events;
 mod handle;
 mod machine_lock;

@@ -221,6 +221,7 @@ impl<M: StateMachine> Specimen for Service<Hosted<M>> {
         let verdict =
             Service::apply(self, origin, value, &mut reply).unwrap_or_else(|error| panic!("{error}"));
         let _ = verdict; // the simulator has judged it
+        self.end_batch().unwrap_or_else(|error| panic!("`on_batch_end` fails: {error}"));
         reply
     }
 
@@ -233,7 +234,8 @@ impl<M: StateMachine> Specimen for Service<Hosted<M>> {
     }
 
     fn restore(&mut self, image: &Image) -> std::io::Result<()> {
-        Service::restore(self, &image.bookkeeping, &mut &image.state[..])
+        Service::restore(self, &image.bookkeeping, &mut &image.state[..])?;
+        self.end_batch()
     }
 
     fn digest(&self) -> Option<u64> {

@@ -74,7 +74,8 @@ impl<S: Service> Fixture<Typed<S>> {
 }
 
 impl<M: StateMachine> Fixture<M> {
-    /// Like [`Fixture::new`], for any state machine. The fixture never calls `store_record`.
+    /// Like [`Fixture::new`], for any state machine. The fixture never calls `store_record`, and
+    /// each command is a batch.
     ///
     /// # Errors
     /// [`Error::Unsupported`] when a replica would refuse the state machine.

@@ -3,6 +3,7 @@
 //! Everything here is a function of the order alone. The library, the simulator and the test kit pass
 //! each value through [`Service::apply`].
 
+mod batches;
 mod bookkeeping;
 mod contract;
 mod identity;
@@ -28,6 +29,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use batches::Batches;
 use bookkeeping::Changes;
 use core::ops::RangeInclusive;
 
@@ -49,6 +51,9 @@ pub trait Machine {
         None
     }
     fn store_record(&mut self, _position: Position, _record: &[u8], _replaces: bool) {}
+    fn on_batch_end(&mut self) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
 
     fn service_name(&self) -> Option<&str> {
         None
@@ -106,6 +111,7 @@ pub struct Service<M> {
     lacks_records: Option<bool>,
     /// `Some`: it stores records, and those of changes may take this many more bytes.
     record_room: Option<usize>,
+    batches: Batches,
     /// The replica that sent the last tick or stamp. Only a hint, which snapshots omit.
     ticker: Option<u16>,
     callback: Callback,
@@ -193,6 +199,7 @@ impl<M: Machine> Service<M> {
             timeline: None,
             lacks_records: None,
             record_room: None,
+            batches: Batches::AT_START,
             ticker: None,
             callback: Callback::Apply,
             contract: None,
@@ -216,7 +223,7 @@ impl<M: Machine> Service<M> {
         Ok(service)
     }
 
-    /// Applies the next value of the order. `reply` must be empty.
+    /// Applies the next value of the order. `reply` must be empty. [`Service::end_batch`] follows the last one.
     ///
     /// # Errors
     /// When the replica must end. The state is of no more use then.
@@ -227,6 +234,7 @@ impl<M: Machine> Service<M> {
         value: &[u8],
         reply: &mut Vec<u8>,
     ) -> Result<Verdict, Unsupported> {
+        self.batches.open();
         if self.awaits_begin && !self.is_first_value(origin, value)? {
             return Ok(Ok(()));
         }

@@ -25,6 +25,7 @@ pub struct Machine {
     has_position: bool,
     has_digest: bool,
     has_records: bool,
+    has_batches: bool,
     name: Option<String>,
     type_name: String,
     /// `None`: it declares none, and is told none.
@@ -44,6 +45,7 @@ impl Machine {
             has_position: has("has_position")?,
             has_digest: has("has_digest")?,
             has_records: has("has_records")?,
+            has_batches: has("has_batches")?,
             name: adapter.getattr("service_name")?.extract()?,
             type_name: adapter.getattr("type_name")?.extract()?,
             versions: adapter.getattr("service_versions")?.extract()?,
@@ -206,6 +208,14 @@ impl StateMachine for Machine {
                 (value::position(adapter.py(), position)?, PyBytes::new(adapter.py(), record));
             adapter.call_method1("run", ("store_record", position, record, replaces)).map(drop)
         });
+    }
+
+    fn on_batch_end(&mut self) -> io::Result<()> {
+        if !self.has_batches {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
+        self.call_or_end(Access::Read, |adapter| adapter.call_method1("run", ("on_batch_end",)).map(drop));
+        Ok(())
     }
 
     fn service_name(&self) -> Option<&str> {

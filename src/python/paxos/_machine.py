@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, BinaryIO, NoReturn, TypeVar, cast
 
 from . import _models, _native, _reads
-from ._commands import is_deferred, refuse_deferred
+from ._commands import Method, is_deferred, refuse_deferred
 from ._logging import logger
 from ._timers import Timers
 from ._values import Position, Value, to_bytes
@@ -74,12 +74,21 @@ class StateMachine:
     def store_record(self, position: Position, record: bytes, replaces: bool) -> None:
         """Lets a database with position() have timers, request ids and versions. It runs after every value,
         and after restore(). Append the record to the earlier ones, or drop those if it replaces them. Store
-        the position, and commit. No other method may commit."""
+        the position, and commit, unless on_batch_end() does. No other method may commit."""
         raise NotImplementedError
 
     def load_records(self) -> Buffer:
         """Returns the stored records, joined in their order. Override it together with store_record()."""
         raise NotImplementedError
+
+    def on_batch_end(self) -> None:
+        """Lets a database with position() commit once for many commands. Keep one transaction open in the
+        other methods, store the position in it, and commit only here. Replies, snapshots and digests wait.
+
+        It runs after the commands that have arrived together, after restore(), and once at the start. So
+        there may be nothing to commit. Each replica has its own batches, so the state must not depend on
+        where they end. It does not run after an exception: roll the open transaction back then.
+        """
 
     def on_upgrade(self, version: int) -> None:
         """The service switches to this version, and may convert its state. This runs once, at the same place
@@ -107,6 +116,12 @@ class Adapter:
         self.has_digested = self.digest_fails = False
         self.has_timers = isinstance(getattr(machine, "timers", None), Timers)
         self.has_records = _overrides(machine, "store_record") and _overrides(machine, "load_records")
+        # An older program may have a command or a helper with this name.
+        self.has_batches = (
+            self.has_position
+            and _overrides(machine, "on_batch_end")
+            and not isinstance(inspect.getattr_static(machine, "on_batch_end", None), Method)
+        )
         name = getattr(machine, "service_name", None)
         self.service_name = name if isinstance(name, str) else None
         self.service_versions = _checked_versions(getattr(machine, "service_versions", None))
@@ -126,6 +141,7 @@ class Adapter:
             "on_restore": self.is_typed,
             "store_record": self.has_records,
             "load_records": self.has_records,
+            "on_batch_end": self.has_batches,
         }
         for name in (*_CALLBACKS, *(name for name, is_used in optional.items() if is_used)):
             if is_deferred(getattr(machine, name, None)):

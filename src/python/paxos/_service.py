@@ -236,7 +236,7 @@ class Service(StateMachine):
 
 
 # A program from before these methods may have a command or an attribute with such a name.
-_RESERVED = {*dir(Service), *Service.__annotations__} - {"emit", "on_restore"}
+_RESERVED = {*dir(Service), *Service.__annotations__} - {"emit", "on_batch_end", "on_restore"}
 
 
 def _guard(service: Service, name: str) -> None:

@@ -8,7 +8,7 @@ use paxos_core::replica::store::{SnapshotStore, StoredState};
 
 pub struct ReplicaDisk {
     pub directory: SimulatedDirectory,
-    /// `Some`: the state machine commits each command here.
+    /// `Some`: the state machine commits each batch here.
     database: Option<Image>,
     /// That database also stores the library's records.
     pub has_records: bool,
@@ -25,6 +25,10 @@ impl ReplicaDisk {
             has_records: is_database && has_records,
             promised: 0,
         }
+    }
+
+    pub fn is_database(&self) -> bool {
+        self.database.is_some()
     }
 
     /// The last command in the database.

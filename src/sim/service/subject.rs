@@ -79,6 +79,10 @@ pub struct Translator {
     version: u32,
     /// `Some`: it is a database that stores records. The last one has this position.
     records: Option<(Vec<u8>, Option<Position>)>,
+    /// It is a database whose host ends the batches. Otherwise each value is one.
+    pub has_long_batches: bool,
+    /// It has changed since `on_batch_end`.
+    is_dirty: bool,
 }
 
 /// What a value has done. It must be the same wherever the value is applied.
@@ -133,8 +137,11 @@ impl Live {
             service: release.service,
             version: 0,
             records,
+            has_long_batches: false,
+            is_dirty: false,
         };
         let mut live = Live(Service::new(translator).map_err(|error| error.to_string())?);
+        live.end_batch();
         if image.state.count > 0 && !is_committed {
             live.try_restore(image).map_err(|error| error.to_string())?;
         }
@@ -176,6 +183,9 @@ impl Live {
             origin.position
         );
         let verdict = verdict?;
+        if !self.0.machine.has_long_batches {
+            self.end_batch();
+        }
         assert!(
             !is_own || reply != UNDECODABLE,
             "a release skips the command at {}, which another one applies",
@@ -184,6 +194,15 @@ impl Live {
         let events = self.0.events().after(last_event).expect("the tail holds all events of the last value");
         let events = events.map(|event| event.content.clone()).collect();
         Ok(Effect { verdict, reply, events, fingerprint: self.fingerprint() })
+    }
+
+    pub fn end_batch(&mut self) {
+        self.0.end_batch().unwrap_or_else(|error| panic!("`on_batch_end` fails: {error}"));
+    }
+
+    /// Nobody may rely on a state that a crash would take back.
+    pub fn check_committed(&self, user: &str) {
+        assert!(!self.0.machine.is_dirty, "{user} relies on a batch that has not ended");
     }
 
     pub fn fingerprint(&mut self) -> Fingerprint {
@@ -201,6 +220,7 @@ impl Live {
 
     /// `state` is what the model knows of it.
     pub fn image(&mut self, state: State) -> Image {
+        self.check_committed("a stored state");
         Image {
             state,
             bookkeeping: self.0.bookkeeping(),
@@ -224,7 +244,7 @@ impl Live {
     fn try_restore(&mut self, image: &Image) -> io::Result<()> {
         self.0.restore(&image.bookkeeping, &mut &image.machine[..])?;
         self.0.restored(image.state.last.unwrap_or_default());
-        Ok(())
+        self.0.end_batch()
     }
 }
 
@@ -257,6 +277,7 @@ impl Machine for Translator {
         if self.release.is_typed && !(self.decoders.include(self.release) && self.has_begun()) {
             return reply.extend_from_slice(UNDECODABLE);
         }
+        self.is_dirty = true;
         self.subject.apply(origin, self.input.as_ref().expect("a tick is no command"), reply);
     }
 
@@ -272,10 +293,12 @@ impl Machine for Translator {
     }
 
     fn on_timer(&mut self, key: &[u8]) {
+        self.is_dirty = true;
         self.subject.on_timer(key);
     }
 
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
+        self.is_dirty = true;
         self.subject.restore(from)
     }
 
@@ -291,7 +314,15 @@ impl Machine for Translator {
         let (records, last) = self.records.as_mut().expect("it has loaded some");
         records.truncate(if replaces { 0 } else { records.len() });
         records.extend_from_slice(record);
-        *last = Some(position);
+        (*last, self.is_dirty) = (Some(position), true);
+    }
+
+    fn on_batch_end(&mut self) -> io::Result<()> {
+        self.is_dirty = false;
+        match self.subject.on_batch_end() {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => Ok(()),
+            ended => ended,
+        }
     }
 
     fn service_name(&self) -> Option<&str> {

@@ -112,6 +112,7 @@ impl World {
         let (state, mut live) = (image.state, self.start_machine(id, &image, RESTARTED));
         let disk = self.service.disk(id);
         disk.promised = state.count;
+        live.0.machine.has_long_batches = disk.is_database() && id % 2 == 1;
         disk.commit(|| live.committed(state));
         let event =
             if store.damage().count() == 0 { "replica started" } else { "replica started despite damage" };
@@ -308,16 +309,27 @@ impl World {
                 is_upgrade || replica.live.version() == version,
                 "a version without an upgrade of its service"
             );
-            self.service.disk(replica.id).commit(|| replica.live.committed(replica.state));
+            if !replica.live.0.awaits_commit() {
+                self.commit(replica);
+            }
             replica.core.applied(origin.position, value.len());
             if origin.client == replica.id {
                 replies.push(&origin, effect.verdict, &effect.reply);
-                if self.chance.once_in(4) {
+                if self.chance.once_in(4) && !replica.live.0.awaits_commit() {
                     replica.calls.applied(&mut replies); // as before a command that may take long
                 }
             }
             if replica.core.wants_digest() {
                 self.take_digest(replica, local);
+            }
+        }
+        if replica.live.0.machine.has_long_batches && replica.state.count > before {
+            if replica.core.is_following() {
+                self.commit(replica);
+                self.count("batch committed");
+            } else {
+                replies = ReplyBatch::default();
+                self.count("batch rolled back");
             }
         }
         replica.calls.applied(&mut replies);
@@ -332,10 +344,19 @@ impl World {
         Ok(())
     }
 
+    /// Ends the batch. A database loses all later changes when its replica ends.
+    fn commit(&mut self, replica: &mut ReplicaHost) {
+        replica.live.end_batch();
+        self.service.disk(replica.id).commit(|| replica.live.committed(replica.state));
+    }
+
     /// A typed service computes its digests in another thread.
     fn take_digest(&mut self, replica: &mut ReplicaHost, local: Nanos) {
         if !replica.core.begin_digest(local, replica.live.0.needs()) {
             return;
+        }
+        if replica.live.0.awaits_commit() {
+            self.commit(replica);
         }
         let digest = replica.live.0.machine.subject.digest();
         if self.service.evolution.is_typed {
@@ -438,6 +459,7 @@ impl World {
             if caller.is_read() && id < learner_of(&mut process.node).confirmed_reads() {
                 self.count("read confirmed by a quorum");
             }
+            replica.live.check_committed("an answer");
             let promised = self.service.disk(replica.id).promised;
             let is_saved = replica.fetched.take().is_none_or(|fetched| promised >= fetched);
             assert!(
@@ -474,6 +496,7 @@ impl World {
             Action::Quarantine { .. } => panic!("replica {} is said to have diverged", replica.id),
             Action::Capture { with_snapshot } => {
                 self.service.model.check(&replica.state);
+                replica.live.check_committed("a save");
                 let committed = self.service.disk(replica.id).committed();
                 let capture = Capture { has_snapshot: with_snapshot, committed };
                 if let Some((position, displaced)) =

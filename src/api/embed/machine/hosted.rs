@@ -48,6 +48,10 @@ impl<M: StateMachine> Machine for Hosted<M> {
         self.0.store_record(position, record, replaces);
     }
 
+    fn on_batch_end(&mut self) -> io::Result<()> {
+        self.0.on_batch_end()
+    }
+
     fn service_name(&self) -> Option<&str> {
         self.0.service_name()
     }

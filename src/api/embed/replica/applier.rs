@@ -3,17 +3,19 @@
 //! That is the replica's thread. For a [non-blocking](StateMachine::is_nonblocking) state machine it may also
 //! be one that takes a node's [turn](super::turn).
 
+use super::advice;
 use super::board::has_events;
 use super::machine_lock::MachineState;
 use super::mailbox::Message;
 use super::replies::{ReplyDelay, ReplyGuard, hand_out};
 use super::shared::Shared;
-use super::{advice, callback};
 use crate::embed::hub::Hub;
+use crate::embed::machine::callback;
 use crate::embed::{Failure, StateMachine};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::value_list::{ValueCursor, ValueOrigin};
+use paxos_core::replica::calls::ReplyBatch;
 use paxos_core::replica::service::Verdict;
 use paxos_core::replica::{Briefing, Replica, Status};
 use std::mem;
@@ -126,6 +128,7 @@ impl Applier {
             }
         });
         end.break_value().transpose()?;
+        callback::end_batch(&mut batch.state.service)?;
         batch.took = batch.shared.clock.now() - begun;
         self.core.set_needs(batch.state.service.needs());
         Ok(())
@@ -173,12 +176,15 @@ impl Applier {
         }
     }
 
-    /// If a command has failed, the replies to the earlier ones still hold.
+    /// If a command has failed, the replies to the earlier ones still hold, unless they lack their commit.
     fn answer_batch<M: StateMachine>(&mut self, mut batch: Batch<'_, M>) {
         if has_events(batch.state.machine()) {
             self.wakers.append(&mut batch.shared.events.take_wakers());
         }
-        let replies = batch.lock_replies();
+        let mut replies = batch.lock_replies();
+        if batch.state.service.awaits_commit() {
+            *replies = ReplyBatch::default();
+        }
         let mut callers = batch.shared.callers.lock();
         callers.calls.measure(batch.commands, batch.took);
         hand_out(replies, &mut callers, self.core.may_answer(), &mut self.wakers);
@@ -203,6 +209,7 @@ pub fn take_digest<M: StateMachine>(
     if !core.begin_digest(now, state.service.needs()) {
         return Ok(());
     }
+    callback::end_batch(&mut state.service)?;
     callback::run("digest", || match state.machine().digest_job() {
         Some(job) => {
             core.digest_deferred(now);

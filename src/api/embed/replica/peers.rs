@@ -1,9 +1,9 @@
 //! Serves a replica's state to its peers, and fetches theirs. Each transfer has a thread.
 
-use super::callback;
 use super::mailbox::{Mailbox, Message};
 use super::shared::Shared;
 use crate::embed::learner::Subscription;
+use crate::embed::machine::callback;
 use crate::embed::transfer::{self, Download, Secrets, Server, SharedSecrets, Uploads};
 use crate::embed::{Config, Failure, FailureKind, StateMachine, lock, spawn};
 use paxos_engine::status::pulse::SharedPulse;
@@ -181,6 +181,7 @@ fn restore<M: StateMachine>(mut download: Download, shared: &Shared<M>) -> Resul
         Ok(())
     })?;
     if loaded.is_ok() {
+        callback::end_batch(&mut state.service)?;
         shared.events.publish(state.service.events());
         state.is_whole = true;
     }

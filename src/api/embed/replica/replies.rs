@@ -18,7 +18,7 @@ pub struct ReplyQueue {
 /// How long a reply may stay in the queue.
 #[derive(Clone, Copy, PartialEq)]
 pub enum ReplyDelay {
-    /// Until its batch ends, because no command blocks.
+    /// Until its batch ends, because no command blocks, or because the state machine commits then.
     Batch,
     /// The same, but a later command may block, and the hub's thread then hands the reply out. So it stays
     /// only while that thread stands by.
@@ -31,7 +31,7 @@ pub type ReplyGuard<'a> = MutexGuard<'a, ReplyBatch>;
 
 impl ReplyQueue {
     pub fn new<M: StateMachine>(service: &Service<Hosted<M>>) -> ReplyQueue {
-        let delay = if service.machine.0.is_nonblocking() {
+        let delay = if service.machine.0.is_nonblocking() || service.commits_batches() {
             ReplyDelay::Batch
         } else if M::has_callbacks() {
             ReplyDelay::Zero

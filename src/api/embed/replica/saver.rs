@@ -1,9 +1,8 @@
 //! Loads a replica's snapshot, and writes new ones in a thread that also computes digests.
 
-use super::callback;
-use super::machine_lock::MachineState;
 use super::mailbox::{Mailbox, Message};
 use crate::embed::directory::SnapshotDirectory;
+use crate::embed::machine::callback;
 use crate::embed::{DigestJob, Failure, FailureKind, Hosted, Position, Snapshot, StateMachine, lock, spawn};
 use paxos_core::replica::Service;
 use paxos_core::replica::snapshot::SnapshotHead;
@@ -75,19 +74,16 @@ impl Saver {
     }
 
     /// Replaces a state that is ahead of the log by the snapshot before it, and returns its last command.
-    pub fn load_older(&self, state: &mut MachineState<impl StateMachine>) -> Option<Position> {
+    pub fn load_older(&self, service: &mut Service<Hosted<impl StateMachine>>) -> Option<Position> {
         let path = self.path.display();
         log::warn!(
             target: "paxos",
             "{path}: the snapshot holds commands that a recovery or restore may have lost. The replica \
              looks for an earlier state, and will keep that file as `{AHEAD}POSITION`"
         );
-        state.is_whole = false;
-        let loaded =
-            lock(&self.store).load_older(|bookkeeping, from| state.service.restore(bookkeeping, from));
+        let loaded = lock(&self.store).load_older(|bookkeeping, from| service.restore(bookkeeping, from));
         let last = loaded.inspect_err(|error| log::warn!(target: "paxos", "{path}: {error}")).ok()??;
-        state.service.restored(last);
-        state.is_whole = true;
+        service.restored(last);
         Some(last)
     }
 

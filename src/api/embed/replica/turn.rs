@@ -86,7 +86,11 @@ impl<M: StateMachine> ReplicaHook<M> {
         if let Some(client) = reactor.client() {
             callers.calls.advance(&session, client);
         }
-        applier.core.may_answer() && !(callers.has_answers() || is_tick_sooner || has_chore)
+        if !applier.core.may_answer() {
+            return false;
+        }
+        callers.answer(wakers); // for reads that have waited for a mark
+        !(callers.has_answers() || is_tick_sooner || has_chore)
     }
 
     /// Answers the reads that are confirmed, and has the learner ask for the others. `slot` is there if a

@@ -1,5 +1,6 @@
 //! The replica's thread. It runs the learner, applies commands, and performs the core's actions.
 
+use super::advice;
 use super::applier::{Applier, take_digest};
 use super::machine_lock::{MachineLock, MachineState};
 use super::mailbox::{Mailbox, Message};
@@ -9,10 +10,10 @@ use super::saver::Saver;
 use super::shared::{Shared, end_pulse};
 use super::signals::ReplicaSignals;
 use super::turn::ReplicaHook;
-use super::{advice, callback};
 use crate::embed::calls::Callers;
 use crate::embed::hub::{Hub, HubOwner};
 use crate::embed::learner::Subscription;
+use crate::embed::machine::callback;
 use crate::embed::sync::mpsc::{Receiver, Sender};
 use crate::embed::sync::{Instant, Mutex, lock, thread};
 use crate::embed::{Client, Config, Error, Failure, FailureKind, Hosted, Position, StateMachine};
@@ -90,6 +91,7 @@ impl<M: StateMachine> Worker<M> {
         let service = callback::run("load_records", || Service::new(Hosted(machine)))?;
         let mut service = service.map_err(Failure::unsupported)?;
         let (saver, stored) = Saver::open(directory, &mut service, mailbox.clone())?;
+        callback::end_batch(&mut service)?;
         let core = Replica::new(stored, service.needs(), config.0.keep);
         Client::refuse_reserved(id)?;
         let client = node.map_or_else(|| Client::alone(config, id), |hub| Client::join(hub, config))?;
@@ -179,7 +181,9 @@ impl<M: StateMachine> Worker<M> {
                         learner = self.reopen_learner(&config, from)?;
                     }
                     Action::Capture { with_snapshot } => self.capture(core, with_snapshot),
-                    Action::LoadOlder => self.load_older(core),
+                    Action::LoadOlder => {
+                        self.load_older(core).unwrap_or_else(|failure| self.abandon(core, failure))
+                    }
                     Action::AwaitBegin => self.await_begin(core),
                     Action::Digest => {
                         let taken = take_digest(core, &shared, &mut shared.machine.lock());
@@ -376,15 +380,19 @@ impl<M: StateMachine> Worker<M> {
         Ok(())
     }
 
-    fn load_older(&mut self, core: &mut Replica) {
-        let load = |state: &mut MachineState<M>| {
-            self.saver.load_older(state).inspect(|_| self.shared.events.publish(state.service.events()))
-        };
-        if let Some(Some(position)) = self.inspect(core, "restore", load) {
-            self.shared.events.wake();
+    fn load_older(&self, core: &mut Replica) -> Result<(), Failure> {
+        let mut state = self.shared.machine.lock();
+        state.is_whole = false;
+        if let Some(position) = callback::run("restore", || self.saver.load_older(&mut state.service))? {
+            callback::end_batch(&mut state.service)?;
+            self.shared.events.publish(state.service.events());
+            state.is_whole = true;
             core.loaded_older(position);
-            core.set_needs(self.shared.machine.lock().service.needs());
+            core.set_needs(state.service.needs());
+            drop(state);
+            self.shared.events.wake();
         }
+        Ok(())
     }
 
     fn await_begin(&self, core: &mut Replica) {

@@ -65,12 +65,13 @@ impl<M: Machine> Service<M> {
         self.identity.check_stored(bookkeeping.label).map_err(unsupported)?;
         self.machine.set_service_version(bookkeeping.label.version.max(self.identity.lowest));
         self.adopt(bookkeeping.shape.take()).map_err(unsupported)?;
+        self.batches.open();
         self.machine.restore(state)?;
         self.install(bookkeeping).map_err(unsupported)?;
         self.ask_position().map_err(unsupported)
     }
 
-    /// The restored snapshot was intact, and ends with the command at this position.
+    /// The restored snapshot was intact, and ends with the command at this position. [`Service::end_batch`] follows.
     pub fn restored(&mut self, position: Position) {
         if self.record_room.is_some() {
             self.store_record(position, Changes { needs_whole: true, ..Changes::default() });
@@ -92,7 +93,7 @@ impl<M: Machine> Service<M> {
         self.install(bookkeeping)
     }
 
-    /// Has a database commit the value at this position.
+    /// Has a database store the record of the value at this position.
     pub(super) fn store_record(&mut self, position: Position, changes: Changes) {
         let (mut body, room) = (Vec::new(), self.record_room.unwrap_or(0));
         let kind =

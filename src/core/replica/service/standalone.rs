@@ -90,7 +90,9 @@ impl<M: Machine> Standalone<M> {
         let origin = ValueOrigin { position, client: 1, session: 1, sequence: self.values };
         let last = self.service.events.last();
         self.service.show_time(true);
+        self.service.batches.open();
         let result = work(&mut self.service, &origin);
+        self.service.end_batch().unwrap_or_else(|error| panic!("`on_batch_end` fails: {error}"));
         self.service.collect_events(&origin);
         self.events.extend(self.service.events.after(last).into_iter().flatten().cloned());
         result
