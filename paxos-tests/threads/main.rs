@@ -1,149 +1,82 @@
-//! Runs the synchronization code of the call path under random thread schedules, with shuttle.
+//! Runs the path of a call under random thread schedules, with shuttle.
 //!
-//! The library's own files queue, submit, answer and withdraw calls, and hand the reactor from thread to
-//! thread. A lost wake-up shows as a deadlock, and shuttle prints the schedule that replays it.
+//! The library's own hub, worker and applier queue, submit, apply, answer and withdraw calls, and hand the
+//! reactor from thread to thread. A lost wake-up shows as a deadlock, and shuttle prints the schedule that replays it.
 
-#[allow(dead_code)] // The library uses more of its files than the scenarios do.
-mod embed;
+extern crate self as paxos_engine;
+
+/// Shuttle runs all its threads in one of the system. This gives each its own copy of the library's thread-locals.
+macro_rules! thread_local {
+    ($(#[$doc:meta])* static $name:ident: $kind:ty = $value:expr $(;)?) => {
+        shuttle::thread_local!(static $name: $kind = $value);
+    };
+}
+
+#[allow(dead_code)] // The library's files need more than the scenarios use.
+mod engine;
+#[allow(dead_code, unused_imports)]
+mod library;
+mod scenarios;
+mod service;
+mod stand_ins;
 mod sync;
 
-use embed::hub::Hub;
-use embed::pending::PendingCall;
-use embed::{CallError, Error, start, start_many};
-use shuttle::thread;
-use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker};
+use embed::CallError;
+use engine::{clock, poller, reactor, status};
+use library::embed;
+use scenarios::{Outcome, STRAY_WAKERS, Scenario};
+use service::{Kind, Service};
+use shuttle::scheduler::RandomScheduler;
 use std::time::Duration;
 
-type Outcome = Result<Vec<u8>, CallError>;
-type Scenario = fn(&Arc<Hub>) -> Vec<Outcome>;
+const ALL: &[Kind] = &[Kind::Plain, Kind::Nonblocking, Kind::Callbacks, Kind::Database];
 
-/// More calls than a thread needs to get the lease.
-const LOOP: usize = 12;
-
-const SCENARIOS: [(&str, Scenario); 5] = [
-    ("a loop gets company", a_loop_gets_company),
-    ("a pipeline and a batch overlap", a_pipeline_and_a_batch_overlap),
-    ("a loop ends with a call that nobody waits for", a_loop_ends_without_waiting),
-    ("callers leave, and the replica ends", callers_leave_and_the_replica_ends),
-    ("a waker calls again", a_waker_calls_again),
+const SCENARIOS: [(&str, Scenario, &[Kind]); 7] = [
+    ("a loop gets company", scenarios::a_loop_gets_company, ALL),
+    ("a pipeline and a batch overlap", scenarios::a_pipeline_and_a_batch_overlap, ALL),
+    ("a loop ends with a call that nobody waits for", scenarios::a_loop_ends_without_waiting, ALL),
+    ("callers leave, and the replica ends", scenarios::callers_leave_and_the_replica_ends, ALL),
+    ("a waker calls again", scenarios::a_waker_calls_again, ALL),
+    ("reads meet calls", scenarios::reads_meet_calls, ALL),
+    (
+        "a reply passes a slow command",
+        scenarios::a_reply_passes_a_slow_command,
+        &[Kind::Plain, Kind::Callbacks],
+    ),
 ];
 
 fn main() {
-    let schedules =
-        std::env::args().nth(1).and_then(|count| count.parse().ok()).expect("run.sh passes a number");
-    for (name, scenario) in SCENARIOS {
-        // The alarm of a group commit causes turns, which could hide a lost wake-up.
-        for has_group_commit in [false, true] {
-            shuttle::check_random_with_seed(move || check(scenario, has_group_commit), 1, schedules);
+    let mut arguments = std::env::args().skip(1);
+    let schedules = arguments.next().and_then(|count| count.parse().ok()).expect("run.sh passes a number");
+    let filter = arguments.next().unwrap_or_default();
+    let mut config = shuttle::Config::new();
+    (config.stack_size, config.silence_warnings) = (4 << 20, true);
+    for (name, scenario, kinds) in SCENARIOS {
+        for &kind in kinds.iter().filter(|kind| format!("{name}, {kind:?}").contains(&filter)) {
+            println!("{name}, {kind:?}: {schedules} schedules each without and with group commit");
+            // The alarm of a group commit causes turns, which could hide a lost wake-up.
+            for has_group_commit in [false, true] {
+                shuttle::Runner::new(RandomScheduler::new_from_seed(1, schedules), config.clone())
+                    .run(move || check(scenario, &Service::start(kind, has_group_commit)));
+            }
         }
-        println!("{name}: {schedules} schedules each without and with group commit");
     }
+    // Without `has_callbacks`, each of these would be a callback of C that races with the replica's thread.
+    println!("{} wakers of a plain state machine have run beside its slow command", STRAY_WAKERS.get());
+    assert!(STRAY_WAKERS.get() > 0 || !filter.is_empty(), "no schedule reaches the race between callbacks");
 }
 
 /// Each submitted command belongs to exactly one caller, who has its reply or its ticket.
-fn check(scenario: Scenario, has_group_commit: bool) {
-    sync::reset();
-    let (hub, threads) = Hub::start(has_group_commit);
-    let (outcomes, submitted) = (scenario(&hub), hub.stop());
-    threads.into_iter().for_each(|thread| thread.join().expect("a panic ends the run"));
+fn check(scenario: Scenario, service: &std::sync::Arc<Service>) {
+    let mut outcomes = scenarios::calls(service, 1, Duration::MAX); // A new replica holds its first reply back.
+    outcomes.extend(scenario(service));
+    let submitted = service.stop();
     let number = |outcome: &Outcome| match outcome {
-        Ok(reply) => Some(u64::from_be_bytes(reply[..].try_into().expect("a reply is a number"))),
-        Err(CallError::OutcomeUnknown { ticket, .. }) => Some(*ticket as u64),
-        Err(CallError::NotSubmitted(_)) => None,
+        Ok(reply) => Some(scenarios::number(reply)),
+        Err(CallError::OutcomeUnknown { ticket, .. }) => Some(ticket.number()),
+        Err(_) => None,
     };
     let mut numbers: Vec<_> = outcomes.iter().filter_map(number).collect();
     numbers.sort_unstable();
     assert!(numbers.into_iter().eq(1..=submitted), "{submitted} commands were submitted: {outcomes:?}");
-}
-
-fn calls(hub: &Hub, count: usize, timeout: Duration) -> Vec<Outcome> {
-    (0..count).map(|_| start(hub).wait(timeout)).collect()
-}
-
-fn batch(hub: &Hub, timeout: Duration) -> Vec<Outcome> {
-    start_many(hub).wait(timeout).iter().map(|reply| reply.map(Vec::from)).collect()
-}
-
-/// Runs each in a thread of its own.
-fn together(hub: &Arc<Hub>, callers: &[Scenario]) -> Vec<Outcome> {
-    let spawn = |&caller: &Scenario| {
-        let hub = Arc::clone(hub);
-        thread::spawn(move || caller(&hub))
-    };
-    let threads: Vec<_> = callers.iter().map(spawn).collect();
-    threads.into_iter().flat_map(|thread| thread.join().expect("a panic ends the run")).collect()
-}
-
-fn a_loop_gets_company(hub: &Arc<Hub>) -> Vec<Outcome> {
-    let mut outcomes = calls(hub, LOOP, Duration::MAX);
-    let other = Arc::clone(hub);
-    let other = thread::spawn(move || calls(&other, 2, Duration::MAX));
-    outcomes.extend(calls(hub, 3, Duration::MAX));
-    outcomes.extend(other.join().expect("a panic ends the run"));
-    outcomes
-}
-
-fn a_pipeline_and_a_batch_overlap(hub: &Arc<Hub>) -> Vec<Outcome> {
-    let pipeline: Scenario = |hub| {
-        let mut oldest = start(hub);
-        let mut outcomes: Vec<_> =
-            (0..LOOP).map(|_| std::mem::replace(&mut oldest, start(hub)).wait(Duration::MAX)).collect();
-        outcomes.push(oldest.wait(Duration::MAX));
-        outcomes
-    };
-    together(hub, &[pipeline, |hub| batch(hub, Duration::MAX)])
-}
-
-/// The hub's thread must take over, and make up for the turn that the caller owes.
-fn a_loop_ends_without_waiting(hub: &Arc<Hub>) -> Vec<Outcome> {
-    let mut outcomes = calls(hub, LOOP, Duration::MAX);
-    for mut call in [start(hub), start(hub)] {
-        outcomes.push(loop {
-            match Pin::new(&mut call).poll(&mut Context::from_waker(Waker::noop())) {
-                Poll::Ready(outcome) => break outcome,
-                Poll::Pending => sync::pause(),
-            }
-        });
-    }
-    outcomes
-}
-
-fn callers_leave_and_the_replica_ends(hub: &Arc<Hub>) -> Vec<Outcome> {
-    let end: Scenario = |hub| {
-        let outcomes = calls(hub, 1, Duration::MAX);
-        hub.callers.fail(Error::Ended);
-        outcomes
-    };
-    together(
-        hub,
-        &[
-            |hub| calls(hub, 4, Duration::ZERO),
-            |hub| batch(hub, Duration::ZERO),
-            |hub| calls(hub, 3, Duration::MAX),
-            end,
-        ],
-    )
-}
-
-/// As the callback of the C library does, in whichever thread has taken the turn.
-fn a_waker_calls_again(hub: &Arc<Hub>) -> Vec<Outcome> {
-    struct Callback(Arc<Hub>, shuttle::sync::mpsc::Sender<PendingCall<(), Vec<u8>>>);
-    impl Wake for Callback {
-        fn wake(self: Arc<Self>) {
-            self.1.send(start(&self.0)).expect("the scenario waits for it");
-        }
-    }
-    let (sender, receiver) = shuttle::sync::mpsc::channel();
-    let waker = Waker::from(Arc::new(Callback(Arc::clone(hub), sender)));
-    let (mut outcomes, mut first) = (calls(hub, LOOP, Duration::MAX), start(hub));
-    if let Poll::Ready(outcome) = Pin::new(&mut first).poll(&mut Context::from_waker(&waker)) {
-        outcomes.push(outcome);
-        return outcomes;
-    }
-    outcomes.extend(calls(hub, 2, Duration::MAX));
-    let second = receiver.recv().expect("the waker runs");
-    outcomes.extend([first.wait(Duration::MAX), second.wait(Duration::MAX)]);
-    outcomes
 }

@@ -1,27 +1,28 @@
-//! Shuttle's locks and threads, a poller and a clock, in the place of `src/api/embed/sync.rs`.
+//! Shuttle's locks and threads, and a clock, in the place of `src/api/embed/sync.rs`.
 //!
 //! Time passes, but no timeout fires unless a scenario calls [`pause`]. So a lost wake-up is a deadlock.
 
+use crate::embed::Failure;
 use shuttle::rand::{Rng, thread_rng};
 pub use shuttle::sync::atomic::AtomicBool;
-pub use shuttle::sync::{Mutex, MutexGuard};
+pub use shuttle::sync::{Mutex, MutexGuard, mpsc};
 use std::cell::{Cell, RefCell};
-use std::io;
 use std::ops::Add;
 use std::sync::{Arc, LockResult};
 use std::time::Duration;
 
 // Shuttle runs all its threads in one of the system.
-thread_local! {
+std::thread_local! {
     static NOW: Cell<Duration> = const { Cell::new(Duration::ZERO) };
     static SLEEPERS: RefCell<Vec<Arc<shuttle::sync::Condvar>>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Shuttle's own `park` may return without a cause, which would hide a lost wake-up.
 pub mod thread {
-    use super::{Events, Poller};
-    pub use shuttle::thread::ThreadId;
+    use paxos_engine::poller::{Events, Poller};
+    pub use shuttle::thread::{JoinHandle, ThreadId, sleep};
     use std::sync::Arc;
+    use std::time::Duration;
 
     shuttle::thread_local!(static TOKEN: Arc<Poller> = Arc::default());
 
@@ -31,7 +32,12 @@ pub mod thread {
         Thread(shuttle::thread::current().id(), TOKEN.with(Arc::clone))
     }
 
-    pub fn park_timeout(_: std::time::Duration) {
+    /// Only the short rest of the replica's thread ends by itself.
+    pub fn park_timeout(timeout: Duration) {
+        if timeout <= Duration::from_millis(1) {
+            super::NOW.set(super::NOW.get() + timeout);
+            return shuttle::thread::yield_now();
+        }
         let _ = current().1.wait(&mut Events::new(), None);
     }
 
@@ -44,6 +50,10 @@ pub mod thread {
             let _ = self.1.notify();
         }
     }
+}
+
+pub fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<thread::JoinHandle<()>, Failure> {
+    Ok(shuttle::thread::Builder::new().name(name.into()).spawn(work).expect("it needs no system"))
 }
 
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -88,6 +98,10 @@ impl Add<Duration> for Instant {
 pub struct Condvar(Arc<shuttle::sync::Condvar>);
 
 impl Condvar {
+    pub fn new() -> Condvar {
+        Condvar::default()
+    }
+
     pub fn wait_timeout<'a, T>(
         &self,
         guard: MutexGuard<'a, T>,
@@ -97,63 +111,41 @@ impl Condvar {
         Ok((self.0.wait(guard).expect("a panic ends the run"), ()))
     }
 
+    pub fn wait_timeout_while<'a, T>(
+        &self,
+        guard: MutexGuard<'a, T>,
+        _: Duration,
+        holds: impl FnMut(&mut T) -> bool,
+    ) -> LockResult<(MutexGuard<'a, T>, ())> {
+        Ok((self.0.wait_while(guard, holds).expect("a panic ends the run"), ()))
+    }
+
+    pub fn notify_all(&self) {
+        self.0.notify_all();
+    }
+
     pub fn notify_one(&self) {
         self.0.notify_one();
     }
 }
 
-/// Whether the socket was readable.
-#[derive(Default)]
-pub struct Events(pub bool);
+pub struct FairMutex<T>(Mutex<T>);
+pub type FairGuard<'a, T> = MutexGuard<'a, T>;
 
-impl Events {
-    pub fn new() -> Events {
-        Events(false)
+impl<T> FairMutex<T> {
+    pub fn new(value: T) -> FairMutex<T> {
+        FairMutex(Mutex::new(value))
     }
 
-    pub fn clear(&mut self) {
-        self.0 = false;
-    }
-}
-
-/// Like the real one, it reports a socket until that is read, a notification once, and nothing to a second waiter.
-#[derive(Default)]
-pub struct Poller {
-    state: Mutex<PollerState>,
-    changed: shuttle::sync::Condvar,
-}
-
-#[derive(Default)]
-struct PollerState {
-    is_notified: bool,
-    is_readable: bool,
-    has_waiter: bool,
-}
-
-impl Poller {
-    pub fn notify(&self) -> io::Result<()> {
-        lock(&self.state).is_notified = true;
-        self.changed.notify_all();
-        Ok(())
+    pub fn lock(&self) -> FairGuard<'_, T> {
+        lock(&self.0)
     }
 
-    pub fn set_readable(&self, is_readable: bool) {
-        lock(&self.state).is_readable = is_readable;
-        self.changed.notify_all();
+    pub fn try_lock(&self) -> Option<FairGuard<'_, T>> {
+        self.0.try_lock().ok()
     }
 
-    pub fn wait(&self, events: &mut Events, timeout: Option<Duration>) -> io::Result<usize> {
-        let mut state = lock(&self.state);
-        events.clear();
-        if std::mem::replace(&mut state.has_waiter, true) {
-            drop(state);
-            shuttle::thread::yield_now();
-            return Ok(0);
-        }
-        while timeout.is_none() && !state.is_notified && !state.is_readable {
-            state = self.changed.wait(state).expect("a panic ends the run");
-        }
-        (state.has_waiter, state.is_notified, events.0) = (false, false, state.is_readable);
-        Ok(events.0.into())
+    pub fn try_lock_for(&self, _: Duration) -> Option<FairGuard<'_, T>> {
+        Some(self.lock())
     }
 }

@@ -1,0 +1,129 @@
+//! The parts of the library that no scenario needs. The state machine has no types, snapshots or peers.
+
+use paxos_engine::reactor::Conf;
+
+#[derive(Clone)]
+pub struct Config(pub Conf);
+
+pub mod typed {
+    use paxos_core::replica::RequestId;
+    use paxos_core::replica::calls::Command;
+    use paxos_core::replica::service::CommandRules;
+    use std::borrow::Cow;
+
+    pub enum Codec {}
+    pub struct Judgement(Shape);
+    pub enum Shape {}
+    pub type Recorded<'a> = &'a Shape;
+
+    pub fn adopt<M>(_: &mut M, _: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+        Ok(None)
+    }
+
+    impl Codec {
+        pub fn json_of(command: &[u8]) -> Cow<'_, [u8]> {
+            command.into()
+        }
+    }
+
+    impl Judgement {
+        pub fn command(&self, _: Option<RequestId>, _: &[u8]) -> Command<'_> {
+            match self.0 {}
+        }
+    }
+
+    impl Shape {
+        pub fn is_exact(&self) -> bool {
+            match *self {}
+        }
+
+        pub fn judge(&self, _: &[u8]) -> Judgement {
+            match *self {}
+        }
+
+        pub fn text(&self) -> &str {
+            match *self {}
+        }
+
+        pub fn types_hash(&self) -> u64 {
+            match *self {}
+        }
+    }
+}
+
+pub mod transfer {
+    pub type Download = paxos_core::replica::snapshot::SnapshotHead;
+    pub type SharedSecrets = std::sync::Arc<()>;
+}
+
+pub mod peers {
+    use super::transfer::{Download, SharedSecrets};
+    use crate::embed::Failure;
+    use std::collections::BTreeMap;
+    use std::net::{SocketAddr, TcpStream};
+
+    #[derive(Default)]
+    pub struct Peers {
+        pub secrets: SharedSecrets,
+        pub connection: Option<TcpStream>,
+        pub refusals: BTreeMap<SocketAddr, String>,
+    }
+
+    impl Peers {
+        pub fn new(_: impl Sized, _: impl Sized, _: impl Sized) -> Result<Peers, Failure> {
+            Ok(Peers::default())
+        }
+
+        pub fn serve(&mut self, _: impl Sized) -> Result<(), Failure> {
+            Ok(())
+        }
+
+        pub fn fetch(&mut self, _: SocketAddr, _: impl Sized) -> Result<(), Failure> {
+            unreachable!("there is no peer")
+        }
+
+        pub fn restore(&mut self, _: Download, _: impl Sized) -> Result<(), Failure> {
+            unreachable!("there is no peer")
+        }
+
+        pub fn finish(&mut self, _: &std::io::Result<()>) {
+            unreachable!("there is no peer")
+        }
+    }
+}
+
+pub mod saver {
+    use crate::embed::{DigestJob, Failure, Snapshot};
+    use paxos_core::protocol::safety::value_list::Position;
+    use paxos_core::replica::snapshot::SnapshotHead;
+    use paxos_core::replica::store::{Displaced, StoredState};
+    use std::path::{Path, PathBuf};
+
+    #[derive(Default)]
+    pub struct Saver {
+        pub path: PathBuf,
+        pub damage: Vec<String>,
+    }
+
+    impl Saver {
+        pub fn open(_: &Path, _: impl Sized, _: impl Sized) -> Result<(Saver, StoredState), Failure> {
+            Ok(Default::default())
+        }
+
+        pub fn load_older(&self, _: impl Sized) -> Option<Position> {
+            None
+        }
+
+        pub fn write(&self, _: SnapshotHead, _: Displaced, _: Snapshot) {
+            unreachable!("there is no snapshot")
+        }
+
+        pub fn digest(&self, _: DigestJob) {
+            unreachable!("there is no digest")
+        }
+
+        pub fn set_aside(&self, _: SnapshotHead, _: Option<Snapshot>) {
+            unreachable!("there is no digest")
+        }
+    }
+}
