@@ -233,7 +233,8 @@ impl Controller {
             self.paced_until = until.min(now + ROUND_TRIP_MAX);
         } else if let Some(ceiling) = self.ceiling {
             // The pace is a little above the rate, so that it only spreads bursts (RFC 9002 §7.7).
-            let until = self.paced_until.max(now) + length as u64 * self.round_trip() / ceiling.bytes * 15 / 16;
+            let until =
+                self.paced_until.max(now) + length as u64 * self.round_trip() / ceiling.bytes * 15 / 16;
             self.paced_until = until.min(now + BURST + self.round_trip());
         }
     }
