@@ -105,11 +105,23 @@ pub fn shows_link_return(report: &[u8], index: u32) -> bool {
         /// The flags that somebody has set or cleared. A change of the carrier names none.
         changed: u32,
     }
-    LinkReport::read_from_prefix(report).is_ok_and(|(link, _)| {
+    LinkReport::read_from_prefix(report).is_ok_and(|(link, attributes)| {
         (link.kind, c_int::from(link.family), link.index) == (libc::RTM_NEWLINK, libc::AF_UNSPEC, index)
             && link.flags & libc::IFF_RUNNING as u32 != 0
             && (link.changed == 0 || link.changed & libc::IFF_UP as u32 != 0)
+            && !is_wireless_event(attributes)
     })
+}
+
+/// A wireless card reports events, such as the end of a scan, with the header of a change of the carrier.
+fn is_wireless_event(mut attributes: &[u8]) -> bool {
+    while let Ok(([length @ 4..=u16::MAX, kind], _)) = <[u16; 2]>::read_from_prefix(attributes) {
+        if kind == libc::IFLA_WIRELESS {
+            return true;
+        }
+        attributes = attributes.get(usize::from(length).next_multiple_of(4)..).unwrap_or_default();
+    }
+    false
 }
 
 /// Of the two sockets at one address, the second gets the packets of these kinds, and the first all others.
@@ -145,5 +157,21 @@ pub(super) fn option<T: FromBytes>(socket: &UdpSocket, level: c_int, name: c_int
         0 if length as usize == size_of::<T>() => Ok(value),
         0 => Err(io::ErrorKind::UnexpectedEof.into()),
         _ => Err(io::Error::last_os_error()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zerocopy::IntoBytes;
+
+    #[test]
+    fn a_wireless_event_is_no_return_of_the_link() {
+        let header = [0, 0, libc::RTM_NEWLINK, 0, 0, 0, 0, 0, 0, 0];
+        let (link, name) = ([3, libc::IFF_RUNNING as u32, 0], [10, libc::IFLA_IFNAME]);
+        let start = [header.as_bytes(), link.as_bytes(), name.as_bytes(), b"wlan0\0\0\0"].concat();
+        let report = |kind: u16| [&start, [8, kind, 0, 0].as_bytes()].concat();
+        assert!(shows_link_return(&report(libc::IFLA_MTU), 3));
+        assert!(!shows_link_return(&report(libc::IFLA_WIRELESS), 3));
     }
 }
