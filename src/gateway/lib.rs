@@ -118,7 +118,7 @@ pub struct Server {
     life: LifeCycle,
     http_thread: Option<JoinHandle<()>>,
     feed_thread: Option<JoinHandle<()>>,
-    watch_thread: Option<WatchThread>,
+    watch_thread: Option<Arc<WatchThread>>,
 }
 
 impl Gateway {
@@ -197,7 +197,7 @@ impl Gateway {
         let (life, bodies, failures) = (LifeCycle::default(), BodyBudget::default(), Arc::default());
         let watched = self.config.as_ref().or(self.service.as_ref().map(Service::config));
         let (watch_thread, own_reporter) = match watched {
-            Some(config) if self.reporter.is_none() => WatchThread::start(config)?.unzip(),
+            Some(config) if self.reporter.is_none() => WatchThread::shared(config)?.unzip(),
             _ => (None, None),
         };
         let feed = self.config.map(|config| Arc::new(Feed::new(config, life.clone())));

@@ -4,6 +4,7 @@ use crate::Problem;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
+use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
 /// What the gateway wants to know.
@@ -31,17 +32,17 @@ pub struct ReportRequests {
     bell: UnixStream,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Reporter {
     questions: mpsc::UnboundedSender<Question>,
-    bell: UnixStream,
+    bell: Arc<UnixStream>,
 }
 
 pub(crate) fn channel() -> io::Result<(Reporter, ReportRequests)> {
     let ((sender, receiver), (ringer, bell)) = (mpsc::unbounded_channel(), UnixStream::pair()?);
     ringer.set_nonblocking(true)?;
     bell.set_nonblocking(true)?;
-    Ok((Reporter { questions: sender, bell: ringer }, ReportRequests { questions: receiver, bell }))
+    Ok((Reporter { questions: sender, bell: Arc::new(ringer) }, ReportRequests { questions: receiver, bell }))
 }
 
 impl ReportRequests {
@@ -68,7 +69,7 @@ impl Reporter {
     pub async fn ask(&self, report: Report) -> Result<String, Problem> {
         let (asker, answer) = oneshot::channel();
         if self.questions.send((report, asker)).is_ok() {
-            let _ = (&self.bell).write(&[1]); // a full socket has rung already
+            let _ = (&*self.bell).write(&[1]); // a full socket has rung already
         }
         answer
             .await

@@ -10,19 +10,61 @@ use paxos_core::protocol::Nanos;
 use paxos_watch::watcher::Watcher;
 use paxos_watch::{json, metrics};
 use std::os::fd::AsFd;
+use std::path::PathBuf;
 use std::sync::mpsc::{self, TryRecvError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// How often the caller gets to check whether to stop.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Watches the cluster for a gateway whose program answers no reports. Dropping it ends the thread.
-pub struct WatchThread(Option<(mpsc::Sender<()>, JoinHandle<()>)>);
+/// Every process of a cluster reports to every watcher. So the gateways of one program share theirs, or the
+/// traffic would grow with the square of its services.
+static SHARED: Mutex<Vec<SharedWatch>> = Mutex::new(Vec::new());
+
+struct SharedWatch {
+    key: WatchKey,
+    thread: Weak<WatchThread>,
+}
+
+#[derive(PartialEq)]
+struct WatchKey {
+    /// The child of a fork lacks the threads of its parent.
+    process: u32,
+    file: PathBuf,
+    key_file: Option<PathBuf>,
+    settings: String,
+}
+
+/// Watches the cluster for gateways whose program answers no reports. Dropping it ends the thread.
+pub struct WatchThread {
+    reporter: Reporter,
+    running: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
+}
 
 impl WatchThread {
     /// `None` if the cluster cannot be watched, as with `status off`. That must not stop a service.
-    pub fn start(config: &Config) -> Result<Option<(WatchThread, Reporter)>, StartError> {
+    pub fn shared(config: &Config) -> Result<Option<(Arc<WatchThread>, Reporter)>, StartError> {
+        let (conf, process) = (config.conf(), std::process::id());
+        let key = WatchKey { process, file: conf.file(), key_file: conf.key_file(), settings: conf.text() };
+        let all = || SHARED.lock().unwrap_or_else(PoisonError::into_inner);
+        all().retain(|one| one.thread.strong_count() > 0);
+        let found = all().iter().rfind(|one| one.key == key).and_then(|one| one.thread.upgrade());
+        let mut thread = found.filter(|thread| thread.runs());
+        if thread.is_none() {
+            // Opening may wait for the resolver, so the list is not locked meanwhile.
+            thread = WatchThread::start(config)?.map(Arc::new);
+            all().extend(thread.as_ref().map(|thread| SharedWatch { key, thread: Arc::downgrade(thread) }));
+        }
+        Ok(thread.map(|thread| (thread.clone(), thread.reporter.clone())))
+    }
+
+    fn runs(&self) -> bool {
+        self.running.as_ref().is_some_and(|(_, thread)| !thread.is_finished())
+    }
+
+    fn start(config: &Config) -> Result<Option<WatchThread>, StartError> {
         let mut watcher = match Watcher::open(config.conf().clone()) {
             Ok(watcher) => watcher,
             Err(error) => {
@@ -39,13 +81,13 @@ impl WatchThread {
                 }
             }
         })?;
-        Ok(Some((WatchThread(Some((owner, thread))), reporter)))
+        Ok(Some(WatchThread { reporter, running: Some((owner, thread)) }))
     }
 }
 
 impl Drop for WatchThread {
     fn drop(&mut self) {
-        if let Some((owner, thread)) = self.0.take() {
+        if let Some((owner, thread)) = self.running.take() {
             drop(owner);
             let _ = thread.join(); // A panic was reported when it happened.
         }
@@ -83,5 +125,24 @@ fn any_ready(cluster: &ClusterView, node: Option<u16>, now: Nanos) -> Result<(),
         Some(id) => check(id),
         None if cluster.conf.acceptors.iter().any(|id| check(*id).is_ok()) => Ok(()),
         None => Err("no node is part of a working quorum; `paxos status` says why".into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_gateways_of_one_cluster_share_a_watcher_until_the_last_one_ends() {
+        let node = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+        let watch = |name: &str| {
+            let builder = Config::builder().cluster(name).node(1, &node.local_addr().unwrap().to_string());
+            WatchThread::shared(&builder.build().unwrap()).unwrap().unwrap().0
+        };
+        let [first, second, other] = ["one", "one", "other"].map(watch);
+        assert!(Arc::ptr_eq(&first, &second) && !Arc::ptr_eq(&first, &other));
+        drop(first);
+        assert!(second.runs() && Arc::into_inner(second).is_some());
+        assert!(watch("one").runs());
     }
 }

@@ -101,6 +101,7 @@ impl Crowd {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use paxos_core::protocol::To;
     use paxos_engine::conf::Conf;
     use wire::{FixedBody, Hello, LISTENERS_MAX, ProcessId, ProcessStatus, Stamp, level};
     use zerocopy::{FromZeros, IntoBytes};
@@ -161,7 +162,9 @@ mod tests {
         learners[1..].iter().for_each(|learner| observer.hears(MS, *learner, &status, &[]));
         observer.hears(MS, learners[1], &Hello::with_traits(level::HIGHEST, 0), &[]);
         assert!(observer.roster.knows(learners[1].1) && !observer.roster.knows(learners[2].1));
-        assert_eq!(observer.round(200 * MS, &learners), 2);
-        assert_eq!(observer.round(2_000 * MS, &learners), 1000);
+        let (_, greeted_with_heartbeats) = observer.roster.listeners(To::Group(Role::Acceptor));
+        assert!(greeted_with_heartbeats.contains(&learners[1].1));
+        assert_eq!(observer.round(200 * MS, &learners), 1);
+        assert_eq!(observer.round(2_000 * MS, &learners), 999);
     }
 }

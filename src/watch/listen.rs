@@ -48,11 +48,15 @@ impl GroupReceiver {
         let me = ProcessId { role: Role::Observer, id: incarnation as u16, incarnation };
         let (outbox, keys) = outbox(conf, conf.layout(), me)?;
         let roster = Roster::new(&conf.directory(), me);
+        let mut guard = keys.map(|keys| Guard::new(keys, me, nanos(conf.suspect)));
+        if let Some(guard) = guard.as_mut().filter(|_| !roster.is_multicast(Role::Proposer)) {
+            guard.presence().use_unicast();
+        }
         Ok(GroupReceiver {
             me,
             endpoints,
             receiver: BatchReceiver::new(),
-            guard: keys.map(|keys| Guard::new(keys, me, nanos(conf.suspect))),
+            guard,
             outbox,
             neighbours: Neighbours::new(me.role, &roster),
             roster,
@@ -337,6 +341,8 @@ mod tests {
             if matches!(packet.body, Body::Hello(hello, ..) if hello.answered == question.answered) {
                 break;
             }
+            let wants_group = matches!(packet.body, Body::Hello(hello, ..) if hello.wants_group());
+            assert!(!packet.has(flags::ASK) || !wants_group, "every other listener would get the answer");
             has_asked |= packet.has(flags::ASK);
         }
         assert!(has_asked);

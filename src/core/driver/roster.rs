@@ -80,13 +80,23 @@ struct RosterEntry {
     probes: Probes,
     /// What it has said of itself. `None`: it has not greeted yet.
     traits: Option<u8>,
+    /// The highest protocol level that a guest has greeted with.
+    level: u8,
     /// When another start of its id appeared, if it has been silent since.
     rivalled: Option<Nanos>,
 }
 
 impl RosterEntry {
     fn new(sender: ProcessId, address: SocketAddr, at: Nanos) -> RosterEntry {
-        RosterEntry { sender, address, at, probes: Probes::default(), traits: None, rivalled: None }
+        RosterEntry {
+            sender,
+            address,
+            at,
+            probes: Probes::default(),
+            traits: None,
+            level: level::BASE,
+            rivalled: None,
+        }
     }
 
     /// A guest that has not greeted yet is expected to need and to give as little as possible.
@@ -350,7 +360,7 @@ impl Roster {
         let sender = packet.sender;
         match packet.body {
             Body::Roster(_, listeners) => {
-                for one in listeners {
+                for one in listeners.iter().filter(|one| !self.gets_heartbeats(one)) {
                     out.send(To::Peer(one.at()), &out.greeting(), &[]);
                 }
             }
@@ -390,6 +400,7 @@ impl Roster {
         let known = &mut self.heard[self.last];
         (known.at, known.rivalled) = (now, None);
         let Some(hello) = hello.filter(|_| sender.role.is_guest()) else { return true };
+        known.level = hello.level().unwrap_or(known.level);
         let traits =
             hello.level().map(|_| if out.host().level >= level::MEMBERS { hello.traits() } else { 0 });
         if traits.is_some() && core::mem::replace(&mut known.traits, traits) != traits {
@@ -428,7 +439,7 @@ impl Roster {
             return false;
         }
         self.last = at;
-        self.heard[at] = RosterEntry { traits: known.traits, ..new };
+        self.heard[at] = RosterEntry { traits: known.traits, level: known.level, ..new };
         // A restart may also have changed whether it belongs to a node.
         if known.address != address
             || known.sender != sender && (is_hosted(known.sender) || is_hosted(sender))
@@ -478,10 +489,10 @@ impl Roster {
     /// Forgets who is silent. An observer says that it is there, and a proposer who else is.
     pub fn turn(&mut self, now: Nanos, out: &mut Outbox) {
         self.is_settled = out.guest().is_settled;
-        let (before, is_quiet) = (self.heard.len(), out.guest().traits & traits::QUIET != 0);
+        let before = self.heard.len();
         self.heard.retain(|known| {
             let lease = match known.sender.role {
-                Role::Observer if is_quiet => introductions::OBSERVER_LEASE,
+                Role::Observer if self.me.role.is_guest() => introductions::OBSERVER_LEASE,
                 Role::Observer => 0,
                 _ if self.is_settled || known.is(traits::QUIET) => GUEST_LEASE,
                 _ => 0,

@@ -410,8 +410,9 @@ impl Presence {
         let through_group =
             asked.times % 2 == 1 && (!wakes_guests || self.takes_detour(now, asked, needs_detour));
         let to = if through_group { To::Group(sender.role.group()) } else { To::Peer(from) };
-        // An observer of a multicast group reads nothing else.
-        let by_group = through_group || self.me.role == Role::Observer;
+        // An observer of a multicast group reads nothing else. A unicast group would copy the answer to
+        // all other observers.
+        let by_group = through_group || self.me.role == Role::Observer && !self.is_unicast;
         Some((to, Hello { answered: self.number(now, sender, by_group, asked.times == 0).into() }))
     }
 

@@ -1,18 +1,18 @@
 //! Who is told of whom. The configuration lists no clients and learners, and few of them ever meet.
 
 use super::super::relay::COPIES;
-use super::{Roster, RosterEntry, of_role, probe};
+use super::{Roster, RosterEntry, listens, name, of_role, place, probe};
 use crate::limits::MS;
 use crate::protocol::{Nanos, Outbox, To};
 use core::net::SocketAddr;
-use wire::{LISTENERS_MAX, Listener, Role, traits};
+use wire::{LISTENERS_MAX, Listener, Role, level, traits};
 use zerocopy::IntoBytes;
 
 /// How many other replicas a replica is told of.
 const NEIGHBOURS: usize = 4;
-/// The pause before observers are told of the quiet guests again: when one is new, and later.
+/// The pause before observers are told of the guests again: when one is new, and later.
 const ROUND: core::ops::Range<Nanos> = 200 * MS..2_000 * MS;
-/// How long a quiet guest sends its status to an observer that has greeted it.
+/// How long a guest sends its status to an observer that has greeted it.
 pub const OBSERVER_LEASE: Nanos = 3 * ROUND.end + ROUND.end / 2;
 /// How often a relay asks the learners behind it for a sign of life, at least.
 const MEETING: Nanos = 100 * MS;
@@ -25,7 +25,26 @@ pub struct Introductions {
     meeting_at: Nanos,
 }
 
+impl RosterEntry {
+    /// Whether it grants the [`OBSERVER_LEASE`]. Before release 0.7 only quiet guests did.
+    fn keeps_observers(&self) -> bool {
+        self.is(traits::QUIET) || self.level >= level::RULES
+    }
+}
+
 impl Roster {
+    /// Whether an introduction of this process needs no greeting. Observers and replicas greet the acceptors'
+    /// group with each heartbeat anyway. Other processes are introduced only to their twins.
+    pub(super) fn gets_heartbeats(&self, one: &Listener) -> bool {
+        let at = Role::from_wire(one.role).and_then(|role| place(&self.heard, role, one.id.get()).ok());
+        at.map(|at| &self.heard[at]).is_some_and(|known| {
+            known.address == one.at()
+                && name(known) != (self.me.role, self.me.id)
+                && listens(known.sender.role, Role::Acceptor)
+                && !known.is(traits::QUIET)
+        })
+    }
+
     /// A process was heard for the first time.
     pub(super) fn welcome(&mut self, new: &RosterEntry, out: &mut Outbox) {
         match (self.me.role, new.sender.role) {
@@ -55,7 +74,7 @@ impl Roster {
             self.next = self.next.min(Some(*round_at));
         }
         let is_due = |known: &&RosterEntry| {
-            known.sender.role != Role::Observer && (is_round || !known.is(traits::QUIET))
+            known.sender.role != Role::Observer && (is_round || !known.keeps_observers())
         };
         for observer in of_role(&self.heard, Role::Observer) {
             self.tell(observer.address, self.heard.iter().filter(is_due), out);

@@ -202,6 +202,49 @@ fn a_new_observer_is_told_several_times_before_the_next_heartbeat() {
 }
 
 #[test]
+fn only_a_replica_of_an_earlier_release_is_introduced_to_observers_with_each_heartbeat() {
+    for (level, expected) in [(level::RULES, 5), (level::RECOVERIES, 100)] {
+        let mut leader = Roster { heartbeat: 100 * MS, ..roster(Role::Proposer, 1) };
+        let mut out = Outbox::new(LAYOUT, leader.me);
+        for now in (0..200).map(|beat| beat * 100 * MS) {
+            if now == 10 * S {
+                out.sent();
+            }
+            leader.hears_hello(now, "10.0.1.1:50", process(Role::Learner, 1), &Hello::greeting(level));
+            leader.hears_of(now, "10.0.0.9:99", process(Role::Observer, 5));
+            leader.turn(now, &mut out);
+        }
+        assert_eq!(out.len(), expected);
+    }
+}
+
+#[test]
+fn a_replica_keeps_an_observer_for_three_rounds() {
+    let mut replica = Roster { patience: S / 2, ..roster(Role::Learner, 1) };
+    replica.hears_of(0, "10.0.0.9:99", process(Role::Observer, 5));
+    for (now, is_known) in [(6 * S, true), (8 * S, false)] {
+        replica.turn(now, &mut Outbox::new(LAYOUT, replica.me));
+        assert_eq!(replica.knows(address("10.0.0.9:99")), is_known);
+    }
+}
+
+#[test]
+fn an_introduction_brings_a_greeting_only_to_those_who_get_no_heartbeats() {
+    let mut replica = roster(Role::Learner, 1);
+    let [twin, peer, moved, new] = [1, 2, 3, 4].map(|id| process(Role::Learner, id));
+    for (sender, from) in [(twin, "10.0.1.1:50"), (peer, "10.0.1.2:50"), (moved, "10.0.9.3:50")] {
+        replica.hears_of(0, from, sender);
+    }
+    let named =
+        [twin, peer, moved, new].map(|one| Listener::new(one, address(&format!("10.0.1.{}:50", one.id))));
+    let (mut buffer, mut out) = ([0; 200], Outbox::new(LAYOUT, replica.me));
+    let (leader, body) = (process(Role::Proposer, 1), wire::Roster { known: 4.into() });
+    let length = wire::encode(&mut buffer, LAYOUT, leader, Stamp::default(), &body, &[named.as_bytes()]);
+    replica.hears(0, address("10.0.0.1:6000"), &Packet::parse(&buffer[..length]).unwrap(), &mut out);
+    assert!(out.queued(&[]).map(|(to, _)| to).eq([0, 2, 3].map(|at| To::Peer(named[at].at()))));
+}
+
+#[test]
 fn of_two_processes_with_one_id_the_earlier_one_hears_where_the_other_is() {
     let mut leader = roster(Role::Proposer, 1);
     let mut out = Outbox::new(LAYOUT, leader.me);
