@@ -44,3 +44,20 @@ fn init_writes_nothing_after_a_mistake() {
         assert!(!directory.exists());
     }
 }
+
+#[test]
+fn only_a_new_cluster_between_hosts_gets_a_small_mtu_and_an_appended_one_replaces_it() {
+    let cluster = Cluster::new();
+    let mtu_of = |text: &str| paxos_engine::conf::Conf::parse(text, "paxos.conf").unwrap().mtu;
+    for (name, arguments, mtu) in [
+        ("addresses", &["10.0.0.1", "10.0.0.2:7100", "10.0.0.3"][..], 1300),
+        ("ipv6", &["[fd00::1]:7000"], 1300),
+        ("local", &["127.0.0.1", "localhost:7100"], 1500),
+        ("named", &["10.0.0.1", "--cluster", "orders"], 1500),
+    ] {
+        let directory = cluster.conf().with_file_name(name);
+        assert_eq!(init(&cluster, &directory, arguments).code, Some(0));
+        let text = fs::read_to_string(directory.join("paxos.conf")).unwrap();
+        assert_eq!([mtu_of(&text), mtu_of(&format!("{text}mtu 9000\n"))], [mtu, 9000], "{name}");
+    }
+}

@@ -9,7 +9,7 @@ use clap::Args;
 use paxos_broadcast::{Config, ConfigBuilder};
 use paxos_engine::clock;
 use paxos_engine::conf::ACCEPTORS_MAX;
-use paxos_engine::conf::members::{read_host, refuse_broadcast};
+use paxos_engine::conf::members::{is_loopback, read_host, refuse_broadcast};
 use paxos_engine::net::learner_ports::LEARNER_PORTS;
 use std::fs;
 use std::io::{self, Write};
@@ -21,6 +21,9 @@ const CONF_FILE: &str = "paxos.conf";
 const KEY_FILE: &str = "paxos.key";
 /// No command reads a longer configuration.
 const TEXT_MAX: usize = 64 * 1024;
+
+/// WireGuard, VXLAN and IPsec carry this, also two of them nested. It is the least that IPv6 and names allow.
+const TUNNEL_MTU: u16 = 1300;
 
 const HEAD: &str = "\
 # Every host of the cluster gets this file and the key. `paxos check paxos.conf` shows all settings.
@@ -36,6 +39,8 @@ pub struct InitArgs {
     #[arg(required = true, value_name = "HOST", value_delimiter = ',')]
     hosts: Vec<String>,
     /// Name of the cluster; by default a random one
+    ///
+    /// With a name the file gets no `mtu`, so that it still fits a cluster that has this name already.
     #[arg(long, value_name = "NAME")]
     cluster: Option<String>,
     /// Where nodes keep their data; %i stands for the id. The systemd unit needs /var/lib/paxos/%i
@@ -80,7 +85,11 @@ fn write_first(args: &InitArgs, name: &str) -> Result<String, CommandError> {
         .set("data", &args.data)
         .learner_port(*LEARNER_PORTS.start());
     let builder = (1..).zip(&args.hosts).fold(builder, |builder, (id, host)| builder.node(id, host));
-    let config = build(builder)?;
+    let leaves_host =
+        args.hosts.iter().flat_map(|word| read_host(word)).any(|(node, _)| !is_loopback(&node.host));
+    // `mtu` is part of a cluster's id, and only a random name proves that the cluster is new.
+    let is_new = args.cluster.is_none();
+    let config = build(if leaves_host && is_new { builder.set("mtu", TUNNEL_MTU) } else { builder })?;
 
     let directory = args.dir.strip_prefix(".").unwrap_or(&args.dir);
     let (conf, key) = (directory.join(CONF_FILE), directory.join(KEY_FILE));
@@ -95,7 +104,13 @@ fn write_first(args: &InitArgs, name: &str) -> Result<String, CommandError> {
         let _ = fs::remove_file(&key);
         return Err(format!("{}: {error}", conf.display()).into());
     }
-    Ok(next_steps(&args.hosts, &conf, &key))
+    let mut steps = next_steps(&args.hosts, &conf, &key);
+    if leaves_host && !is_new {
+        steps += &format!(
+            "If the cluster is new and a tunnel joins its hosts, first add the line `mtu {TUNNEL_MTU}`.\n"
+        );
+    }
+    Ok(steps)
 }
 
 fn build(builder: ConfigBuilder) -> Result<Config, CommandError> {

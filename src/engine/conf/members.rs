@@ -168,7 +168,8 @@ pub(super) fn key_of(line: &str) -> &str {
     line.trim_start_matches('\u{feff}').split_whitespace().next().unwrap_or_default()
 }
 
-fn is_loopback(host: &str) -> bool {
+/// Whether this name or address means the local host.
+pub fn is_loopback(host: &str) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 

@@ -41,7 +41,7 @@ pub(super) fn parse(text: &str, path: &str) -> Result<Conf, Diagnostics> {
 struct Parser {
     /// Defaults, and the values so far.
     conf: Conf,
-    /// The first line with each key.
+    /// The line that counts for each key.
     lines: BTreeMap<&'static str, KeyLine>,
     /// Keys that a misspelt word seems to mean. Reporting them as missing, too, would only be noise.
     misspelt: Vec<&'static str>,
@@ -60,7 +60,9 @@ impl Parser {
     fn line(&mut self, words: &[Word]) {
         let Some(first) = words.first() else { return };
         let Some(key) = key::named(first.text) else { return self.unknown(first) };
-        if let Some(KeyLine { at: At { line, .. }, .. }) = self.lines.get(key.name) {
+        // Scripts append their `mtu` to the file of `paxos init`, which had none before release 0.7.
+        let may_repeat = key.name == "mtu";
+        if !may_repeat && let Some(KeyLine { at: At { line, .. }, .. }) = self.lines.get(key.name) {
             let text = format!("`{}` is written twice, first in line {line}; keep one of them", key.name);
             self.problems.add(Some(first.at), text);
             // The user may keep the second line. So report its errors, but ignore its value.
