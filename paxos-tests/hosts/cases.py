@@ -18,6 +18,7 @@ from lab import (
     start_cluster,
     start_member,
     values,
+    wait_for,
 )
 
 OLD = os.environ.get("OLD_PAXOS_BIN", PAXOS)
@@ -163,6 +164,26 @@ def power_off(lab):
     assert all("could not send" not in member.err.read_text() for member in members)
 
 
+def tunnel(lab: Lab) -> None:
+    """From a fourth host, `status` names the idle paths that drop long packets. Its advice mends them."""
+    *hosts, outside = [lab.host().plug() for _ in range(4)]
+    conf = lab.conf([host.v4 for host in hosts])
+    sh(f"ip link set {hosts[2].port} mtu 1420")
+    start_cluster(hosts[:2], conf)
+    start_member(hosts[2], 3, conf, OLD)
+
+    def finding() -> str:
+        status = outside.start("status", conf)
+        status.child.wait(TIMEOUT)
+        return " ".join(status.out.read_text().split()).partition("path-mtu")[2]
+
+    wait_for("status names the path", lambda: f"to A3 at {hosts[2].v4}:7000" in finding())
+    for host in hosts:
+        host.sh("ip link set eth0 mtu 1420")
+    wait_for("the finding is gone", lambda: not finding())
+    hosts[2].submit(conf, values("long", 100, 3000))
+
+
 class SharedHosts:
     """Three hosts, each with a node and a learner in the same groups. The last also has a client."""
 
@@ -251,7 +272,7 @@ def querier(lab: Lab) -> None:
 
 
 CASES = [neighbour, old_neighbour, named, spelling, upgrade, silent_resolver, link_local, power_off]
-CASES += [replugged, one_address, stopped_member, querier]
+CASES += [tunnel, replugged, one_address, stopped_member, querier]
 BY_NAME = {case.__name__: case for case in CASES}
 for name in sys.argv[1:] or BY_NAME:
     with Lab() as lab:

@@ -46,6 +46,24 @@ fn an_acceptor_that_misses_the_proposals_is_no_spare() {
 }
 
 #[test]
+fn an_idle_path_that_drops_long_packets_is_found() {
+    let roles = "3 durable acceptors; 2 proposers; 4 learners; pass 2s";
+    for (cluster, host) in [(SERVICE, 1), (SERVICE, 3), (roles, 3), (roles, 4)] {
+        run(&format!(
+            "there is no multicast; {cluster}; host {host} loses packets above 1200 bytes; pass 15s; \
+            expect status finds path-mtu; follow the advice"
+        ));
+    }
+}
+
+#[test]
+fn random_loss_is_not_blamed_on_the_length_of_packets() {
+    // Each run of `status` checks that, whatever else it finds.
+    let looks = "pass 3s; expect status finds acceptor-missing;".repeat(20);
+    sweep(3, |_| format!("there is no multicast; {SERVICE}; crash acceptor 3; lose 50%; {looks}"));
+}
+
+#[test]
 fn a_node_whose_proposer_nobody_hears_is_found() {
     run(
         "nodes 1 2 3; 3 durable acceptors; 1 replicas with timers; nobody hears proposer 1; judge the verdicts; \

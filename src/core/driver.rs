@@ -15,6 +15,7 @@
 mod directory;
 mod gate;
 pub mod guard;
+pub mod mtu_probes;
 pub mod neighbours;
 mod paths;
 mod relay;
@@ -30,15 +31,16 @@ use crate::protocol::{Nanos, Outbox, Process, Setup, TIMERS, To, presence};
 use crate::timer_wheel::TimerWheel;
 use core::net::SocketAddr;
 use gate::Gate;
+use mtu_probes::MtuProbes;
 use neighbours::Neighbours;
 use paths::Paths;
 use roster::{Roster, is_shared};
 use wire::sealing::Sealer;
-use wire::{Keys, Kind, Packet, ProcessId, Refusal, Role};
+use wire::{Body, Keys, Kind, Packet, ProcessId, Refusal, Role};
 
 /// The window grows by [`LAN_SPACE`] with each such part of a round trip. That is 0.7 Gbit/s.
 const WINDOW_TIME: Nanos = 4 * MS;
-/// The timer for the greetings that unicast needs.
+/// The timer for the greetings that unicast needs, and for the MTU probes.
 const ROSTER_TIMER: usize = TIMERS - 1;
 
 /// Everything between one role and the system that it runs on.
@@ -51,6 +53,7 @@ pub struct Driver {
     gate: Gate,
     neighbours: Option<Neighbours>,
     paths: Paths,
+    probes: MtuProbes,
     roster: Roster,
     /// The time for which [`ROSTER_TIMER`] is armed.
     roster_deadline: Option<Nanos>,
@@ -168,6 +171,7 @@ impl Driver {
             encrypts: options.encrypts,
             neighbours: Neighbours::new(setup.me.role, &roster),
             paths: Paths::new(setup),
+            probes: MtuProbes::default(),
             gate: Gate::new(setup, roster.is_unicast(), options),
             roster,
             roster_deadline: None,
@@ -294,8 +298,22 @@ impl Driver {
         if let Some((peer, round_trip)) = self.gate.presence().sample.take() {
             self.host_mut().round_trips = self.paths.measured(now, peer, round_trip);
             self.set_buffers(self.buffers, role);
+            if self.probes_path_to(*from) {
+                self.probes.hears_server(now, peer, *from, &mut self.out);
+            }
+        } else if let Body::Hello(hello, []) = packet.body
+            && self.probes.hears_hello(now, (packet.sender, *from), hello, &mut self.out)
+        {
+            self.host_mut().black_holes = self.probes.black_holes();
         }
         self.note_sender(now, from, packet)
+    }
+
+    /// The guests of a crowd send no probes, which would fill the buffers of the servers.
+    fn probes_path_to(&self, server: SocketAddr) -> bool {
+        let may_be_crowd = self.me.role.is_guest() && self.out.guest().is_crowded != Some(false);
+        let is_local = self.out.host().is_loopback || self.out.is_sibling(To::Peer(server));
+        !(may_be_crowd || is_local || self.out.host().has_probing_sibling)
     }
 
     #[inline]
@@ -366,6 +384,7 @@ impl Driver {
         // The roster goes last, because it reads the guest state that the role's timers publish.
         if is_roster_due {
             self.roster_deadline = None;
+            self.probes.turn(now, &mut self.out);
             if self.roster.next.is_some_and(|next| now >= next) {
                 self.roster.turn(now, &mut self.out);
             }
@@ -402,7 +421,8 @@ impl Driver {
 
     #[inline]
     fn arm_roster_timer(&mut self) {
-        if let Some(next) = self.roster.deadline().filter(|next| self.roster_deadline != Some(*next)) {
+        let next = self.roster.deadline().into_iter().chain(self.probes.next).min();
+        if let Some(next) = next.filter(|next| self.roster_deadline != Some(*next)) {
             self.roster_deadline = Some(next);
             self.out.arm(ROSTER_TIMER, next);
         }

@@ -95,6 +95,8 @@ pub struct Network {
     pub islands: Vec<Vec<Who>>,
     /// The extra delay between the roles with two ids.
     pub distances: Vec<([u16; 2], Nanos)>,
+    /// The roles with this id exchange no longer packets than this with other hosts.
+    pub tunnel: Option<(u16, usize)>,
     /// These hear each other, whatever else is cut.
     connected: Vec<Who>,
     /// These do not count among them, although their role does.
@@ -136,6 +138,7 @@ impl Network {
     pub fn mend(&mut self) {
         self.cuts.clear();
         self.islands.clear();
+        self.tunnel = None;
     }
 
     /// Whether a process is on an island.
@@ -152,6 +155,11 @@ impl Network {
             return false;
         }
         !self.cuts.iter().any(|cut| cut.concerns(hop))
+    }
+
+    /// Whether the path between two processes carries a packet of this length.
+    pub fn fits(&self, from: ProcessId, to: ProcessId, length: usize) -> bool {
+        self.tunnel.is_none_or(|(host, longest)| length <= longest || (from.id == host) == (to.id == host))
     }
 
     /// Whether a packet has to wait until it is released.

@@ -125,6 +125,7 @@ impl World {
             Sentence::Distance(hosts, time) => self.network.distances.push((*hosts, *time)),
             Sentence::Heartbeat(time) => self.conditions.heartbeat = Some(*time),
             Sentence::Hold(hold) => self.network.holds.push(*hold),
+            Sentence::Tunnel(host, longest) => self.add_tunnel(*host, *longest),
             Sentence::Release => self.release(),
             Sentence::CutOff(some) => self.network.islands.push(self.with_siblings(some)),
             Sentence::NobodyCutOff => self.network.islands.clear(),

@@ -51,6 +51,7 @@
 //! links take 15ms                                            (each way)
 //! learner 1 hears nothing       proposer 1 hears no 2b       nobody hears acceptor 3
 //! acceptors hear no proposer 1  learner 1 hears again        group learners is deaf
+//! host 2 loses packets above 1000 bytes
 //! acceptor 1 hears no group acceptors                        (nor does any other role of its node)
 //! acceptor 1, proposer 2 are cut off                         (from all others, not from each other)
 //! nobody is cut off
@@ -512,6 +513,8 @@ pub enum Sentence {
     Weather(Turn),
     Cut(Cut),
     Hold(Cut),
+    /// The roles with this id exchange no packets above this length with other hosts.
+    Tunnel(u16, usize),
     Release,
     CutOff(Vec<Who>),
     NobodyCutOff,

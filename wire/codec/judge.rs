@@ -303,7 +303,7 @@ impl Judge {
             Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => {}
             Body::ClockReading(_) | Body::ReplicaReport(..) | Body::ServiceReport(_) => {}
             Body::ComparisonReport(_) => {}
-            Body::ReplicaHealth(..) | Body::KeyList(..) => {}
+            Body::ReplicaHealth(..) | Body::KeyList(..) | Body::BlackHoles(..) => {}
         }
     }
 

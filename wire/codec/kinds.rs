@@ -3,6 +3,7 @@
 
 mod ack;
 mod admission;
+mod black_holes;
 mod bundle;
 mod catch_up;
 mod checkpoint;
@@ -36,6 +37,7 @@ mod watermark;
 
 pub use ack::{Ack, AckRecord, BEYOND_BITS, SessionStatus};
 pub use admission::{Admission, IdVerdict};
+pub use black_holes::BlackHoles;
 pub use bundle::{Bundle, BundledPacket};
 pub use catch_up::{CatchUp, Fetch};
 pub use checkpoint::Checkpoint;
@@ -272,6 +274,8 @@ kinds! {
     LogDigest = 47,
     /// A proposer tells the others whom it hears.
     Reach = 48,
+    /// A process names the servers that get only its short packets.
+    BlackHoles = 49 (listeners: &'a [Listener]),
 }
 
 /// What a kind's declaration says beside its fields.

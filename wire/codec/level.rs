@@ -75,6 +75,7 @@ pub fn of_packet(packet: &Packet<'_>) -> u8 {
         Body::ReadRequest(_) | Body::ReadIndex(..) => READS,
         Body::ServiceReport(_) => MEMBERS,
         Body::Admission(_) => MEMBERS,
+        Body::BlackHoles(..) => RULES,
         Body::ComparisonReport(_) => SHAPES,
         _ if packet.kind.is_fragment() => MEMBERS,
         _ => BASE,

@@ -196,6 +196,11 @@ impl ClusterView {
         {
             process.key_list = Some((now, [&[list.sealing], accepted].concat()));
         }
+        if let Body::BlackHoles(_, servers) = packet.body
+            && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
+        {
+            process.black_holes = (now, servers.into());
+        }
         if let Body::SeatReport(report, host) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
         {
@@ -266,6 +271,7 @@ impl ClusterView {
                     replica: None,
                     unready_reports: 0,
                     key_list: None,
+                    black_holes: (now, Vec::new()),
                     seat: None,
                     restarts,
                 };

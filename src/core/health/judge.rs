@@ -4,6 +4,7 @@
 //! A problem needs attention now: values are not decided, are late, or may soon not be decided.
 
 mod acceptors;
+mod black_holes;
 mod keys;
 mod leaders;
 mod levels;
@@ -73,6 +74,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("successor-unhealthy", Problem),
     ("low-tolerance", Problem),
     ("partly-heard", Problem),
+    ("path-mtu", Problem),
     ("no-spare", Warning),
     ("could-found", Warning),
     ("address-differs", Warning),
@@ -108,6 +110,7 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
     if cluster.processes().next().is_none() {
         judge.nobody();
     } else {
+        judge.black_holes();
         judge.majority();
         judge.members();
         judge.recovery();

@@ -11,8 +11,8 @@ use core::time::Duration;
 use wire::status::HEARS_LEADER;
 use wire::status::state;
 use wire::{
-    Agreement, HeldKey, PositionField, ProcessId, ProcessStatus, ReplicaHealth, ReplicaReport, Role,
-    ServiceReport, level,
+    Agreement, HeldKey, Listener, PositionField, ProcessId, ProcessStatus, ReplicaHealth, ReplicaReport,
+    Role, ServiceReport, level,
 };
 
 /// Instances that a learner may be behind and still keep up: twice the leader's pipeline.
@@ -54,6 +54,8 @@ pub struct ObservedProcess {
     pub unready_reports: u32,
     /// The last list of its keys, and when that came.
     pub key_list: Option<(Nanos, Vec<HeldKey>)>,
+    /// When it last named servers that get only its short packets, and these servers.
+    pub black_holes: (Nanos, Vec<Listener>),
     /// `None` below protocol level 4, and before the first member change.
     pub seat: Option<ObservedSeat>,
     pub restarts: Restarts,
@@ -218,6 +220,12 @@ impl ObservedProcess {
     pub fn listed_keys(&self) -> Option<&[HeldKey]> {
         let (at, keys) = self.key_list.as_ref()?;
         (*at >= self.before.as_ref().map_or(0, |before| before.at)).then_some(keys)
+    }
+
+    /// The servers that get only its short packets, if it has named any in the last two periods.
+    pub fn servers_behind_black_holes(&self) -> &[Listener] {
+        let (at, servers) = &self.black_holes;
+        if *at >= self.before.as_ref().map_or(0, |before| before.at) { servers } else { &[] }
     }
 
     /// The ids of its keys, the sealing one first. `None`: it has none, or its release does not list them.

@@ -163,7 +163,11 @@ impl<M> Node<M> {
     /// Tells each role where the others are.
     pub(super) fn introduce_siblings(&mut self) {
         let all = self.slots.each_ref().map(|slot| slot.as_ref().map(|slot| (slot.name(), slot.address)));
+        // The earlier a role is here, the more servers it hears.
+        let roles = [Role::Proposer, Role::Acceptor, Role::Learner, Role::Client];
+        let prober = roles.into_iter().find(|role| all[index(*role)].is_some());
         for slot in self.slots.iter_mut().flatten() {
+            slot.driver.host_mut().has_probing_sibling = prober != Some(slot.name());
             let others = all.into_iter().flatten().filter(|(role, _)| *role != slot.name());
             slot.driver.host_mut().siblings = others.map(|(_, address)| address).collect();
         }

@@ -390,6 +390,11 @@ impl Outbox {
         self.runs_of(&self.packets, held)
     }
 
+    /// Keeps the next packet out of the current [run](Outbox::runs), by leaving a gap before it.
+    pub fn end_run(&mut self) {
+        self.used = OUTBOX_BYTES.min(self.used + 1);
+    }
+
     /// The drafts for siblings, like [`Outbox::runs`].
     pub fn direct_runs<'a>(&'a self, held: &'a [u8]) -> impl Iterator<Item = (To, &'a [u8], usize)> + 'a {
         self.runs_of(&self.direct, held)

@@ -50,6 +50,7 @@ impl RoleSockets {
         status.mark(state, true);
         out.send(To::Group(Role::Proposer), &status, &[]);
         role.send_details(out); // second, because watchers ignore the details of a process that is new to them
+        out.host().black_holes.clone().tell_watchers(now, out);
         if let Some(pulse) = &self.reporter.pulse {
             pulse.send(self.reporter.log_level, out);
         }

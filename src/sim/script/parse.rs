@@ -219,6 +219,9 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         ["all", "clients", "make", "long", "entries"] => Sentence::LongEntries,
         ["heal"] => Sentence::Heal,
         ["calm"] => Sentence::Calm,
+        ["host", host, "loses", "packets", "above", length, "bytes"] => {
+            Sentence::Tunnel(id(host)?, number(length)? as usize)
+        }
         ["group", group, "is", "deaf"] => Sentence::Cut(Cut { group: Some(role(group)?), ..Cut::default() }),
         [rest @ .., "has" | "have", size, "KiB"] => {
             Sentence::Space(who(rest)?, at_most(1 << 21, number(size)?)? as u32 * 1024)

@@ -341,7 +341,8 @@ impl World {
             self.counts.dropped += u64::from(second.is_none());
             Some(first.max(second?))
         });
-        let passes = wait.is_some();
+        let passes =
+            wait.is_some() && self.network.fits(sent.origin.me, me, self.packets.bytes(sent.packet).len());
         let held = passes && hops.any(|hop| self.network.holds(&hop));
         let fate = if passes { self.network.fate(&mut self.chance, link) } else { Default::default() };
         if let Some(told) = told {

@@ -40,6 +40,8 @@ pub(super) struct HealthState {
     probed: Option<usize>,
     /// How far the log was decided then.
     probed_frontier: u64,
+    /// Whether any path has ever dropped packets by their length.
+    had_tunnel: bool,
 }
 
 impl World {
@@ -66,6 +68,10 @@ impl World {
             }
         };
         if is_met { Ok(()) } else { Err(Failure::Unmet { expectation, text: format!("it says: {said}") }) }
+    }
+
+    pub(crate) fn add_tunnel(&mut self, host: u16, longest: usize) {
+        (self.network.tunnel, self.health.had_tunnel) = (Some((host, longest)), true);
     }
 
     /// "Healthy" promises a call, and "ready" a quorum.

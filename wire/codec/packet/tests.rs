@@ -255,6 +255,12 @@ pub(crate) fn examples() -> Vec<Vec<u8>> {
             &Reach { acceptors: 2, askers: core::array::from_fn(|at| u8::from(at == 1)) },
             &[],
         ),
+        encoded(
+            proposer,
+            0,
+            &BlackHoles { probe_bytes: 1472.into() },
+            &[Listener::new(acceptor, to).as_bytes()],
+        ),
     ]
 }
 

@@ -2,6 +2,7 @@
 
 use super::Outbox;
 use crate::driver::Driver;
+use crate::driver::mtu_probes::BlackHoleList;
 use crate::limits::MS;
 use crate::members::Whereabouts;
 use crate::protocol::Nanos;
@@ -39,6 +40,10 @@ pub struct HostFacts {
     pub is_disk_low: bool,
     /// The addresses of the node's other roles.
     pub siblings: heapless::Vec<SocketAddr, 3>,
+    /// One of these probes the paths of the host, so this role need not.
+    pub has_probing_sibling: bool,
+    /// What the probes of this role have found.
+    pub black_holes: BlackHoleList,
     /// What the node's acceptor can give these roles. `None`: there is none, or it takes no more.
     pub local_log: Option<LocalLog>,
     /// What the driver has measured. No timeout should be shorter.
@@ -75,6 +80,8 @@ impl HostFacts {
             is_listed: false,
             may_lack_seat: false,
             withholds_log: false,
+            has_probing_sibling: false,
+            black_holes: BlackHoleList::default(),
             recoveries: Vec::new(),
             is_disk_full: false,
             is_disk_low: false,

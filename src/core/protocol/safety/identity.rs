@@ -153,7 +153,7 @@ impl IdentityCheck {
             }
             return false;
         }
-        if let Body::ProcessStatus(_) = packet.body {
+        if let Body::ProcessStatus(_) | Body::BlackHoles(..) = packet.body {
             return false; // only people look at it, and nothing may depend on it
         }
         if usize::from(packet.header.length.get()) > self.longest {

@@ -27,7 +27,7 @@ const fn vouches_for_nothing(kind: Kind) -> bool {
         // The sender runs, has read so far, forwards packets, or has this time.
         Kind::Hello | Kind::Report | Kind::Relay | Kind::ClockReading => true,
         // No process acts on these.
-        Kind::ProcessStatus | Kind::KeyList => true,
+        Kind::ProcessStatus | Kind::KeyList | Kind::BlackHoles => true,
         // A top that is too high only delays a read. Memory never has a lower one than the disk.
         Kind::ReadIndex => true,
         _ => false,

@@ -4,7 +4,7 @@
 //! changes nothing else in a run.
 
 use super::World;
-use crate::failure::Failure;
+use crate::failure::{Failure, hold};
 use crate::network::Hop;
 use crate::process::{Actor, Process, READ_ORDER};
 use core::net::{IpAddr, SocketAddr};
@@ -44,7 +44,14 @@ pub(crate) fn host_of(process: ProcessId) -> IpAddr {
 impl World {
     /// Runs `paxos status`.
     pub(super) fn status(&mut self) -> Result<Vec<Finding>, Failure> {
-        Ok(judge(&self.listen(Vantage::Outside)?, self.now))
+        let findings = judge(&self.listen(Vantage::Outside)?, self.now);
+        let blames_length = findings.iter().any(|finding| finding.kind == "path-mtu");
+        hold!(
+            self.health.had_tunnel || !blames_length,
+            Health,
+            "status blames a path that carries long packets"
+        );
+        Ok(findings)
     }
 
     /// Listens as long as `paxos status` does.
@@ -140,6 +147,7 @@ impl World {
         out.set_log_id(sender.driver.out.log_id());
         out.send(To::Group(Role::Proposer), &status, &[]);
         actor.send_details(&mut out);
+        sender.driver.out.host().black_holes.clone().tell_watchers(process.clock.local(self.now), &mut out);
         if let Some(pulse) =
             self.pulse(start, process).filter(|_| matches!(role, Role::Proposer | Role::Client))
         {

@@ -85,7 +85,7 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             object.number("round", body.round_number);
             object.number("bytes", filling.len() as u64);
         }
-        Body::Roster(_, listeners) | Body::Relay(_, listeners) => {
+        Body::Roster(_, listeners) | Body::Relay(_, listeners) | Body::BlackHoles(_, listeners) => {
             fields(object, declared, bytes, &[]);
             object.objects("listeners", listeners, |object, one| {
                 fields(object, &Listener::LAYOUT, one.as_bytes(), &["address", "port"]);

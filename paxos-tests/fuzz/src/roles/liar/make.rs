@@ -212,6 +212,11 @@ impl Liar {
                 let listeners = self.listeners(input);
                 self.encode(sender, flags, &body, &[listeners.as_bytes()], input)
             }
+            Kind::BlackHoles => {
+                let body = wire::BlackHoles { probe_bytes: u16::from(input.byte()).into() };
+                let listeners = self.listeners(input);
+                self.encode(sender, flags, &body, &[listeners.as_bytes()], input)
+            }
             Kind::Relay => {
                 let body = wire::Relay { arrangement: u32::from(input.byte()).into(), reserved: 0.into() };
                 let listeners = self.listeners(input);
