@@ -145,6 +145,28 @@ impl Model {
         id.to_be_bytes().repeat(self.commands[id as usize].0 / 8)
     }
 
+    /// What a door makes of some calls for level 6, or no bytes. Each try draws another end. The other
+    /// service may lack a shape, and so could not recognize the retry of a request that both take.
+    pub fn exact_form(&self, id: u64, has_request: bool, now: Nanos) -> Vec<u8> {
+        let bytes = self.bytes(id);
+        let has_form = ADDRESSED.contains(&bytes.len()) || !has_request && id.is_multiple_of(3);
+        match bytes.split_last_chunk::<8>() {
+            Some((start @ [_, ..], _)) if has_form => [start, &(!now).to_be_bytes()[..]].concat(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Whether the log has taken the exact form of a call.
+    pub fn is_exact(&self, envelope: &Envelope<'_>) -> bool {
+        let Some((_, end)) = envelope.door_mark().and(envelope.command.split_last_chunk()) else {
+            return false;
+        };
+        let now = !Nanos::from_be_bytes(*end);
+        let id = command_id(envelope.command);
+        envelope.command != self.bytes(id)
+            && envelope.command == self.exact_form(id, envelope.id.is_some(), now)
+    }
+
     /// Applies a value of this cluster. The first state to get that far extends the order. A plain
     /// value then gets a command of the workload, made with this chance at this time of day.
     pub fn apply(
@@ -159,7 +181,8 @@ impl Model {
         let Envelope { command, tick, id: request, .. } =
             envelope.unwrap_or(Envelope { command: value, ..Envelope::default() });
         let id = (tick.is_none() && origin.client <= self.replicas).then(|| command_id(command));
-        assert!(id.is_none_or(|id| command == self.bytes(id)), "command {id:?} has changed");
+        let is_exact = || envelope.is_some_and(|envelope| self.is_exact(&envelope));
+        assert!(id.is_none_or(|id| command == self.bytes(id) || is_exact()), "command {id:?} has changed");
         let position = origin.position;
         let after = State {
             count: state.count + 1,

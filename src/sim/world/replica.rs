@@ -245,12 +245,13 @@ impl World {
                 let novelties = [Decoders::Since { service, version }, Decoders::Limit { service, version }];
                 model.novelties.insert(caller.id, novelties[caller.id as usize % 2]);
             }
+            let exact = command.as_ref().map(|(id, _)| model.exact_form(caller.id, id.is_some(), now));
             let id = replica.calls.push(command.as_ref().map(|(id, bytes)| Command {
                 id: *id,
                 bytes,
                 is_validated: true,
                 ruling: Ruling::Accepted,
-                exact: &[],
+                exact: exact.as_deref().unwrap_or_default(),
             }));
             replica.callers.insert(id, caller);
             if world.chance.once_in(8) {
@@ -285,6 +286,13 @@ impl World {
             let (version, mut is_upgrade) = (replica.live.version(), false);
             if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
                 assert!(learner.sessions().level >= level::CONTROLS, "an envelope in a log of level 1");
+                if self.service.model.is_exact(&envelope) {
+                    assert!(
+                        learner.sessions().level >= level::EXACT_ARGUMENTS,
+                        "an exact form below level 6"
+                    );
+                    self.note("exact form applied", replica.id);
+                }
                 self.check_stamp(&envelope);
                 let change = envelope.context.and_then(|context| context.change);
                 is_upgrade =
