@@ -118,3 +118,39 @@ fn a_release_with_a_binary_codec_is_rehearsed_and_its_findings_are_readable() {
     let untipped = |till: &CountingTill<2, true>| till.total.is_multiple_of(5);
     finds(tills::<2, true>().invariant("no tips", untipped), &[r#"`{"price":5,"tip":1}`"#]);
 }
+
+#[test]
+fn a_new_argument_that_no_shape_shows_is_found() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "op")]
+    enum Open<T> {
+        Sell(T),
+        #[serde(other)]
+        Unknown,
+    }
+    macro_rules! release {
+        ($name:ident, $sale:ty, $highest:literal) => {
+            #[derive(Clone, Default, Serialize, Deserialize)]
+            struct $name {}
+
+            impl Service for $name {
+                type Command = Open<$sale>;
+                type Reply = ();
+                const VERSIONS: RangeInclusive<u32> = 1..=$highest;
+
+                fn apply(&mut self, _: Self::Command, _: &mut Context<Self>) -> Result<(), Rejection> {
+                    Ok(())
+                }
+            }
+        };
+    }
+    release!(Old, Sale, 1);
+    release!(New, TippedSale, 2);
+    let tipping = |tip| {
+        Simulation::of_service(New::default, move |_| Open::Sell(TippedSale { price: 5, tip }))
+            .previous_version(|| Typed::new(Old {}))
+            .seeds(1..=1)
+    };
+    tipping(0).run();
+    finds(tipping(1), &["the previous version would stop: `command.tip` is 1"]);
+}

@@ -361,9 +361,9 @@ fn the_shape_shows_the_variants_and_arguments_of_a_tagged_command() {
 
 #[test]
 fn a_replica_stops_at_a_command_whose_change_the_shape_cannot_show() {
-    release!(Old, command Untagged<Deposit>);
-    release!(Wider, command Untagged<WithFee>; const VERSIONS: Versions = 1..=2;);
-    release!(Renamed, command Untagged<WithGratuity>);
+    release!(Old, command Untagged<Untagged<Deposit>>);
+    release!(Wider, command Untagged<Untagged<WithFee>>; const VERSIONS: Versions = 1..=2;);
+    release!(Renamed, command Untagged<Untagged<WithGratuity>>);
     let mut bank = Bank::of(start::<Old>, json!({"amount": 10, "tip": 1}));
     bank.tellers[0] = None;
     bank.serve();

@@ -130,6 +130,15 @@ fn equal_states_start_save_and_agree() {
 }
 
 #[test]
+fn a_retry_is_recognized_although_its_hash_sets_have_another_order() {
+    let (_directory, nodes) = nodes();
+    let (server, id) = (start::<Nothing>(&nodes[0]), paxos::RequestId::from_key(b"order"));
+    for required in [Required::new(), Required::new()] {
+        server.execute_once(id, &Layout::Plain(Order { required, options: Nothing {} }), TIMEOUT).unwrap();
+    }
+}
+
+#[test]
 fn a_canary_adds_each_type_and_rolls_back() {
     let (_directory, nodes) = nodes();
     let [first, second, third] = nodes.each_ref().map(start::<Nothing>);
@@ -137,8 +146,7 @@ fn a_canary_adds_each_type_and_rolls_back() {
     let canary = restart(third, &nodes[2]);
     place(&canary, Added::default());
     for (name, options) in Added::uses() {
-        // Nothing tells the canary which fields of an untagged enum are new.
-        for command in &layouts(Required::new(), options)[..3] {
+        for command in &layouts(Required::new(), options) {
             match canary.execute(command, TIMEOUT) {
                 Err(CallError::Refused(Error::Malformed(reason))) => {
                     assert!(

@@ -33,7 +33,14 @@ pub fn rehearse(order: &Order, previous: &Factory, current: &Factory) {
         if command(origin, value).is_some() {
             decide(declaration(origin, &*old), &mut *old, &mut *new);
         }
-        decide(admitted(origin, value, &*new), &mut *old, &mut *new);
+        let value = admitted(origin, value, &*new);
+        let loss = value.as_ref().and_then(|value| find_loss(command(origin, value)?, &*old, &*new));
+        decide(value, &mut *old, &mut *new);
+        if let Some(loss) = loss {
+            let finding =
+                format!(" {PREVIOUS} would stop: {loss}. Callers must not use that before the upgrade");
+            report(&deploy, deploy.len() - 1, &finding);
+        }
     }
     compare(&deploy, (PREVIOUS, previous), (NEW, current));
     compare(&deploy, (NEW, current), (PREVIOUS, previous));
@@ -138,6 +145,15 @@ fn declaration(origin: &ValueOrigin, replica: &dyn Specimen) -> Option<Vec<u8>> 
     let note = Some(ShapeNote::Declares(declaration));
     let tick = Envelope { tick: Some(0), note, command: &contract.own, ..Envelope::default() };
     Some(tick.seal(origin.session, origin.sequence))
+}
+
+/// Finds data that only the new release takes, where no shape has told its door that this is new.
+fn find_loss(command: &[u8], old: &dyn Specimen, new: &dyn Specimen) -> Option<String> {
+    let [old, new] = [old, new].map(|replica| {
+        let rules = &replica.contract()?.active.as_ref()?.rules;
+        rules.find_loss(&rules.conform(command).ok()?)
+    });
+    old.filter(|_| new.is_none())
 }
 
 /// A value as this replica would submit it. `None`: its caller is refused until the upgrade.

@@ -136,6 +136,7 @@ fn collections_hand_themselves_to_the_serializer_under_their_usual_names() {
         (0..10).map(|key| ((key, 0), key)).collect();
     let sorted = json::encode(&(sorted_map, sorted_set), Form::Exact).unwrap();
     assert_eq!(json::encode(&(map, set), Form::Exact).unwrap(), sorted);
+    assert!(json::maps_hashed::<std::iter::Map<std::collections::hash_set::Iter<'_, u8>, fn(&u8)>>());
     assert_eq!(json::encode(&VecDeque::from([2, 1]), Form::Exact).unwrap(), b"[2,1]");
     for (_, part) in [traced::<HashSet<u8>>(), traced::<BTreeSet<u8>>(), traced::<BinaryHeap<u8>>()] {
         assert_eq!(part, json!({"set": {"scalar": "u8"}}));

@@ -91,19 +91,18 @@ impl SerdeCommands {
 
 fn interpret<S: Service>(body: &[u8]) -> Option<Meaning> {
     let command = serde_json::from_slice::<S::Command>(body).ok()?;
-    Some(Meaning {
-        digest: digest::of_value(&command).ok()?,
-        json: json::encode(&command, Form::Exact).ok()?,
-    })
+    let json = json::encode(&command, Form::Exact).ok()?;
+    // A digest takes an empty field for an absent one, but such a field may tell untagged variants apart.
+    Some(Meaning { digest: json::chain(digest::of_value(&command).ok()?, json::hash_content(&json)), json })
 }
 
 fn flag_defaults<S: Service>(body: &[u8]) -> Option<Vec<u8>> {
     let schema = &shape_of::<S>().schema;
     let names = hidden_names(schema, &schema.commands, body).ok().filter(|names| !names.is_empty())?;
     let survey = json::survey(&serde_json::from_slice::<S::Command>(body).ok()?, Form::Exact).ok()?;
-    let digest = |text: &[u8]| digest::of_value(&serde_json::from_slice::<S::Command>(text).ok()?).ok();
+    let digest = |text: &[u8]| Some(interpret::<S>(text)?.digest);
     let expected = digest(&survey.text)?;
-    Defaults::find(survey, &names, |text| digest(text) == Some(expected)).flag(body)
+    Defaults::find(survey, &names, |text| Some(digest(text)? == expected)).flag(body)
 }
 
 fn validate<S: Service>(bytes: &[u8]) -> Result<(), String> {

@@ -13,6 +13,7 @@ mod reader;
 pub use fields::{Survey, survey};
 pub use reader::{Reader, chain, hash_content, hash_unordered, name};
 
+use super::shape::trace::bare;
 use fields::FieldLog;
 use serde::de::DeserializeOwned;
 use serde::ser::{self, Error as _, Serialize, Serializer};
@@ -22,7 +23,7 @@ use twox_hash::XxHash3_64;
 
 /// Reading recurses, so a deeper value might overflow the stack of every replica that restores it.
 pub const DEPTH_MAX: usize = 400;
-/// Releases before 0.7 [flag](super::defaults) no defaults, and take these values for no data instead.
+/// These values count as no data, unless their writer [says otherwise](super::defaults).
 pub const EMPTY: [&[u8]; 7] = [b"null", b"false", b"0", b"0.0", b"\"\"", b"[]", b"{}"];
 /// A snapshot leaves a longer collection unsorted, because sorting copies its text.
 const SORTED_MAX: usize = 1 << 16;
@@ -59,6 +60,7 @@ impl Form {
     fn sorts<Collection>(self, items: &impl Iterator) -> bool {
         is_hashed::<Collection>()
             && (matches!(self, Form::Exact | Form::Comparable) || items.size_hint().0 <= SORTED_MAX)
+            || self == Form::Exact && maps_hashed::<Collection>()
     }
 }
 
@@ -70,7 +72,7 @@ pub fn encode<T: Serialize + ?Sized>(value: &T, form: Form) -> Result<Vec<u8>> {
 
 #[inline]
 pub fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T, form: Form) -> Result<()> {
-    value.serialize(Writer { out, form, depth: 0, log: None })
+    value.serialize(Writer { out, form, depth: 0, log: None, is_hash_set: is_hash_set::<T> })
 }
 
 /// Reads what [`write()`] has written, which may be deeper than `serde_json` allows for a stranger's bytes.
@@ -116,6 +118,8 @@ struct Writer<'a> {
     form: Form,
     depth: u32,
     log: Option<&'a FieldLog>,
+    /// [`is_hash_set`] for the value that is being written.
+    is_hash_set: fn() -> bool,
 }
 
 /// An open array or object. A comma follows each item, and `close` removes the last one.
@@ -131,11 +135,17 @@ struct Items<'a> {
 
 impl<'a> Writer<'a> {
     #[inline]
-    fn nested(&mut self) -> Result<Writer<'_>> {
+    fn nested<T: ?Sized>(&mut self) -> Result<Writer<'_>> {
         if self.depth as usize == DEPTH_MAX {
             return Err(too_deep());
         }
-        Ok(Writer { out: self.out, form: self.form, depth: self.depth + 1, log: self.log })
+        Ok(Writer {
+            out: self.out,
+            form: self.form,
+            depth: self.depth + 1,
+            log: self.log,
+            is_hash_set: is_hash_set::<T>,
+        })
     }
 
     #[inline]
@@ -205,7 +215,7 @@ impl Items<'_> {
 
     #[inline]
     fn value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        value.serialize(self.writer.nested()?)?;
+        value.serialize(self.writer.nested::<T>()?)?;
         self.writer.out.push(b',');
         Ok(())
     }
@@ -288,6 +298,17 @@ pub fn is_hashed<Collection>() -> bool {
         || path.ends_with("HashSet") && !path.ends_with("LinkedHashSet")
 }
 
+/// Whether an iterator converts the items of a hash map or a hash set, as in `serde_with`.
+#[inline]
+pub fn maps_hashed<Items>() -> bool {
+    type_name::<Items>().starts_with("core::iter::adapters::map::Map<std::collections::hash::")
+}
+
+/// Whether a value that writes its elements one by one is a hash set, as those of `im` and `imbl` are.
+pub fn is_hash_set<T: ?Sized>() -> bool {
+    matches!(base_name(bare(type_name::<T>().trim_start_matches('&'))), "HashSet" | "GenericHashSet")
+}
+
 macro_rules! scalars {
     ($($method:ident: $type:ty),*) => {$(
         #[inline]
@@ -342,9 +363,9 @@ impl<'a> Serializer for Writer<'a> {
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
-        let Writer { out, form, depth, log } = self;
+        let Writer { out, form, depth, log, .. } = self;
         let start = out.len();
-        value.serialize(Writer { out, form, depth, log })?;
+        value.serialize(Writer { out, form, depth, log, is_hash_set: is_hash_set::<T> })?;
         match &out[start..] {
             b"null" if form.is_json() => {
                 return Err(Error::custom("JSON cannot tell `Some` of a null from `None`; use an enum"));
@@ -365,7 +386,7 @@ impl<'a> Serializer for Writer<'a> {
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Result<()> {
-        value.serialize(self)
+        value.serialize(Writer { is_hash_set: is_hash_set::<T>, ..self })
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -381,17 +402,18 @@ impl<'a> Serializer for Writer<'a> {
 
     #[inline]
     fn serialize_seq(self, _: Option<usize>) -> Result<Items<'a>> {
-        self.open(b'[', b"]", false)
+        let is_sorted = self.form == Form::Exact && (self.is_hash_set)();
+        self.open(b'[', b"]", is_sorted)
     }
 
     #[inline]
     fn serialize_tuple(self, _: usize) -> Result<Items<'a>> {
-        self.serialize_seq(None)
+        self.open(b'[', b"]", false)
     }
 
     #[inline]
     fn serialize_tuple_struct(self, _: &'static str, _: usize) -> Result<Items<'a>> {
-        self.serialize_seq(None)
+        self.open(b'[', b"]", false)
     }
 
     #[inline]
@@ -457,7 +479,7 @@ impl ser::SerializeMap for Items<'_> {
 
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<()> {
         let start = self.begin();
-        key.serialize(self.writer.nested()?)?;
+        key.serialize(self.writer.nested::<T>()?)?;
         let out = &mut *self.writer.out;
         match out[start] {
             b'"' => {}

@@ -4,7 +4,7 @@
 //! That also sees into tagged enums and flattened structs, where `serde_ignored` is blind. A field that
 //! its writer has [flagged](super::defaults) holds no data.
 
-use super::defaults::is_flagged;
+use super::defaults::{is_flagged, is_marked_as_data};
 use super::difference::quote;
 use super::json::{self, EMPTY, Reader, SOME};
 use super::shape::trace::is_retired;
@@ -12,6 +12,7 @@ use super::shape::{Schema, Type, UnknownFields};
 use serde_json::Result;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
 
 pub struct LossFinder<'a> {
     pub schema: &'a Schema,
@@ -19,7 +20,7 @@ pub struct LossFinder<'a> {
     pub retired: &'a [&'a str],
     /// The release has all fields of the recorded shape, so any other is no part of the active version.
     pub fits_recorded_shape: bool,
-    /// The writer has read the input back, so a list that gets shorter has another type now.
+    /// The writer has read the input back, so a value that changes has another type now.
     pub is_verified: bool,
 }
 
@@ -27,8 +28,12 @@ pub struct LossFinder<'a> {
 struct Census<'a> {
     /// How often each name has data. The name of its struct comes first, if that is known.
     counts: BTreeMap<(&'static str, Cow<'a, str>), usize>,
-    /// How many lists each hidden name has, and how many elements those have.
-    lists: BTreeMap<Cow<'a, str>, (usize, usize)>,
+    /// For each hidden name, how often it occurs, and a hash of the scalars and the lengths of the lists in it.
+    contents: BTreeMap<Cow<'a, str>, (usize, u64)>,
+    /// That hash for the innermost open member.
+    content: u64,
+    /// The names whose empty values count, because the input has marked one as data.
+    marked: BTreeSet<Cow<'a, str>>,
     /// An empty object counts in the output, where it may be a struct that has dropped only defaults.
     is_output: bool,
 }
@@ -40,25 +45,66 @@ pub struct Loss {
     /// Where the field is, such as `.orders[2].fee`.
     pub path: String,
     pub value: String,
-    /// What is left of a list that has lost elements.
+    /// What is left of a value that a release converts.
     pub rest: Option<String>,
 }
 
-/// The names with data in this text that the schema does not describe.
+/// The names in this text that the schema does not describe.
 pub fn hidden_names<'t>(schema: &Schema, root: &Type, text: &'t [u8]) -> Result<BTreeSet<Cow<'t, str>>> {
     let (finder, mut census) = (
         LossFinder { schema, retired: &[], fits_recorded_shape: true, is_verified: false },
         Census::default(),
     );
     finder.count(&mut Reader::new(text), root, &mut census)?;
-    Ok(census.counts.into_iter().filter(|(_, count)| *count > 0).map(|((_, name), _)| name).collect())
+    Ok(census.counts.into_keys().map(|(_, name)| name).collect())
 }
 
-/// Finds a field with this name that the output lacks, or has with fewer elements.
-fn locate(name: &str, input: &[u8], output: &[u8]) -> Option<Loss> {
-    let length = |list| Reader::new(list).elements().map_or(0, |elements| elements.len());
+/// Finds a loss among the fields whose values have changed, or else warns of the first change.
+fn judge_conversions(names: &BTreeSet<&str>, input: &[u8], output: &[u8]) -> Option<Loss> {
+    names.first()?;
+    let find = |is_wanted: fn(&[u8], &[u8]) -> bool| {
+        locate(
+            &|name, value, kept| names.contains(name) && kept.is_some_and(|kept| is_wanted(value, kept)),
+            input,
+            output,
+        )
+    };
+    let loss = find(has_shrunk);
+    if loss.is_none()
+        && let Some(Loss { path, value, rest: Some(rest), .. }) = find(|value, kept| {
+            let [value, kept] = [value, kept].map(json::name);
+            json::unsigned_zero(&value) != json::unsigned_zero(&kept)
+        })
+    {
+        log::warn!(
+            target: "paxos",
+            "`state{path}` is {value} in the snapshot, and this release makes {rest} of it. If that loses data, \
+             roll back, and start this replica with an empty directory while its peers have the former value"
+        );
+    }
+    loss
+}
+
+/// Whether a conversion has dropped a part of a value. Any other change may be a mere spelling.
+fn has_shrunk(value: &[u8], kept: &[u8]) -> bool {
+    let length = |list| Reader::new(list).elements().map(|elements| elements.len()).ok();
+    let count = |text: &[u8], is_end: fn(&[u8]) -> bool| text.windows(7).filter(|end| is_end(end)).count();
+    // These are the ends of a time in RFC 3339.
+    let is_utc = |end: &[u8]| end.ends_with(b"Z\"") || end.ends_with(b"00:00\"");
+    let is_local =
+        |end: &[u8]| matches!(end, [b'+' | b'-', _, _, b':', _, _, b'"']) && end[1..6] != *b"00:00";
+    length(value).zip(length(kept)).is_some_and(|(had, has)| has < had)
+        || count(kept, is_local) < count(value, is_local) && count(kept, is_utc) > count(value, is_utc)
+}
+
+/// Finds a member. `is_wanted` gets its name, its value, and its value in the output.
+fn locate(
+    is_wanted: &impl Fn(&str, &[u8], Option<&[u8]>) -> bool,
+    input: &[u8],
+    output: &[u8],
+) -> Option<Loss> {
     let within = |step: String, input, output| {
-        locate(name, input, output).map(|loss| Loss { path: step + &loss.path, ..loss })
+        locate(is_wanted, input, output).map(|loss| Loss { path: step + &loss.path, ..loss })
     };
     if let Ok(elements) = Reader::new(input).elements() {
         let kept = Reader::new(output).elements().unwrap_or_default();
@@ -69,15 +115,15 @@ fn locate(name: &str, input: &[u8], output: &[u8]) -> Option<Loss> {
     let kept: BTreeMap<_, _> = kept.into_iter().map(|(key, value)| (json::name(key), value)).collect();
     Reader::new(input).members().ok()?.into_iter().find_map(|(key, value)| {
         let member = json::name(key);
-        match kept.get(&member) {
-            None if is_flagged(key) || EMPTY.contains(&value) => None,
-            kept if member == name && kept.is_none_or(|kept| length(kept) < length(value)) => Some(Loss {
-                name: name.into(),
-                path: format!(".{name}"),
+        match kept.get(&member).copied() {
+            None if is_flagged(key) || EMPTY.contains(&value) && !is_marked_as_data(key) => None,
+            kept if is_wanted(&member, value, kept) => Some(Loss {
+                path: format!(".{member}"),
+                name: member.into(),
                 value: quote(value),
-                rest: kept.copied().map(quote),
+                rest: kept.map(quote),
             }),
-            kept => within(format!(".{member}"), value, kept.copied().unwrap_or_default()),
+            kept => within(format!(".{member}"), value, kept.unwrap_or_default()),
         }
     })
 }
@@ -90,26 +136,26 @@ impl LossFinder<'_> {
         input: &[u8],
         output: impl FnOnce() -> Result<Vec<u8>>,
     ) -> Result<Option<Loss>> {
-        let (mut before, mut after) = (Census::default(), Census { is_output: true, ..Census::default() });
+        let mut before = Census::default();
         self.count(&mut Reader::new(input), root, &mut before)?;
-        let Census { counts: mut before, lists, .. } = before;
+        let Census { counts: mut before, contents, marked, .. } = before;
         before.retain(|_, count| *count > 0);
         if before.is_empty() {
             return Ok(None);
         }
-        let output = output()?;
+        let (output, mut after) = (output()?, Census { is_output: true, marked, ..Census::default() });
         self.count(&mut Reader::new(&output), root, &mut after)?;
         // A struct that writes a field without taking it has `skip_deserializing`, and drops it on purpose.
         before.retain(|name, _| name.0.is_empty() || !after.counts.contains_key(name));
         // A name with a known struct sorts last, and is the outermost of those that are lost with it.
         let lost = before.iter().rfind(|(name, count)| after.counts.get(*name) < Some(count));
         let Some(((owner, name), _)) = lost else {
-            let mut shorter = lists.iter().filter(|(name, had)| {
-                after.lists.get(*name).is_some_and(|has| has.0 == had.0 && has.1 < had.1)
+            let changed = contents.iter().filter(|(name, had)| {
+                after.contents.get(*name).is_some_and(|has| has.0 == had.0 && has.1 != had.1)
             });
-            return Ok(shorter.find_map(|(name, _)| locate(name, input, &output)));
+            return Ok(judge_conversions(&changed.map(|(name, _)| &**name).collect(), input, &output));
         };
-        let (path, value) = locate(name, input, &output)
+        let (path, value) = locate(&|member, _, kept| member == &**name && kept.is_none(), input, &output)
             .map_or_else(|| (format!("..{name}"), "not empty".into()), |loss| (loss.path, loss.value));
         let name = if owner.is_empty() { name.to_string() } else { format!("{owner}.{name}") };
         Ok(Some(Loss { name, path, value, rest: None }))
@@ -123,6 +169,7 @@ impl LossFinder<'_> {
             (Type::Option(inner), Some(b'[' | b'{')) => return self.count(reader, inner, census),
             (_, Some(b'[')) => reader.each_element(|reader| {
                 items += 1;
+                census.content = census.content.wrapping_add(1);
                 self.count(reader, part.element(items - 1), census).map(drop)
             })?,
             (_, Some(b'{')) => {
@@ -132,7 +179,13 @@ impl LossFinder<'_> {
                     self.count_member(reader, (part, key), census)
                 })?
             }
-            _ => return Ok(usize::from(!EMPTY.contains(&reader.skip()?))),
+            _ => {
+                let scalar = reader.skip()?;
+                if self.is_verified {
+                    census.content = census.content.wrapping_add(json::hash_content(scalar));
+                }
+                items = usize::from(!EMPTY.contains(&scalar));
+            }
         }
         Ok(items)
     }
@@ -159,12 +212,18 @@ impl LossFinder<'_> {
         } else {
             // Where the struct is known, its field stands for all the names within.
             let within = if owner.is_empty() { &mut *census } else { &mut Census::default() };
-            let (is_list, items) = (reader.peek() == Some(b'['), self.count(reader, &Type::Any, within)?);
-            if is_list && self.is_verified {
-                let (lists, elements) = within.lists.entry(name.clone()).or_default();
-                (*lists, *elements) = (*lists + 1, *elements + items);
+            let outer = mem::take(&mut within.content);
+            let items = self.count(reader, &Type::Any, within)?;
+            let content = mem::replace(&mut within.content, outer);
+            if self.is_verified {
+                let (uses, hash) = within.contents.entry(name.clone()).or_default();
+                (*uses, *hash) = (*uses + 1, hash.wrapping_add(content));
             }
-            let has_data = items > 0 && !matches!(key[0], b'[' | b'{');
+            if is_marked_as_data(key) {
+                census.marked.insert(name.clone());
+            }
+            let is_marked = is_marked_as_data(key) || census.is_output && census.marked.contains(&name);
+            let has_data = (items > 0 || is_marked) && !matches!(key[0], b'[' | b'{');
             *census.counts.entry((owner, name)).or_default() += usize::from(has_data);
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! Makes a state machine of a typed service.
 
 use super::calls::decode_command;
+use super::difference::Difference;
 use super::json::{self, Form};
 use super::losses::LossFinder;
 use super::shape::{Recorded, Schema, Shape, hash_types, trace};
@@ -28,8 +29,8 @@ pub struct Typed<S> {
     version: u32,
     shape: Arc<Shape>,
     active: ActiveSchema,
-    /// The recorded shape is that of another release, which may lack some of the hidden fields.
-    flags_defaults: bool,
+    /// The recorded shape is that of another release, which may lack some fields.
+    has_other_types: bool,
 }
 
 /// What [`Recorded`] has said.
@@ -51,7 +52,7 @@ impl<S: Service> Typed<S> {
             version: *S::VERSIONS.start(),
             shape,
             active: ActiveSchema::Nothing,
-            flags_defaults: false,
+            has_other_types: false,
         }
     }
 
@@ -137,8 +138,8 @@ impl<S: Service> StateMachine for Typed<S> {
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
-        let (state, shape, flags_defaults) =
-            (self.state.clone(), Arc::clone(&self.shape), self.flags_defaults);
+        let (state, shape) = (self.state.clone(), Arc::clone(&self.shape));
+        let flags_defaults = self.has_other_types && shape.schema.has_opaque_part(&shape.schema.state);
         Some(Box::new(move |to| {
             let bytes = snapshot::encode(state, &shape.schema).map_err(io::Error::other)?;
             let flagged = flags_defaults.then(|| snapshot::flag_defaults::<S>(&bytes, &shape.schema));
@@ -158,6 +159,18 @@ impl<S: Service> StateMachine for Typed<S> {
         };
         let previous =
             mem::replace(&mut self.state, snapshot::decode(&bytes, &finder).map_err(io::Error::other)?);
+        // This is no refusal, because such a program works if it has one replica or overwrites the field.
+        if S::HAS_DIGEST
+            && self.has_other_types
+            && let Some(Difference { path, before, now }) =
+                snapshot::find_drawn(&self.state, &bytes, finder.schema)
+        {
+            log::warn!(
+                target: "paxos",
+                "`state{path}` is new, and its default is {before} once and {now} the next time. The replicas will \
+                 diverge at the upgrade unless `on_upgrade` sets the field. Give it a fixed default such as `None`"
+            );
+        }
         self.state.on_restore(previous);
         Ok(())
     }
@@ -191,8 +204,8 @@ impl<S: Service> StateMachine for Typed<S> {
     }
 
     fn set_recorded_shape(&mut self, recorded: Recorded<'_>) -> Result<(), String> {
-        self.flags_defaults = self.shape.schema.has_opaque_part(&self.shape.schema.state)
-            && matches!(recorded, Recorded::Shape(text) if hash_types(text) != self.shape.types_hash());
+        self.has_other_types =
+            matches!(recorded, Recorded::Shape(text) if hash_types(text) != self.shape.types_hash());
         self.active = match recorded {
             Recorded::Nothing => ActiveSchema::Nothing,
             Recorded::Unknown => ActiveSchema::Unknown,

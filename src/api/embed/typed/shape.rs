@@ -16,6 +16,7 @@ use super::door::SerdeCommands;
 use super::json;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Not;
@@ -67,6 +68,10 @@ pub struct Schema {
     unordered: BTreeSet<usize>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hidden: Option<HiddenParts>,
+    /// Python describes a union as a scalar whose name holds defaults. This maps a hash of that name to a
+    /// hash of the types alone.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    unions: BTreeMap<String, String>,
 }
 
 /// What tells releases apart whose types have opaque parts. Releases before 0.7 ignore it.
@@ -75,7 +80,7 @@ struct HiddenParts {
     /// The highest version, with which even the parts that have no outline may change.
     version: u32,
     /// The [`outline`] of the commands.
-    commands: Type,
+    commands: Box<Schema>,
     /// A hash of the state's outline.
     state: u64,
 }
@@ -98,6 +103,8 @@ pub enum Type {
     /// `"name"`, or `{"name": payload}`.
     Choice(Fields),
     Ref(usize),
+    /// The variants of an untagged enum, except for scalars. Only an [`outline`] has this.
+    Untagged(Vec<Type>),
 }
 
 pub type Fields = BTreeMap<String, Field>;
@@ -206,22 +213,28 @@ impl Shape {
 /// Hashes the text of a shape without its defaults and its initial state. Those may differ between processes
 /// that run the same code, so only types decide whether shapes are equal (invariant 33).
 pub(super) fn hash_types(text: &str) -> u64 {
-    fn remove_values(part: &mut Value) {
+    fn remove_values(part: &mut Value, schema: &Schema) {
         match part {
             Value::Object(members) => {
                 // A program's field with such a name has an object here.
-                members
-                    .retain(|name, value| !(value.is_string() && ["default", "initial"].contains(&&**name)));
-                members.values_mut().for_each(remove_values);
+                members.retain(|name, value| {
+                    !(value.is_string() && ["default", "initial", "text"].contains(&&**name))
+                });
+                if let Some(Value::String(name)) = members.get_mut("scalar") {
+                    *name = schema.scalar_type(name).into();
+                }
+                members.values_mut().for_each(|member| remove_values(member, schema));
             }
-            Value::Array(elements) => elements.iter_mut().for_each(remove_values),
+            Value::Array(elements) => elements.iter_mut().for_each(|element| remove_values(element, schema)),
             _ => {}
         }
     }
     let mut shape = serde_json::from_str(text).unwrap_or_else(|_| Value::from(text));
-    remove_values(&mut shape);
-    // Whether a default is drawn anew shows only in its values.
-    shape.as_object_mut().and_then(|members| members.remove("door"));
+    remove_values(&mut shape, &Schema::parse(text).unwrap_or_default());
+    if let Some(members) = shape.as_object_mut() {
+        // Both follow from the values of defaults.
+        members.retain(|name, _| name != "door" && name != "unions");
+    }
     json::hash_unordered(shape.to_string().as_bytes())
 }
 
@@ -244,6 +257,12 @@ impl Schema {
     pub fn resolve<'a>(&'a self, part: &'a Type) -> &'a Type {
         let last = self.layers(part).last();
         last.filter(|last| !matches!(last, Type::Ref(_) | Type::Checked(_))).unwrap_or(&Type::Any)
+    }
+
+    /// What is left of a scalar's name without the defaults in it.
+    fn scalar_type<'a>(&'a self, name: &'a str) -> &'a str {
+        let hash = u64::from_be_bytes(*Sha256::digest(name).first_chunk().expect("it has 32 bytes"));
+        self.unions.get(&format!("{hash:016x}")).map_or(name, String::as_str)
     }
 
     /// Whether Python has recorded a class whose annotations it could not read, and so has refused
@@ -280,7 +299,7 @@ impl Schema {
                 Type::Checked(inner) | Type::Option(inner) | Type::List(inner) | Type::Set(inner) => {
                     open.push(inner)
                 }
-                Type::Tuple(parts) => open.extend(parts),
+                Type::Tuple(parts) | Type::Untagged(parts) => open.extend(parts),
                 Type::Map(parts) => open.extend(parts.iter()),
                 Type::Record(Record { fields, .. }) | Type::Choice(fields) => {
                     open.extend(fields.values().map(|field| &field.content));

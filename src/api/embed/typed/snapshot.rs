@@ -56,7 +56,7 @@ pub fn flag_defaults<S: Service>(bytes: &[u8], schema: &Schema) -> Option<Vec<u8
     };
     let digest = |text: &[u8]| digest::of_content(&read_text::<S>(form, text)?, schema);
     let mut flagged =
-        Defaults::find(survey, &names, |text| digest(text).ok() == Some(expected)).flag(text)?;
+        Defaults::find(survey, &names, |text| Some(digest(text).ok()? == expected)).flag(text)?;
     flagged.splice(..0, bytes[..bytes.len() - text.len()].iter().copied());
     Some(flagged)
 }
@@ -86,6 +86,16 @@ pub fn decode<S: Service>(bytes: &[u8], finder: &LossFinder<'_>) -> std::result:
              as \"Type.field\""
         )),
     }
+}
+
+/// Finds a field that gets another value whenever the snapshot is decoded. `state` is one such result.
+pub fn find_drawn<S: Service>(state: &S, bytes: &[u8], schema: &Schema) -> Option<Difference> {
+    let again = read::<S>(bytes).ok()?;
+    if digest::of_content(state, schema).ok()? == digest::of_content(&again, schema).ok()? {
+        return None;
+    }
+    let [first, second] = [state, &again].map(|state| json::encode(state, split(bytes).0).ok());
+    difference::find(schema, &schema.state, [&first?, &second?])
 }
 
 fn split(bytes: &[u8]) -> (Form, &[u8]) {

@@ -1,20 +1,22 @@
 //! Writes the MessagePack whose JSON is, byte for byte, that of [`Form::Exact`].
 
-use super::{DEPTH_MAX, Detour as Error, PREFIX, Result, Token, require};
-use crate::embed::typed::json::{self, Form, RAW, compounds, is_hashed};
+use super::{DEPTH_MAX, Detour as Error, PREFIX, Result, Token, require, write_json};
+use crate::embed::typed::json::{self, Form, RAW, compounds, is_hash_set, is_hashed, maps_hashed};
 use serde::ser::{self, Serialize, SerializeMap, Serializer};
 use std::any::type_name;
 
 #[inline]
-pub fn encode(command: &impl Serialize) -> Result<Vec<u8>> {
+pub fn encode<T: Serialize>(command: &T) -> Result<Vec<u8>> {
     let mut bytes = Vec::with_capacity(128);
     bytes.extend_from_slice(PREFIX);
-    command.serialize(Encoder { out: &mut bytes, depth: 0 }).map(|()| bytes)
+    command.serialize(Encoder { out: &mut bytes, depth: 0, is_hash_set: is_hash_set::<T> }).map(|()| bytes)
 }
 
 struct Encoder<'a> {
     out: &'a mut Vec<u8>,
     depth: usize,
+    /// [`is_hash_set`] for the value that is being written.
+    is_hash_set: fn() -> bool,
 }
 
 /// An open array or map.
@@ -25,6 +27,7 @@ struct Collection<'a> {
     place: std::ops::Range<usize>,
     announced: u32,
     count: u32,
+    needs_sorting: bool,
 }
 
 type Head = fn(u32) -> Token<'static>;
@@ -42,6 +45,7 @@ impl<'a> Encoder<'a> {
             place,
             announced,
             count: 0,
+            needs_sorting: false,
         })
     }
 
@@ -53,7 +57,7 @@ impl<'a> Encoder<'a> {
 
     #[inline]
     fn write<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        value.serialize(Encoder { out: self.out, depth: self.depth })
+        value.serialize(Encoder { out: self.out, depth: self.depth, is_hash_set: is_hash_set::<T> })
     }
 
     /// Serde passes a `Vec<u8>` as generic elements. The compiler reduces this loop to a copy.
@@ -86,6 +90,9 @@ impl Collection<'_> {
 
     #[inline]
     fn close(self) -> Result<()> {
+        if self.needs_sorting {
+            sort_from(self.encoder.out, self.place.end)?;
+        }
         if self.count == self.announced { Ok(()) } else { self.correct_head() }
     }
 
@@ -102,6 +109,20 @@ fn sorted<T, K: Serialize>(items: impl Iterator<Item = T>, key: impl Fn(&T) -> &
     let mut items = Vec::from_iter(items);
     items.sort_by_cached_key(|item| json::encode(key(item), Form::Exact).ok());
     items
+}
+
+/// The same for the elements at the end of `out`.
+fn sort_from(out: &mut Vec<u8>, start: usize) -> Result<()> {
+    let unsorted = out.split_off(start);
+    let (mut rest, mut elements) = (&unsorted[..], Vec::new());
+    while !rest.is_empty() {
+        let (element, mut json) = (rest, Vec::new());
+        write_json(&mut rest, &mut json, 0)?;
+        elements.push((json, &element[..element.len() - rest.len()]));
+    }
+    elements.sort_unstable();
+    out.extend(elements.into_iter().flat_map(|(_, element)| element));
+    Ok(())
 }
 
 macro_rules! scalars {
@@ -171,8 +192,8 @@ impl<'a> Serializer for Encoder<'a> {
         self.serialize_str(variant)
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &'static str, value: &T) -> Result<()> {
-        value.serialize(self)
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(mut self, _: &'static str, value: &T) -> Result<()> {
+        self.write(value)
     }
 
     fn serialize_newtype_variant<T: Serialize + ?Sized>(
@@ -182,12 +203,13 @@ impl<'a> Serializer for Encoder<'a> {
         variant: &'static str,
         value: &T,
     ) -> Result<()> {
-        value.serialize(self.variant(variant)?)
+        self.variant(variant)?.write(value)
     }
 
     #[inline]
     fn serialize_seq(self, count: Option<usize>) -> Result<Collection<'a>> {
-        self.serialize_tuple(count.unwrap_or(0))
+        let needs_sorting = (self.is_hash_set)();
+        Ok(Collection { needs_sorting, ..self.serialize_tuple(count.unwrap_or(0))? })
     }
 
     #[inline]
@@ -235,7 +257,7 @@ impl<'a> Serializer for Encoder<'a> {
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> Result<()> {
         let mut elements = elements.into_iter();
-        let (count, is_hashed) = (elements.size_hint().0, is_hashed::<I>());
+        let (count, is_hashed) = (elements.size_hint().0, is_hashed::<I>() || maps_hashed::<I>());
         if !is_hashed && type_name::<I::Item>() == type_name::<&u8>() {
             return self.collect_bytes(elements, count);
         }
@@ -255,7 +277,7 @@ impl<'a> Serializer for Encoder<'a> {
         let mut entries = entries.into_iter();
         let mut map = self.serialize_map(Some(entries.size_hint().0))?;
         let write = |(key, value): (K, V)| map.serialize_entry(&key, &value);
-        if is_hashed::<I>() {
+        if is_hashed::<I>() || maps_hashed::<I>() {
             sorted(entries, |(key, _)| key).into_iter().try_for_each(write)?;
         } else {
             entries.try_for_each(write)?;

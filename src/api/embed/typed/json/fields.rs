@@ -34,7 +34,7 @@ pub(super) struct FieldLog(RefCell<BTreeMap<u64, FieldUse>>);
 
 pub fn survey<T: Serialize + ?Sized>(value: &T, form: Form) -> Result<Survey> {
     let (mut text, log) = (Vec::new(), FieldLog::default());
-    value.serialize(Writer { out: &mut text, form, depth: 0, log: Some(&log) })?;
+    value.serialize(Writer { out: &mut text, form, depth: 0, log: Some(&log), is_hash_set: || false })?;
     Ok(Survey { text, fields: log.0.into_inner().into_values().collect() })
 }
 

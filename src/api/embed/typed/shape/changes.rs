@@ -89,7 +89,11 @@ impl ChangeFinder<'_> {
             {
                 Ok(())
             }
-            (Type::Scalar(before), Type::Scalar(now)) if before == now => Ok(()),
+            (Type::Scalar(before), Type::Scalar(now))
+                if before == now || self.recorded.scalar_type(before) == self.own.scalar_type(now) =>
+            {
+                Ok(())
+            }
             (Type::Option(before), Type::Option(now)) => self.compare(path, before, now),
             (Type::List(before), Type::List(now)) | (Type::Set(before), Type::Set(now)) => {
                 self.compare(&format!("{path}[]"), before, now)
@@ -174,6 +178,6 @@ fn describe(part: &Type) -> String {
         Type::Tuple(parts) => format!("a tuple of {}", parts.len()),
         Type::Map(_) => "a map".into(),
         Type::Record(record) => record.class.as_ref().map_or("a record".into(), |class| format!("`{class}`")),
-        Type::Choice(_) => "an enum".into(),
+        Type::Choice(_) | Type::Untagged(_) => "an enum".into(),
     }
 }

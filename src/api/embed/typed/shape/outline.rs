@@ -6,8 +6,10 @@
 //! An outline may be incomplete. It tells a caller's replica which names are new, and it tells releases apart.
 //! It never refuses a release, and never changes how a decided command is read.
 
+mod complaints;
+
 use super::trace::{STRANGER, quoted_names, scalars};
-use super::{Field, Fields, Record, Type, UnknownFields};
+use super::{Field, RUST, Record, Schema, Type, UnknownFields};
 use crate::embed::typed::json::{self, Form, Survey};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -15,11 +17,17 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic;
 
-/// The JSON of a deeper outline might exceed the nesting limit of `serde_json`.
+/// Ends the search in a type whose recursion is not recognized.
 const DEPTH_MAX: usize = 12;
+/// A type that holds itself this many times over counts as recursive.
+const NESTINGS: usize = 4;
+const UNTAGGED: &str = "data did not match any variant of untagged enum";
+/// How the errors begin that serde makes itself.
+const OF_SERDE: [&str; 6] =
+    ["invalid type", "invalid value", "invalid length", "missing field", "unknown ", UNTAGGED];
 const TUPLE_MAX: usize = 32;
 /// Limits the time that a start takes.
-const TRIALS_MAX: usize = 50_000;
+const TRIALS_MAX: usize = 60_000;
 /// The tracer cannot try these as well, because it must give the result that earlier releases have recorded.
 const MORE_STRINGS: [&str; 6] = [
     "https://example.org/",
@@ -31,10 +39,18 @@ const MORE_STRINGS: [&str; 6] = [
 ];
 
 /// Also returns a JSON pointer to each part that may have fields which the outline lacks.
-pub fn of<T: Serialize + DeserializeOwned>() -> (Type, BTreeSet<String>) {
-    let round_trip = |text: &str| json::survey(&serde_json::from_str::<T>(text)?, Form::Outline);
-    let mut outliner = Outliner { round_trip, trials: 0, ancestors: Vec::new(), gaps: BTreeSet::new() };
-    (outliner.outline(&Sample::default()), outliner.gaps)
+pub fn of<T: Serialize + DeserializeOwned>() -> (Schema, BTreeSet<String>) {
+    let mut outliner = Outliner {
+        round_trip: |text| json::survey(&serde_json::from_str::<T>(text)?, Form::Outline),
+        complaints: complaints::of::<T>,
+        trials: 0,
+        variant_count: 0,
+        types: Vec::new(),
+        ancestors: Vec::new(),
+        gaps: BTreeSet::new(),
+    };
+    let commands = outliner.outline(&Sample::default());
+    (Schema { language: RUST.into(), commands, types: outliner.types, ..Schema::default() }, outliner.gaps)
 }
 
 /// A whole value, and a JSON pointer to the part of it that is being examined.
@@ -42,6 +58,8 @@ pub fn of<T: Serialize + DeserializeOwned>() -> (Type, BTreeSet<String>) {
 struct Sample {
     whole: Value,
     pointer: String,
+    /// The part lies within this variant of an untagged enum.
+    variant: Option<usize>,
 }
 
 impl Sample {
@@ -66,6 +84,18 @@ impl Sample {
         Sample { pointer: format!("{}/{step}", self.pointer), ..self }
     }
 
+    /// Whether an enclosing part is the variant with this name.
+    fn is_within(&self, variant: &str) -> bool {
+        let enclosing = self.pointer.match_indices('/').map(|(end, _)| &self.pointer[..end]);
+        let mut members = enclosing.filter_map(|pointer| self.whole.pointer(pointer)?.as_object()).flatten();
+        members.any(|(name, value)| name == variant || value == variant)
+    }
+
+    /// Whether a type has written the part, instead of ignoring it.
+    fn is_in(&self, survey: &Survey) -> bool {
+        json::decode::<Value>(&survey.text).is_ok_and(|written| written.pointer(&self.pointer).is_some())
+    }
+
     fn is_too_deep(&self) -> bool {
         self.pointer.matches('/').count() > DEPTH_MAX
     }
@@ -73,23 +103,44 @@ impl Sample {
 
 struct Outliner {
     round_trip: fn(&str) -> serde_json::Result<Survey>,
+    complaints: fn(&Value) -> Vec<String>,
     trials: usize,
-    /// The names of the members of each enclosing part. A recursive type is followed once.
-    ancestors: Vec<Vec<String>>,
+    /// That of the untagged enum to which [`Sample::variant`] refers.
+    variant_count: usize,
+    types: Vec<Type>,
+    ancestors: Vec<Ancestor>,
     gaps: BTreeSet<String>,
+}
+
+/// A struct or an enum that encloses the part.
+#[derive(Clone)]
+struct Ancestor {
+    /// Those of its members, or else its own.
+    names: Vec<String>,
+    pointer: String,
+    /// Its place in [`Outliner::types`].
+    index: usize,
 }
 
 impl Outliner {
     /// All of the sample must be valid, except for its part.
     fn outline(&mut self, sample: &Sample) -> Type {
-        let Err(error) = self.offer(&sample.with(STRANGER.into())) else { return Type::Any };
-        if sample.is_too_deep() || error.contains("untagged enum") {
+        if sample.is_too_deep() {
             return self.give_up(sample);
+        }
+        let misfits = [json!(STRANGER), json!(true), json!(0.5)].map(|part| sample.with(part));
+        if let Some(untagged) = self.outline_untagged(sample, &misfits, Self::outline_variant) {
+            return untagged;
+        }
+        if self.offer(&misfits[0]).is_ok() {
+            return Type::Any;
         }
         let (variants, empty) = (self.variants(sample), sample.with(json!({})));
         if !variants.is_empty() {
-            let variants = self.outline_each(variants, |this, name| this.outline(&empty.member(name)));
-            return variants.map_or(Type::Any, Type::Choice);
+            return self.enter(sample, &variants, |this| {
+                let variant = |name: &String| (name.clone(), Field::new(this.outline(&empty.member(name))));
+                Type::Choice(variants.iter().map(variant).collect())
+            });
         }
         if self.fits(&empty) {
             return self.outline_object(&empty).unwrap_or_else(|| self.give_up(sample));
@@ -123,16 +174,32 @@ impl Outliner {
                 self.written_fields(&object)
             });
             if fields.is_some_and(|fields| fields.get(name) == Some(&true)) {
-                let variants = self.outline_each(variants, |this, one| {
-                    this.outline_object(&choose(one)).unwrap_or_else(|| this.give_up(&given.member(one)))
-                })?;
-                let fields = [(name.clone(), Field::new(Type::Choice(variants)))].into();
-                return Some(Type::Record(Record {
-                    fields,
-                    others: UnknownFields::Kept,
-                    ..Record::default()
+                return Some(self.enter(given, &variants, |this| {
+                    let variant = |one: &String| {
+                        let fields = this.outline_object(&choose(one));
+                        (one.clone(), Field::new(fields.unwrap_or_else(|| this.give_up(&given.member(one)))))
+                    };
+                    let tag =
+                        (name.clone(), Field::new(Type::Choice(variants.iter().map(variant).collect())));
+                    Type::Record(Record {
+                        fields: [tag].into(),
+                        others: UnknownFields::Kept,
+                        ..Record::default()
+                    })
                 }));
             }
+        }
+        // An untagged enum may be flattened, and then shows only when one of its fields is missing.
+        let required = object.part().as_object()?;
+        let without =
+            |name| object.with(required.clone().into_iter().filter(|(key, _)| key != name).collect());
+        let misfits: Vec<_> =
+            required.keys().filter(|name| is_open(name)).map(without).chain([object.clone()]).collect();
+        let variant = |this: &mut Self, one: &Sample| {
+            Some(this.outline_object(one).unwrap_or_else(|| this.give_up(one)))
+        };
+        if let Some(untagged) = self.outline_untagged(given, &misfits, variant) {
+            return Some(untagged);
         }
         let fields = self.written_fields(&object)?;
         // An enum with `#[serde(other)]` lists no variants, and these are the fields of just one.
@@ -144,9 +211,49 @@ impl Outliner {
         {
             return Some(map);
         }
-        let names = fields.into_keys().filter(is_open).collect();
-        let fields = self.outline_each(names, |this, name| this.outline(&object.member(name)))?;
-        Some(Type::Record(Record { fields, ..Record::default() }))
+        let names: Vec<_> = fields.into_keys().collect();
+        Some(self.enter(given, &names, |this| {
+            let field = |name: &String| {
+                let content = if is_open(name) { this.outline(&object.member(name)) } else { Type::Any };
+                (name.clone(), Field { optional: !required.contains_key(name), ..Field::new(content) })
+            };
+            Type::Record(Record { fields: names.iter().map(field).collect(), ..Record::default() })
+        }))
+    }
+
+    /// Returns `None` unless a misfit shows that the part is an untagged enum. Each variant then complains once.
+    fn outline_untagged(
+        &mut self,
+        sample: &Sample,
+        misfits: &[Sample],
+        outline: impl Fn(&mut Self, &Sample) -> Option<Type>,
+    ) -> Option<Type> {
+        let (complaints, count) = misfits.iter().find_map(|misfit| {
+            let mut complaints = (self.complaints)(&misfit.whole);
+            if sample.variant.is_some() && self.decode(misfit).is_err() {
+                complaints.pop(); // This one is about the enclosing enum.
+            }
+            let count = complaints.iter().position(|complaint| complaint.starts_with(UNTAGGED))?;
+            Some((complaints, count))
+        })?;
+        Some(self.enter(sample, &complaints[count..=count], |this| {
+            // The complaints of two nested enums cannot be told apart.
+            if sample.variant.is_some() || count + 1 < complaints.len() {
+                return this.give_up(sample);
+            }
+            this.variant_count = count;
+            let variant = |at| outline(this, &Sample { variant: Some(at), ..sample.clone() });
+            Type::Untagged((0..count).filter_map(variant).collect())
+        }))
+    }
+
+    /// Returns `None` for a scalar.
+    fn outline_variant(&mut self, sample: &Sample) -> Option<Type> {
+        let mut refuses =
+            |part, words| self.offer(&sample.with(part)).is_err_and(|error| error.starts_with(words));
+        let is_scalar =
+            refuses(json!({}), "invalid type: map") && refuses(json!([]), "invalid type: sequence");
+        (!is_scalar).then(|| self.outline(sample))
     }
 
     fn outline_map(&mut self, empty: &Sample) -> Option<Type> {
@@ -154,24 +261,41 @@ impl Outliner {
         let mut keys = variants.chain(guesses().filter_map(|guess| guess.as_str().map(String::from)));
         let entry = keys.find_map(|key| self.complete(&empty.member(&key)))?;
         // A struct without fields accepts the entry, too, but does not write it.
-        json::decode::<Value>(&self.offer(&entry).ok()?.text).ok()?.pointer(&entry.pointer)?;
-        Some(Type::Map([Type::Any, self.outline(&entry)].into()))
+        self.is_written(&entry).then(|| Type::Map([Type::Any, self.outline(&entry)].into()))
     }
 
-    fn outline_each(
-        &mut self,
-        names: Vec<String>,
-        outline: impl Fn(&mut Self, &str) -> Type,
-    ) -> Option<Fields> {
-        if self.ancestors.iter().filter(|ancestor| **ancestor == names).count() > 1
-            || self.ancestors.len() > DEPTH_MAX
-        {
-            return None;
+    /// Outlines a struct or an enum, unless the part has the type of one that encloses it.
+    fn enter(&mut self, sample: &Sample, names: &[String], outline: impl FnOnce(&mut Self) -> Type) -> Type {
+        let alike: Vec<_> =
+            self.ancestors.iter().filter(|ancestor| ancestor.names == names).cloned().collect();
+        if let Some(ancestor) = alike.iter().find(|ancestor| self.repeats(sample, &ancestor.pointer)) {
+            return Type::Ref(ancestor.index);
         }
-        self.ancestors.push(names.clone());
-        let fields = names.iter().map(|name| (name.clone(), Field::new(outline(self, name)))).collect();
+        if alike.len() > 1 || self.ancestors.len() > DEPTH_MAX {
+            return self.give_up(sample);
+        }
+        let index = self.types.len();
+        self.types.push(Type::Any);
+        self.ancestors.push(Ancestor { names: names.into(), pointer: sample.pointer.clone(), index });
+        self.types[index] = outline(self);
         self.ancestors.pop();
-        Some(fields)
+        Type::Ref(index)
+    }
+
+    /// Whether the way from an enclosing part to this one can be taken again and again.
+    fn repeats(&mut self, sample: &Sample, ancestor: &str) -> bool {
+        let way = &sample.pointer[ancestor.len()..];
+        let Some(innermost) = self.complete(sample).filter(|_| !way.is_empty()) else { return false };
+        let layer = innermost.whole.pointer(ancestor).cloned().unwrap_or_default();
+        let mut nested = Sample { variant: None, ..innermost }.with(layer.clone());
+        for _ in 1..NESTINGS {
+            nested = Sample { pointer: nested.pointer.clone() + way, ..nested }.with(layer.clone());
+        }
+        self.is_written(&nested)
+    }
+
+    fn is_written(&mut self, sample: &Sample) -> bool {
+        self.offer(sample).is_ok_and(|survey| sample.is_in(&survey))
     }
 
     /// The fields that the type writes for the part, and whether each is a tag.
@@ -190,12 +314,21 @@ impl Outliner {
         if sample.is_too_deep() || self.trials >= TRIALS_MAX {
             return None;
         }
-        let (variants, empty) = (self.variants(sample), sample.with(json!({})));
-        let names = variants.iter().map(|name| json!(name));
-        let mut simple =
-            names.chain(guesses()).filter(|guess| !guess.is_array()).map(|guess| sample.with(guess));
-        if let Some(found) = simple.find(|guess| self.fits(guess)) {
-            return Some(found);
+        let (mut variants, empty) = (self.variants(sample), sample.with(json!({})));
+        variants.sort_by_key(|name| sample.is_within(name)); // so that a recursion ends
+        let simple = variants.iter().map(|name| json!(name)).chain(guesses());
+        let mut found = None;
+        for guess in simple.filter(|guess| !guess.is_array()).map(|guess| sample.with(guess)) {
+            if self.fits(&guess) {
+                // Of an untagged enum, only the first variant leaves the count of complaints alone.
+                if self.fits(&Sample { variant: guess.variant.or(Some(0)), ..guess.clone() }) {
+                    return Some(guess);
+                }
+                found = found.or(Some(guess));
+            }
+        }
+        if found.is_some() {
+            return found;
         }
         let mut unvisited =
             variants.iter().filter(|name| !sample.pointer.split('/').any(|step| step == *name));
@@ -254,7 +387,28 @@ impl Outliner {
         quoted_names(&self.offer(sample).err().unwrap_or_default(), kind)
     }
 
+    /// An untagged enum answers as the sample's variant does, or else as its first one.
     fn offer(&mut self, sample: &Sample) -> Result<Survey, String> {
+        let result = self.decode(sample);
+        let is_untagged = result.as_ref().is_err_and(|error| error.starts_with(UNTAGGED));
+        let Some(variant) = sample.variant.or(is_untagged.then_some(0)) else { return result };
+        let complaints = (self.complaints)(&sample.whole);
+        // Code with `ok_or` makes an error of its own even if it succeeds.
+        let surplus = match &result {
+            Ok(survey) if complaints.len() > variant && sample.is_in(survey) => complaints.len(),
+            Err(_) if sample.variant.is_some() => complaints.len().saturating_sub(self.variant_count + 1),
+            _ => 0,
+        };
+        let is_own = |error: &&String| !OF_SERDE.iter().any(|words| error.starts_with(words));
+        let unused = complaints.iter().skip(variant).take(surplus).take_while(is_own).count();
+        match complaints.get(variant + unused).filter(|_| self.trials <= TRIALS_MAX) {
+            Some(complaint) => Err(complaint.clone()),
+            None if complaints.len() < variant && result.is_ok() => Err("an earlier variant takes it".into()),
+            None => result,
+        }
+    }
+
+    fn decode(&mut self, sample: &Sample) -> Result<Survey, String> {
         self.trials += 1;
         let round_trip = Some(self.round_trip).filter(|_| self.trials <= TRIALS_MAX).ok_or("")?;
         // A type's own code may panic on a value that no caller would send.

@@ -15,6 +15,7 @@ use paxos_core::replica::envelope::OVERHEAD_MAX;
 use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::{panic, ptr};
@@ -173,15 +174,16 @@ impl JsonRules {
 
     fn rewrite(&self, body: &[u8], recorded: &Schema, direction: Direction) -> Rewritten {
         let (own, serde) = (&self.own.schema, self.own.serde);
-        let follow = |body: &[u8], roots: [&Type; 2]| {
+        let follow = |body: &[u8], [recorded, own]: [&Schema; 2]| {
+            let roots = [&recorded.commands, &own.commands];
             Rewriter { recorded, own, direction, serde, body, defaults: &self.defaults }.value(body, roots, 0)
         };
-        let mut new = follow(body, [&recorded.commands, &own.commands])?;
+        let mut new = follow(body, [recorded, own])?;
         let may_hide_news =
             direction == Direction::ToLog && self.may_ignore_data && !self.has_recorded_types();
         let Some(serde) = serde.filter(|_| may_hide_news) else { return Ok(new) };
         if let (Some(before), Some(now)) = (&recorded.hidden, &own.hidden) {
-            new = follow(new.as_deref().unwrap_or(body), [&before.commands, &now.commands])?.or(new);
+            new = follow(new.as_deref().unwrap_or(body), [&*before.commands, &*now.commands])?.or(new);
         }
         let flagged = panic::catch_unwind(|| (serde.flag_defaults)(new.as_deref().unwrap_or(body)));
         // A binary command may be too long as JSON.
@@ -226,8 +228,11 @@ impl Rewriter<'_> {
         match (before, now, text.first()) {
             _ if depth > DEPTH_MAX => Ok(None),
             (Type::Option(before), Type::Option(now), _) => self.value(text, [before, now], depth + 1),
+            (Type::Untagged(before), Type::Untagged(now), Some(b'[' | b'{')) => {
+                self.untagged(text, [before, now], depth + 1)
+            }
             (Type::List(_) | Type::Set(_) | Type::Tuple(_), _, Some(b'[')) => self.array(text, types, depth),
-            (Type::Map(_) | Type::Record(_) | Type::Choice(_), _, Some(b'{')) => {
+            (Type::Map(_), Type::Map(_), Some(b'{')) | (Type::Record(_) | Type::Choice(_), _, Some(b'{')) => {
                 let new = self.object(text, types, depth)?;
                 match types.map(|part| tagged_arguments(part, text)) {
                     [Some(before), Some(now)] => self.value(text, [before, now], depth + 1),
@@ -247,6 +252,28 @@ impl Rewriter<'_> {
             }
             _ => Ok(None),
         }
+    }
+
+    /// JSON does not name the variant, so a value is refused only if no recorded variant may take it.
+    fn untagged(&self, text: &[u8], [before, now]: [&[Type]; 2], depth: usize) -> Rewritten {
+        let members = Reader::new(text).members().ok();
+        let names = members.map(|all| Vec::from_iter(all.into_iter().map(|(key, _)| json::name(key))));
+        let names = names.as_deref();
+        let is_whole = |part: &&Type| match part {
+            Type::Record(record) if !part.is_opaque() => {
+                names.unwrap_or_default().iter().all(|name| record.fields.contains_key(&**name))
+            }
+            _ => true,
+        };
+        let own = now.iter().map(|part| self.own.resolve(part)).filter(|part| may_take(part, names));
+        let own = match Vec::from_iter(own.filter(is_whole))[..] {
+            [own] if !matches!(own, Type::Any) => own,
+            _ => return Ok(None),
+        };
+        let takers = before.iter().filter(|part| may_take(self.recorded.resolve(part), names));
+        let results = takers.map(|part| self.value(text, [part, own], depth));
+        let mildest = results.min_by_key(|result| (result.is_err(), matches!(result, Ok(Some(_)))));
+        mildest.unwrap_or_else(|| Err(refuse_new(&quote(text), "")))
     }
 
     fn array(&self, text: &[u8], types: [&Type; 2], depth: usize) -> Rewritten {
@@ -382,6 +409,19 @@ fn refuse_new(name: &str, detail: &str) -> String {
     format!(
         "`{name}` is new in this release, and the active version of the service lacks it{detail}; {FINISH_DEPLOY}"
     )
+}
+
+/// Whether a type may decode an object with these names, or else an array.
+fn may_take(part: &Type, names: Option<&[Cow<'_, str>]>) -> bool {
+    match (part, names) {
+        (Type::Record(record), Some(names)) => record
+            .fields
+            .iter()
+            .all(|(name, field)| field.optional || names.iter().any(|given| given == name)),
+        (Type::Choice(variants), Some([name])) => variants.contains_key(&**name),
+        (Type::Map(_), Some(_)) | (Type::List(_) | Type::Tuple(_), None) | (Type::Any, _) => true,
+        _ => false,
+    }
 }
 
 /// The fields of the variant that this object names, if the type is an internally tagged enum.

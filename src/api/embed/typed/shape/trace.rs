@@ -91,7 +91,10 @@ fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
     let state = schema.has_opaque_part(&schema.state).then(|| outline::of::<S>().0);
     (commands.is_some() || state.is_some()).then(|| HiddenParts {
         version: *S::VERSIONS.end(),
-        commands: commands.filter(|outline| write(&(schema, outline)).len() <= TEXT_MAX).unwrap_or_default(),
+        commands: commands
+            .filter(|outline| write(&(schema, outline)).len() <= TEXT_MAX)
+            .unwrap_or_default()
+            .into(),
         state: json::hash_unordered(write(&state).as_bytes()),
     })
 }

@@ -19,7 +19,15 @@ types! {
     #[serde(tag = "op", content = "with")] enum Adjacent<T> { Clear, Place(T) }
     struct Flat<T> { id: u8, #[serde(flatten)] rest: T }
     enum Chain<T> { Link(Box<Chain<T>>), End(u8, Option<T>) }
+    #[serde(untagged)] enum Id { Text(String), Number(u8) }
+    #[serde(untagged)] enum Many<T> { Name(String), Cancel { id: Id }, One(T), All(Vec<T>), Any { any: Vec<Many<T>> } }
+    #[serde(untagged)] enum Either<A, B> { First(A), Second(B) }
+    #[serde(tag = "op")] enum Formula<T> { Sum { left: Box<Formula<T>>, right: Box<Formula<T>> }, Leaf { of: T } }
+    struct Cancel { order: u8 }
 }
+
+/// No outline reaches into this.
+type Unseen<T> = Untagged<Untagged<T>>;
 
 /// Reading drops the sign of a zero, as with a decimal.
 impl From<String> for Amount {
@@ -52,6 +60,9 @@ fn digest_of(value: impl Data) -> u64 {
 #[test]
 fn a_canary_omits_a_hidden_default_and_refuses_other_values() {
     type Nest<T> = Internal<Vec<BTreeMap<String, Chain<T>>>>;
+    let formula = (0..3).fold(r#"{"op":"Leaf","of":{@}}"#.to_string(), |left, _| {
+        format!(r#"{{"op":"Sum","left":{left},"right":{{"op":"Leaf","of":{{"price":"1"}}}}}}"#)
+    });
     let table = [
         (beside::<Internal<New>, Internal<Old>>().1, r#"{"op":"Place","order":{@}}"#, ".order"),
         (beside::<Adjacent<New>, Adjacent<Old>>().1, r#"{"op":"Place","with":{@}}"#, ".with"),
@@ -61,6 +72,20 @@ fn a_canary_omits_a_hidden_default_and_refuses_other_values() {
             r#"{"id":1,"op":"Place","order":[{"a":{"End":[1,{@}]}}]}"#,
             ".order[0].a.End[1]",
         ),
+        (beside::<Untagged<New>, Untagged<Old>>().1, "{@}", ""),
+        (beside::<Many<New>, Many<Old>>().1, "[{@}]", "[0]"),
+        (
+            beside::<(Id, Many<New>), (Id, Many<Old>)>().1,
+            r#"[1,{"any":[{"any":[{"any":[{@}]}]}]}]"#,
+            "[1].any[0].any[0].any[0]",
+        ),
+        (beside::<Flat<Either<Cancel, New>>, Flat<Either<Old, Cancel>>>().1, r#"{"id":1,@}"#, ""),
+        (
+            beside::<Flat<Internal<Chain<New>>>, Flat<Internal<Chain<Old>>>>().1,
+            r#"{"id":1,"op":"Place","order":{"Link":{"Link":{"Link":{"End":[1,{@}]}}}}}"#,
+            ".order.Link.Link.Link.End[1]",
+        ),
+        (beside::<Formula<New>, Formula<Old>>().1, &formula, ".left.left.left.of"),
     ];
     for (rules, pattern, path) in table {
         let with = |more: &str| pattern.replace('@', &format!(r#""price":"3"{more}"#));
@@ -78,9 +103,86 @@ fn a_canary_omits_a_hidden_default_and_refuses_other_values() {
 }
 
 #[test]
+fn a_canary_refuses_only_what_no_untagged_variant_of_the_active_version_takes() {
+    types! {
+        struct Refund { order: u8, fee: u8 }
+        struct Wrapper<T> { value: T }
+        struct Noted<T> { value: T, note: Option<u8> }
+    }
+    let rules = beside::<Either<Refund, Cancel>, Untagged<Cancel>>().1;
+    assert!(admit(&*rules, r#"{"order":1,"fee":0}"#).unwrap_err().contains("`fee` is new"));
+    let rules = beside::<Either<Old, Cancel>, Untagged<Cancel>>().1;
+    assert!(admit(&*rules, r#"{"price":"1"}"#).unwrap_err().contains("is new"));
+
+    type Wrapped<T> = Untagged<Wrapper<T>>;
+    for (rules, command) in [
+        (rules, r#"{"order":1}"#),
+        (beside::<Either<New, Refund>, Either<Refund, Old>>().1, r#"{"order":1,"fee":5}"#),
+        (beside::<Either<Refund, Cancel>, Either<Refund, Cancel>>().1, r#"{"order":1,"fee":5}"#),
+        (beside::<Many<New>, Many<Old>>().1, r#"{"any":["a",{"id":1},{"id":"b"},[]]}"#),
+        (beside::<Either<Old, Cancel>, Either<Cancel, BTreeMap<String, String>>>().1, r#"{"price":"1"}"#),
+        (beside::<Wrapped<Noted<Old>>, Wrapped<Wrapper<Old>>>().1, r#"{"value":{"value":{"price":"1"}}}"#),
+    ] {
+        assert_eq!(admit(&*rules, command), Ok(command.into()));
+    }
+}
+
+#[test]
+fn an_empty_value_is_data_if_its_writer_has_another_default() {
+    let (mut canary, rules) = beside::<Unseen<New>, Unseen<Old>>();
+    let command = admit(&*rules, r#"{"price":"1","fee":""}"#).unwrap();
+    let old = holder::<Unseen<Old>>(None).command_shape().unwrap();
+    assert!(old.validate(command.as_bytes()).unwrap_err().contains(r#"`command.fee` is """#));
+    assert_eq!(canary.command_shape().unwrap().validate(command.as_bytes()), Ok(()));
+
+    let (unmarked, mut marked) = (r#"{"value":{"price":"1","fee":""}}"#, Vec::new());
+    canary.restore(&mut unmarked.as_bytes()).unwrap();
+    canary.snapshot().unwrap()(&mut marked).unwrap();
+    canary.restore(&mut &marked[..]).unwrap();
+    let loads = [unmarked, str::from_utf8(&marked).unwrap()].map(|text| load::<Unseen<Old>>(text).is_ok());
+    assert_eq!(loads, [true, false]);
+}
+
+#[test]
+fn a_hidden_time_may_change_its_spelling_and_must_keep_its_offset() {
+    types! { #[serde(from = "String")] struct Utc(String); }
+    impl From<String> for Utc {
+        fn from(_: String) -> Utc {
+            Utc("2030-01-01T00:00:00Z".into())
+        }
+    }
+    let (mut canary, _) = beside::<Internal<Utc>, Internal<String>>();
+    let mut load = |time: &str| {
+        canary.restore(&mut save(Internal::Place { order: format!("2030-01-01T{time}") }).unwrap().as_bytes())
+    };
+    assert!(["00:00:00Z", "00:00:00.000Z", "00:00:00+00:00"].iter().all(|time| load(time).is_ok()));
+    let refusal = load("05:45:00+05:45").unwrap_err().to_string();
+    assert!(refusal.contains(r#"`state.value.order` is "2030-01-01T05:45:00+05:45""#), "{refusal}");
+}
+
+#[test]
+fn a_hash_set_that_writes_its_elements_itself_is_sorted_in_a_command() {
+    struct GenericHashSet([u8; 3]);
+    impl Serialize for GenericHashSet {
+        fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+            use serde::ser::SerializeSeq;
+            let mut elements = to.serialize_seq(None)?;
+            self.0.iter().try_for_each(|element| elements.serialize_element(element))?;
+            elements.end()
+        }
+    }
+    let set = || GenericHashSet([2, 200, 10]);
+    for codec in [Codec::Json, Codec::MessagePack] {
+        let command = codec.encode(&(set(), Some(Box::new(set())), Ok::<_, ()>(set()), [2, 1])).unwrap();
+        assert_eq!(Codec::of(&command), codec);
+        assert_eq!(&*Codec::json_of(&command), br#"[[10,2,200],[10,2,200],{"Ok":[10,2,200]},[2,1]]"#);
+    }
+}
+
+#[test]
 fn an_older_release_drops_only_what_the_writer_has_flagged() {
-    let (_, rules) = beside::<Untagged<New>, Untagged<Old>>();
-    let old = holder::<Untagged<Old>>(None).command_shape().unwrap();
+    let (_, rules) = beside::<Unseen<New>, Unseen<Old>>();
+    let old = holder::<Unseen<Old>>(None).command_shape().unwrap();
     let [free, costly] = [0, 5].map(|fee| format!(r#"{{"price":"0","fee":"{fee}"}}"#));
     let flagged = admit(&*rules, &free).unwrap();
     assert_eq!(flagged, "{\"price\":\"0\",\"fee\"\t:\"0\"}");
@@ -89,7 +191,7 @@ fn an_older_release_drops_only_what_the_writer_has_flagged() {
     let loss = old.validate(admit(&*rules, &costly).unwrap().as_bytes()).unwrap_err();
     assert!(loss.contains(r#"`command.fee` is "5""#), "{loss}");
 
-    let mut equal = holder::<Untagged<New>>(None);
+    let mut equal = holder::<Unseen<New>>(None);
     let shape = equal.command_shape().unwrap();
     assert_eq!(admit(&*adopt(&mut equal, Some(shape.text().as_bytes())).unwrap().unwrap(), &free), Ok(free));
 }
@@ -144,6 +246,13 @@ fn a_canary_with_a_drawn_default_does_not_advise_the_upgrade() {
     }
     types! { struct Drawn { price: Amount, #[serde(default = "draw")] id: u32 } }
     assert!(admit(&*beside::<Drawn, Old>().1, r#"{"price":"1","id":0}"#).unwrap_err().contains("roll back"));
+
+    let shape = holder::<Drawn>(None).command_shape().unwrap();
+    let paths = [r#"{"value":{"price":"1"}}"#, r#"{"value":{"price":"1","id":1}}"#].map(|text| {
+        let state: Holder<Drawn> = serde_json::from_str(text).unwrap();
+        snapshot::find_drawn(&state, text.as_bytes(), &shape.schema).map(|drawn| drawn.path)
+    });
+    assert_eq!(paths, [Some(".value.id".into()), None]);
 }
 
 #[test]
