@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import linecache
 import sys
 import types
 from collections.abc import Iterable
@@ -181,5 +182,7 @@ def build(versions: tuple[int, int], changes: Iterable[Change] = ()) -> types.Mo
         source = source.replace(old, new)
     module = types.ModuleType(f"release_{next(_numbers)}")
     sys.modules[module.__name__] = module
+    module.__file__ = file = f"{module.__name__}.py"  # Only the source tells that a default is a constant.
+    linecache.cache[file] = len(source), None, source.splitlines(keepends=True), file
     exec(source, vars(module))
     return module

@@ -9,8 +9,10 @@ import uuid
 from collections import Counter, OrderedDict, defaultdict
 from pathlib import Path
 from random import Random
+from typing import Union
 
 import paxos
+import pydantic
 import pytest
 from machines import LONG
 from ordinary import Line
@@ -264,3 +266,40 @@ def test_a_default_is_compared_only_if_the_source_spells_it_out(
         pytest.raises(ValueError, match="`Job.tries` from 3 to 4") if is_refused else contextlib.nullcontext()
     ):
         keeper(4).set_recorded(True, keeper(3).shape)
+
+
+@pytest.mark.parametrize("is_model", [False, True])
+@pytest.mark.parametrize("has_union", [False, True])
+def test_equal_code_starts_and_agrees_whatever_its_hosts_make_of_a_default(config, is_model, has_union):
+    def start(id, text=str):
+        if is_model:
+            Note = pydantic.create_model("Note", text=(text, ...), origin=(str, f"db{id}"))
+        else:
+            Note = dataclasses.make_dataclass("Note", [("text", text), ("origin", str, f"db{id}")])
+
+        hint = Union[int, list[Union[str, Note]]] if has_union else list[Note]  # noqa: UP007 - Python 3.9
+
+        class Notes(paxos.Service):
+            notes = []
+
+            @paxos.command
+            def add(self, note: hint) -> str:
+                self.notes += [one for one in note if isinstance(one, Note)]
+                return note[0].origin
+
+        stack.enter_context(paxos.Replica(config, id, f"replica-{id}", service := Notes()))
+        assert service.add.using(timeout=LONG)([Note(text=text())]) == f"db{id}"
+        return service.replica
+
+    def states(look):
+        return {one.read(look, LONG) for one in replicas}
+
+    with contextlib.ExitStack() as stack:
+        replicas, post = [start(2), start(3)], b'{"add":{"note":[{"text":"up"}]}}'
+        assert all(one.call(post, LONG).startswith(b'{"ok"') for one in replicas)
+        assert len(states(lambda state: state.snapshot())) == 1
+        with paxos.Client(config, 9) as client:
+            client.wait(client.submit(post), LONG)
+        assert states(lambda state: (len(state.notes), state.notes[-1].origin)) == {(5, "db2")}
+        with pytest.raises(paxos.Error, match="does not fit"):
+            start(4, text=int)

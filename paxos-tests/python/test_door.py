@@ -386,7 +386,7 @@ def test_no_record_is_silently_validated_twice(family):
     keeper, changed = Fixture(keeper_of(kind)).service, "would change it again on arrival, from 300 to 30000"
     with pytest.raises(paxos.Malformed, match=changed):
         keeper.add.encode(kind(number=3))
-    if kind.__name__ in ("Model", "Plain", "Row"):
+    if kind.__name__ == "Row":
         with pytest.raises(paxos.Malformed, match=changed):
             keeper.add(kind(number=3))
     else:

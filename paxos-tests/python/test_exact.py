@@ -1,5 +1,6 @@
 """A command gets the arguments that its door has built, even if their annotations do not describe them."""
 
+import asyncio
 import collections
 import dataclasses
 import enum
@@ -7,12 +8,13 @@ import re
 import shutil
 import uuid
 from dataclasses import field
-from typing import NamedTuple
+from typing import Annotated, NamedTuple, Optional
 
 import paxos
+import pydantic
 import pytest
 from machines import LONG
-from ordinary import CONSTRUCTORS, describe
+from ordinary import CONSTRUCTORS, Cash, changed, describe, model
 from paxos._door import Ruling
 from paxos._kit_door import KitDoor
 from paxos._machine import Adapter
@@ -111,9 +113,46 @@ def test_the_door_draws_the_defaults_of_a_command_that_each_replica_validates(co
             self.last = describe(item)
 
     with paxos.Replica(config, 2, "2", Keeper()) as first, paxos.Replica(config, 3, "3", Keeper()) as second:
-        assert first.call(add({"text": "a"}), LONG) == b'{"ok":null}'
+        key = paxos.RequestId.from_key("key")
+        for replica in first, second, first:
+            assert replica.call(add({"text": "a"}), LONG, request_id=key) == b'{"ok":null}'
+        with pytest.raises(paxos.IdReused):
+            first.call(add({"text": "b"}), LONG, request_id=key)
         (last,) = {one.read(lambda keeper: keeper.last, LONG) for one in (first, second)}
     assert "re.compile" in last
+
+
+@pytest.mark.parametrize(
+    ("hint", "given"),
+    [
+        (pydantic.Json[list[int]], "[1]"),
+        (pydantic.Json[Cash], '{"till":1}'),
+        (pydantic.Base64Bytes, "YWJjZA=="),
+        (Optional[pydantic.Base64Bytes], "+/8="),  # noqa: UP045 - Python 3.9
+        (list[pydantic.Base64Str], ["YQ=="]),
+        (Annotated[int, pydantic.AfterValidator(lambda number: 2 * number)], 1),
+    ],
+)
+def test_a_model_that_a_second_validation_would_change_arrives_as_it_is(config, hint, given):
+    outer = pydantic.create_model("Outer", inner=(model(hint), ...))
+    item = outer(inner={"value": given})
+    with paxos.Replica(config, 2, "replica", keeper := keeper_of(outer)):
+        once = keeper.add.using(timeout=LONG, request_id="key")
+        assert [once(item), once(item), asyncio.run(keeper.add.acall(item))] == [1, 1, 2]
+        assert keeper.items == [item, item]
+
+
+def test_such_a_model_is_still_checked_and_needs_a_door():
+    kind = model(pydantic.Json[list[pydantic.PositiveInt]])
+    with pytest.raises(paxos.Malformed, match="greater than 0"):
+        Fixture(keeper_of(kind)).service.add(changed(kind(value="[1]"), [-1]))
+
+    class Doorless(type(keeper_of(kind))):
+        def apply(self, command):
+            return super().apply(command)
+
+    with pytest.raises(paxos.Malformed, match="would change it again"):
+        Fixture(Doorless()).service.add(kind(value="[1]"))
 
 
 def test_the_kit_sends_exact_forms():

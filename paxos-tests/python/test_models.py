@@ -113,7 +113,7 @@ def test_a_value_that_would_change_or_lose_data_is_refused():
     with pytest.raises(TypeError, match="private attributes"):
         Fixture(store_of(Secretive))
     with pytest.raises(paxos.Malformed, match="would change it again"):
-        Fixture(store_of(Doubling)).service.add(Doubling(number=1))
+        Fixture(store_of(Doubling)).service.add.encode(Doubling(number=1))
     with pytest.raises(paxos.Malformed, match="would round"):
         Fixture(store_of(float)).service.add(2**53 + 1)
 

@@ -35,6 +35,7 @@ RETYPED = (
     "Counter from a validator",
 )
 SCALED = {
+    "call: scaled by __post_init__": "Built(value=300)",
     "call: scaled by a validator": "Scaled(value=300)",
     "call: scaled by __setattr__": "Assigning(value=300)",
     "call: scaled by __init__": "Handmade(value=300)",
@@ -55,7 +56,7 @@ BELOW_LEVEL_6 = {
 WRONG = {
     "0.5.0": {
         "a command got a value that its type forbids": both("broken constraint"),
-        "the caller's 300 arrived as 30000": SCALED,
+        "the caller's 300 arrived as 30000, or was refused": SCALED,
         "an object became whichever member came first": ["post: ambiguous without a tag"],
         "readers saw a secret": ["event with an excluded field"],
         "Python 3.10 took it, and 3.11 did not": ["posted default of None"],
@@ -70,7 +71,7 @@ WRONG = {
             "query with a constraint in a record",
         ],
         "equal code could not start": ["initial dict in another order", "default from the host"],
-        "a call that 0.5.0 took was refused": [
+        "a valid call was refused": [
             *SCALED,
             *both("validator that expects text", "list for a validator that splits", "Json"),
             "call: assigned after validation",
@@ -106,7 +107,7 @@ def test_a_call_gives_what_the_releases_gave(level, monkeypatch):
     holders = {name: holder_of(call.hint) for name, call in CALLS.items()}
     results = {name: run_call(CALLS[name], holder, Fixture(holder)) for name, holder in holders.items()}
     if level < 6:
-        for name in itertools.chain(*BELOW_LEVEL_6.values()):
+        for name in itertools.chain(*BELOW_LEVEL_6.values(), ["call: scaled by __post_init__"]):
             assert results.pop(name) == RECORDS["0.6.0"][name][0]
     check(results)
 

@@ -5,26 +5,46 @@ from __future__ import annotations
 import collections.abc
 import contextlib
 import enum
+import hashlib
 import typing
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import Any, TypedDict
 
 from ._annotations import is_union, unwrap
 from ._classes import fixed_defaults, hints_of, is_record, is_typed_dict, plain_fields_of
 from ._commands import Command
-from ._messages import MISMATCH, Converter, dump, record_fields, to_text
+from ._messages import MISMATCH, Converter, Defaults, dump, record_fields, to_text
 
 
 def describe_commands(commands: Mapping[str, Command], retired: Collection[str]) -> dict[str, Any]:
-    """Returns the keys `commands` and `types` of a shape."""
-    describer = _Describer(retired)
+    """Returns the keys of a shape that describe its commands."""
+    describer = _Describer(retired, notes := _UnionNotes(unions={}, union_defaults={}))
     choice = {name: describer.field(name, describer.command(commands[name])) for name in sorted(commands)}
-    return {"commands": {"choice": choice}, "types": describer.types}
+    shape = {"commands": {"choice": choice}, "types": describer.types}
+    return {**shape, **notes} if notes["union_defaults"] else shape
+
+
+def find_other_defaults(recorded: dict[str, Any], own: dict[str, Any]) -> Defaults:
+    """Returns the defaults within unions in which the recorded shape differs from the own one."""
+    found: Defaults = {}
+    for path, entry in recorded.get("union_defaults", {}).items():
+        if own.get("union_defaults", {}).get(path, entry) != entry:
+            kind, _, name = path.rpartition(".")
+            found.setdefault(kind, {})[name] = entry["default"]
+    return found
+
+
+class _UnionNotes(TypedDict):
+    """Earlier releases compare a union as one text, which holds its defaults. These keys set them apart."""
+
+    unions: dict[str, str]
+    """For the hash of each such text, a hash of its types alone."""
+    union_defaults: dict[str, dict[str, str]]
 
 
 class _Describer:
-    def __init__(self, retired: Collection[str], unions: tuple[object, ...] = ()) -> None:
-        self.retired, self.unions = retired, unions
+    def __init__(self, retired: Collection[str], notes: _UnionNotes, unions: tuple[object, ...] = ()) -> None:
+        self.retired, self.notes, self.unions = retired, notes, unions
         self.types: list[Any] = []
         self.numbers: dict[type, int] = {}
 
@@ -82,9 +102,22 @@ class _Describer:
         """JSON does not name the member, so any change could make a value pass for another one."""
         if members in self.unions:
             return {"scalar": f"union {self.unions.index(members)}"}
-        inner = _Describer((), (*self.unions, members))
-        text = to_text([*map(inner.shape, members), *inner.types]).replace('"', "")
-        return {"checked": {"scalar": f"a union of {text}"}}
+        inner = _Describer((), self.notes, (*self.unions, members))
+        parts = [*map(inner.shape, members), *inner.types]
+        text = "a union of " + to_text(parts).replace('"', "")
+        names = [kind.__name__ for kind in inner.numbers]  # A replica finds the defaults by these.
+        self.notes["unions"][_hash(text)] = _hash(to_text([names, self.without_defaults(parts)]))
+        return {"checked": {"scalar": text}}
+
+    def without_defaults(self, part: object) -> object:
+        if isinstance(part, dict):
+            return {
+                key: None if key == "default" and isinstance(one, str) else self.without_defaults(one)
+                for key, one in part.items()
+            }
+        if isinstance(part, list):
+            return [self.without_defaults(one) for one in part]
+        return self.notes["unions"].get(_hash(part), part) if isinstance(part, str) else part
 
     def record(self, kind: type) -> object:
         hints, fields, plan = hints_of(kind), {}, record_fields(kind, True, False)
@@ -96,8 +129,14 @@ class _Describer:
                 fields[name]["optional"] = True
             elif name in defaults:
                 fields[name].update(_optional(convert, defaults[name]))
+                if self.unions and (default := fields[name].get("default")):
+                    self.notes["union_defaults"][f"{kind.__name__}.{name}"] = {"default": default}
         shape = {"record": {"fields": fields, "others": "refused"}}
         return {"checked": shape} if plan.runs_code else shape
+
+
+def _hash(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:16]
 
 
 def _optional(convert: Converter, default: object) -> dict[str, Any]:

@@ -64,6 +64,8 @@ class OwnCall(NamedTuple):
     data: bytes
     unset: Sequence[_unset.Path] = ()
     keeps_fields: bool = False
+    refusal: str = ""
+    """Why the call fails unless the log takes what the door has built."""
 
 
 LAST_CALL: contextvars.ContextVar[OwnCall | None] = contextvars.ContextVar("last call", default=None)
@@ -258,18 +260,19 @@ class Command(Method):
                 del named[name]
         try:
             try:
-                arguments, keeps_fields = convert_fields(converters, named), False
+                arguments, kept = convert_fields(converters, named), None
             except MISMATCH:
                 if not (survey and survey.validates):
                     raise
-                arguments, keeps_fields = keeping_fields(convert_fields, converters, named), True
+                arguments, kept = keeping_fields(convert_fields, converters, named)
             plain = {self.name: arguments} if converters else self.name
             data = dump(plain if service_name is None else [service_name, plain])
         except MISMATCH as error:
             raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
         if survey and survey.validates:
             unset = list(_unset.find_paths(arguments)) if survey.has_models else ()
-            LAST_CALL.set(OwnCall(data, unset, keeps_fields))
+            reason = f"{kept[0]}: a second validation would change it again" if kept else ""
+            LAST_CALL.set(OwnCall(data, unset, kept is not None, reason))
         return data
 
     def decode_reply(self, reply: bytes) -> Any:
@@ -346,7 +349,7 @@ class BoundCommand(_Bound[Command]):
         try:
             reply = self._service.replica.call(data, self._timeout, request_id=self._request_id)
         except IdReused:  # The first try may have named all arguments.
-            if data == (whole := self.encode(*arguments, **keywords)):
+            if not (whole := self._encode_whole(arguments, keywords)) or whole == data:
                 raise
             reply = self._service.replica.call(whole, self._timeout, request_id=self._request_id)
         return self._method.decode_reply(reply)
@@ -359,7 +362,7 @@ class BoundCommand(_Bound[Command]):
         try:
             reply = await self._service.replica.acall(data, self._timeout, request_id=self._request_id)
         except IdReused:  # The first try may have named all arguments.
-            if data == (whole := self.encode(*arguments, **keywords)):
+            if not (whole := self._encode_whole(arguments, keywords)) or whole == data:
                 raise
             reply = await self._service.replica.acall(whole, self._timeout, request_id=self._request_id)
         return self._method.decode_reply(reply)
@@ -374,8 +377,17 @@ class BoundCommand(_Bound[Command]):
         new = service._keeper_.seen_arguments.presumed_new(command) if is_unprotected else ()
         door, named = service._keeper_.door, command.bind(arguments, keywords)
         data = command.encode_without(new, service.service_name, named, door.surveys.get(command.name))
+        has_door = "apply" not in service._keeper_.release.overridden
+        if not has_door and (call := LAST_CALL.get()) and call.data is data and call.refusal:
+            raise _failed(Malformed(f"{command.name}(): {call.refusal}"), Outcome.NOT_SUBMITTED)
         door.own = data
         return data
+
+    def _encode_whole(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> bytes | None:
+        try:
+            return self.encode(*arguments, **keywords)
+        except Malformed:  # Only a door can pass these arguments.
+            return None
 
     def _run_here(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> Any:
         if self._service._replica is not None and not self._service._may_change:

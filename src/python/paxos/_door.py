@@ -10,6 +10,7 @@ takes the first of these that works:
 2. The normal form after all, with a warning. Since level 5, programs rely on validators that run only here,
    and no trial can show that a validator ignores the clock and the host.
 3. A command that each replica validates, with the defaults that the door has drawn, and with a warning.
+   Level 6 marks it like an exact form, so that replicas recognize a retry by the caller's own bytes.
 """
 
 from __future__ import annotations
@@ -21,12 +22,23 @@ from typing import Any, NamedTuple
 
 from . import _exact, _unset
 from ._classes import Classes
-from ._commands import LAST_CALL, Command, Method, decode, refusal, split
+from ._commands import LAST_CALL, Command, Method, OwnCall, decode, refusal, split
 from ._declarations import Survey
 from ._difference import find_difference
 from ._errors import Malformed
 from ._logging import logger
-from ._messages import MISMATCH, RULES, Rules, Unwritten, convert_fields, dump, keeping_fields, parse, under
+from ._messages import (
+    MISMATCH,
+    RULES,
+    Defaults,
+    Rules,
+    Unwritten,
+    convert_fields,
+    dump,
+    keeping_fields,
+    parse,
+    under,
+)
 
 Arguments = dict[str, Any]
 
@@ -75,6 +87,8 @@ class Door:
         self.needs_door = any(survey.needs_door for survey in self.surveys.values())
         self.shared_classes: Classes = {}
         """An exact form can name only these."""
+        self.recorded_defaults: Defaults = {}
+        """Those within unions that differ from the defaults of this process."""
         self.is_trusted = False
         """The log has taken a ruling, so no replica runs release 0.5 of the library."""
         self.takes_exact = False
@@ -107,19 +121,20 @@ class Door:
         outer = RULES.set(Rules.DOOR if call or not survey.is_readable else Rules.POST)
         try:
             try:
-                arguments = keeping_fields(read, plain) if call and call.keeps_fields else read(plain)
+                arguments = keeping_fields(read, plain)[0] if call and call.keeps_fields else read(plain)
             except MISMATCH as error:
                 return Judgement(Ruling.REFUSED, refusal("command", error), False)
             if not survey.may_rewrite:
                 return _ACCEPTED
             RULES.set(Rules.JUDGED)
-            return self._normalize(name, arguments, data, call is not None)
+            judgement = self._normalize(name, arguments, data, call is not None)
+            return _only_as_built(judgement, call) if call and call.refusal else judgement
         finally:
             RULES.reset(outer)
 
     def decode_judged(self, data: bytes) -> tuple[Method, Arguments]:
         """Reads a command of the log that any door has judged."""
-        if self._decoded and (decoded := self._decoded.pop(data, None)):
+        if self._decoded and (decoded := self._decoded.pop(data, None)) and not self.recorded_defaults:
             return decoded
         if _exact.MARK not in data:
             return decode("command", self._commands, data, self._address)
@@ -132,7 +147,10 @@ class Door:
         name, plain = split(whole, self._address)
         if name not in self._commands:
             raise ValueError(f"there is no command {name[:40]!r}")
-        command, exact = self._commands[name], _exact.read(stored, self._classes, plain)
+        command = self._commands[name]
+        if stored == _exact.VALIDATE:
+            return command, under(Rules.PLAIN, command.decode_arguments, plain)
+        exact = _exact.read(stored, self._classes, plain)
         others = {key: one for key, one in plain.items() if key not in exact}
         return command, {**convert_fields(command.converters[False][0], others), **exact}
 
@@ -178,11 +196,16 @@ class Door:
             effect = "the command gets other arguments than its validators have made"
         elif self._is_plain(data, arguments):
             judgement = Judgement(Ruling.OPEN, b"", True)
-        else:
-            completed = self._complete(name, arguments)
+        elif completed := self._complete(name, arguments):
+            marked = dump(self._whole(name, split(parse(completed), self._address)[1], _exact.VALIDATE))
             judgement = Judgement(
-                Ruling.COMPLETED if completed else Ruling.OPEN, completed, self._is_plain(data)
+                Ruling.COMPLETED,
+                completed,
+                self._is_plain(data),
+                marked if len(marked) <= _EXACT_MAX else b"",
             )
+        else:
+            judgement = Judgement(Ruling.OPEN, b"", self._is_plain(data))
         warning = f"{name}(): {effect}. With the annotated types, {loss.cause}. {remedy}"
         if not exact:
             self._warn(name, warning)
@@ -190,7 +213,7 @@ class Door:
                 self.unjudged.add(name)
         elif name not in self._warned:
             self.fallbacks[name] = (judgement.result or data, bool(loss.normal)), warning
-        return judgement._replace(exact=exact)
+        return judgement._replace(exact=exact or judgement.exact)
 
     def _warn(self, name: str, warning: str) -> None:
         self.fallbacks.pop(name, None)
@@ -198,7 +221,7 @@ class Door:
             self._warned.add(name)
             logger.warning("%s", warning)
 
-    def _whole(self, name: str, plain: Arguments, stored: _exact.Stored | None = None) -> Any:
+    def _whole(self, name: str, plain: Arguments, stored: _exact.Stored | str | None = None) -> Any:
         body: Any = {name: plain} if self._commands[name].signature.parameters else name
         if stored:
             body = {name: _exact.outline(plain), _exact.KEY: stored}
@@ -236,6 +259,14 @@ class Door:
         except MISMATCH:
             return False
         return True
+
+
+def _only_as_built(judgement: Judgement, call: OwnCall) -> Judgement:
+    """Below level 5 the log ignores a normal form, and each replica would validate the caller's bytes."""
+    normal = {Ruling.ACCEPTED: call.data, Ruling.NORMALIZED: judgement.result}.get(judgement.ruling, b"")
+    exact = judgement.exact or normal
+    remedy = "; such a call needs protocol level 6, so run `paxos upgrade`" if exact else ""
+    return Judgement(Ruling.REFUSED, refusal("command", TypeError(call.refusal + remedy)), False, exact)
 
 
 def _find_change(built: Arguments, arrived: Arguments) -> str | None:

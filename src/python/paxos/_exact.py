@@ -18,6 +18,8 @@ from ._messages import Unwritten
 KEY = "$exact"
 MARK = f'"{KEY}":'.encode()
 """A command without these bytes has no exact form."""
+VALIDATE = "validate"
+"""Stands in place of arguments that no snapshot can hold. Each replica then validates the command."""
 
 
 class Stored(TypedDict):

@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
 from . import _native, _state, _state_shape
+from ._command_shape import find_other_defaults
 from ._door import Door
 from ._legacy import SeenArguments
 from ._logging import logger
@@ -88,6 +89,7 @@ class Keeper:
         self.rules = Rules.PLAIN if "grammar" in parts else Rules.FORMER if has_shapes else Rules.LEGACY
         self.has_shapes, self._recorded = has_shapes, recorded
         self._has_former_shape = bool(parts) and "grammar" not in parts
+        self.door.recorded_defaults = find_other_defaults(parts, json.loads(self.shape))
         self._share_classes()
 
     def digest_scheme(self, service: Service) -> int:

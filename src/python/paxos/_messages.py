@@ -29,6 +29,7 @@ from ._annotations import declared_hints, is_union, outer_metadata, parts_of, un
 from ._classes import (
     Makers,
     fields_of,
+    find_classes,
     fixed_defaults,
     intercepts_fields,
     is_hidden,
@@ -39,10 +40,13 @@ from ._classes import (
     resolve_hints,
     spelled_defaults,
 )
+from ._code import literal_defaults
 from ._constraints import Check, Constraints
 from ._difference import find_difference
 
 Converter = Callable[[Any], Any]
+Defaults = dict[str, dict[str, str]]
+"""The JSON of defaults, by the names of the class and of the field."""
 T = TypeVar("T")
 
 DEPTH_MAX = 100
@@ -111,9 +115,11 @@ def _refuse_to_dump(value: object) -> NoReturn:
 
 
 RULES = contextvars.ContextVar("rules", default=Rules.OWN)
+RECORDED_DEFAULTS: contextvars.ContextVar[Defaults] = contextvars.ContextVar("recorded defaults")
+"""A command of the log gets the active version's defaults. Only Python can fill in those within a union."""
 
 _WRITES_TAGS = contextvars.ContextVar("writes tags", default=False)
-_KEEPS_FIELDS = contextvars.ContextVar("keeps fields", default=False)
+_KEPT: contextvars.ContextVar[list[str] | None] = contextvars.ContextVar("kept fields", default=None)
 _STRING = re.compile(r'"[^"\\]*(?:\\.?[^"\\]*)*(?:"|\Z)', re.DOTALL)
 # What each JSON object within the outermost union has become as each record, or why it has not.
 _TRIED: contextvars.ContextVar[dict[tuple[type, int], tuple[object, Any]]] = contextvars.ContextVar("tried")
@@ -385,14 +391,18 @@ def with_tags(function: Callable[..., T], *arguments: Any) -> T:
         _WRITES_TAGS.reset(outer)
 
 
-def keeping_fields(function: Callable[..., T], *arguments: Any) -> T:
-    """Lets the function pass a dataclass whose constructor changes its fields again and again. The door then
-    puts back the fields that the caller has sent."""
-    outer = _KEEPS_FIELDS.set(True)
+def keeping_fields(function: Callable[..., T], *arguments: Any) -> tuple[T, list[str]]:
+    """Lets the function pass a record whose constructor changes its fields again and again. The door checks
+    such a record, and then puts back the fields that the caller has sent.
+
+    Also returns those of these fields for which all earlier releases have refused the call.
+    """
+    kept: list[str] = []
+    outer = _KEPT.set(kept)
     try:
-        return function(*arguments)
+        return function(*arguments), kept
     finally:
-        _KEEPS_FIELDS.reset(outer)
+        _KEPT.reset(outer)
 
 
 def _write_union(hint: object, writers: list[Converter], readers: list[Converter], value: object) -> Any:
@@ -468,14 +478,30 @@ def _write_model(kind: Any, is_reply: bool, model: Any) -> Any:
     if is_reply or not isinstance(model, kind):
         return _write_record(kind, is_reply, model)
     fields, given = record_fields(kind, True, False), model.model_fields_set
-    tags = fields.tags if _WRITES_TAGS.get() else ()
+    kept = fields.tags if _WRITES_TAGS.get() else ()
     defaults = [name for name in _at_default(fields, model) if name not in given]
-    plain = _write_record(kind, False, model, [name for name in defaults if name not in tags])
+    if defaults and RULES.get() is Rules.JUDGED:
+        kept = (*kept, *_varying_defaults(kind))
+    plain = _write_record(kind, False, model, [name for name in defaults if name not in kept])
     # A default that was changed in place counts as set.
     unset = [name for name in plain if name not in given and (name in defaults or name not in fields.fixed)]
     if RULES.get() is Rules.OWN:  # The door takes an unset tag for the one that the caller has meant.
         unset += [name for name in fields.tags if name not in plain]
     return _unset.Fields(plain, unset) if unset else plain
+
+
+@functools.cache
+def _varying_defaults(kind: type) -> list[str]:
+    """Returns the fields whose defaults may come from the host, and can travel."""
+    writers, readers = (record_fields(kind, to_json, False) for to_json in (True, False))
+    is_literal, names = literal_defaults(kind, find_classes([kind])), []
+    for name, default in writers.fixed.items():
+        if not is_literal.get(name):
+            with contextlib.suppress(*MISMATCH):
+                arrived = readers.converters[name](json.loads(to_text(writers.converters[name](default))))
+                if not find_difference(default, arrived):
+                    names.append(name)
+    return names
 
 
 def _at_default(fields: RecordFields, record: object) -> list[str]:
@@ -518,7 +544,7 @@ def _write_record(kind: Any, is_reply: bool, value: object, omitted: Sequence[st
         arrived = _read_record(kind, is_reply, json.loads(to_text(plain)))
     for name in filter(plain.__contains__, given):
         again = fields.converters[name](getattr(arrived, name))
-        if again != plain[name] and (fields.runs_code or not _KEEPS_FIELDS.get()):
+        if again != plain[name] and (fields.runs_code or _KEPT.get() is None):
             raise TypeError(
                 f"{name}: the constructor of {kind.__name__} would change it again on arrival, "
                 f"from {plain[name]!r:.60} to {again!r:.60}"
@@ -562,15 +588,22 @@ def _record(kind: type, is_reply: bool, value: object) -> Any:
     tried, key = _TRIED.get({}), (kind, id(value))
     if key not in tried:
         try:
-            record = _read_record(kind, is_reply, value)
-            if isinstance(value, _unset.Fields) and _models.is_model(kind):
-                record.model_fields_set.difference_update(value.unset)
+            record = _read_record(kind, is_reply, whole := _with_recorded_defaults(kind, value))
+            if isinstance(whole, _unset.Fields) and _models.is_model(kind):
+                record.model_fields_set.difference_update(whole.unset)
             tried[key] = value, record
         except MISMATCH as error:
             tried[key] = value, error
     if isinstance(result := tried[key][1], MISMATCH):
         raise result
     return result
+
+
+def _with_recorded_defaults(kind: type, value: object) -> object:
+    if not (defaults := RECORDED_DEFAULTS.get({}).get(kind.__name__)) or not isinstance(value, dict):
+        return value
+    omitted = {name: json.loads(text) for name, text in defaults.items() if name not in value}
+    return _unset.Fields({**value, **omitted}, [*_unset.names_in(value), *omitted])
 
 
 def _read_record(kind: type, is_reply: bool, value: object) -> Any:
@@ -591,24 +624,29 @@ def _read_record(kind: type, is_reply: bool, value: object) -> Any:
         raise TypeError(f"{min(derived)} has init=False, so it needs protocol level 4; run `paxos upgrade`")
     if (is_reply or rules is Rules.JUDGED) and fields.validates and not issubclass(kind, tuple):
         derived.update(copy.deepcopy(values))  # The sender's constructor has made its changes already.
-    elif fields.validates and not fields.runs_code and _KEEPS_FIELDS.get():
-        derived.update(_unsettled(kind, fields, values))
+    elif fields.validates and (kept := _KEPT.get()) is not None and not issubclass(kind, tuple):
+        encoded = _models.encode_fields(kind, values)
+        derived.update(unsettled := _unsettled(kind, fields, values, encoded))
+        values.update(encoded)
+        kept += [f"{kind.__name__}.{name}" for name in unsettled if fields.runs_code or encoded]
     record = _construct(kind, fields, values)
     for name, one in derived.items():
         object.__setattr__(record, name, one)
     return record
 
 
-def _unsettled(kind: type, fields: RecordFields, sent: dict[str, Any]) -> dict[str, Any]:
+def _unsettled(
+    kind: type, fields: RecordFields, sent: dict[str, Any], encoded: dict[str, Any]
+) -> dict[str, Any]:
     """Returns the fields that each run of the constructor changes, unlike those that it only tidies."""
-    once = _construct(kind, fields, copy.deepcopy(sent))
+    once = _construct(kind, fields, copy.deepcopy({**sent, **encoded}))
     made = {name: getattr(once, name) for name in sent}
     try:
-        twice = _construct(kind, fields, copy.deepcopy(made))
+        twice = _construct(kind, fields, copy.deepcopy({**made, **encoded}))
     except MISMATCH:
         return copy.deepcopy(sent)
     changed = (name for name in sent if find_difference(made[name], getattr(twice, name)))
-    return copy.deepcopy({name: sent[name] for name in changed})
+    return copy.deepcopy({name: sent[name] for name in (*changed, *encoded)})
 
 
 def _may_draw(fields: RecordFields, name: str, rules: Rules) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import datetime
+import functools
 import sys
 import typing
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -43,6 +44,23 @@ def is_parser(metadata: object) -> bool:
 def is_decoder(metadata: object) -> bool:
     """Whether this says how the input spells a value, as in Base64Bytes."""
     return _is_any(metadata, "types", "EncodedBytes", "EncodedStr", "Json")
+
+
+def encode_fields(kind: type, values: dict[str, Any]) -> dict[str, Any]:
+    """Returns the input that gives these values, for the fields that have a decoder."""
+    return {name: encode(values[name]) for name, encode in _encoders(kind).items() if name in values}
+
+
+@functools.cache
+def _encoders(kind: type) -> dict[str, Callable[[Any], Any]]:
+    encoders: dict[str, Callable[[Any], Any]] = {}
+    for name, field in model_fields(kind).items() if is_validated(kind) else ():
+        hint: Any = typing.Annotated[(field.annotation, None, *field.metadata)]
+        if any(map(is_decoder, metadata_of(hint))):
+            write = sys.modules["pydantic"].TypeAdapter(hint).dump_python
+            # constructor() takes only names from a class that has aliases, also in its parts.
+            encoders[name] = functools.partial(write, round_trip=True, by_alias=not aliases(kind))
+    return encoders
 
 
 def parsed_fields(kind: Any) -> set[str]:

@@ -17,7 +17,7 @@ from ._door import Door
 from ._keeper import Keeper
 from ._logging import logger
 from ._machine import StateMachine
-from ._messages import MISMATCH, RULES, Rules, dump, under
+from ._messages import MISMATCH, RECORDED_DEFAULTS, RULES, Rules, dump, under
 from ._release import Release
 from ._timers import Timers
 from ._untyped import plain_or_explanation
@@ -218,7 +218,8 @@ class Service(StateMachine):
         return self._keeper_.querying(query.run, self, arguments, is_public=hides_fields(query))
 
     def _dispatch(self, rules: Rules, data: bytes) -> bytes:
-        outer = RULES.set(rules)
+        outer, defaults = RULES.set(rules), self._keeper_ and self._keeper_.door.recorded_defaults
+        outer_defaults = RECORDED_DEFAULTS.set(defaults) if defaults else None
         try:
             if rules is Rules.JUDGED:
                 command, arguments = self._keeper_.door.decode_judged(data)
@@ -228,6 +229,8 @@ class Service(StateMachine):
             return refusal("command", error)
         finally:
             RULES.reset(outer)
+            if outer_defaults:
+                RECORDED_DEFAULTS.reset(outer_defaults)
         if rules is Rules.LEGACY:
             self._keeper_.seen_arguments.note(command, arguments)
         elif self._keeper_ and self._keeper_.door.fallbacks:

@@ -18,6 +18,7 @@ from . import _state
 from ._annotations import is_union, unwrap
 from ._classes import Classes, fields_of, fixed_defaults, hints_of, plain_fields_of
 from ._code import literal_defaults
+from ._logging import logger
 from ._models import is_model
 
 
@@ -28,6 +29,8 @@ class Entry(TypedDict, total=False):
     """A hash of the default or the member's value. Release 0.5 also has that of a literal initial value."""
     text: str
     """That default or value, for messages."""
+    may_vary: bool
+    """The class has no source, so nothing tells whether the default comes from the host."""
     initial: bool
     """The attribute exists before the first command."""
     required: bool
@@ -128,7 +131,7 @@ def describe_constant(value: object, classes: Classes) -> Entry:
 
 def describe_classes(classes: Classes, named: Collection[str]) -> Description:
     """Records a default only if the source spells it out, so that equal code always fits. Without the source
-    it records those of the classes in `named`, which the service may build by itself."""
+    it records, for a warning, those of the classes in `named`, which the service may build by itself."""
     entries: Description = {}
     for name, kind in classes.items():
         if issubclass(kind, enum.Enum):
@@ -144,6 +147,8 @@ def describe_classes(classes: Classes, named: Collection[str]) -> Description:
             entry = Entry() if field in defaults else Entry(required=True)
             if field in defaults and is_literal.get(field, name in named):
                 entry = describe_constant(defaults[field], classes)
+                if field not in is_literal:
+                    entry["may_vary"] = True
             entry["type"] = describe_type(hints.get(field, Any))
             entries[f"{name}.{field}"] = entry
     return entries
@@ -167,6 +172,13 @@ def check(recorded: Description, own: Description, mentioned: Collection[str]) -
             raise ValueError(f"this release changes {change}. {_keep(path)}")
         elif "default" in old and new.get("default", old["default"]) != old["default"]:
             change = f"`{path}` from {_shown(old)} to {_shown(new)}"
+            if old.get("may_vary") or new.get("may_vary"):
+                logger.warning(
+                    "this process changes the default of %s. The replicas diverge if a command builds that "
+                    "class without the field",
+                    change,
+                )
+                continue
             if "type" not in old:
                 raise ValueError(f"this release changes the value of {change}; append new members instead")
             raise ValueError(
