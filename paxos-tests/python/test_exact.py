@@ -8,7 +8,7 @@ import re
 import shutil
 import uuid
 from dataclasses import field
-from typing import Annotated, NamedTuple, Optional
+from typing import Annotated, Any, NamedTuple, Optional
 
 import paxos
 import pydantic
@@ -126,6 +126,7 @@ def test_the_door_draws_the_defaults_of_a_command_that_each_replica_validates(co
     ("hint", "given"),
     [
         (pydantic.Json[list[int]], "[1]"),
+        (pydantic.Json[Any], "[1]"),
         (pydantic.Json[Cash], '{"till":1}'),
         (pydantic.Base64Bytes, "YWJjZA=="),
         (Optional[pydantic.Base64Bytes], "+/8="),  # noqa: UP045 - Python 3.9
@@ -133,13 +134,14 @@ def test_the_door_draws_the_defaults_of_a_command_that_each_replica_validates(co
         (Annotated[int, pydantic.AfterValidator(lambda number: 2 * number)], 1),
     ],
 )
-def test_a_model_that_a_second_validation_would_change_arrives_as_it_is(config, hint, given):
+def test_a_model_that_a_second_validation_would_change_arrives_as_it_is(config, caplog, hint, given):
     outer = pydantic.create_model("Outer", inner=(model(hint), ...))
     item = outer(inner={"value": given})
     with paxos.Replica(config, 2, "replica", keeper := keeper_of(outer)):
         once = keeper.add.using(timeout=LONG, request_id="key")
         assert [once(item), once(item), asyncio.run(keeper.add.acall(item))] == [1, 1, 2]
         assert keeper.items == [item, item]
+    assert "base64" not in caplog.text
 
 
 def test_such_a_model_is_still_checked_and_needs_a_door():

@@ -209,6 +209,8 @@ def converter(hint: Any, *, to_json: bool, is_reply: bool = False) -> Converter:
     if obstacle := _models.find_obstacle(origin):
         raise TypeError(obstacle)
     if hasattr(origin, _models.SCHEMA_HOOK):
+        if origin.__name__ == "Json":
+            raise TypeError("Json needs the type of its content, as in Json[Any]")
         raise TypeError(
             f"JSON cannot hold {origin.__name__}; use a plain type, such as str, with a validator"
         )

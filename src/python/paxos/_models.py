@@ -55,8 +55,8 @@ def encode_fields(kind: type, values: dict[str, Any]) -> dict[str, Any]:
 def _encoders(kind: type) -> dict[str, Callable[[Any], Any]]:
     encoders: dict[str, Callable[[Any], Any]] = {}
     for name, field in model_fields(kind).items() if is_validated(kind) else ():
-        hint: Any = typing.Annotated[(field.annotation, None, *field.metadata)]
-        if any(map(is_decoder, metadata_of(hint))):
+        if _has_decoder(field):
+            hint: Any = typing.Annotated[(field.annotation, None, *field.metadata)]
             write = sys.modules["pydantic"].TypeAdapter(hint).dump_python
             # constructor() takes only names from a class that has aliases, also in its parts.
             encoders[name] = functools.partial(write, round_trip=True, by_alias=not aliases(kind))
@@ -162,7 +162,7 @@ def find_gaps(kind: Any) -> Iterator[str]:
         yield f"results and events lack the computed fields of {name}"
     if any(field.serialization_alias not in (None, key) for key, field in fields.items()):
         yield f"results and events use the names of the fields of {name}, and not their aliases"
-    plain = (field for field in fields.values() if not any(map(is_decoder, field.metadata)))
+    plain = (field for field in fields.values() if not _has_decoder(field))
     has_bytes = any(part is bytes for field in plain for part in parts_of(field.annotation))
     if has_bytes and config(kind).get("ser_json_bytes") != "base64":
         yield f'callers must send the bytes in {name} as base64, so give it ser_json_bytes="base64"'
@@ -211,6 +211,10 @@ def inherited_aliases(name: str, metadata: list[Any], outer: Mapping[str, Any]) 
         return own
     generate = generate if callable(generate) else generate.validation_alias or generate.alias
     return _choices(generate and generate(name))
+
+
+def _has_decoder(field: Any) -> bool:
+    return any(map(is_decoder, (*field.metadata, *metadata_of(field.annotation))))
 
 
 def _choices(alias: Any) -> list[Any]:
