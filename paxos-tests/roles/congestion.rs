@@ -83,3 +83,13 @@ fn a_learner_catches_up_through_a_short_queue() {
         import(4000)
     ));
 }
+
+#[test]
+fn a_candidate_that_would_learn_for_long_gives_way_to_one_that_knows_the_log() {
+    run(&format!(
+        "{UNICAST}; {NODES}; acceptor 3 is cut off; {}; expect clients done within 5s; \
+         acceptor 3 receives 3 Mbit/s behind 64 KiB; heal; pass 1s; crash acceptor 2; acceptors hear no 2a; \
+         client 12 submits 1 value; pass 1s; heal; expect clients done within 4s",
+        import(4000)
+    ));
+}

@@ -193,6 +193,7 @@ impl CatchUpTimer {
         let local_until = local.map(|local| local.complete_until);
         if core::mem::replace(&mut self.local_until, local_until).is_some() && local.is_none() {
             self.begin_anew();
+            self.request_size.end();
         }
         if local_until.is_some_and(|until| until <= frontier) {
             self.begin_anew();
@@ -216,7 +217,8 @@ impl CatchUpTimer {
         self.path = network + self.patience.extra(now, frontier);
         let flows = core::mem::take(&mut self.flows);
         if flows {
-            self.request_size.note_turn(now, network);
+            // Recent round trips include the queue of the answers, which would then justify itself.
+            self.request_size.note_turn(now, network.min(2 * out.host().round_trips.distance));
         }
         let Some(waiting) = &mut self.waiting else {
             self.wait(now, frontier, None, 0);

@@ -173,7 +173,8 @@ impl Controller {
 
     /// How many bytes arrive in this time at the present pace. The samples alone would count lost ones too.
     pub fn carries(&self, time: Nanos) -> u64 {
-        (self.recent.rate.saturating_mul(time) / SECOND).min(self.limit() * time / self.round_trip.max(1))
+        (self.recent.rate.saturating_mul(time) / SECOND)
+            .min(self.limit().saturating_mul(time) / self.round_trip.max(1))
     }
 
     /// The round trip while packets queue, and otherwise 0. A shorter timeout would only lengthen the queue.
@@ -281,8 +282,10 @@ impl Controller {
         });
         let prompt = self.prompt.0.iter().copied().filter(|_| now < self.prompt.1);
         self.round_trip = prompt.fold(self.recent.round_trip, Nanos::min);
-        let is_saturated = self.is_limiting() && self.drain.is_none();
-        self.rate = if is_saturated { self.recent.rate } else { self.rate.max(sample.rate) };
+        // A shaper lets a short burst pass at any speed, so only a longer time proves a rate.
+        let is_saturated = self.queued_round_trip() > 0 && self.drain.is_none();
+        let proven = flight.min(self.limit()) * SECOND / round_trip.max(NOISE);
+        self.rate = if is_saturated { self.carries(SECOND) } else { self.rate.max(proven) };
         self.update_base(now, sample);
         self.update_window(now, sample);
         self.raise_ceiling(now, bytes);

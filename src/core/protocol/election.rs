@@ -368,6 +368,10 @@ impl Election {
         self.rivals().any(|peer| !peer.unfit)
     }
 
+    pub fn has_ready_rival(&self) -> bool {
+        self.rivals().any(|peer| !peer.unfit && !peer.lags)
+    }
+
     /// Whether the proposer with this id runs.
     pub fn knows(&self, id: u16) -> bool {
         self.peers.iter().any(|peer| peer.id == id && !peer.gone)

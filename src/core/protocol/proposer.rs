@@ -321,7 +321,11 @@ impl Proposer {
 
     /// The frontier has moved.
     fn note_progress(&mut self, now: Nanos, out: &mut Outbox) {
-        (self.fitness.progress, self.candidate.progress) = (now, now);
+        self.candidate.progress = now;
+        // A candidate that is far behind may learn for minutes, while another proposer could lead at once.
+        if self.stage() != Stage::Preparing || self.is_ready() || !self.election.has_ready_rival() {
+            self.fitness.progress = now;
+        }
         if self.stage() == Stage::Leading {
             self.become_fit(out);
             self.leader.rto.progress();

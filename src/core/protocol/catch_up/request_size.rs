@@ -4,7 +4,7 @@
 //! and the proposals that it relays, wait behind it. The link spreads the answer out, so the asker can measure it.
 
 use super::{Nanos, Outbox};
-use crate::limits::{CATCH_UP_MAX, MS};
+use crate::limits::{CATCH_UP_MAX, FIRST_WINDOW, MS};
 use crate::protocol::congestion::Controller;
 
 /// The queue that an answer may cause on a short path.
@@ -31,7 +31,7 @@ pub(super) struct RequestSize {
 }
 
 impl RequestSize {
-    /// The gap is closed.
+    /// The gap is closed, or its rest comes over another path.
     #[inline]
     pub fn end(&mut self) {
         (self.path, self.known) = (None, 0);
@@ -63,7 +63,11 @@ impl RequestSize {
         // One long answer is enough to break up a tree of relays, so passive learners and crowds begin slowly.
         let is_modest =
             out.guest().is_crowded == Some(true) || out.guest().traits & wire::traits::PASSIVE != 0;
-        let initial = if is_modest { REQUEST_MIN } else { CATCH_UP_MAX };
+        let initial = match is_modest {
+            true => REQUEST_MIN,
+            false if out.host().is_loopback => CATCH_UP_MAX,
+            false => (FIRST_WINDOW / out.layout().packet) as u64,
+        };
         let path = self
             .path
             .get_or_insert_with(|| Controller::new(INSTANCE as usize, (initial * INSTANCE) as usize, 0));

@@ -120,8 +120,9 @@ fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
     }
     controller.lost(100 * SECOND, 99 * SECOND);
     controller.measure(100 * SECOND + MS, 100 * SECOND, 100_000, 100_000);
+    assert!(controller.rate() >= before.1);
     for answer in 0..20 {
         controller.measure(101 * SECOND + answer, 100 * SECOND, 100_000, 5_000);
     }
-    assert_eq!((controller.limit(), controller.rate()), before);
+    assert_eq!(controller.limit(), before.0);
 }
