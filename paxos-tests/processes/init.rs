@@ -59,5 +59,15 @@ fn only_a_new_cluster_between_hosts_gets_a_small_mtu_and_an_appended_one_replace
         assert_eq!(init(&cluster, &directory, arguments).code, Some(0));
         let text = fs::read_to_string(directory.join("paxos.conf")).unwrap();
         assert_eq!([mtu_of(&text), mtu_of(&format!("{text}mtu 9000\n"))], [mtu, 9000], "{name}");
+
+        let known = text.lines().find_map(|line| line.strip_prefix("cluster ")).unwrap();
+        let hosts = arguments.iter().copied().take_while(|word| *word != "--cluster");
+        let again = directory.join("again");
+        assert_eq!(init(&cluster, &again, &Vec::from_iter(hosts.chain(["--cluster", known]))).code, Some(0));
+        assert_eq!(
+            fs::read_to_string(again.join("paxos.conf")).unwrap(),
+            text,
+            "the name gives the same file"
+        );
     }
 }

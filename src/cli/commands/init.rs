@@ -40,7 +40,7 @@ pub struct InitArgs {
     hosts: Vec<String>,
     /// Name of the cluster; by default a random one
     ///
-    /// With a name the file gets no `mtu`, so that it still fits a cluster that has this name already.
+    /// With a name of your own the file gets no `mtu`, because a cluster of this name may exist already.
     #[arg(long, value_name = "NAME")]
     cluster: Option<String>,
     /// Where nodes keep their data; %i stands for the id. The systemd unit needs /var/lib/paxos/%i
@@ -64,7 +64,8 @@ pub fn run(args: &InitArgs) -> Result<ExitCode, CommandError> {
     for (member, _) in args.hosts.iter().flat_map(|word| read_host(word)) {
         refuse_broadcast(&member.host).map_err(CommandError::configuration)?;
     }
-    let name = args.cluster.clone().map_or_else(random_name, Ok)?;
+    let wants_mtu = args.continues.is_none() && leaves_host(&args.hosts);
+    let name = args.cluster.clone().map_or_else(|| random_name(wants_mtu), Ok)?;
     let steps = match &args.continues {
         Some(old) => successor::write(old, &name, &args.hosts)?,
         None => write_first(args, &name)?,
@@ -85,11 +86,8 @@ fn write_first(args: &InitArgs, name: &str) -> Result<String, CommandError> {
         .set("data", &args.data)
         .learner_port(*LEARNER_PORTS.start());
     let builder = (1..).zip(&args.hosts).fold(builder, |builder, (id, host)| builder.node(id, host));
-    let leaves_host =
-        args.hosts.iter().flat_map(|word| read_host(word)).any(|(node, _)| !is_loopback(&node.host));
-    // `mtu` is part of a cluster's id, and only a random name proves that the cluster is new.
-    let is_new = args.cluster.is_none();
-    let config = build(if leaves_host && is_new { builder.set("mtu", TUNNEL_MTU) } else { builder })?;
+    let has_mtu = is_name_with_mtu(name);
+    let config = build(if has_mtu { builder.set("mtu", TUNNEL_MTU) } else { builder })?;
 
     let directory = args.dir.strip_prefix(".").unwrap_or(&args.dir);
     let (conf, key) = (directory.join(CONF_FILE), directory.join(KEY_FILE));
@@ -105,7 +103,7 @@ fn write_first(args: &InitArgs, name: &str) -> Result<String, CommandError> {
         return Err(format!("{}: {error}", conf.display()).into());
     }
     let mut steps = next_steps(&args.hosts, &conf, &key);
-    if leaves_host && !is_new {
+    if leaves_host(&args.hosts) && !has_mtu {
         steps += &format!(
             "If the cluster is new and a tunnel joins its hosts, first add the line `mtu {TUNNEL_MTU}`.\n"
         );
@@ -128,10 +126,23 @@ fn build(builder: ConfigBuilder) -> Result<Config, CommandError> {
     }
 }
 
-fn random_name() -> Result<String, String> {
+fn leaves_host(hosts: &[String]) -> bool {
+    hosts.iter().flat_map(|word| read_host(word)).any(|(node, _)| !is_loopback(&node.host))
+}
+
+/// `mtu` is part of a cluster's id, and `--cluster` may name a cluster that exists. So the form of a random
+/// name records whether its file got an `mtu`. Releases before 0.7 wrote none, and drew no name of this form.
+fn is_name_with_mtu(name: &str) -> bool {
+    let is_half = |half: &str| half.len() == 4 && half.bytes().all(|digit| digit.is_ascii_hexdigit());
+    let halves = name.strip_prefix("paxos-").and_then(|rest| rest.split_once('_'));
+    halves.is_some_and(|(high, low)| is_half(high) && is_half(low))
+}
+
+fn random_name(has_mtu: bool) -> Result<String, String> {
     let mut bytes = [0; 4];
     clock::fill_random(&mut bytes).map_err(|error| format!("the system has no random bytes: {error}"))?;
-    Ok(format!("paxos-{:08x}", u32::from_le_bytes(bytes)))
+    let (number, mark) = (u32::from_le_bytes(bytes), if has_mtu { "_" } else { "" });
+    Ok(format!("paxos-{:04x}{mark}{:04x}", number >> 16, number & 0xFFFF))
 }
 
 fn shares_a_host(config: &Config) -> bool {

@@ -3,19 +3,25 @@
 use super::ClusterJudge;
 use crate::health::finding::Remedy;
 use crate::text::abridged;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use wire::Listener;
+use wire::{Listener, Role};
 
 impl ClusterJudge<'_> {
     /// One finding for all, because a tunnel usually carries several paths.
     pub(super) fn black_holes(&mut self) {
-        let mut paths = Vec::new();
-        for process in self.cluster.processes().filter(|process| !process.is_silent(self.now)) {
-            let path = |to| format!("from {} to {}", self.name(process), self.server_name(to));
-            paths.extend(process.servers_behind_black_holes().iter().map(path));
+        // Each pair of hosts is named once in each direction, by a server if there is one.
+        let mut paths = BTreeMap::new();
+        let roles = [Role::Proposer, Role::Acceptor, Role::Learner, Role::Client];
+        for process in roles.into_iter().flat_map(|role| self.cluster.live(role, self.now)) {
+            for server in process.servers_behind_black_holes() {
+                let path = || format!("from {} to {}", self.name(process), self.server_name(server));
+                paths.entry((process.address.ip(), server.at().ip())).or_insert_with(path);
+            }
         }
+        let paths: Vec<String> = paths.into_values().collect();
         if paths.is_empty() {
             return;
         }
