@@ -134,13 +134,13 @@ fn check_networks(stride: usize, seconds: u64) {
 
 #[test]
 fn the_lead_comes_to_rest_in_a_sample_of_the_networks() {
-    check_networks(83, 30);
+    check_networks(137, 150);
 }
 
 #[test]
 #[ignore = "takes minutes"]
 fn the_lead_comes_to_rest_in_every_network() {
-    check_networks(1, 30);
+    check_networks(1, 150);
 }
 
 #[test]
@@ -156,6 +156,28 @@ fn a_leader_that_is_deaf_to_clients_does_not_get_the_lead_back_for_its_reach() {
          proposer 2 hears no acceptor 3; proposer 1 hears no clients; expect clients done within 9s; \
          expect at most 1 campaigns"
     ));
+}
+
+#[test]
+fn a_client_is_rescued_each_time_that_it_loses_another_leader() {
+    let mut world = run(&format!("{} client 9 submits 600 values at 10/s; pass 2s", cluster(3)));
+    for _ in 0..8 {
+        let leader = world.leaders().next().unwrap();
+        let cut =
+            format!("host {leader} hears no host 9; expect 20 more delivered within 4s; heal; pass 1500ms");
+        world.run(&Script::parse(&cut).unwrap()).unwrap();
+    }
+}
+
+#[test]
+fn the_lead_goes_straight_to_the_best_proposer() {
+    sweep(3, |_| {
+        format!(
+            "{} node 5 takes the lead; expect the members changed within 2s; pass 1s; begin counting; \
+             any node takes the lead; pass 2s; expect proposer 1 leads within 1ms; expect at most 1 campaigns",
+            cluster(5)
+        )
+    });
 }
 
 #[test]

@@ -58,7 +58,7 @@ struct Peer {
 
 impl Peer {
     fn owns(&self, ballot: Ballot) -> bool {
-        (ballot.proposer(), ballot.incarnation()) == (self.id, self.incarnation)
+        !ballot.is_zero() && (ballot.proposer(), ballot.incarnation()) == (self.id, self.incarnation)
     }
 
     /// An unknown reach counts as equal.
@@ -190,17 +190,19 @@ impl Election {
         (now >= since + ahead * self.turn()).then_some(cause)
     }
 
-    /// Why this leader should offer the lead to that proposer, if it has been better for the suspicion time.
-    pub fn cause_to_offer(&self, now: Nanos, id: u16) -> Option<Cause> {
-        let peer = self.rivals().find(|peer| peer.id == id && !peer.lags && !peer.distrust.waits(now))?;
-        match peer.margin.filter(|(_, since)| now >= since + self.suspect)? {
+    /// The best proposer that has been better than this leader for the suspicion time. A leader that is
+    /// `holding_against` a proposer yields only to the greater reach of another one.
+    pub fn successor(&self, now: Nanos, holding_against: Option<u16>) -> Option<u16> {
+        let rank = |peer: &Peer| {
+            let (margin, _) = peer.margin.filter(|(_, since)| now >= since + self.suspect)?;
             // The operator's choice counts more than reach, until that node fails.
-            _ if self.preferred == Some(self.id) => None,
-            _ if self.preferred == Some(id) && peer.distrust.wait == 0 => Some(Cause::Precedence),
-            (Ordering::Greater, _) => Some(Cause::Reach),
-            (Ordering::Equal, _) if self.order(id) < self.order(self.id) => Some(Cause::Precedence),
-            _ => None,
-        }
+            let is_chosen = self.preferred == Some(peer.id) && peer.distrust.wait == 0;
+            let is_free = holding_against.is_none_or(|id| id != peer.id && margin.is_gt());
+            let is_able = !peer.lags && !peer.distrust.waits(now);
+            (is_free && is_able).then(|| (!is_chosen, margin.reverse(), self.order(peer.id)))
+        };
+        let own = (self.preferred != Some(self.id), Ordering::Equal, self.order(self.id));
+        self.rivals().filter_map(rank).min().filter(|best| *best < own).map(|(.., (_, id))| id)
     }
 
     /// Why the leader has offered the lead to this process.
@@ -359,9 +361,9 @@ impl Election {
         self.peers.iter().filter(move |peer| !peer.gone && votes(peer.id))
     }
 
-    /// See [`Reach::askers`].
-    pub fn heard_by_leader(&self) -> [u8; 32] {
-        self.owner().and_then(|owner| owner.reach).map_or([0; 32], |reach| reach.askers)
+    /// The ballot of the term, and the [`Reach::askers`] of its owner.
+    pub fn heard_by_leader(&self) -> (Ballot, [u8; 32]) {
+        (self.ballot, self.owner().and_then(|owner| owner.reach).map_or([0; 32], |reach| reach.askers))
     }
 
     pub fn has_fit_rival(&self) -> bool {

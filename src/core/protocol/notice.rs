@@ -259,7 +259,7 @@ impl CampaignCause {
     fn explain(self, former: u16, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoLeader => f.write_str("no leader is known"),
-            Self::Silent => write!(f, "proposer {former} has fallen silent"),
+            Self::Silent => write!(f, "proposer {former} is silent, or does not answer this one"),
             Self::Unfit => write!(f, "proposer {former} says that it cannot lead; its log says why"),
             Self::Exited => write!(f, "proposer {former} has left"),
             Self::Restarted => write!(f, "proposer {former} has restarted"),

@@ -45,7 +45,7 @@ impl Bench {
         let packet = TestPacket::new(sender, stamp, &body, &[]);
         self.election.alive(self.now, sender, &mut self.out);
         self.election.hears(self.now, &packet.parse(), ballot);
-        self.election.cause_to_offer(self.now, sender.id).is_some()
+        self.election.successor(self.now, None) == Some(sender.id)
     }
 
     /// Time passes as it does for a process that is awake.

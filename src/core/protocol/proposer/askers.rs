@@ -7,7 +7,7 @@
 use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::election::Backoff;
-use wire::{ProcessId, Role};
+use wire::{Ballot, ProcessId, Role};
 
 /// How many askers are watched at once. One that is not served is enough.
 const ASKERS_MAX: usize = 8;
@@ -26,6 +26,10 @@ const HOLD: u64 = 64;
 
 /// See [`wire::Reach::askers`].
 type AskerSet = [u8; 32];
+
+fn union(one: AskerSet, other: AskerSet) -> AskerSet {
+    core::array::from_fn(|byte| one[byte] | other[byte])
+}
 
 /// The byte and the bit of an asker in a set.
 fn place(who: ProcessId) -> (usize, u8) {
@@ -61,7 +65,9 @@ pub(super) struct Askers {
     /// When a crowd was seen last, and when it began or a watched asker last got something.
     crowd: Option<(Nanos, Nanos)>,
     /// The leader hears these and keeps deciding, so they wait only because of the load (invariant 35).
-    pub queued: AskerSet,
+    queued: AskerSet,
+    /// All that it has heard in this term. If it fails one of them, the fault is new, and no hold applies.
+    reached: (Ballot, AskerSet),
     /// While its rescue holds, this process neither hands the lead back nor rescues the same askers again.
     pub hold: Backoff,
     rescued: AskerSet,
@@ -88,14 +94,17 @@ impl Askers {
     }
 
     pub(super) fn heard_lately(&self) -> AskerSet {
-        core::array::from_fn(|byte| self.seen[0][byte] | self.seen[1][byte])
+        union(self.seen[0], self.seen[1])
+    }
+
+    pub(super) fn note_leader(&mut self, (term, queued): (Ballot, AskerSet)) {
+        let earlier = if term == self.reached.0 { self.reached.1 } else { [0; 32] };
+        (self.queued, self.reached) = (queued, (term, union(earlier, queued)));
     }
 
     /// This process takes the lead for those who ask now.
     pub(super) fn rescue(&mut self, now: Nanos, leader: u16, suspect: Nanos) {
-        let (asking, earlier) =
-            (self.heard_lately(), if self.hold.waits(now) { self.rescued } else { [0; 32] });
-        self.rescued = core::array::from_fn(|byte| earlier[byte] | asking[byte]);
+        self.rescued = union(self.heard_lately(), if self.hold.waits(now) { self.rescued } else { [0; 32] });
         self.rescued_from = leader;
         self.hold.fail(now, HOLD * suspect);
     }
@@ -130,9 +139,10 @@ impl Askers {
         self.askers.iter_mut().find_map(|asker| {
             // The time since its last request does not count, because the answer may have come.
             let (waited, (byte, bit)) = (asker.asked.saturating_sub(asker.since), place(asker.who));
-            let ignored = self.queued[byte] | if self.hold.waits(now) { self.rescued[byte] } else { 0 };
+            let held = if self.hold.waits(now) { self.rescued[byte] & !self.reached.1[byte] } else { 0 };
             asker.hopeless |= leads && waited >= patience / 2;
-            (waited >= patience && !asker.hopeless && ignored & bit == 0).then_some(asker.who)
+            (waited >= patience && !asker.hopeless && (held | self.queued[byte]) & bit == 0)
+                .then_some(asker.who)
         })
     }
 }

@@ -84,7 +84,7 @@ impl Proposer {
         if is_new || self.follows() && !(can_lead && self.election.is_led()) {
             self.follower.askers.begin(now);
         }
-        self.follower.askers.queued = self.election.heard_by_leader();
+        self.follower.askers.note_leader(self.election.heard_by_leader());
         let (patience, leads) = (self.with_round_trips(self.setup.suspect), !self.follows());
         self.election.judge_service(now, self.follower.askers.look(now, patience, leads));
     }

@@ -1,6 +1,5 @@
 //! What proposers tell each other: that they run, how fit they are to lead, and how far they know the log.
 
-use super::super::notice::CampaignCause;
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
 use super::askers::SERVED;
@@ -63,10 +62,8 @@ impl Proposer {
         self.election.hears(now, packet, self.highest());
         // A proposer that knows only a lower ballot does not hear this one.
         let may_offer = self.leads() && !self.fitness.unfit && body.ballot.get() >= self.proposals.ballot();
-        let (id, askers) = (packet.sender.id, &self.follower.askers);
-        let is_due =
-            |cause| !askers.hold.waits(now) || cause == CampaignCause::Reach && id != askers.rescued_from;
-        if may_offer && self.election.cause_to_offer(now, id).is_some_and(is_due) {
+        let held = self.follower.askers.hold.waits(now).then_some(self.follower.askers.rescued_from);
+        if may_offer && self.election.successor(now, held) == Some(packet.sender.id) {
             self.heartbeat(To::Peer(from), flags::WAITING, out);
         } else if packet.has(flags::ASK) {
             self.heartbeat(To::Peer(from), 0, out);

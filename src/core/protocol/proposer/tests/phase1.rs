@@ -32,7 +32,7 @@ fn a_leap_that_only_a_proposer_speaks_of_uses_up_no_rounds() {
 #[test]
 fn a_campaign_goes_above_every_ballot_that_was_heard_of() {
     let mut bench = Bench::new();
-    bench.heartbeat_of(2, flags::READY, Ballot::new(41, 2, 2), 0);
+    bench.heartbeat_of(2, flags::READY, Ballot::new(41, 3, 3), 0);
     bench.wait(SETTLE);
     assert_eq!(bench.says("1a"), ["P1 1a 42.P1 from 0 → acceptors"]);
 }
