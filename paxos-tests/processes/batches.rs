@@ -5,6 +5,8 @@ use crate::nodes::nodes;
 use paxos::{CallError, Config, Node, Position, Replica, Snapshot, StateMachine, Value};
 use std::io::{self, Read};
 use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::Duration;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Rows {
@@ -17,6 +19,7 @@ struct Rows {
 struct Disk {
     rows: Rows,
     commits: u64,
+    commit_time: Duration,
     digests: u64,
     is_full: bool,
     /// `apply` fails at this count.
@@ -49,6 +52,7 @@ impl StateMachine for Database {
 
     fn on_batch_end(&mut self) -> io::Result<()> {
         let mut disk = self.disk.lock().unwrap();
+        thread::sleep(disk.commit_time);
         if disk.is_full {
             return Err(io::Error::other("the disk is full"));
         }
@@ -101,6 +105,16 @@ fn commands_share_a_commit_that_precedes_replies_snapshots_and_digests() {
     });
     assert!(disk.lock().unwrap().commits < calls / 2);
     replica.close().unwrap();
+}
+
+#[test]
+fn slow_commits_do_not_shrink_the_batches() {
+    let (_cluster, node, disk) = start();
+    let replica = node.replica(Database::open(&disk)).unwrap();
+    disk.lock().unwrap().commit_time = Duration::from_nanos(paxos_core::limits::APPLY_BACKLOG);
+    replica.call(b"x", PATIENCE).unwrap();
+    assert!(replica.call_many(["x"; 100], PATIENCE).iter().all(|reply| reply.is_ok()));
+    assert!(disk.lock().unwrap().commits < 40);
 }
 
 #[test]

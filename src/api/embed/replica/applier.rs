@@ -49,7 +49,11 @@ struct Batch<'a, M> {
     /// The lock of the replies, if it stays here between commands.
     replies: Option<ReplyGuard<'a>>,
     commands: u64,
+    /// The time for the commands alone. A commit or a digest takes about as long for any number of them, so
+    /// admitting fewer calls would only make each dearer.
     took: Nanos,
+    /// The time for digests, and for the commits before them.
+    paused: Nanos,
 }
 
 impl Applier {
@@ -83,7 +87,7 @@ impl Applier {
             state.service.tags_keys_from = learner.sessions().level_begins(level::SERVICES);
         }
         let (mut batch, mut result) =
-            (Batch { shared, state, hub, replies: None, commands: 0, took: 0 }, Ok(()));
+            (Batch { shared, state, hub, replies: None, commands: 0, took: 0, paused: 0 }, Ok(()));
         M::run_batch(&mut || result = self.apply_values(&mut batch, learner));
         self.answer_batch(batch);
         state.is_whole &= result.is_ok();
@@ -128,8 +132,8 @@ impl Applier {
             }
         });
         end.break_value().transpose()?;
+        batch.took = batch.shared.clock.now() - begun - batch.paused;
         callback::end_batch(&mut batch.state.service)?;
-        batch.took = batch.shared.clock.now() - begun;
         self.core.set_needs(batch.state.service.needs());
         Ok(())
     }
@@ -156,7 +160,9 @@ impl Applier {
             self.queue_reply(batch, origin, verdict);
         }
         if self.core.wants_digest() {
+            let begun = batch.shared.clock.now();
             take_digest(&mut self.core, batch.shared, batch.state)?;
+            batch.paused += batch.shared.clock.now() - begun;
         }
         Ok(())
     }
