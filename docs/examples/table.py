@@ -46,6 +46,7 @@ class Database(paxos.StateMachine):
     def __init__(self, path: str) -> None:
         self.sqlite = sqlite3.connect(path, isolation_level=None, check_same_thread=False)
         self.sqlite.execute("CREATE TABLE IF NOT EXISTS position (at TEXT, record BLOB)")
+        self.sqlite.text_factory = lambda text: text.decode(errors="surrogateescape")  # It may be no UTF-8.
         self.calendar = sqlite3.connect(":memory:", check_same_thread=False)
         self.refusal = ""
         # These belong to the open batch.

@@ -128,3 +128,24 @@ def test_a_kill_applies_no_statement_twice_and_loses_none(config, statement):
             log += [value] if value.startswith(b"INSERT") else []
     assert answered
     assert [b"INSERT INTO t VALUES (%d)" % x for (x,) in rows] == log
+
+
+def test_text_that_is_no_utf_8_has_a_digest():
+    database = runpy.run_path(str(TABLE))["Database"](":memory:")
+    database.run(b"CREATE TABLE t AS SELECT cast(x'ff' AS TEXT) AS x")
+    first = database.digest()
+    database.run(b"UPDATE t SET x = cast(x'fe' AS TEXT)")
+    assert database.digest() != first
+
+
+def test_on_batch_end_without_a_position_gets_a_warning_and_no_call(node, caplog):
+    class Older(paxos.StateMachine):
+        def apply(self, command):
+            return b"done"
+
+        def on_batch_end(self):
+            raise AssertionError
+
+    with node.replica(Older()) as replica:
+        assert replica.call(b"x", LONG) == b"done"
+    assert "will not call on_batch_end()" in caplog.text

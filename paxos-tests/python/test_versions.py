@@ -125,3 +125,8 @@ def test_a_database_keeps_its_timers_and_request_keys_through_a_restart(config: 
 
 def test_a_key_has_the_same_id_as_in_rust() -> None:
     assert paxos.RequestId.from_key("abc") == (0xBA7816BF8F01CFEA, 0x414140DE5DAE2223)
+
+
+def test_a_key_in_place_of_a_request_id_names_the_remedy(node: paxos.Node) -> None:
+    with node.replica(paxos.StateMachine()) as replica, pytest.raises(TypeError, match="from_key"):
+        replica.call(b"pay", LONG, request_id="a")

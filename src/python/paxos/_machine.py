@@ -117,11 +117,11 @@ class Adapter:
         self.has_timers = isinstance(getattr(machine, "timers", None), Timers)
         self.has_records = _overrides(machine, "store_record") and _overrides(machine, "load_records")
         # An older program may have a command or a helper with this name.
-        self.has_batches = (
-            self.has_position
-            and _overrides(machine, "on_batch_end")
-            and not isinstance(inspect.getattr_static(machine, "on_batch_end", None), Method)
-        )
+        is_command = isinstance(inspect.getattr_static(machine, "on_batch_end", None), Method)
+        ends_batches = _overrides(machine, "on_batch_end") and not is_command
+        self.has_batches = ends_batches and self.has_position
+        if ends_batches and not self.has_position:
+            logger.warning("the replica will not call on_batch_end(), because the class lacks position()")
         name = getattr(machine, "service_name", None)
         self.service_name = name if isinstance(name, str) else None
         self.service_versions = _checked_versions(getattr(machine, "service_versions", None))

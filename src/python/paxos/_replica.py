@@ -78,7 +78,7 @@ class Replica(_lifetime.Handle, Generic[M]):
         whether it is safe to retry. With a request id, every try gets the first reply."""
         deadline = deadline_after(timeout)
         self._refuse_reentry(Outcome.NOT_SUBMITTED)
-        pending = self._inner.call(to_bytes(command), request_id, False)
+        pending = self._inner.call(to_bytes(command), _checked_id(request_id), False)
         try:
             wait(pending, deadline)
         except BaseException:
@@ -93,7 +93,7 @@ class Replica(_lifetime.Handle, Generic[M]):
         applied regardless."""
         deadline = deadline_after(timeout)
         self._refuse_reentry(Outcome.NOT_SUBMITTED)
-        pending = self._inner.call(to_bytes(command), request_id, False)
+        pending = self._inner.call(to_bytes(command), _checked_id(request_id), False)
         try:
             await wait_async(pending, deadline)
         except BaseException:
@@ -130,7 +130,7 @@ class Replica(_lifetime.Handle, Generic[M]):
         # Two more Python frames would add a third to the cost of this.
         call = object.__new__(Call)
         data = command if type(command) is bytes else to_bytes(command)
-        call._replica, call._pending = self, self._inner.call(data, request_id, True)
+        call._replica, call._pending = self, self._inner.call(data, _checked_id(request_id), True)
         return call
 
     def read(self, look: Callable[[M], T], timeout: float | None = None) -> T:
@@ -493,3 +493,9 @@ class _Look(Generic[T]):
 
     def __exit__(self, *_: object) -> None:
         self._adapter.looks.pop(self.token, None)
+
+
+def _checked_id(request_id: RequestId | None) -> RequestId | None:
+    if request_id is None or isinstance(request_id, tuple):
+        return request_id
+    raise TypeError(f"request_id must be a RequestId; pass paxos.RequestId.from_key({request_id!r})")
