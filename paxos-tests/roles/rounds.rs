@@ -1,6 +1,7 @@
 //! What a round of durable calls costs. These counts predict its speed on any machine.
 
 use crate::run;
+use paxos_sim::Script;
 use paxos_sim::world::{CallLoop, RoundCosts};
 
 /// A burst takes some time on the link, so an acceptor needs several reads for it.
@@ -13,7 +14,10 @@ const CALLERS: usize = 256;
 fn costs(setting: &str, bytes: usize, rounds: usize) -> RoundCosts {
     let mut world = run(&format!("segments of 4096 KiB; {setting}{NODES}"));
     let load = CallLoop { replica: 1, callers: CALLERS, bytes, rounds };
-    let [_, costs] = [(); 2].map(|()| world.loop_calls(load).unwrap_or_else(|failure| panic!("{failure}")));
+    world.loop_calls(load).unwrap();
+    // The loop ends with a majority's votes, and the last write of the third acceptor must not count.
+    world.run(&Script::parse("pass 1ms").unwrap()).unwrap();
+    let costs = world.loop_calls(load).unwrap();
     assert_eq!((costs.writes.len(), costs.held_tails), (3, 0));
     costs
 }
