@@ -21,10 +21,13 @@
 //! Passive learners pass nothing on. They are the last leaves, and those that find no place there get their
 //! copies from the leader.
 
+mod trial;
+
 use crate::limits::{MS, ROSTER_MAX, US};
 use crate::protocol::{Nanos, Outbox, To};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
+use trial::ChainTrial;
 use wire::{Listener, ProcessId, Relay, Role, flags};
 use zerocopy::IntoBytes;
 
@@ -92,6 +95,7 @@ pub struct RelayTree {
     /// How long votes take, and until when the link counts as slow because of that.
     round_trip: Nanos,
     slow_until: Nanos,
+    trial: ChainTrial,
 }
 
 /// How promptly a relay answers. One that is slow but never silent for long would set the pace for all behind it.
@@ -206,6 +210,9 @@ impl RelayTree {
 
     /// This process sends proposals of so many bytes to all listeners.
     pub fn sends(&mut self, now: Nanos, bytes: usize) {
+        if let Some(until) = self.trial.count(now, bytes) {
+            (self.pays_until, self.avoided_until) = (0, until);
+        }
         let much =
             if self.all <= CHAIN_MAX && !self.has_long_queues(now) { MUCH } else { MUCH / TREE_SOONER };
         let (since, sum) = &mut self.counted;
@@ -223,6 +230,9 @@ impl RelayTree {
     pub fn note_full_path(&mut self, now: Nanos) {
         if self.round_trip >= FAR {
             self.slow_until = now + SLOW_KEPT;
+            if self.copies == 1 && !self.direct.is_empty() {
+                self.trial.begin(now);
+            }
         }
         if self.has_long_queues(now) {
             self.prolong(now);
