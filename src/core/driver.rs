@@ -171,7 +171,7 @@ impl Driver {
             encrypts: options.encrypts,
             neighbours: Neighbours::new(setup.me.role, &roster),
             paths: Paths::new(setup),
-            probes: MtuProbes::default(),
+            probes: MtuProbes::new(setup.suspect),
             gate: Gate::new(setup, roster.is_unicast(), options),
             roster,
             roster_deadline: None,

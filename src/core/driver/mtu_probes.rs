@@ -16,6 +16,8 @@ use zerocopy::IntoBytes;
 
 /// How long a path is trusted after it has carried a long question.
 const PERIOD: Nanos = 5_000 * MS;
+/// That time grows up to so many times `suspect`, because a cluster with rare heartbeats should be quiet.
+const PERIOD_MAX: u64 = 8;
 /// So many misses in a row make a black hole. If half of all packets are lost, three of four questions go
 /// unanswered, and 0.75^80 is 10^-10.
 const MISSES: u32 = 80;
@@ -39,6 +41,7 @@ pub struct MtuProbes {
     paths: heapless::Vec<ProbedPath, PATHS_MAX>,
     /// When [`MtuProbes::turn`] is due.
     pub next: Option<Nanos>,
+    suspect: Nanos,
 }
 
 /// The servers behind black holes, and when each was last heard.
@@ -53,6 +56,7 @@ struct ProbedPath {
     heard_at: Nanos,
     stage: ProbeStage,
     misses: u32,
+    period: Nanos,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,10 +67,14 @@ enum ProbeStage {
 }
 
 impl MtuProbes {
+    pub fn new(suspect: Nanos) -> MtuProbes {
+        MtuProbes { suspect, ..MtuProbes::default() }
+    }
+
     /// A server has answered a [presence](crate::protocol::presence) question. Probes its path if that is due.
     pub fn hears_server(&mut self, now: Nanos, server: ProcessId, address: SocketAddr, out: &mut Outbox) {
         let stage = ProbeStage::Trusted { until: now };
-        let new = ProbedPath { server, address, heard_at: now, stage, misses: 0 };
+        let new = ProbedPath { server, address, heard_at: now, stage, misses: 0, period: 0 };
         if self.path_to(server, address).is_none() {
             self.paths.retain(|path| now < path.heard_at + LIFETIME);
             let _ = self.paths.push(new); // More servers than a cluster can have go unprobed.
@@ -93,9 +101,11 @@ impl MtuProbes {
         out: &mut Outbox,
     ) -> bool {
         let answers = |number| hello.answered == question(server, number).answered;
+        let longest = PERIOD_MAX * self.suspect;
         match self.path_to(server, address) {
             Some(path) if answers(LONG) => {
-                (path.stage, path.misses) = (ProbeStage::Trusted { until: now + PERIOD }, 0);
+                path.period = (4 * path.period).min(longest).max(PERIOD);
+                (path.stage, path.misses) = (ProbeStage::Trusted { until: now + path.period }, 0);
             }
             Some(path) if answers(SHORT) && path.stage == ProbeStage::AwaitsShort => {
                 path.misses = MISSES.min(path.misses + 1);
