@@ -309,7 +309,8 @@ impl Learner {
     /// What it sends and has heard for its replica. A migration starts this afresh.
     #[inline]
     pub fn link(&mut self) -> &mut ReplicaLink {
-        self.link.get_or_insert_with(|| Box::new(ReplicaLink::new(&self.setup)))
+        // The node may have given this learner a member list before the replica's thread has begun.
+        self.link.get_or_insert_with(|| Box::new(ReplicaLink::new(&self.setup, self.end.voters())))
     }
 
     #[inline]

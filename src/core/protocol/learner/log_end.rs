@@ -40,6 +40,10 @@ impl LogEnd {
         self.told.map(|(_, end)| end)
     }
 
+    pub fn voters(&self) -> &Acceptors {
+        &self.acceptors
+    }
+
     /// Another epoch begins.
     pub fn change_set(&mut self, voters: Acceptors) {
         (self.lives, self.acceptors, self.tops) = (Lives::new(&voters), voters, [None; ACCEPTORS_MAX]);

@@ -42,7 +42,7 @@ pub struct ReplicaLink {
 }
 
 impl ReplicaLink {
-    pub(super) fn new(setup: &Setup) -> ReplicaLink {
+    pub(super) fn new(setup: &Setup, voters: &Acceptors) -> ReplicaLink {
         ReplicaLink {
             report: ServiceReport::new_zeroed(),
             comparison: None,
@@ -58,7 +58,7 @@ impl ReplicaLink {
             hears_majority: false,
             suspect: setup.suspect,
             leader_heard: None,
-            acceptors: setup.acceptors.iter().map(|id| (*id, None)).collect(),
+            acceptors: voters.ids().iter().map(|id| (*id, None)).collect(),
         }
     }
 

@@ -145,3 +145,10 @@ fn only_fresh_words_of_a_majority_put_a_position_into_the_future() {
     }
     assert_eq!(learner.out.stopping(), Some(Stop::Misplaced { position, place: Place::Future }));
 }
+
+#[test]
+fn a_replica_that_begins_after_a_change_of_members_listens_to_the_new_voters() {
+    let mut learner = learner(Position::START);
+    learner.role.end.change_set(super::super::safety::quorum::Acceptors::new(&[7, 8]));
+    assert_eq!(learner.role.link().acceptors(), 2);
+}
