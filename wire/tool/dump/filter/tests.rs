@@ -93,6 +93,8 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
         "A2 index",
         "P1 bundle",
         "A2 digest",
+        "P1 reach",
+        "P1 holes",
     ];
     let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
     let others = all.len() - observers - of(3, 1).len();

@@ -161,6 +161,10 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             object.quoted("verdict", body.verdict().map_or("", |verdict| verdict.name()));
             object.quoted("holder", body.holder());
         }
+        Body::Reach(body) => {
+            object.number("acceptors", body.acceptors);
+            fields(object, declared, bytes, &["acceptors"]);
+        }
         Body::Tally(body, others) => {
             object.text("host", body.host());
             fields(object, declared, bytes, &["host", "clients", "proposers", "acceptors", "learners"]);
