@@ -37,10 +37,10 @@ fn below_level_6_a_follower_writes_before_the_burst_has_ended() {
 
 #[test]
 fn a_round_of_long_calls_takes_two_syncs_of_equal_size() {
-    for writes in costs("", 1024, 6).writes.values() {
-        // The callers need one round to form halves, which may leave a remainder for the last write.
-        assert!(writes.len() <= 13, "{writes:?}");
-        assert!(writes[2..12].iter().all(|bytes| (128 << 10..140 << 10).contains(bytes)), "{writes:?}");
+    for writes in costs("", 1024, 7).writes.values() {
+        // The callers need one round to form halves. It may take three writes, and leave a remainder.
+        assert!(writes.len() <= 16, "{writes:?}");
+        assert!(writes[3..14].iter().all(|bytes| (128 << 10..140 << 10).contains(bytes)), "{writes:?}");
     }
 }
 

@@ -55,7 +55,7 @@
 //! acceptor 1 hears no group acceptors                        (nor does any other role of its node)
 //! acceptor 1, proposer 2 are cut off                         (from all others, not from each other)
 //! nobody is cut off
-//! host 1 hears no host 2        hosts 1 and 2 are 40ms apart (each way; a host has all roles with that id)
+//! host 1 hears no host 2        hosts 1 and 2 are 40ms apart  (each way, and a host has all roles with that id)
 //! hold 1b from acceptor 1       hold all from proposer 2 to acceptor 1         release
 //! acceptors hear of an instance far ahead
 //! acceptors hear of ballots far above

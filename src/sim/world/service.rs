@@ -302,7 +302,12 @@ impl World {
             let length = self.service.model.len();
             let is_stirred =
                 |world: &World| world.service.model.len() > length || !world.are_replicas_at_rest();
-            self.until(self.now + 2 * self.conditions.suspect, is_stirred)?;
+            let campaigns = self.counts.campaigns;
+            let was_stirred = self.until(self.now + 2 * self.conditions.suspect, is_stirred)?;
+            // A new leader may find proposals that only a minority has kept.
+            if was_stirred && self.counts.campaigns > campaigns && self.now < end {
+                return self.await_rest(end);
+            }
             hold!(self.service.model.len() == length, Bounds, "an idle service writes");
             return Ok(self.are_replicas_at_rest());
         }

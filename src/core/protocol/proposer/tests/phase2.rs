@@ -86,7 +86,7 @@ fn who_takes_nothing_at_all_is_not_flooded_with_all_that_is_on_its_way() {
     let proposed = bench.says("2a").len();
     assert!(proposed > 42, "{proposed}");
     for _ in 0..2_000 {
-        bench.now += MS / 2;
+        bench.wait(MS / 2);
         bench.submits(0); // what answers it goes to others, and counts
         bench.turn();
         let heard = bench.out.sequence();
