@@ -1,7 +1,6 @@
 //! What a round of durable calls costs. These counts predict its speed on any machine.
 
 use crate::run;
-use paxos_sim::Script;
 use paxos_sim::world::{CallLoop, RoundCosts};
 
 /// A burst takes some time on the link, so an acceptor needs several reads for it.
@@ -14,10 +13,7 @@ const CALLERS: usize = 256;
 fn costs(setting: &str, bytes: usize, rounds: usize) -> RoundCosts {
     let mut world = run(&format!("segments of 4096 KiB; {setting}{NODES}"));
     let load = CallLoop { replica: 1, callers: CALLERS, bytes, rounds };
-    world.loop_calls(load).unwrap();
-    // The loop ends with a majority's votes, and the last write of the third acceptor must not count.
-    world.run(&Script::parse("pass 1ms").unwrap()).unwrap();
-    let costs = world.loop_calls(load).unwrap();
+    let [_, costs] = [(); 2].map(|()| world.loop_calls(load).unwrap_or_else(|failure| panic!("{failure}")));
     assert_eq!((costs.writes.len(), costs.held_tails), (3, 0));
     costs
 }
@@ -37,10 +33,11 @@ fn below_level_6_a_follower_writes_before_the_burst_has_ended() {
 
 #[test]
 fn a_round_of_long_calls_takes_two_syncs_of_equal_size() {
-    for writes in costs("", 1024, 7).writes.values() {
-        // The callers need one round to form halves. It may take three writes, and leave a remainder.
-        assert!(writes.len() <= 16, "{writes:?}");
-        assert!(writes[3..14].iter().all(|bytes| (128 << 10..140 << 10).contains(bytes)), "{writes:?}");
+    // Flow control cuts a half in two unless the hosts grant the receive buffers that a node asks for.
+    for writes in costs("acceptors have 4096 KiB; learners have 4096 KiB; ", 1024, 6).writes.values() {
+        // The callers need one round to form halves, which may leave a remainder for the last write.
+        assert!(writes.len() <= 13, "{writes:?}");
+        assert!(writes[2..12].iter().all(|bytes| (128 << 10..140 << 10).contains(bytes)), "{writes:?}");
     }
 }
 
