@@ -69,8 +69,8 @@ fn shown(name: &str, value: &str, bytes: &[u8]) -> String {
     let number = || bytes.iter().fold(0u64, |number, byte| number << 8 | u64::from(*byte));
     let raw = || bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":");
     match name {
-        "magic" | "bytes" | "padding" | "conf" | "beyond" | "reserved" | "host" | "problem" | "list"
-        | "reason" | "service" => raw(),
+        "magic" | "bytes" | "padding" | "conf" | "beyond" | "askers" | "reserved" | "host" | "problem"
+        | "list" | "reason" | "service" => raw(),
         "role" | "status" => number().to_string(),
         "flags" | "heard" | "blank" | "state" | "terms" | "successors" => {
             format!("0x{:0width$x}", number(), width = bytes.len() * 2)
