@@ -131,8 +131,9 @@ impl VoteTiming {
     /// Whether the leader could use a report before the next vote.
     #[inline]
     pub fn is_report_due(&self) -> bool {
-        self.unreported > self.window() / 4
-            || self.has_link && (self.eager > 0 || self.is_disk_slow) && self.unreported > EAGER.1
+        // A lone proposal causes no queue.
+        let is_eager = self.has_link && self.queue > 0 && (self.eager > 0 || self.is_disk_slow);
+        self.unreported > self.window() / 4 || is_eager && self.unreported > EAGER.1
     }
 
     pub fn note_write(&mut self, time: Nanos, out: &Outbox) {
