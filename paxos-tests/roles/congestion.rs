@@ -93,3 +93,13 @@ fn a_candidate_that_would_learn_for_long_gives_way_to_one_that_knows_the_log() {
         import(4000)
     ));
 }
+
+#[test]
+fn probes_of_jumbo_packets_do_not_fill_a_link() {
+    run(&format!(
+        "suspicion after 400ms; packets of 9000 bytes; 3 acceptors; 2 proposers; client 1 submits 20 values at 20/s; \
+         pass 3s; begin counting; links carry 5 Mbit/s behind 4500 KiB; {}; expect 600 delivered within 3s; \
+         expect at most 0 campaigns",
+        import(2000)
+    ));
+}

@@ -192,9 +192,9 @@ impl Controller {
         self.round_trip.min(ROUND_TRIP_MAX)
     }
 
-    /// How many packets to repeat after a timeout.
+    /// How many packets to repeat after a timeout. Several long ones beyond the limit could alone fill a link.
     pub fn probes(&self) -> usize {
-        if self.is_crowded() { 1 } else { PROBE_PACKETS }
+        if self.is_crowded() || self.sent - self.confirmed >= self.limit() { 1 } else { PROBE_PACKETS }
     }
 
     /// Whether the path sets the pace.

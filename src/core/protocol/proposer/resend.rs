@@ -98,7 +98,7 @@ impl Proposer {
         let undecided = self.frontier()..self.leader.sent_until;
         let waiting = undecided.filter(|instance| !self.has_majority(*instance));
         let probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
-        for instance in probe.iter().cycle().take(PROBE_PACKETS) {
+        for instance in probe.iter().cycle().take(self.leader.path.probes()) {
             out.count_repeats(1);
             self.send_2a(now, *instance, false, out);
         }
