@@ -55,7 +55,11 @@ pub fn examples() -> Vec<Vec<u8>> {
 
 /// An IP packet from [`SOURCE`] to [`DESTINATION`].
 pub fn udp(payload: &[u8]) -> Vec<u8> {
-    let builder = PacketBuilder::ipv4([127, 0, 0, 1], [239, 0, 0, 1], 1).udp(5000, 7000);
+    udp_from(5000, payload)
+}
+
+pub fn udp_from(port: u16, payload: &[u8]) -> Vec<u8> {
+    let builder = PacketBuilder::ipv4([127, 0, 0, 1], [239, 0, 0, 1], 1).udp(port, 7000);
     let mut ip = Vec::with_capacity(builder.size(payload.len()));
     builder.write(&mut ip, payload).expect("a vector takes it");
     ip

@@ -375,14 +375,29 @@ function paxos.dissector(datagram, info, root)
 end
 
 -- Ours is what begins with the magic and our version; or with the magic and a length that fits, to name the version.
-paxos:register_heuristic("udp", function(datagram, info, root)
+local function dissect_if_ours(datagram, info, root)
   if datagram:len() < 6 or not MAGICS[datagram(0, 2):string()] then return false end
   local said = datagram(4, 2):uint()
   local fits = said >= HEADER_LEN and said <= datagram:reported_len()
   if datagram(2, 1):uint() ~= VERSION and not fits then return false end
   paxos.dissector(datagram, info, root)
   return true
-end)
+end
+paxos:register_heuristic("udp", dissect_if_ours)
 
 -- For "Decode As…", where the heuristic is off.
-DissectorTable.get("udp.port"):add_for_decode_as(paxos)
+local ports = DissectorTable.get("udp.port")
+ports:add_for_decode_as(paxos)
+
+-- Wireshark asks the protocol that owns a port before any heuristic, and the system may give one of our sockets
+-- such a port. So this dissector looks first at the ephemeral ports, and passes other datagrams on to the owner.
+local owners = {}
+local ephemeral = Proto("paxos_port", "Multi-Paxos on the port of another protocol")
+function ephemeral.dissector(datagram, info, root)
+  if dissect_if_ours(datagram, info, root) then return datagram:len() end
+  return owners[info.match_uint]:call(datagram, info, root)
+end
+for port = 32768, 65535 do
+  owners[port] = ports:get_dissector(port)
+  if owners[port] then ports:add(port, ephemeral) end
+end

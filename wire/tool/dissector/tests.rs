@@ -3,7 +3,7 @@
 use super::dissector;
 use crate::capture::LinkType;
 use crate::capture::samples::examples;
-use crate::capture::samples::{bundle, frame, packet, pcap, udp};
+use crate::capture::samples::{bundle, frame, packet, pcap, udp, udp_from};
 use crate::dump::walk::walk;
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -18,11 +18,15 @@ struct Tshark {
 impl Tshark {
     /// To look at these datagrams.
     fn new(datagrams: &[Vec<u8>]) -> Tshark {
+        Tshark::with_ip_packets(datagrams.iter().map(|bytes| udp(bytes)))
+    }
+
+    fn with_ip_packets(packets: impl Iterator<Item = Vec<u8>>) -> Tshark {
         static COUNT: AtomicUsize = AtomicUsize::new(0);
         let name = format!("wire-tshark-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
         let directory = std::env::temp_dir().join(name);
         std::fs::create_dir(&directory).expect("a directory for the test");
-        let frames: Vec<_> = datagrams.iter().map(|bytes| frame(LinkType::ETHERNET, &udp(bytes))).collect();
+        let frames: Vec<_> = packets.map(|ip| frame(LinkType::ETHERNET, &ip)).collect();
         std::fs::write(directory.join("run.pcap"), pcap(&frames)).expect("a capture for the test");
         std::fs::write(directory.join("paxos.lua"), dissector()).expect("a dissector for the test");
         Tshark { directory }
@@ -255,6 +259,15 @@ fn malformed_packets_are_flagged_with_the_reason() {
     let flagged: Vec<_> = (0..=cases.len()).collect();
     assert_eq!(tshark.frames("paxos.malformed"), flagged, "and reserved bytes that are not zero");
     assert_eq!(tshark.frames("paxos"), (0..=cases.len() + 1).collect::<Vec<_>>(), "but not another program");
+}
+
+#[test]
+#[ignore = "needs tshark"]
+fn every_ephemeral_port_carries_our_packets_and_those_of_its_owner() {
+    let bacnet = udp_from(47808, &[0x81, 0x0B, 0, 8, 1, 0, 0x10, 8]);
+    let ours = (32768..=u16::MAX).map(|port| udp_from(port, &packet(0)));
+    let tshark = Tshark::with_ip_packets(std::iter::once(bacnet).chain(ours));
+    assert_eq!(tshark.run(&["-Y", "!paxos", "-T", "fields", "-e", "bvlc.function"]), "0x0b\n");
 }
 
 #[test]
