@@ -450,3 +450,19 @@ def test_a_discriminated_union_needs_its_tag_if_several_members_fit():
         assert [type(one.step) for one in keeper.items] == [keep, delete, delete]
     assert b"discriminator 'kind'" in Fixture(keeper_of(list[tagged])).call(add([{"id": 1}]))
     assert prepared(keeper_of(tagged))._dispatch(Rules.FORMER, add({"id": 1})) == b'{"ok":1}'
+
+
+def test_a_dataclass_gains_its_first_check_in_an_annotation(config):
+    def start(hint, **methods):
+        shutil.rmtree("replica", ignore_errors=True)
+        kind = dataclasses.make_dataclass("Order", [("count", hint)], namespace=methods)
+        return paxos.Replica(config, 2, "replica", keeper_of(kind))
+
+    with start(int) as replica:
+        replica.call(add({"count": 0}), LONG)
+    # No door has judged that command, so a replay would run the new constructor.
+    with pytest.raises(paxos.Error, match="may refuse"), start(int, __post_init__=id) as replica:
+        replica.read(id, LONG)
+    with start(PositiveInt) as replica:
+        assert b"greater than 0" in replica.call(add({"count": 0}), LONG)
+        assert replica.call(add({"count": 1}), LONG) == b'{"ok":2}'

@@ -75,6 +75,24 @@ def is_enum(kind: type) -> bool:
     return issubclass(kind, enum.Enum)
 
 
+def has_fields(hint: Any) -> bool:
+    return (
+        typing.get_origin(hint) is None
+        and isinstance(hint, type)
+        and (is_record(hint) or is_typed_dict(hint))
+    )
+
+
+def guesses_members(kind: type) -> bool:
+    """Whether code decides what an unknown value stands for, as in a Flag."""
+    return any("_missing_" in vars(base) for base in kind.__mro__ if base is not enum.Enum)
+
+
+def cached_properties(kind: type) -> dict[str, functools.cached_property[Any]]:
+    members = {name: one for base in reversed(kind.__mro__) for name, one in vars(base).items()}
+    return {name: one for name, one in members.items() if isinstance(one, functools.cached_property)}
+
+
 def intercepts_fields(kind: Any) -> bool:
     """Whether the program's own code makes a dataclass or assigns its fields, apart from __post_init__."""
     if not dataclasses.is_dataclass(kind):

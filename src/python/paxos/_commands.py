@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar, cast
 from . import _annotations, _models, _unset
 from ._constraints import Constraints
 from ._declarations import Survey, has_constraints
+from ._defaults import MappingRestorer
 from ._errors import Error, IdReused, Malformed, Outcome, Rejected, reentrant, rejected
 from ._messages import (
     MISMATCH,
@@ -62,6 +63,8 @@ class OwnCall(NamedTuple):
     """What a caller in the process tells its door beside the bytes, which release 0.5 may have to decode."""
 
     data: bytes
+    arguments: dict[str, Any] | None
+    """The caller's own objects, if the door needs the classes of their mappings."""
     unset: Sequence[_unset.Path] = ()
     keeps_fields: bool = False
     refusal: str = ""
@@ -205,7 +208,7 @@ def _query_validator(hint: Any, check: Converter | None) -> Converter:
         except MISMATCH:
             return value
         if needs_decoding:
-            value = under(Rules.DOOR, read, json.loads(plain))
+            value = MappingRestorer().restore(value, under(Rules.DOOR, read, json.loads(plain)))
         return check(value) if check else value
 
     return validate
@@ -269,10 +272,12 @@ class Command(Method):
             data = dump(plain if service_name is None else [service_name, plain])
         except MISMATCH as error:
             raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
-        if survey and survey.validates:
-            unset = list(_unset.find_paths(arguments)) if survey.has_models else ()
+        if survey and survey.may_differ:
+            unset = _unset.find_paths(arguments) if survey.has_models else ()
             reason = f"{kept[0]}: a second validation would change it again" if kept else ""
-            LAST_CALL.set(OwnCall(data, unset, kept is not None, reason))
+            LAST_CALL.set(
+                OwnCall(data, named if survey.has_mappings else None, unset, kept is not None, reason)
+            )
         return data
 
     def decode_reply(self, reply: bytes) -> Any:

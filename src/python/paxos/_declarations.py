@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _models
 from ._annotations import parts_of
-from ._classes import hidden_fields, hints_of, is_record, is_typed_dict
+from ._classes import guesses_members, has_fields, hidden_fields, hints_of, is_typed_dict
 from ._grammar import READERS
 from ._messages import record_fields
 
@@ -26,7 +26,7 @@ class Survey:
     def __init__(self, command: Method) -> None:
         parts = _reachable(hint for name, hint in command.hints.items() if name != "return")
         plans = []
-        for kind in filter(_has_fields, parts):
+        for kind in filter(has_fields, parts):
             with contextlib.suppress(TypeError):  # find_gaps() reports it.
                 plans.append(record_fields(kind, False, False))
         literals = (typing.get_args(one) for one in parts if typing.get_origin(one) is typing.Literal)
@@ -36,16 +36,21 @@ class Survey:
             command.constraints.checks
             or self.has_members
             or any(plan.validates or plan.checks for plan in plans)
-            or any(isinstance(one, enum.EnumMeta) and _guesses(one) for one in parts)
+            or any(isinstance(one, enum.EnumMeta) and guesses_members(one) for one in parts)
         )
-        self.is_readable = len(plans) == len(list(filter(_has_fields, parts)))
+        self.is_readable = len(plans) == len(list(filter(has_fields, parts)))
         """JSON can hold the fields of all its classes."""
         self.has_times = any(one is datetime.datetime for one in parts)
         self.has_models = any(plan.is_model for plan in plans)
-        self.needs_door = self.validates or any(plan.computed for plan in plans)
+        self.has_mappings = any(plan.mappings for plan in plans)
+        """A caller's Counter or the like may have to keep its class."""
+        builds = self.validates or any(plan.computed for plan in plans)
+        self.needs_door = builds or self.has_mappings
         """The shape alone does not settle what a command means."""
         has_text = any(one is kind for one in parts for kind in READERS if kind is not int)
-        self.may_rewrite = self.needs_door or has_text
+        self.may_rewrite = builds or has_text
+        self.may_differ = self.validates or self.has_mappings
+        """The door may build other arguments than a replica would from the same bytes."""
 
 
 def has_constraints(hint: Any) -> bool:
@@ -90,7 +95,7 @@ def find_gaps(commands: Iterable[Method], queries: Iterable[Method], used: Itera
 
 
 def _classes_in(hints: Iterable[Any]) -> list[type]:
-    return [part for part in _reachable(hints) if _has_fields(part)]
+    return [part for part in _reachable(hints) if has_fields(part)]
 
 
 def _reachable(hints: Iterable[Any]) -> list[Any]:
@@ -100,20 +105,7 @@ def _reachable(hints: Iterable[Any]) -> list[Any]:
     for part in found:
         if origin := typing.get_origin(part):
             found.append(origin)
-        elif _has_fields(part) and part not in seen:
+        elif has_fields(part) and part not in seen:
             seen.add(part)
             found += [one for hint in hints_of(part).values() for one in parts_of(hint)]
     return list({id(part): part for part in found}.values())
-
-
-def _has_fields(hint: Any) -> bool:
-    return (
-        typing.get_origin(hint) is None
-        and isinstance(hint, type)
-        and (is_record(hint) or is_typed_dict(hint))
-    )
-
-
-def _guesses(kind: type) -> bool:
-    """Whether code decides what an unknown value stands for, as in a Flag."""
-    return any("_missing_" in vars(base) for base in kind.__mro__ if base is not enum.Enum)

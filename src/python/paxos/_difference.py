@@ -14,7 +14,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from . import _models
-from ._classes import is_record
+from ._classes import cached_properties, is_record
 
 _ATOMS = frozenset(
     (type(None), bool, int, float, str, bytes, decimal.Decimal, uuid.UUID, datetime.date, datetime.timedelta)
@@ -58,6 +58,8 @@ def _pair_parts(built: Any, arrived: Any) -> tuple[str, Iterable[tuple[object, A
         return "[{}]", items if len(built) == len(arrived) else None
     if isinstance(built, dict):
         has_keys = [*built, *map(type, built)] == [*arrived, *map(type, arrived)]
+        if kind is collections.defaultdict:
+            has_keys &= _factory(built) == _factory(arrived)
         return "[{!r}]", [(key, one, arrived[key]) for key, one in built.items()] if has_keys else None
     if isinstance(built, (set, frozenset)):
         members = {one: one for one in arrived}
@@ -80,15 +82,19 @@ def _layout(kind: Any) -> tuple[dict[str, None], set[str]] | None:
     if issubclass(kind, enum.Enum) or not (is_record(kind) or kind.__eq__ is object.__eq__):
         return None
     fields = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
-    members = (member for base in kind.__mro__ for member in vars(base).items())
-    cached = {name for name, member in members if isinstance(member, functools.cached_property)}
-    return dict.fromkeys(one.name for one in fields), cached
+    return dict.fromkeys(one.name for one in fields), set(cached_properties(kind))
 
 
 def _is_mutable(value: object) -> bool:
     is_frozen = getattr(getattr(value, "__dataclass_params__", None), "frozen", False)
     is_frozen = is_frozen or (_models.is_model(type(value)) and _models.config(type(value)).get("frozen"))
     return not (is_frozen or isinstance(value, (tuple, frozenset)))
+
+
+def _factory(mapping: Any) -> object:
+    """Each run of the code that makes a defaultdict may make a new lambda or partial for it."""
+    factory = mapping.default_factory
+    return factory if isinstance(factory, type) else getattr(factory, "__code__", type(factory))
 
 
 def _zone(time: Any) -> object:

@@ -24,6 +24,7 @@ from . import _exact, _unset
 from ._classes import Classes
 from ._commands import LAST_CALL, Command, Method, OwnCall, decode, refusal, split
 from ._declarations import Survey
+from ._defaults import MappingRestorer
 from ._difference import find_difference
 from ._errors import Malformed
 from ._logging import logger
@@ -124,7 +125,11 @@ class Door:
                 arguments = keeping_fields(read, plain)[0] if call and call.keeps_fields else read(plain)
             except MISMATCH as error:
                 return Judgement(Ruling.REFUSED, refusal("command", error), False)
-            if not survey.may_rewrite:
+            may_rewrite = survey.may_rewrite
+            if call and call.arguments:
+                (restorer := MappingRestorer()).restore(call.arguments, arguments)
+                may_rewrite |= restorer.has_restored
+            if not may_rewrite:
                 return _ACCEPTED
             RULES.set(Rules.JUDGED)
             judgement = self._normalize(name, arguments, data, call is not None)
@@ -164,7 +169,7 @@ class Door:
         command, survey = self._commands[name], self.surveys[name]
         try:
             normal = dump(self._whole(name, convert_fields(command.converters[True][0], arguments)))
-            if normal == data and not survey.validates:
+            if normal == data and not survey.may_differ:
                 return _ACCEPTED
             _, arrived = decode("command", self._commands, normal, self._address)
         except _UNWRITABLE as error:
@@ -193,7 +198,7 @@ class Door:
             judgement = Judgement(
                 Ruling.NORMALIZED, loss.normal, not self.is_trusted and self._is_plain(data)
             )
-            effect = "the command gets other arguments than its validators have made"
+            effect = "the command gets other arguments than its classes and validators have made"
         elif self._is_plain(data, arguments):
             judgement = Judgement(Ruling.OPEN, b"", True)
         elif completed := self._complete(name, arguments):
@@ -225,7 +230,7 @@ class Door:
         body: Any = {name: plain} if self._commands[name].signature.parameters else name
         if stored:
             body = {name: _exact.outline(plain), _exact.KEY: stored}
-        elif self.surveys[name].has_models and (paths := list(_unset.find_paths(plain))):
+        elif self.surveys[name].has_models and (paths := _unset.find_paths(plain)):
             body[_unset.KEY] = paths
         return body if self._address is None else [self._address, body]
 

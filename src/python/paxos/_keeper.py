@@ -34,8 +34,8 @@ class Keeper:
         has_one_version = (
             len(set(service.service_versions or (1,))) == 1
         )  # Otherwise the shape may be unknown.
-        validates = any(survey.validates for survey in door.surveys.values())
-        door.only_draws = has_one_version and release.is_exact and not validates
+        may_differ = any(survey.may_differ for survey in door.surveys.values())
+        door.only_draws = has_one_version and release.is_exact and not may_differ
         self.rules = Rules.LEGACY
         """Those for a command without a ruling. They follow from the recorded shape."""
         self.is_reading = self.is_querying = False
@@ -47,6 +47,10 @@ class Keeper:
         self.seen_arguments = SeenArguments()
         self.defaultdicts: dict[int, object] = {}
         """Those that the state held at the last copy, by their ids."""
+        self.record_classes: set[type] = set()
+        """Those that any copy has met in the state."""
+        self.has_caches = False
+        """The service or one of its classes has a cached property."""
         self._recorded: _state_shape.Description | None = None
         self._added: set[str] = set()
         """The fields that a snapshot lacked. Without a recorded shape, nothing else tells what is new."""
@@ -148,12 +152,14 @@ class Keeper:
         self._note_defaultdicts(attributes.values())
         self.seen_arguments.has_history = True
 
-    def find_defaultdicts(self, service: Service) -> None:
+    def search_state(self, service: Service) -> None:
+        """Brings `defaultdicts` and `record_classes` up to date."""
         forms = _state.Forms(self._whole)
         for name, value in self.attributes(service).items():
             with contextlib.suppress(TypeError):  # The next save reports it.
                 _state.capture({name: value}, forms)
         self._note_defaultdicts(forms.defaultdicts)
+        self.record_classes |= forms.records
 
     def _share_classes(self) -> None:
         """Leaves out the classes that this release adds, unless a deploy judges their place in a command."""
@@ -172,6 +178,7 @@ class Keeper:
         forms = _state.Forms(schema)
         state = _state.capture(attributes, forms)
         self._note_defaultdicts(forms.defaultdicts)
+        self.record_classes |= forms.records
         return state
 
     def _schema(self, service: Service) -> _state.Schema:

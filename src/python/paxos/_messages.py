@@ -42,6 +42,7 @@ from ._classes import (
 )
 from ._code import literal_defaults
 from ._constraints import Check, Constraints
+from ._defaults import find_set_fields, mapping_fields
 from ._difference import find_difference
 
 Converter = Callable[[Any], Any]
@@ -53,6 +54,10 @@ DEPTH_MAX = 100
 """A fixed limit, because how deep Python can recurse differs between replicas."""
 _DIGITS_MAX = 600
 """Python's own limit can be set as low as 640."""
+_SECOND_RUN = (
+    "a call validates the present values of the fields again, so keep them valid, and let each validator "
+    "return its own result unchanged"
+)
 
 
 def _write_datetime(value: datetime.datetime) -> str:
@@ -449,6 +454,10 @@ class RecordFields:
     """Release 0.5 has let each replica do so."""
     fixed: dict[str, Any] = dataclasses.field(default_factory=dict)
     """The defaults that are the same on every replica."""
+    set_within: dict[str, list[set[str]]] = dataclasses.field(default_factory=dict)
+    """For each of those that holds models, the fields that are set in them."""
+    mappings: frozenset[str] = frozenset()
+    """See mapping_fields()."""
     tags: Sequence[str] = ()
     """The fields with a Literal, which may tell the members of a union apart."""
     aliases: dict[str, str] = dataclasses.field(default_factory=dict)
@@ -484,6 +493,9 @@ def _write_model(kind: Any, is_reply: bool, model: Any) -> Any:
     defaults = [name for name in _at_default(fields, model) if name not in given]
     if defaults and RULES.get() is Rules.JUDGED:
         kept = (*kept, *_varying_defaults(kind))
+    for name, expected in fields.set_within.items():
+        if name in defaults and find_set_fields(getattr(model, name)) != expected:
+            kept = (*kept, name)
     plain = _write_record(kind, False, model, [name for name in defaults if name not in kept])
     # A default that was changed in place counts as set.
     unset = [name for name in plain if name not in given and (name in defaults or name not in fields.fixed)]
@@ -536,20 +548,20 @@ def _write_record(kind: Any, is_reply: bool, value: object, omitted: Sequence[st
     # The receiver calls the constructor, so find out what that makes of the fields.
     plain.update(convert_fields(fields.converters, {name: getattr(value, name) for name in fields.computed}))
     try:
-        arrived = _read_record(kind, is_reply, json.loads(to_text(plain)))
+        arrived = _read_back(kind, is_reply, plain)
     except MISMATCH:
         if fields.is_model or not _models.is_validated(kind):
             raise
         # Pydantic does not validate a default, and its dataclasses do not remember which fields were set.
         for name in _at_default(fields, value):
             plain.pop(name, None)
-        arrived = _read_record(kind, is_reply, json.loads(to_text(plain)))
+        arrived = _read_back(kind, is_reply, plain)
     for name in filter(plain.__contains__, given):
         again = fields.converters[name](getattr(arrived, name))
         if again != plain[name] and (fields.runs_code or _KEPT.get() is None):
             raise TypeError(
                 f"{name}: the constructor of {kind.__name__} would change it again on arrival, "
-                f"from {plain[name]!r:.60} to {again!r:.60}"
+                f"from {plain[name]!r:.60} to {again!r:.60}; {_SECOND_RUN}"
             )
     for name in dict.fromkeys((*fields.derived, *others)):
         if not hasattr(value, name) or name == "__orig_class__":
@@ -565,6 +577,15 @@ def _write_record(kind: Any, is_reply: bool, value: object, omitted: Sequence[st
     return plain
 
 
+def _read_back(kind: type, is_reply: bool, plain: dict[str, Any]) -> Any:
+    try:
+        return _read_record(kind, is_reply, json.loads(to_text(plain)))
+    except MISMATCH as error:
+        if is_reply:  # Replicas keep this text, so it must be the same in all releases.
+            raise
+        raise TypeError(f"{error}; {_SECOND_RUN}") from None
+
+
 def _write_normal(kind: type, fields: RecordFields, value: object, omitted: Sequence[str]) -> dict[str, Any]:
     """Writes all that the constructor has made, because the replicas do not call it."""
     plain = {}
@@ -572,6 +593,8 @@ def _write_normal(kind: type, fields: RecordFields, value: object, omitted: Sequ
         if name in omitted:
             continue
         one = getattr(value, name, dataclasses.MISSING)
+        if name in fields.mappings and _is_made_again(fields, name, one):
+            continue
         try:
             plain[name] = fields.converters[name](one)
         except (*MISMATCH, KeyError):
@@ -581,6 +604,14 @@ def _write_normal(kind: type, fields: RecordFields, value: object, omitted: Sequ
             if name in fields.computed or not (is_default or is_cached or is_made):
                 plain[name] = Unwritten(f"{kind.__name__}.{name}", name in fields.converters)
     return plain
+
+
+def _is_made_again(fields: RecordFields, name: str, value: object) -> bool:
+    """Whether replicas make this very mapping for an omitted field, so that it needs no exact form. One with
+    entries may come from the host, and a model would forget that the field was set."""
+    if fields.is_model or name in fields.derived or value != {}:
+        return False
+    return not find_difference(value, fields.fixed.get(name))
 
 
 def _record(kind: type, is_reply: bool, value: object) -> Any:
@@ -749,6 +780,8 @@ def record_fields(kind: Any, to_json: bool, is_reply: bool) -> RecordFields:
         computed=computed,
         formerly_drawn=[name for name in computed if not former[name] or name in fixed_defaults(former)],
         fixed=fixed,
+        set_within={name: found for name, one in fixed.items() if (found := find_set_fields(one))},
+        mappings=mapping_fields(kind),
         tags=[name for name in makers if typing.get_origin(unwrap(hints.get(name))) is typing.Literal],
         aliases=_models.aliases(kind) if is_validated else {},
         runs_code=has_code or is_model,

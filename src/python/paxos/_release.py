@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import inspect
 import json
 import sys
@@ -11,7 +10,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from ._annotations import own_annotations
-from ._classes import find_classes, hints_of
+from ._classes import cached_properties, find_classes, hints_of
 from ._code import functions_in, helpers_of, method_annotations, uses_of
 from ._command_shape import describe_commands
 from ._state_shape import (
@@ -57,7 +56,7 @@ class Release:
         """The attributes that the code knows of."""
         self._assigned_elsewhere = assigned_elsewhere
         parts = [part for one in self.classes.values() for part in vars(one).items()]
-        cached = {name for name, member in parts if isinstance(member, functools.cached_property)}
+        cached = {name for one in self.classes.values() for name in cached_properties(one)}
         methods = uses_of(functions_in(member for name, member in parts if name == "__post_init__"))
         self.known = self.upgrade.names | assigned_elsewhere | methods.mentioned | cached
         """The attributes that a record may have beside its fields."""

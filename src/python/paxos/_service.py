@@ -196,6 +196,7 @@ class Service(StateMachine):
                 logger.warning("%s: %s", type(self).__name__, gap)
         self._keeper_ = Keeper(self, release, Door(self._commands, self.service_name, release.classes))
         _reads.observe_defaultdicts()
+        _reads.observe_caches(self)
 
     @_changing
     def _fire(self, key: bytes) -> object:

@@ -8,7 +8,7 @@ whereas it refuses a key that the shape of a record lacks.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 KEY = "$unset"
@@ -27,15 +27,14 @@ def names_in(plain: object) -> Sequence[str]:
     return plain.unset if isinstance(plain, Fields) else ()
 
 
-def find_paths(plain: object, path: Path = ()) -> Iterator[Path]:
-    yield from ((*path, name) for name in names_in(plain))
-    if isinstance(plain, dict):
-        parts: Iterable[tuple[object, object]] = ((str(key), one) for key, one in plain.items())
-    else:
-        parts = enumerate(plain) if isinstance(plain, (list, tuple)) else ()
-    for step, part in parts:
+def find_paths(plain: Any, path: Path = ()) -> list[Path]:
+    """Looks through an object or an array."""
+    paths: list[Path] = [(*path, name) for name in plain.unset] if isinstance(plain, Fields) else []
+    is_object = isinstance(plain, dict)
+    for step, part in plain.items() if is_object else enumerate(plain):
         if isinstance(part, (dict, list, tuple)):
-            yield from find_paths(part, (*path, step))
+            paths += find_paths(part, (*path, str(step) if is_object else step))
+    return paths
 
 
 def mark(arguments: Any, paths: Iterable[Path]) -> None:
