@@ -14,6 +14,7 @@ from ._annotations import is_union, unwrap
 from ._classes import fixed_defaults, hints_of, is_record, is_typed_dict, plain_fields_of
 from ._commands import Command
 from ._messages import MISMATCH, Converter, Defaults, dump, record_fields, to_text
+from ._unions import sort_members
 
 
 def describe_commands(commands: Mapping[str, Command], retired: Collection[str]) -> dict[str, Any]:
@@ -21,7 +22,7 @@ def describe_commands(commands: Mapping[str, Command], retired: Collection[str])
     describer = _Describer(retired, notes := _UnionNotes(unions={}, union_defaults={}))
     choice = {name: describer.field(name, describer.command(commands[name])) for name in sorted(commands)}
     shape = {"commands": {"choice": choice}, "types": describer.types}
-    return {**shape, **notes} if notes["union_defaults"] else shape
+    return {**shape, **{key: note for key, note in notes.items() if note}}
 
 
 def find_other_defaults(recorded: dict[str, Any], own: dict[str, Any]) -> Defaults:
@@ -35,7 +36,7 @@ def find_other_defaults(recorded: dict[str, Any], own: dict[str, Any]) -> Defaul
 
 
 class _UnionNotes(TypedDict):
-    """Earlier releases compare a union as one text, which holds its defaults. These keys set them apart."""
+    """Earlier releases compare a union as one text, with defaults and orders. These keys set those apart."""
 
     unions: dict[str, str]
     """For the hash of each such text, a hash of its types alone."""
@@ -105,19 +106,9 @@ class _Describer:
         inner = _Describer((), self.notes, (*self.unions, members))
         parts = [*map(inner.shape, members), *inner.types]
         text = "a union of " + to_text(parts).replace('"', "")
-        names = [kind.__name__ for kind in inner.numbers]  # A replica finds the defaults by these.
-        self.notes["unions"][_hash(text)] = _hash(to_text([names, self.without_defaults(parts)]))
+        if not self.unions:
+            self.notes["unions"][_hash(text)] = _TypeDescriber((), self.notes).hash_union(members)
         return {"checked": {"scalar": text}}
-
-    def without_defaults(self, part: object) -> object:
-        if isinstance(part, dict):
-            return {
-                key: None if key == "default" and isinstance(one, str) else self.without_defaults(one)
-                for key, one in part.items()
-            }
-        if isinstance(part, list):
-            return [self.without_defaults(one) for one in part]
-        return self.notes["unions"].get(_hash(part), part) if isinstance(part, str) else part
 
     def record(self, kind: type) -> object:
         hints, fields, plan = hints_of(kind), {}, record_fields(kind, True, False)
@@ -133,6 +124,30 @@ class _Describer:
                     self.notes["union_defaults"][f"{kind.__name__}.{name}"] = {"default": default}
         shape = {"record": {"fields": fields, "others": "refused"}}
         return {"checked": shape} if plan.runs_code else shape
+
+
+class _TypeDescriber(_Describer):
+    """Describes a union alike in all processes that read its values alike."""
+
+    def hash_union(self, members: tuple[object, ...]) -> str:
+        parts = [self.union(members), *self.types]
+        names = [kind.__name__ for kind in self.numbers]  # A replica finds the defaults by these.
+        return _hash(to_text([names, _without_defaults(parts)]))
+
+    def union(self, members: tuple[object, ...]) -> object:
+        return {"union": [self.shape(one) for one in sort_members(members)]}
+
+    def choice(self, values: dict[str, Any]) -> object:
+        return super().choice(dict(sorted(values.items(), key=lambda item: repr(item[1]))))
+
+
+def _without_defaults(part: object) -> object:
+    if isinstance(part, dict):
+        return {
+            key: None if key == "default" and isinstance(one, str) else _without_defaults(one)
+            for key, one in part.items()
+        }
+    return [_without_defaults(one) for one in part] if isinstance(part, list) else part
 
 
 def _hash(text: str) -> str:
