@@ -2,6 +2,13 @@
 //!
 //! Commands and replies travel as JSON, so Python, a shell or an HTTP server can use the same service.
 //! A [`Codec`] can spell the same commands in binary. `docs/reference/libraries.md` describes both formats.
+//!
+//! The modules form layers, and none uses a later one:
+//!
+//! 1. Encodings: `type_names`, `json`, `binary`, `codec`, `reply`, `rejection` and `judgement`.
+//! 2. Descriptions of types: `service`, `schema`, `shape`, `samples`, `outline` and `trace`.
+//! 3. Comparisons of values: `digest`, `difference`, `defaults` and `losses`.
+//! 4. The running service: `snapshot`, `door`, `rules`, `machine` and `calls`.
 
 #[cfg(test)]
 mod assumptions;
@@ -13,189 +20,32 @@ mod difference;
 mod digest;
 mod door;
 pub(super) mod json;
+mod judgement;
 mod losses;
 mod machine;
+mod outline;
 mod rejection;
+mod reply;
+mod rules;
+mod samples;
+mod schema;
+mod service;
 mod shape;
 mod snapshot;
 #[cfg(test)]
 mod tests;
+mod trace;
+mod type_names;
 
 pub use calls::{PendingOutcome, PendingReply};
 #[cfg(feature = "testing")]
-pub(crate) use calls::{decode, decode_command, decode_outcome, encode, is_refusal};
+pub(crate) use calls::{decode, decode_outcome, encode, is_refusal};
 pub use codec::Codec;
-pub use door::{Judgement, Ruling};
+pub use judgement::{Judgement, Ruling};
 pub use machine::Typed;
 pub use rejection::Rejection;
-pub(crate) use shape::adopt;
+pub(crate) use rules::adopt;
+#[cfg(feature = "testing")]
+pub(crate) use service::decode_command;
+pub use service::{Context, Service};
 pub use shape::{Recorded, Shape};
-
-use super::{Emission, Position, Timers};
-use paxos_core::limits::EVENT_BYTES;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-use std::marker::PhantomData;
-use std::ops::RangeInclusive;
-use std::time::Duration;
-
-/// A replicated state, and what commands do to it. Snapshots and digests follow from its type.
-///
-/// [`Node::service`](crate::Node::service) runs one. All replicas apply the same commands in the same
-/// order, so `apply` must not depend on the host's clock, on random numbers, or on the order of a hash map.
-///
-/// Calls wait while a replica clones the state for a snapshot or a digest. Another thread does the rest,
-/// and reads each snapshot back before it counts.
-///
-/// ```
-/// # use paxos_broadcast as paxos;
-/// use paxos::{Config, Context, Node, Rejection, Service};
-/// use serde::{Deserialize, Serialize};
-/// use std::time::Duration;
-///
-/// #[derive(Clone, Serialize, Deserialize)]
-/// struct Stock {
-///     left: u32,
-/// }
-///
-/// impl Service for Stock {
-///     type Command = u32;
-///     type Reply = u32;
-///
-///     fn apply(&mut self, wanted: u32, _: &mut Context<Self>) -> Result<u32, Rejection> {
-///         self.left = self.left.checked_sub(wanted).ok_or("too few are left")?;
-///         Ok(self.left)
-///     }
-/// }
-///
-/// # let directory = tempfile::tempdir()?;
-/// let config = Config::builder().node(1, "127.0.0.1:7400").build()?;
-/// let node = Node::open(&config, 1, &directory)?;
-/// let stock = node.service(Stock { left: 10 })?;
-/// let timeout = Duration::from_secs(60);
-/// assert_eq!(stock.execute(&7, timeout)?, 3);
-/// assert!(stock.execute(&7, timeout).is_err());
-/// assert_eq!(stock.read(timeout, |stock| stock.left)?, 3);
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
-pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
-    /// What callers ask for, usually an enum. A value that is no command only fails its caller.
-    type Command: Serialize + DeserializeOwned;
-    /// What they get back.
-    type Reply: Serialize + DeserializeOwned;
-
-    /// Lets several services share one order. Commands are addressed to this name, so no other typed
-    /// service applies them. See [`StateMachine::service_name`](crate::StateMachine::service_name).
-    const NAME: Option<&'static str> = None;
-    /// The versions that this code can apply. Behave as before until [`Context::version`] says
-    /// otherwise. [`Replica::upgrade`](crate::Replica::upgrade) switches.
-    const VERSIONS: RangeInclusive<u32> = 1..=1;
-    /// Fields, arguments and commands that the highest version no longer has, such as `"Bank.accounts"` or
-    /// `"Command.Close"`, with the names that serde uses. After the upgrade to that version, a release may
-    /// delete them, and with them their data.
-    const RETIRED: &'static [&'static str] = &[];
-    /// How this release writes its commands into the log. Replicas read every codec, so a release may change it
-    /// without a new version. Replies, events and HTTP use JSON.
-    const CODEC: Codec = Codec::Json;
-    /// Turns on the cluster time and the timers of [`Context`].
-    const HAS_TIMERS: bool = false;
-    /// Turns on [`Context::emit`]. Events need protocol level 4.
-    const HAS_EVENTS: bool = false;
-    /// How many bytes of the newest events each replica keeps for subscribers, in memory and in its snapshots.
-    /// An event counts 128 bytes more than its key and its value. The default is 8 MiB.
-    const EVENT_BYTES: usize = EVENT_BYTES;
-    /// See [`StateMachine::is_nonblocking`](crate::StateMachine::is_nonblocking).
-    const IS_NONBLOCKING: bool = false;
-    /// Whether replicas compare digests of the state. Each digest needs a clone of it.
-    const HAS_DIGEST: bool = true;
-
-    /// Applies the next command. A panic ends every replica.
-    ///
-    /// # Errors
-    /// The caller gets [`Error::Rejected`](crate::Error::Rejected). Nothing is rolled back, so reject a
-    /// command before you change the state.
-    fn apply(
-        &mut self,
-        command: Self::Command,
-        context: &mut Context<'_, Self>,
-    ) -> Result<Self::Reply, Rejection>;
-
-    /// A timer has fired, at the same place in the order on every replica.
-    fn on_timer(&mut self, _key: &str, _context: &mut Context<'_, Self>) {}
-
-    /// The service switches to this version, and may convert its state. [`Context::version`] is the former one.
-    fn on_upgrade(&mut self, _version: u32, _context: &mut Context<'_, Self>) {}
-
-    /// This state was loaded from a snapshot, and replaces `previous`. Rebuild the fields with `#[serde(skip)]`
-    /// here, or take them from `previous`. Change nothing else, because only this replica runs the method.
-    fn on_restore(&mut self, _previous: Self) {}
-}
-
-/// What a [`Service`] may know and do beside its state. All of it is the same on every replica.
-#[derive(Debug)]
-pub struct Context<'a, S> {
-    effects: &'a mut SideEffects,
-    position: Option<Position>,
-    version: u32,
-    service: PhantomData<fn(&S)>,
-}
-
-/// What a service changes beside its state.
-#[derive(Debug, Default)]
-struct SideEffects {
-    timers: Timers,
-    /// `None` while nobody takes the events, as when another state machine wraps this one.
-    emitted: Option<Vec<Emission>>,
-}
-
-impl<S: Service> Context<'_, S> {
-    /// The place of the command in the order. A timer or an upgrade has none.
-    pub fn position(&self) -> Option<Position> {
-        self.position
-    }
-
-    /// The active one of [`Service::VERSIONS`].
-    pub fn version(&self) -> u32 {
-        self.version
-    }
-
-    /// Tells [subscribers](crate::Replica::events) that something has happened. They filter by a prefix of the
-    /// key, and get the value as JSON, or `{"unencodable":"why"}` if JSON cannot hold it.
-    ///
-    /// A later rejection does not take the event back. To change what a command emits, add a version.
-    pub fn emit(&mut self, key: &str, value: &(impl Serialize + ?Sized)) {
-        const { assert!(S::HAS_EVENTS, "a service that emits events needs `const HAS_EVENTS: bool = true;`") };
-        if let Some(emitted) = &mut self.effects.emitted {
-            emitted.push(Emission { key: key.into(), json: rejection::encode_or_explain(value).into() });
-        }
-    }
-
-    /// The cluster time since the Unix epoch. See [`Timers::now`].
-    pub fn now(&self) -> Duration {
-        const { require_timers::<S>() };
-        self.effects.timers.now()
-    }
-
-    /// Has [`Service::on_timer`] called once `after` has passed. That replaces a timer with the same key.
-    pub fn set_timer(&mut self, key: &str, after: Duration) {
-        const { require_timers::<S>() };
-        self.effects.timers.set(key.as_bytes(), after);
-    }
-
-    /// Removes a timer, and returns whether there was one.
-    pub fn cancel_timer(&mut self, key: &str) -> bool {
-        const { require_timers::<S>() };
-        self.effects.timers.cancel(key.as_bytes())
-    }
-
-    /// How long it takes until a timer fires.
-    pub fn remaining(&self, key: &str) -> Option<Duration> {
-        const { require_timers::<S>() };
-        self.effects.timers.remaining(key.as_bytes())
-    }
-}
-
-/// Fails the build, because such a timer would never fire.
-const fn require_timers<S: Service>() {
-    assert!(S::HAS_TIMERS, "a service that uses time or timers needs `const HAS_TIMERS: bool = true;`");
-}

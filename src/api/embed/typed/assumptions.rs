@@ -4,7 +4,7 @@
 //! code that the test names so that it gives the same result as before.
 
 use super::json::{self, Form};
-use super::shape::trace::shape_of;
+use super::trace::schema_of;
 use super::{Codec, Context, Rejection, Service};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ impl<T: Serialize + DeserializeOwned + 'static> Service for Taking<T> {
 
 /// The recorded form of a command of this type, and of the first type that it refers to.
 fn traced<T: Serialize + DeserializeOwned + 'static>() -> (Value, Value) {
-    let shape: Value = serde_json::from_str(shape_of::<Taking<T>>().text()).unwrap();
+    let shape: Value = serde_json::to_value(&*schema_of::<Taking<T>>()).unwrap();
     (shape["commands"].clone(), shape["types"][0].clone())
 }
 
@@ -112,7 +112,7 @@ fn a_conversion_shows_in_the_type_of_the_visitor_and_a_pointer_does_not() {
     assert_eq!(traced::<Converted>().0, json!({"checked": {"scalar": "u8"}}));
     assert_eq!(traced::<Option<Box<usize>>>().0, json!({"option": {"scalar": "u64"}}));
     assert_eq!(traced::<Box<str>>().0, json!({"scalar": "String"}));
-    assert_eq!(json::base_name(type_name::<Arc<str>>()), "Arc");
+    assert_eq!(super::type_names::base_name(type_name::<Arc<str>>()), "Arc");
 }
 
 /// `Tracer::trace_once` takes two parts with the same names for the same type.

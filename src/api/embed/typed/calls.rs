@@ -1,9 +1,10 @@
 //! Calls with typed commands and replies.
 
-use super::codec::{self, Codec};
 use super::json;
-use super::machine::{MALFORMED, OK, UNENCODABLE};
-use super::{Rejection, Service, Typed};
+use super::machine::Typed;
+use super::rejection::Rejection;
+use super::reply::{MALFORMED, OK, UNENCODABLE};
+use super::service::{Service, encode_with};
 use crate::embed::{CallError, Error, Node, PendingCall, Replica, RequestId};
 use serde::de::DeserializeOwned;
 use std::fmt;
@@ -147,19 +148,6 @@ pub fn encode<S: Service>(command: &S::Command) -> Result<Vec<u8>, CallError> {
     encode_with::<S>(S::CODEC, command).map_err(|error| {
         CallError::NotSubmitted(Error::Malformed(format!("the command cannot be encoded: {error}")))
     })
-}
-
-#[inline]
-pub fn encode_with<S: Service>(codec: Codec, command: &S::Command) -> serde_json::Result<Vec<u8>> {
-    match S::NAME {
-        Some(name) => codec.encode(&(name, command)),
-        None => codec.encode(command),
-    }
-}
-
-#[inline]
-pub fn decode_command<S: Service>(bytes: &[u8]) -> serde_json::Result<S::Command> {
-    codec::decode(bytes, S::NAME)
 }
 
 #[inline]

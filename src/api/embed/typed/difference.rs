@@ -1,7 +1,7 @@
 //! Finds where two encoded values differ, so that a refusal can name the path and both values.
 
 use super::json::{self, Reader};
-use super::shape::{Schema, Type};
+use super::schema::{Schema, Type};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A message quotes this many characters of a value.

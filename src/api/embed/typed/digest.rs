@@ -7,8 +7,8 @@
 //! as it does a vector, so order counts only in a sequence that is known to have one.
 
 use super::json::{self, DEPTH_MAX, Form, chain};
-use super::shape::trace::bare;
-use super::shape::{Field, Schema, Type, UnknownFields};
+use super::schema::{Field, Schema, Type, UnknownFields};
+use super::type_names::bare;
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Result};
 use sha2::{Digest, Sha256};

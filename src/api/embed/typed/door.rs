@@ -4,46 +4,36 @@
 //! settles what it can. It keeps a command that it cannot decode from releases that could, and
 //! draws the defaults that each replica would draw anew. The shape's limits do the rest.
 
-use super::calls::{decode_command, encode_with};
+use super::codec::Codec;
 use super::defaults::Defaults;
+use super::digest;
 use super::json::{self, Form, Reader};
+use super::judgement::{Judgement, Ruling};
 use super::losses::{Loss, LossFinder, hidden_names};
-use super::machine::{MALFORMED, refuse};
-use super::shape::Type;
-use super::shape::trace::shape_of;
-use super::{Codec, Service, digest};
-use crate::embed::RequestId;
-use paxos_core::replica::calls::Command;
-pub use paxos_core::replica::door::Ruling;
+use super::schema::{Schema, Type};
+use super::service::{Service, decode_command, encode_with};
+use super::shape::{Meaning, SerdeCommands, Shape};
+use super::trace::{schema_of, write};
 use serde::de::IgnoredAny;
 use std::collections::HashMap;
+use std::sync::Arc;
 
-/// What a release says of a call.
-#[derive(Debug, Default, PartialEq)]
-pub struct Judgement {
-    /// The release also decodes the caller's own bytes, which the log takes below protocol level 5.
-    pub is_validated: bool,
-    /// What the log takes from that level on.
-    pub ruling: Ruling<Vec<u8>>,
-    /// What the log takes instead from level 6 on, or no bytes.
-    pub exact: Vec<u8>,
-    /// The door itself has failed, so a retry with the same request id must not get this refusal.
-    pub is_transient: bool,
-}
+/// A shape holds no longer initial state, in bytes of JSON.
+const INITIAL_MAX: usize = 64 << 10;
 
-impl Judgement {
-    /// The caller gets `Malformed` with this reason.
-    pub fn refusal(reason: &str) -> Judgement {
-        let mut reply = Vec::new();
-        refuse(&mut reply, MALFORMED, reason);
-        Judgement { ruling: Ruling::Refused(reply), ..Judgement::default() }
-    }
-
-    pub(crate) fn command<'a>(&'a self, id: Option<RequestId>, bytes: &'a [u8]) -> Command<'a> {
-        let id = id.filter(|_| !self.is_transient);
-        let ruling = self.ruling.map(Vec::as_slice);
-        Command { id, bytes, is_validated: self.is_validated, ruling, exact: &self.exact }
-    }
+/// The shape of a service that begins with this state.
+pub fn shape_with_start<S: Service>(state: &S) -> Arc<Shape> {
+    // A state without digests may differ between replicas.
+    let initial = S::HAS_DIGEST.then(|| json::encode(state, Form::Exact).ok()).flatten();
+    let initial =
+        initial.filter(|text| text.len() <= INITIAL_MAX).and_then(|text| String::from_utf8(text).ok());
+    let schema = Schema { initial, ..Schema::clone(&schema_of::<S>()) };
+    let serde = SerdeCommands {
+        validate: validate::<S>,
+        interpret: interpret::<S>,
+        flag_defaults: flag_defaults::<S>,
+    };
+    Arc::new(Shape { text: write(&schema), schema, door: Box::new(judge::<S>), serde: Some(serde) })
 }
 
 pub fn judge<S: Service>(bytes: &[u8]) -> Judgement {
@@ -62,33 +52,6 @@ pub fn judge<S: Service>(bytes: &[u8]) -> Judgement {
     Judgement { is_validated, ruling, ..Judgement::default() }
 }
 
-/// What only the serde code of a service can tell about a command.
-#[derive(Clone, Copy)]
-pub struct SerdeCommands {
-    /// Fails unless this release decodes all the data of a command.
-    pub validate: fn(&[u8]) -> Result<(), String>,
-    /// Decodes JSON without an address.
-    pub interpret: fn(&[u8]) -> Option<Meaning>,
-    /// [Flags](super::defaults) the hidden defaults in such JSON, if it has any.
-    pub flag_defaults: fn(&[u8]) -> Option<Vec<u8>>,
-}
-
-/// A command with all its defaults filled in.
-pub struct Meaning {
-    pub digest: u64,
-    pub json: Vec<u8>,
-}
-
-impl SerdeCommands {
-    pub fn of<S: Service>() -> SerdeCommands {
-        SerdeCommands {
-            validate: validate::<S>,
-            interpret: interpret::<S>,
-            flag_defaults: flag_defaults::<S>,
-        }
-    }
-}
-
 fn interpret<S: Service>(body: &[u8]) -> Option<Meaning> {
     let command = serde_json::from_slice::<S::Command>(body).ok()?;
     let json = json::encode(&command, Form::Exact).ok()?;
@@ -97,7 +60,7 @@ fn interpret<S: Service>(body: &[u8]) -> Option<Meaning> {
 }
 
 fn flag_defaults<S: Service>(body: &[u8]) -> Option<Vec<u8>> {
-    let schema = &shape_of::<S>().schema;
+    let schema = &*schema_of::<S>();
     let names = hidden_names(schema, &schema.commands, body).ok().filter(|names| !names.is_empty())?;
     let survey = json::survey(&serde_json::from_slice::<S::Command>(body).ok()?, Form::Exact).ok()?;
     let digest = |text: &[u8]| Some(interpret::<S>(text)?.digest);
@@ -117,7 +80,7 @@ fn encode_again<S: Service>(bytes: &[u8]) -> serde_json::Result<Option<Vec<u8>>>
 }
 
 fn find_loss<S: Service>(bytes: &[u8], again: &[u8]) -> Result<(), String> {
-    let schema = &shape_of::<S>().schema;
+    let schema = &*schema_of::<S>();
     let addressed = Type::Tuple(vec![Type::Any, schema.commands.clone()]);
     let root = if S::NAME.is_some() { &addressed } else { &schema.commands };
     let finder = LossFinder { schema, retired: S::RETIRED, fits_recorded_shape: false, is_verified: false };

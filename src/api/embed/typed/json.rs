@@ -13,7 +13,7 @@ mod reader;
 pub use fields::{Survey, survey};
 pub use reader::{Reader, chain, hash_content, hash_unordered, name};
 
-use super::shape::trace::bare;
+use super::type_names::{bare, base_name};
 use fields::FieldLog;
 use serde::de::DeserializeOwned;
 use serde::ser::{self, Error as _, Serialize, Serializer};
@@ -86,11 +86,6 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
 
 pub fn too_deep() -> Error {
     Error::custom(format_args!("a value is nested more than {DEPTH_MAX} levels deep"))
-}
-
-/// The name of a type without its module and its parameters.
-pub fn base_name(name: &str) -> &str {
-    name.split('<').next().and_then(|path| path.rsplit(':').next()).unwrap_or(name)
 }
 
 /// Whether the order of this collection's elements is no part of its value.

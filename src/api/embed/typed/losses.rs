@@ -7,8 +7,7 @@
 use super::defaults::{is_flagged, is_marked_as_data};
 use super::difference::quote;
 use super::json::{self, EMPTY, Reader, SOME};
-use super::shape::trace::is_retired;
-use super::shape::{Schema, Type, UnknownFields};
+use super::schema::{Schema, Type, UnknownFields, is_retired};
 use serde_json::Result;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

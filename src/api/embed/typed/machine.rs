@@ -1,11 +1,13 @@
 //! Makes a state machine of a typed service.
 
-use super::calls::decode_command;
 use super::difference::Difference;
 use super::json::{self, Form};
 use super::losses::LossFinder;
-use super::shape::{Recorded, Schema, Shape, hash_types, trace};
-use super::{Context, Service, SideEffects, digest, snapshot};
+use super::reply::{MALFORMED, OK, UNENCODABLE, refuse};
+use super::schema::{Schema, hash_types};
+use super::service::{Context, Service, SideEffects, decode_command};
+use super::shape::{Recorded, Shape};
+use super::{digest, door, snapshot};
 use crate::embed::{DigestJob, Emission, Position, Snapshot, StateMachine, Timers, Value};
 use std::io::{self, Read};
 use std::marker::PhantomData;
@@ -13,13 +15,6 @@ use std::mem;
 use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
 use twox_hash::XxHash3_64;
-
-/// How each kind of reply begins. A brace ends it.
-pub(super) const OK: &[u8] = br#"{"ok":"#;
-pub(super) const REJECTED: &[u8] = br#"{"rejected":"#;
-pub(super) const MALFORMED: &[u8] = br#"{"malformed":"#;
-/// The command was applied, and JSON cannot hold its reply.
-pub(super) const UNENCODABLE: &[u8] = br#"{"unencodable":"#;
 
 /// The [`StateMachine`] of a [`Service`]. It dereferences to the service, so reads see its fields.
 #[derive(Debug)]
@@ -45,7 +40,7 @@ enum ActiveSchema {
 impl<S: Service> Typed<S> {
     /// `state` is the state before the first command, and must be the same on every replica.
     pub fn new(state: S) -> Typed<S> {
-        let shape = trace::shape_with_start(&state);
+        let shape = door::shape_with_start(&state);
         Typed {
             state,
             effects: SideEffects::default(),
@@ -227,12 +222,4 @@ impl<S> Deref for Typed<S> {
     fn deref(&self) -> &S {
         &self.state
     }
-}
-
-#[cold]
-pub(super) fn refuse(reply: &mut Vec<u8>, kind: &[u8], reason: &str) {
-    reply.clear();
-    reply.extend_from_slice(kind);
-    json::write(reply, reason, Form::Exact).expect("JSON holds any string");
-    reply.push(b'}');
 }

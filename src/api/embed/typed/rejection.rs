@@ -1,7 +1,7 @@
 //! Why a service refuses a command, and how a reply says so.
 
 use super::json::{self, Form, Reader};
-use super::machine::{REJECTED, refuse};
+use super::reply::{REJECTED, refuse};
 use crate::embed::Error;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

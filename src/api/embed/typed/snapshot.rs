@@ -5,10 +5,11 @@
 
 use super::defaults::Defaults;
 use super::difference::{self, Difference};
+use super::digest;
 use super::json::{self, Form, Reader};
 use super::losses::{Loss, LossFinder, hidden_names};
-use super::shape::{Schema, Type};
-use super::{Service, digest};
+use super::schema::{Schema, Type};
+use super::service::Service;
 use paxos_engine::heap;
 use serde::de::Error as _;
 use serde_json::{Error, Result};

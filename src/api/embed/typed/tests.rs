@@ -5,12 +5,14 @@ use crate::embed::StateMachine;
 use paxos_core::replica::door::pass;
 use paxos_core::replica::envelope::Validation;
 use paxos_core::replica::service::Standalone;
-use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ffi::CString;
 use std::fmt::Debug;
 use std::net::IpAddr;
 use std::num::NonZero;
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 trait Data: Serialize + DeserializeOwned + Clone + Debug + Send + 'static {}
@@ -313,7 +315,7 @@ fn a_wider_limit_counts_only_once_its_shape_is_the_active_one() {
 fn the_door_refuses_its_own_undecodable_commands_and_lets_those_of_others_pass() {
     let shape = holder::<Count<10>>(None).command_shape().unwrap();
     assert!(
-        matches!(shape.judge(b"50").ruling, Ruling::Refused(reply) if reply.starts_with(machine::MALFORMED))
+        matches!(shape.judge(b"50").ruling, Ruling::Refused(reply) if reply.starts_with(reply::MALFORMED))
     );
     assert_eq!(shape.judge(b"5"), Judgement { is_validated: true, ..Judgement::default() });
     for foreign in [&br#"["locks",50]"#[..], b"a line"] {

@@ -1,7 +1,7 @@
 //! Traces an internally tagged enum. Serde buffers its content, so only errors and round trips describe it.
 
 use super::{Field, PathStep, Record, STRANGER, Tracer, Type, UnknownFields, bare, embed, extract, scalars};
-use crate::embed::typed::json;
+use crate::embed::typed::type_names::base_name;
 use serde_json::{Value, json};
 use std::panic;
 
@@ -13,7 +13,7 @@ impl Tracer<'_> {
         let names = self.complaint(path, &json!({&tag: STRANGER}), "unknown variant");
         let Some((_, names)) = names.split_first() else { return Type::Any };
         self.find_sample(path, names.iter().map(|name| json!({&tag: name})));
-        let owner = (self.observe)(path, None).wanted.map_or("", |wanted| json::base_name(bare(wanted)));
+        let owner = (self.observe)(path, None).wanted.map_or("", |wanted| base_name(bare(wanted)));
         let variant = |name: &String| {
             let arguments = self.trace_arguments(path, &tag, name).unwrap_or(Type::Any);
             (name.clone(), self.field(owner, name, arguments))

@@ -3,13 +3,17 @@
 //! That is needed only while the two differ, as during a deploy. It works on the JSON alone, so it serves
 //! every language and every codec.
 
-use super::{Field, RUST, Recorded, Schema, Shape, Type, UnknownFields, changes, hash_types, spelling};
-use crate::embed::typed::defaults::{span, try_without};
-use crate::embed::typed::difference::{self, Difference, quote};
-use crate::embed::typed::door::SerdeCommands;
-use crate::embed::typed::json::{self, Reader};
-use crate::embed::typed::machine::{MALFORMED, REJECTED, refuse};
-use crate::embed::{Codec, StateMachine, lock};
+mod changes;
+mod spelling;
+
+use super::codec::Codec;
+use super::defaults::{span, try_without};
+use super::difference::{self, Difference, quote};
+use super::json::{self, Reader};
+use super::reply::{MALFORMED, REJECTED, refuse};
+use super::schema::{Field, RUST, Schema, Type, UnknownFields, hash_types};
+use super::shape::{Recorded, SerdeCommands, Shape};
+use crate::embed::{StateMachine, lock};
 use paxos_core::limits::VALUE_MAX;
 use paxos_core::replica::envelope::OVERHEAD_MAX;
 use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};

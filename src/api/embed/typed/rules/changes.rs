@@ -1,7 +1,7 @@
 //! Which differences between a recorded shape and that of a release would lose data.
 
-use super::{RUST, Schema, Type};
 use crate::embed::typed::difference::{self, Difference};
+use crate::embed::typed::schema::{RUST, Schema, Type};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, HashSet};
 use std::ptr;

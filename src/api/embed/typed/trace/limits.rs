@@ -6,7 +6,7 @@
 //! are refused during a deploy, and never how a decided command is read.
 
 use super::{PathStep, Tracer, Type, extended};
-use crate::embed::typed::shape::Limits;
+use crate::embed::typed::schema::Limits;
 use serde_json::Value;
 
 /// Limits beyond this count as none, because one that follows the clock would differ between runs.

@@ -9,12 +9,15 @@ mod limits;
 mod probe;
 mod tagged;
 
-use super::{
-    Field, Fields, HiddenParts, RUST, Record, Schema, Shape, TEXT_MAX, Type, UnknownFields, outline,
+use super::json::{self, Form};
+use super::outline;
+use super::samples::{STRANGER, quoted_names, scalars};
+use super::schema::{
+    Field, Fields, HiddenParts, RUST, Record, Schema, TEXT_MAX, Type, UnknownFields, is_retired,
 };
+use super::service::Service;
+use super::type_names::{bare, unwrap};
 use crate::embed::lock;
-use crate::embed::typed::json::{self, Form};
-use crate::embed::typed::{Service, door};
 use probe::{Observation, PathStep, Request};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -24,30 +27,12 @@ use std::panic;
 use std::sync::{Arc, Mutex};
 
 const DEPTH_MAX: usize = 48;
-/// A shape holds no longer initial state, in bytes of JSON.
-const INITIAL_MAX: usize = 64 << 10;
-/// No type has a field or a variant with this name.
-pub(super) const STRANGER: &str = "\u{1}";
-/// Common types that parse a string accept one of these.
-const STRINGS: [&str; 11] = [
-    "1",
-    "a",
-    "00000000-0000-0000-0000-000000000001",
-    "2000-01-01T00:00:00Z",
-    "2000-01-01T00:00:00",
-    "2000-01-01",
-    "00:00:00",
-    "127.0.0.1",
-    "127.0.0.1:1",
-    "::1",
-    "a@example.org",
-];
 
 /// Traces each service once.
-pub fn shape_of<S: Service>() -> Arc<Shape> {
-    static SHAPES: Mutex<BTreeMap<TypeId, Arc<Shape>>> = Mutex::new(BTreeMap::new());
-    if let Some(shape) = lock(&SHAPES).get(&TypeId::of::<S>()) {
-        return Arc::clone(shape);
+pub fn schema_of<S: Service>() -> Arc<Schema> {
+    static SCHEMAS: Mutex<BTreeMap<TypeId, Arc<Schema>>> = Mutex::new(BTreeMap::new());
+    if let Some(schema) = lock(&SCHEMAS).get(&TypeId::of::<S>()) {
+        return Arc::clone(schema);
     }
     let mut types = Vec::new();
     let mut tracer = Tracer::new(probe::observe::<S::Command>, S::RETIRED, &mut types);
@@ -64,17 +49,8 @@ pub fn shape_of<S: Service>() -> Arc<Shape> {
     if write(&schema).len() > TEXT_MAX {
         schema = Schema { commands: Type::Any, state: Type::Any, types: Vec::new(), ..schema };
     }
-    let shape = with_door::<S>(Schema { unordered, hidden: outline_hidden_parts::<S>(&schema), ..schema });
-    Arc::clone(lock(&SHAPES).entry(TypeId::of::<S>()).or_insert(shape))
-}
-
-/// The shape of a service that begins with this state.
-pub fn shape_with_start<S: Service>(state: &S) -> Arc<Shape> {
-    // A state without digests may differ between replicas.
-    let initial = S::HAS_DIGEST.then(|| json::encode(state, Form::Exact).ok()).flatten();
-    let initial =
-        initial.filter(|text| text.len() <= INITIAL_MAX).and_then(|text| String::from_utf8(text).ok());
-    with_door::<S>(Schema { initial, ..shape_of::<S>().schema.clone() })
+    let schema = Arc::new(Schema { unordered, hidden: outline_hidden_parts::<S>(&schema), ..schema });
+    Arc::clone(lock(&SCHEMAS).entry(TypeId::of::<S>()).or_insert(schema))
 }
 
 fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
@@ -99,12 +75,7 @@ fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
     })
 }
 
-fn with_door<S: Service>(schema: Schema) -> Arc<Shape> {
-    let (door, serde) = (Box::new(door::judge::<S>), Some(door::SerdeCommands::of::<S>()));
-    Arc::new(Shape { text: write(&schema), schema, door, serde })
-}
-
-fn write(schema: &impl Serialize) -> String {
+pub fn write(schema: &impl Serialize) -> String {
     serde_json::to_string(schema).expect("JSON holds any schema")
 }
 
@@ -337,17 +308,6 @@ impl<'a> Tracer<'a> {
     }
 }
 
-/// Whether [`Service::RETIRED`] lists a member. An empty `owner` is unknown, and matches any.
-pub fn is_retired(retired: &[&str], owner: &str, name: &str) -> bool {
-    let mut listed = retired.iter().filter_map(|entry| entry.split_once('.'));
-    listed.any(|entry| entry.1 == name && (owner.is_empty() || entry.0 == owner))
-}
-
-/// The names in an error of serde, if it begins with these words.
-pub(super) fn quoted_names(error: &str, kind: &str) -> Vec<String> {
-    error.strip_prefix(kind).unwrap_or("").split('`').skip(1).step_by(2).map(String::from).collect()
-}
-
 /// Returns a whole value that has this part at the end of the path.
 fn embed(samples: &HashMap<Vec<PathStep>, Value>, path: &[PathStep], part: Value) -> Option<Value> {
     let Some((step, parent)) = path.split_last() else { return Some(part) };
@@ -380,23 +340,4 @@ fn extract<'a>(whole: &'a Value, step: &PathStep) -> Option<&'a Value> {
 
 fn extended(path: &[PathStep], step: PathStep) -> Vec<PathStep> {
     [path, &[step]].concat()
-}
-
-pub(super) fn scalars() -> impl Iterator<Item = Value> {
-    [json!(1), json!(0), json!(false), Value::Null, json!([])].into_iter().chain(STRINGS.map(Value::from))
-}
-
-/// The name of a type without the wrappers and the spellings that accept the same values.
-pub fn bare(name: &str) -> &str {
-    match ["Box", "Arc", "Rc"].iter().find_map(|pointer| unwrap(name, pointer)) {
-        Some(inner) => bare(inner),
-        None if name == "usize" => "u64",
-        None if name == "isize" => "i64",
-        None if name == "str" || name == std::any::type_name::<String>() => "String",
-        None => name,
-    }
-}
-
-fn unwrap<'a>(name: &'a str, wrapper: &str) -> Option<&'a str> {
-    name.split_once('<').filter(|_| json::base_name(name) == wrapper)?.1.strip_suffix('>')
 }

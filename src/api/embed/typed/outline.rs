@@ -8,9 +8,9 @@
 
 mod complaints;
 
-use super::trace::{STRANGER, quoted_names, scalars};
-use super::{Field, RUST, Record, Schema, Type, UnknownFields};
-use crate::embed::typed::json::{self, Form, Survey};
+use super::json::{self, Form, Survey};
+use super::samples::{STRANGER, quoted_names, scalars};
+use super::schema::{Field, RUST, Record, Schema, Type, UnknownFields};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
