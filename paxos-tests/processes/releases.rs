@@ -5,6 +5,7 @@ use paxos::{
     Agreement, CallError, Codec, Config, Context, Error, FailureKind, Node, Rejection, Replica,
     ReplicaStatus, Service, Typed,
 };
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cell::Cell;
@@ -104,7 +105,6 @@ types! {
     enum FewerCommands<D> { Deposit(D) }
     enum RenamedCommand { #[serde(rename = "Deposit")] Pay { #[serde(rename = "amount")] sum: u64, #[serde(default = "number::<1>")] tip: u64 }, Close }
     #[serde(tag = "type")] enum Tagged<D> { Deposit(D) }
-    #[serde(untagged)] enum Untagged<D> { Deposit(D) }
     #[serde(tag = "type")] enum MoreTagged { Deposit(Deposit), Bonus { amount: u64 } }
 
     struct Deposit<A = u64, const TIP: u64 = 1> { amount: A, #[serde(default = "number::<TIP>")] tip: u64 }
@@ -122,6 +122,18 @@ types! {
     #[derive(Default)] struct RatedAccount { #[serde(default)] balance: Seven, #[serde(default)] rate: Seven }
     #[derive(Default)] struct EmptyAccount {}
     struct Seven(u64);
+}
+
+/// No outline reaches into this, because its error names no field.
+#[derive(Clone, Debug, Serialize)]
+#[serde(transparent)]
+struct Unseen<T>(T);
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Unseen<T> {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let value = serde_json::Value::deserialize(from)?;
+        serde_json::from_value(value).map(Unseen).map_err(|_| serde::de::Error::custom("it is invalid"))
+    }
 }
 
 impl Default for Seven {
@@ -361,9 +373,9 @@ fn the_shape_shows_the_variants_and_arguments_of_a_tagged_command() {
 
 #[test]
 fn a_replica_stops_at_a_command_whose_change_the_shape_cannot_show() {
-    release!(Old, command Untagged<Untagged<Deposit>>);
-    release!(Wider, command Untagged<Untagged<WithFee>>; const VERSIONS: Versions = 1..=2;);
-    release!(Renamed, command Untagged<Untagged<WithGratuity>>);
+    release!(Old, command Unseen<Deposit>);
+    release!(Wider, command Unseen<WithFee>; const VERSIONS: Versions = 1..=2;);
+    release!(Renamed, command Unseen<WithGratuity>);
     let mut bank = Bank::of(start::<Old>, json!({"amount": 10, "tip": 1}));
     bank.tellers[0] = None;
     bank.serve();

@@ -42,7 +42,12 @@ types! {
     #[serde(tag = "op")] enum Tagged<R> { Clear, Place { orders: Vec<Order<R>> } }
     struct Flattened<R> { required: Required, #[serde(flatten)] options: R }
     #[serde(untagged)] enum Untagged<R> { Place(Order<R>) }
-    enum Layout<R> { Plain(Order<R>), Tagged(Tagged<R>), Flattened(Flattened<R>), Untagged(Untagged<R>) }
+    struct Optional<R> { #[serde(flatten)] order: Option<Order<R>> }
+    #[serde(untagged)] enum Nested<R> { Number { id: u8 }, Text { id: String, inner: Box<Untagged<R>> } }
+    enum Layout<R> {
+        Plain(Order<R>), Tagged(Tagged<R>), Flattened(Flattened<R>), Untagged(Untagged<R>), Optional(Optional<R>),
+        Nested(Nested<R>),
+    }
     struct Book<R> { entries: Vec<Layout<R>> }
 }
 
@@ -62,12 +67,14 @@ impl<R: Release> Service for Book<R> {
     }
 }
 
-fn layouts<R: Release>(required: Required, options: R) -> [Layout<R>; 4] {
+fn layouts<R: Release>(required: Required, options: R) -> [Layout<R>; 6] {
     let order = Order { required: required.clone(), options: options.clone() };
     [
         Layout::Plain(order.clone()),
         Layout::Tagged(Tagged::Place { orders: vec![order.clone(); 2] }),
         Layout::Flattened(Flattened { required, options }),
+        Layout::Optional(Optional { order: Some(order.clone()) }),
+        Layout::Nested(Nested::Text { id: "a".into(), inner: Untagged::Place(order.clone()).into() }),
         Layout::Untagged(Untagged::Place(order)),
     ]
 }

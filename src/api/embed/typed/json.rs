@@ -48,13 +48,11 @@ pub enum Form {
     /// For a snapshot that JSON cannot hold. A key is any value, `?null` is `Some(None)`, `#[1,2]` are bytes,
     /// and a float that is not finite has `F` or `D` before its bits.
     Extended,
-    /// For outlines. It is exact, except that a field with `skip_serializing_if` is null instead of absent.
-    Outline,
 }
 
 impl Form {
     fn is_json(self) -> bool {
-        matches!(self, Form::Exact | Form::Stored | Form::Outline)
+        matches!(self, Form::Exact | Form::Stored)
     }
 
     fn sorts<Collection>(self, items: &impl Iterator) -> bool {
@@ -187,11 +185,7 @@ impl Items<'_> {
         self
     }
 
-    fn skip(&mut self, name: &str) {
-        if self.writer.form == Form::Outline {
-            let _ = self.field(name, &()); // only a value that is too deep for an outline fails
-        }
-    }
+    fn skip(&mut self, _: &str) {}
 
     /// Tells the log of the field that was written last. Its key and its value begin at these offsets.
     #[inline]

@@ -3,6 +3,7 @@
 //! That is needed only while the two differ, as during a deploy. It works on the JSON alone, so it serves
 //! every language and every codec.
 
+mod additions;
 mod changes;
 mod spelling;
 
@@ -12,14 +13,14 @@ use super::difference::{self, Difference, quote};
 use super::json::{self, Reader};
 use super::reply::{MALFORMED, REJECTED, refuse};
 use super::schema::{Field, RUST, Schema, Type, UnknownFields, hash_types};
-use super::shape::{Recorded, SerdeCommands, Shape};
+use super::shape::{Meaning, Recorded, SerdeCommands, Shape};
 use crate::embed::{StateMachine, lock};
+use additions::{Addition, AdditionKind, Node};
 use paxos_core::limits::VALUE_MAX;
 use paxos_core::replica::envelope::OVERHEAD_MAX;
 use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::{panic, ptr};
@@ -178,16 +179,18 @@ impl JsonRules {
 
     fn rewrite(&self, body: &[u8], recorded: &Schema, direction: Direction) -> Rewritten {
         let (own, serde) = (&self.own.schema, self.own.serde);
-        let follow = |body: &[u8], [recorded, own]: [&Schema; 2]| {
-            let roots = [&recorded.commands, &own.commands];
-            Rewriter { recorded, own, direction, serde, body, defaults: &self.defaults }.value(body, roots, 0)
-        };
-        let mut new = follow(body, [recorded, own])?;
+        let rewriter = Rewriter { recorded, own, direction, serde, body, defaults: &self.defaults };
+        let mut new = rewriter.value(body, [&recorded.commands, &own.commands], 0)?;
         let may_hide_news =
             direction == Direction::ToLog && self.may_ignore_data && !self.has_recorded_types();
         let Some(serde) = serde.filter(|_| may_hide_news) else { return Ok(new) };
         if let (Some(before), Some(now)) = (&recorded.hidden, &own.hidden) {
-            new = follow(new.as_deref().unwrap_or(body), [&*before.commands, &*now.commands])?.or(new);
+            new = omit_hidden_defaults(
+                new.as_deref().unwrap_or(body),
+                serde,
+                [&*before.commands, &*now.commands],
+            )?
+            .or(new);
         }
         let flagged = panic::catch_unwind(|| (serde.flag_defaults)(new.as_deref().unwrap_or(body)));
         // A binary command may be too long as JSON.
@@ -232,9 +235,6 @@ impl Rewriter<'_> {
         match (before, now, text.first()) {
             _ if depth > DEPTH_MAX => Ok(None),
             (Type::Option(before), Type::Option(now), _) => self.value(text, [before, now], depth + 1),
-            (Type::Untagged(before), Type::Untagged(now), Some(b'[' | b'{')) => {
-                self.untagged(text, [before, now], depth + 1)
-            }
             (Type::List(_) | Type::Set(_) | Type::Tuple(_), _, Some(b'[')) => self.array(text, types, depth),
             (Type::Map(_), Type::Map(_), Some(b'{')) | (Type::Record(_) | Type::Choice(_), _, Some(b'{')) => {
                 let new = self.object(text, types, depth)?;
@@ -256,28 +256,6 @@ impl Rewriter<'_> {
             }
             _ => Ok(None),
         }
-    }
-
-    /// JSON does not name the variant, so a value is refused only if no recorded variant may take it.
-    fn untagged(&self, text: &[u8], [before, now]: [&[Type]; 2], depth: usize) -> Rewritten {
-        let members = Reader::new(text).members().ok();
-        let names = members.map(|all| Vec::from_iter(all.into_iter().map(|(key, _)| json::name(key))));
-        let names = names.as_deref();
-        let is_whole = |part: &&Type| match part {
-            Type::Record(record) if !part.is_opaque() => {
-                names.unwrap_or_default().iter().all(|name| record.fields.contains_key(&**name))
-            }
-            _ => true,
-        };
-        let own = now.iter().map(|part| self.own.resolve(part)).filter(|part| may_take(part, names));
-        let own = match Vec::from_iter(own.filter(is_whole))[..] {
-            [own] if !matches!(own, Type::Any) => own,
-            _ => return Ok(None),
-        };
-        let takers = before.iter().filter(|part| may_take(self.recorded.resolve(part), names));
-        let results = takers.map(|part| self.value(text, [part, own], depth));
-        let mildest = results.min_by_key(|result| (result.is_err(), matches!(result, Ok(Some(_)))));
-        mildest.unwrap_or_else(|| Err(refuse_new(&quote(text), "")))
     }
 
     fn array(&self, text: &[u8], types: [&Type; 2], depth: usize) -> Rewritten {
@@ -353,8 +331,6 @@ impl Rewriter<'_> {
                     Some(_) => Ok(Some(Vec::new())),
                 }
             }
-            // Only an outline may lack a recorded field.
-            (Some(field), None) if !field.retired => Ok(None),
             (Some(retired), _) if is_default(value, retired) => Ok(Some(Vec::new())),
             (Some(_), _) => Err(format!("the active version of the service has retired `{name}`")),
             (None, _) if is_from_log && others == Some(UnknownFields::Ignored) => Ok(Some(Vec::new())),
@@ -379,53 +355,76 @@ impl Rewriter<'_> {
         let meanings = self.serde.and_then(|SerdeCommands { interpret, .. }| {
             let member = span(self.body, key).start..span(self.body, value).end;
             try_without(&mut self.body.to_vec(), member, |rest| {
-                Some((interpret(self.body)?, interpret(rest)?, interpret(rest)?))
+                Some([interpret(self.body)?, interpret(rest)?, interpret(rest)?])
             })?
         });
-        let detail = match meanings {
-            Some((given, without, _)) if given.digest == without.digest => {
+        match meanings {
+            Some([given, without, _]) if given.digest == without.digest => {
                 lock(self.defaults).insert(address, hash);
-                return Ok(Some(Vec::new()));
+                Ok(Some(Vec::new()))
             }
-            Some((_, first, second))
-                if difference::find(self.own, &Type::Any, [&first.json, &second.json])
-                    .is_some_and(|drawn| drawn.path.split(['.', '[']).any(|step| step == name)) =>
-            {
-                return Err(format!(
-                    "`{name}` is new in this release, and each replica would draw another default for earlier \
-                     data; roll back, and give it a fixed default such as `None`"
-                ));
+            Some(meanings) => Err(refuse_value(&name, meanings)),
+            None => {
+                let detail = field.default.as_ref().map(|default| {
+                    format!(" (it is {}, and its default is {})", quote(value), quote(default.as_bytes()))
+                });
+                Err(refuse_new(&name, &detail.unwrap_or_default()))
             }
-            Some((given, without, _)) => difference::find_in_field(&name, [&given.json, &without.json]).map(
-                |Difference { path, before, now }| {
-                    format!(" (`command{path}` is {before}, and its default is {now})")
-                },
-            ),
-            None => field.default.as_ref().map(|default| {
-                format!(" (it is {}, and its default is {})", quote(value), quote(default.as_bytes()))
-            }),
-        };
-        Err(refuse_new(&name, &detail.unwrap_or_default()))
+        }
     }
+}
+
+/// Leaves out the fields that the recorded outline lacks, if the command then means the same.
+fn omit_hidden_defaults(body: &[u8], serde: SerdeCommands, outlines: [&Schema; 2]) -> Rewritten {
+    let command = Node::parse(&[], body, DEPTH_MAX);
+    let (variants, mut fields): (Vec<_>, Vec<_>) =
+        additions::find(&command, outlines).into_iter().partition(|new| new.kind == AdditionKind::Variant);
+    let without =
+        |fields: &[Addition<'_>]| panic::catch_unwind(|| (serde.interpret)(&command.without(fields))).ok()?;
+    if !fields.is_empty() {
+        let Some(given) = without(&[]) else { return Ok(None) };
+        let are_defaults =
+            |fields: &[Addition<'_>]| without(fields).is_some_and(|rest| rest.digest == given.digest);
+        if !are_defaults(&fields) {
+            fields.retain(|new| new.kind != AdditionKind::Entry);
+            // Each trial decodes the whole command, so a bisection finds the field that holds data.
+            let at = Vec::from_iter(0..fields.len()).partition_point(|at| are_defaults(&fields[..=*at]));
+            if let Some(field) = fields.get(at..=at) {
+                let name = json::name(field[0].node.key);
+                return Err(match without(field).zip(without(field)) {
+                    Some((first, second)) => refuse_value(&name, [given, first, second]),
+                    None => refuse_new(&name, ""),
+                });
+            }
+        }
+    }
+    match variants.first() {
+        Some(variant) => Err(refuse_new(quote(variant.node.text).trim_matches('"'), "")),
+        None => Ok((!fields.is_empty()).then(|| command.without(&fields))),
+    }
+}
+
+/// Takes the meaning of a command, and two decodings of it without the new field.
+fn refuse_value(name: &str, [given, first, second]: [Meaning; 3]) -> String {
+    let drawn = difference::find(&Schema::default(), &Type::Any, [&first.json, &second.json]);
+    if drawn.is_some_and(|drawn| drawn.path.split(['.', '[']).any(|step| step == name)) {
+        return format!(
+            "`{name}` is new in this release, and each replica would draw another default for earlier \
+             data; roll back, and give it a fixed default such as `None`"
+        );
+    }
+    let detail = difference::find_in_field(name, [&given.json, &first.json]).map(
+        |Difference { path, before, now }| {
+            format!(" (`command{path}` is {before}, and its default is {now})")
+        },
+    );
+    refuse_new(name, &detail.unwrap_or_default())
 }
 
 fn refuse_new(name: &str, detail: &str) -> String {
     format!(
         "`{name}` is new in this release, and the active version of the service lacks it{detail}; {FINISH_DEPLOY}"
     )
-}
-
-/// Whether a type may decode an object with these names, or else an array.
-fn may_take(part: &Type, names: Option<&[Cow<'_, str>]>) -> bool {
-    match (part, names) {
-        (Type::Record(record), Some(names)) => record
-            .fields
-            .iter()
-            .all(|(name, field)| field.optional || names.iter().any(|given| given == name)),
-        (Type::Choice(variants), Some([name])) => variants.contains_key(&**name),
-        (Type::Map(_), Some(_)) | (Type::List(_) | Type::Tuple(_), None) | (Type::Any, _) => true,
-        _ => false,
-    }
 }
 
 /// The fields of the variant that this object names, if the type is an internally tagged enum.

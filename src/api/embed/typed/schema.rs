@@ -67,7 +67,7 @@ pub enum Type {
     /// `"name"`, or `{"name": payload}`.
     Choice(Fields),
     Ref(usize),
-    /// The variants of an untagged enum, except for scalars. Only an [outline](super::outline) has this.
+    /// The forms that a value may have. Only an [outline](super::outline) has this.
     Untagged(Vec<Type>),
 }
 

@@ -1,4 +1,5 @@
 mod guesses;
+mod hidden;
 
 use super::*;
 use crate::embed::StateMachine;

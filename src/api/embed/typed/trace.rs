@@ -56,8 +56,11 @@ pub fn schema_of<S: Service>() -> Arc<Schema> {
 fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
     let (commands, gaps) = schema.has_opaque_part(&schema.commands).then(outline::of::<S::Command>).unzip();
     if let Some(gaps) = gaps.filter(|gaps| !gaps.is_empty()) {
-        let paths: Vec<_> =
-            gaps.iter().take(8).map(|gap| format!("`command{}`", gap.replace('/', "."))).collect();
+        let paths: Vec<_> = gaps
+            .iter()
+            .take(8)
+            .map(|gap| format!("`{}`", [&["command".into()], &gap[..]].concat().join(".")))
+            .collect();
         log::info!(
             target: "paxos",
             "serde hides the fields within {}; a new one must keep its default there until the upgrade",

@@ -19,3 +19,8 @@ pub fn bare(name: &str) -> &str {
 pub fn unwrap<'a>(name: &'a str, wrapper: &str) -> Option<&'a str> {
     name.split_once('<').filter(|_| base_name(name) == wrapper)?.1.strip_suffix('>')
 }
+
+/// Whether serde has added a field of this type to name a variant.
+pub fn is_tag(name: &str) -> bool {
+    name == "str" || name.ends_with("AdjacentlyTaggedEnumVariant")
+}

@@ -1,6 +1,7 @@
 //! Notes where the writer puts the fields of structs. In the text they look like the entries of a map.
 
 use super::{Form, Writer, chain};
+use crate::embed::typed::type_names::is_tag;
 use serde::Serialize;
 use serde_json::Result;
 use std::cell::RefCell;
@@ -43,7 +44,7 @@ impl FieldLog {
     #[cold]
     pub(super) fn note(&self, identity: &mut u64, text: &[u8], key: Range<usize>, kind: &str) {
         let value = key.end + 1..text.len() - 1;
-        let is_tag = kind == "str" || kind.ends_with("AdjacentlyTaggedEnumVariant");
+        let is_tag = is_tag(kind);
         let label = &text[key.start..if is_tag { value.end } else { key.end }];
         *identity = chain(*identity, XxHash3_64::oneshot(label));
         let mut fields = self.0.borrow_mut();

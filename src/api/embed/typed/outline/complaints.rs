@@ -1,4 +1,4 @@
-//! Overhears the errors that serde discards while it tries the variants of an untagged enum.
+//! Overhears the errors that serde discards while it tries an untagged variant or a flattened option.
 //!
 //! A type makes each error through the deserializer's own error type, also when it reads a buffered value.
 
@@ -13,11 +13,13 @@ thread_local! {
     static HEARD: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// All errors that a type makes while it reads a value, in their order.
-pub fn of<T: DeserializeOwned>(value: &Value) -> Vec<String> {
+/// The errors that a type makes while it reads a value, except for the one that it returns.
+pub fn discarded<T: DeserializeOwned>(value: &Value) -> Vec<String> {
     // A type's own code may panic on a value that no caller would send.
-    let _ = panic::catch_unwind(|| T::deserialize(Input::Value(value)).map(drop));
-    HEARD.take()
+    let result = panic::catch_unwind(|| T::deserialize(Input::Value(value)).map(drop));
+    let mut heard = HEARD.take();
+    heard.pop_if(|_| matches!(result, Ok(Err(_))));
+    heard
 }
 
 #[derive(Debug)]

@@ -10,24 +10,35 @@ macro_rules! types {
     )*};
 }
 
+pub(super) use types;
+
 types! {
-    #[serde(from = "String")] struct Amount(String);
-    struct Old { price: Amount }
-    struct New { price: Amount, #[serde(default = "zero")] fee: Amount, #[serde(skip_serializing_if = "Option::is_none")] note: Option<u8> }
-    #[serde(untagged)] enum Untagged<T> { Only(T) }
-    #[serde(tag = "op")] enum Internal<T> { Clear, Place { order: T } }
-    #[serde(tag = "op", content = "with")] enum Adjacent<T> { Clear, Place(T) }
-    struct Flat<T> { id: u8, #[serde(flatten)] rest: T }
-    enum Chain<T> { Link(Box<Chain<T>>), End(u8, Option<T>) }
-    #[serde(untagged)] enum Id { Text(String), Number(u8) }
-    #[serde(untagged)] enum Many<T> { Name(String), Cancel { id: Id }, One(T), All(Vec<T>), Any { any: Vec<Many<T>> } }
-    #[serde(untagged)] enum Either<A, B> { First(A), Second(B) }
-    #[serde(tag = "op")] enum Formula<T> { Sum { left: Box<Formula<T>>, right: Box<Formula<T>> }, Leaf { of: T } }
-    struct Cancel { order: u8 }
+    #[serde(from = "String")] pub struct Amount(String);
+    pub struct Old { price: Amount }
+    pub struct New { price: Amount, #[serde(default = "zero")] fee: Amount, #[serde(skip_serializing_if = "Option::is_none")] note: Option<u8> }
+    #[serde(untagged)] pub enum Untagged<T> { Only(T) }
+    #[serde(tag = "op")] pub enum Internal<T> { Clear, Place { order: T } }
+    #[serde(tag = "op", content = "with")] pub enum Adjacent<T> { Clear, Place(T) }
+    pub struct Flat<T> { id: u8, #[serde(flatten)] rest: T }
+    pub enum Chain<T> { Link(Box<Chain<T>>), End(u8, Option<T>) }
+    #[serde(untagged)] pub enum Id { Text(String), Number(u8) }
+    #[serde(untagged)] pub enum Many<T> { Name(String), Cancel { id: Id }, One(T), All(Vec<T>), Any { any: Vec<Many<T>> } }
+    #[serde(untagged)] pub enum Either<A, B> { First(A), Second(B) }
+    #[serde(tag = "op")] pub enum Formula<T> { Sum { left: Box<Formula<T>>, right: Box<Formula<T>> }, Leaf { of: T } }
+    pub struct Cancel { order: u8 }
 }
 
-/// No outline reaches into this.
-type Unseen<T> = Untagged<Untagged<T>>;
+/// No outline reaches into this, because its error names no field.
+#[derive(Clone, Debug, Serialize)]
+#[serde(transparent)]
+struct Unseen<T>(T);
+
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Unseen<T> {
+    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let value = serde_json::Value::deserialize(from)?;
+        serde_json::from_value(value).map(Unseen).map_err(|_| serde::de::Error::custom("it is invalid"))
+    }
+}
 
 /// Reading drops the sign of a zero, as with a decimal.
 impl From<String> for Amount {
@@ -41,13 +52,13 @@ fn zero() -> Amount {
 }
 
 /// A release, and its rules under the shape of another.
-fn beside<Own: Data, Active: Data>() -> (Typed<Holder<Own, 2>>, Box<dyn CommandRules>) {
+pub(super) fn beside<Own: Data, Active: Data>() -> (Typed<Holder<Own, 2>>, Box<dyn CommandRules>) {
     let mut machine = Typed::new(Holder { value: None, restores: 0 });
     let rules = adopt(&mut machine, Some(holder::<Active>(None).command_shape().unwrap().text().as_bytes()));
     (machine, rules.unwrap().unwrap())
 }
 
-fn admit(rules: &dyn CommandRules, command: &str) -> Result<String, String> {
+pub(super) fn admit(rules: &dyn CommandRules, command: &str) -> Result<String, String> {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     rules.admit(command.as_bytes()).map(|bytes| text(&bytes)).map_err(|reply| text(&reply).replace('\\', ""))
 }
@@ -270,11 +281,16 @@ fn order_counts_only_where_it_is_known() {
     mod pairs {
         use super::*;
 
-        pub fn serialize<S: serde::Serializer>(map: &HashMap<u8, u8>, to: S) -> Result<S::Ok, S::Error> {
+        pub(super) fn serialize<S: serde::Serializer>(
+            map: &HashMap<u8, u8>,
+            to: S,
+        ) -> Result<S::Ok, S::Error> {
             Vec::from_iter(map).serialize(to)
         }
 
-        pub fn deserialize<'de, D: serde::Deserializer<'de>>(from: D) -> Result<HashMap<u8, u8>, D::Error> {
+        pub(super) fn deserialize<'de, D: serde::Deserializer<'de>>(
+            from: D,
+        ) -> Result<HashMap<u8, u8>, D::Error> {
             Vec::<(u8, u8)>::deserialize(from).map(HashMap::from_iter)
         }
     }
