@@ -191,6 +191,16 @@ fn a_preferred_leader_with_a_cut_link_loses_the_lead_for_good() {
 }
 
 #[test]
+fn a_preferred_leader_does_not_get_the_lead_back_when_its_cut_moves() {
+    run(&format!(
+        "{} node 1 takes the lead; expect the members changed within 2s; host 1 hears no host 2; \
+         client 2 submits 100 values at 5/s; client 3 submits 100 values at 5/s; pass 10s; begin counting; heal; \
+         host 1 hears no host 3; pass 9s; expect proposer 2 leads within 1ms; expect at most 1 campaigns",
+        cluster(3)
+    ));
+}
+
+#[test]
 fn a_client_that_cannot_reach_the_lowest_id_costs_few_elections_in_ten_minutes() {
     Topology { nodes: 3, cuts: vec![(1, GUEST)], guest: Some(Role::Client) }.check(1, 600);
 }

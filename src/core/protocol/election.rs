@@ -72,6 +72,8 @@ pub struct Election {
     id: u16,
     /// The id that counts as the lowest, by the member list.
     preferred: Option<u16>,
+    /// That proposer has had no term since the operator named it.
+    is_choice_new: bool,
     /// The id and the [`wire::ListedNode::since`] of each voter. Empty without a list: any proposer may lead.
     voters: heapless::Vec<(u16, u32), ACCEPTORS_MAX>,
     suspect: Nanos,
@@ -195,8 +197,8 @@ impl Election {
     pub fn successor(&self, now: Nanos, holding_against: Option<u16>) -> Option<u16> {
         let rank = |peer: &Peer| {
             let (margin, _) = peer.margin.filter(|(_, since)| now >= since + self.suspect)?;
-            // The operator's choice counts more than reach, until that node fails.
-            let is_chosen = self.preferred == Some(peer.id) && peer.distrust.wait == 0;
+            // The operator's choice counts more than reach for one term, because not every proposer sees it fail.
+            let is_chosen = self.preferred == Some(peer.id) && self.is_choice_new;
             let is_free = holding_against.is_none_or(|id| id != peer.id && margin.is_gt());
             let is_able = !peer.lags && !peer.distrust.waits(now);
             (is_free && is_able).then(|| (!is_chosen, margin.reverse(), self.order(peer.id)))
@@ -292,7 +294,7 @@ impl Election {
         if let Some(peer) = self.peers.iter_mut().find(|peer| Some(peer.id) == list.leader) {
             peer.distrust = Backoff::default();
         }
-        self.preferred = list.leader;
+        (self.preferred, self.is_choice_new) = (list.leader, true);
         let former =
             core::mem::replace(&mut self.voters, list.voters().map(|node| (node.id, node.since)).collect());
         // A host that has handed its seat over falls silent at once, unless it is the successor that leads by now.
@@ -325,6 +327,7 @@ impl Election {
                 out.notice(Notice::Suspected { proposer: peer.id });
             }
         }
+        self.is_choice_new &= self.preferred != Some(self.ballot.proposer());
         if now >= self.expires {
             self.end_term(now, Cause::Silent);
         }

@@ -498,7 +498,7 @@ impl fmt::Display for Notice {
             Notice::StillBlank { others, blank, helpers, needed, .. } if helpers >= needed && blank + needed <= others => f.write_str(
                 "this acceptor still has no log and cannot vote, although enough acceptors have offered \
                  their help. Check that they still run and can write. If a link to one of them is slow, \
-                 raise `suspect` on all servers to more than twice its round trip",
+                 raise `suspect` on all servers to more than its round trip",
             ),
             Notice::StillBlank { blank: 0, helpers, needed, with_past: None, .. } => write!(
                 f,
