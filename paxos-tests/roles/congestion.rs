@@ -75,6 +75,29 @@ fn a_node_behind_a_narrower_link_slows_nobody_and_votes_when_it_is_needed() {
     }
 }
 
+/// Node 2 gets one long packet in 6 ms, and falls behind during an import.
+fn import_past_a_slow_node(queue: u64) -> String {
+    format!(
+        "{UNICAST}; {NODES}; 3 learners; links carry 20 Mbit/s behind 64 KiB; \
+         acceptor 2 receives 2 Mbit/s behind {queue} KiB; {}; expect clients done within 9s",
+        import(3000)
+    )
+}
+
+#[test]
+fn the_roles_of_a_node_fetch_one_copy_over_a_very_slow_link() {
+    run(&format!("{}; expect all delivered within 25s", import_past_a_slow_node(64)));
+}
+
+#[test]
+fn a_node_that_catches_up_behind_a_long_queue_can_form_the_majority() {
+    run(&format!(
+        "{}; pass 6s; begin counting; crash acceptor 1; client 12 submits 100 values at 10/s; \
+         expect clients done within 12s; expect at most 2 campaigns",
+        import_past_a_slow_node(1300)
+    ));
+}
+
 #[test]
 fn a_learner_catches_up_through_a_short_queue() {
     run(&format!(

@@ -253,6 +253,7 @@ impl Acceptor {
                 log_id: self.log_id(),
                 kept_from: self.store().kept_from(),
                 complete_until: self.complete_until(),
+                narrow_until: self.catch_up.narrow_until(),
             },
         )
     }

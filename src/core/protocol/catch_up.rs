@@ -71,6 +71,8 @@ const LONG: u64 = 4096;
 const ANSWER: core::ops::Range<Nanos> = 4 * MS..6 * MS;
 /// If nothing but copies came for this long, the process asks again all the same.
 const COPIES: Nanos = 1_000 * MS;
+/// After so many requests without any answer, the answers may all be waiting in one queue.
+const SILENCES: u32 = 3;
 /// How often a role looks whether the acceptor of its node has fetched more.
 const LOCAL_POLL: Nanos = 2 * MS;
 
@@ -115,6 +117,11 @@ impl CatchUpTimer {
     /// How many batches the receive buffer can take at a time.
     pub fn limit(&self) -> u64 {
         self.limit.div_ceil(self.repair_packets)
+    }
+
+    /// Until when the link is known to set the pace of the answers.
+    pub fn narrow_until(&self) -> Nanos {
+        self.request_size.narrow_until
     }
 
     /// Somebody else is asked from now on, so the silence of the others before says nothing.
@@ -215,7 +222,7 @@ impl CatchUpTimer {
         }
         let network = if self.local_until.is_some() { 0 } else { out.host().round_trips.through_leader() };
         self.path = network + self.patience.extra(now, frontier);
-        let flows = core::mem::take(&mut self.flows);
+        let (flows, has_link) = (core::mem::take(&mut self.flows), !out.host().is_loopback);
         if flows {
             // Recent round trips include the queue of the answers, which would then justify itself.
             self.request_size.note_turn(now, network.min(2 * out.host().round_trips.distance));
@@ -238,7 +245,10 @@ impl CatchUpTimer {
             }
             if (flows || has_moved && out.host().is_unicast) && now.saturating_sub(waiting.moved) < COPIES {
                 (waiting.frontier, waiting.silent, waiting.doublings) = (frontier, false, 0);
-                waiting.until = now + self.path + self.random.between(ANSWER.start, ANSWER.end);
+                let is_unbroken = frontier == self.highest + 1;
+                let outstanding = waiting.asked.filter(|_| is_unbroken).map_or(0, |asked| asked - frontier);
+                let pause = if has_link { self.request_size.pause(outstanding) } else { 0 };
+                waiting.until = now + self.path + pause + self.random.between(ANSWER.start, ANSWER.end);
             }
             if now < waiting.until {
                 return None;
@@ -250,15 +260,16 @@ impl CatchUpTimer {
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
             out.notice(Notice::CatchingUp { from: frontier, until: known });
         }
-        if let Some(asked) = overdue.filter(|_| self.probed.is_none() && !out.host().is_loopback) {
+        if let Some(asked) = overdue.filter(|_| self.probed.is_none() && has_link) {
             self.request_size.note_tail(now, asked.saturating_sub(self.highest.max(frontier)));
         }
         let size = self.limit().min(self.reach).min(self.request_size.next_request(known, out));
         let until = known.min(frontier + size).min(self.local_until.unwrap_or(u64::MAX));
-        // Over a long path a late answer is likelier than a lost one, and a second copy is expensive.
+        // Over a long or narrow path a late answer is likelier than a lost one, and a second copy is expensive.
         // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.
         let is_lost = core::mem::take(&mut self.highest) > frontier || self.probed == Some(frontier);
-        let late = overdue.filter(|_| self.path > 0 && !is_lost);
+        let may_queue = has_link && (now < self.narrow_until() || doublings >= SILENCES && until < known);
+        let late = overdue.filter(|_| (self.path > 0 || may_queue) && !is_lost);
         self.probed = late.map(|_| until.min(frontier + PROBE_PACKETS as u64));
         if let Some(asked) = overdue {
             self.patience.repeat(frontier..asked);

@@ -410,6 +410,9 @@ impl Process for Proposer {
         self.introduce_members(from, packet, out);
         if !self.identity.admit(now, from, packet, out) {
             self.hears_holder(now, from, packet, out);
+            if packet.sender.role == Role::Acceptor && self.leads() {
+                self.judge_clogged(now, packet.sender, from, out);
+            }
             return self.introduce(now, from, packet, out);
         }
         if let Body::Hello(hello, ..) = packet.body

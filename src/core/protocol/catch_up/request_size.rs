@@ -4,7 +4,7 @@
 //! and the proposals that it relays, wait behind it. The link spreads the answer out, so the asker can measure it.
 
 use super::{Nanos, Outbox};
-use crate::limits::{CATCH_UP_MAX, FIRST_WINDOW, MS};
+use crate::limits::{CATCH_UP_MAX, FIRST_WINDOW, MS, US};
 use crate::protocol::congestion::Controller;
 
 /// The queue that an answer may cause on a short path.
@@ -14,6 +14,11 @@ const BUSY_ANSWER_TIME: Nanos = 4 * MS;
 const REQUEST_MIN: u64 = 16;
 /// A full queue cuts off the end of an answer. Random loss rarely takes so many packets in a row.
 const TAIL: u64 = 8;
+/// The time between two packets on the narrowest link that is of any use.
+const SPACING_MAX: Nanos = 16 * MS;
+/// With this much time between its packets, the link has set the pace of an answer. That counts for a while.
+const NARROW_SPACING: Nanos = 250 * US;
+const NARROW_LIFE: Nanos = 3_000 * MS;
 /// The controller counts each instance as so many bytes. Their true length shows in their pace.
 const INSTANCE: u64 = wire::PACKET_MAX as u64;
 
@@ -26,8 +31,13 @@ pub(super) struct RequestSize {
     /// How many repairs it has brought, and how many of them the controller has seen.
     repairs: u64,
     measured: u64,
+    /// When its first repair came, and the mean time between its repairs.
+    first_came: Nanos,
+    spacing: Option<Nanos>,
     /// The end of the log at the last request.
     known: u64,
+    /// Until then the link counts as narrow.
+    pub narrow_until: Nanos,
 }
 
 impl RequestSize {
@@ -45,10 +55,22 @@ impl RequestSize {
     pub fn note_turn(&mut self, now: Nanos, delay: Nanos) {
         let Some(path) = &mut self.path else { return };
         let began = *self.began.get_or_insert(now.saturating_sub(delay));
+        if self.measured == 0 {
+            self.first_came = now;
+        }
+        self.spacing = (now - self.first_came).checked_div(self.repairs.saturating_sub(1));
+        if self.repairs > TAIL && self.spacing >= Some(NARROW_SPACING) {
+            self.narrow_until = now + NARROW_LIFE;
+        }
         while self.measured < self.repairs {
             self.measured += 1;
             path.measure(now, began, self.measured * INSTANCE, INSTANCE);
         }
+    }
+
+    /// How long the link may take for the next repair, if at most so many are still to come in a row.
+    pub fn pause(&self, outstanding: u64) -> Nanos {
+        2 * self.spacing.unwrap_or(if outstanding > TAIL { SPACING_MAX } else { 0 }).min(SPACING_MAX)
     }
 
     /// The answer is overdue, and so many instances at its end have not come.
@@ -73,7 +95,7 @@ impl RequestSize {
             .get_or_insert_with(|| Controller::new(INSTANCE as usize, (initial * INSTANCE) as usize, 0));
         let is_busy = core::mem::replace(&mut self.known, known) < known && !out.host().siblings.is_empty();
         path.queue = if is_busy { BUSY_ANSWER_TIME } else { ANSWER_TIME };
-        (self.began, self.repairs, self.measured) = (None, 0, 0);
+        (self.began, self.spacing, self.repairs, self.measured) = (None, None, 0, 0);
         (path.limit() / INSTANCE).clamp(REQUEST_MIN, CATCH_UP_MAX)
     }
 }

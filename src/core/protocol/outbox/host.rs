@@ -67,6 +67,8 @@ pub struct LocalLog {
     pub log_id: u32,
     pub kept_from: u64,
     pub complete_until: u64,
+    /// Until then the acceptor fetches as fast as the node's link allows.
+    pub narrow_until: Nanos,
 }
 
 impl HostFacts {

@@ -27,7 +27,7 @@ struct Straggler {
     since: Nanos,
     had_until: u64,
     decided_until: u64,
-    /// Its votes of this period had gaps.
+    /// Its votes of this period had gaps, or did not come.
     has_lost: bool,
     spared_since: Option<Nanos>,
 }
@@ -54,6 +54,26 @@ impl Stragglers {
 }
 
 impl Proposer {
+    /// An acceptor asks whether this process runs. Behind a long queue its own answers come too late to be believed,
+    /// so such questions are all that the leader takes from it.
+    pub(super) fn judge_clogged(
+        &mut self,
+        now: Nanos,
+        process: ProcessId,
+        address: SocketAddr,
+        out: &Outbox,
+    ) {
+        let Some(at) = self.acceptors.set.index(process.id) else { return };
+        let is_heard = (self.acceptors.heard_lately(now) | self.acceptors.slow_lately(now)) >> at & 1 == 1;
+        if let Some(said) = self.acceptors.get(at).filter(|said| !is_heard && said.address == address) {
+            // One that has just returned votes again long before its period ends.
+            for one in self.leader.stragglers.all.iter_mut().filter(|one| one.address == address) {
+                one.has_lost |= now >= one.since + PERIOD;
+            }
+            self.judge_asker(now, process, address, said.complete_until, out);
+        }
+    }
+
     /// A process asks for decided instances, and has all below `have_until`.
     pub(super) fn judge_asker(
         &mut self,
