@@ -14,6 +14,7 @@
 //! On a fast network none of this acts.
 
 use super::rto::PROBE_PACKETS;
+use super::token_bucket::TokenBucket;
 use super::{Nanos, Outbox};
 use crate::limits::MS;
 use alloc::collections::VecDeque;
@@ -28,17 +29,21 @@ const SAMPLES: usize = 8;
 /// So many packets may always be in flight. With fewer, only timeouts would reveal a loss.
 const PACKETS_MIN: u64 = 6;
 /// The base holds for this time, or for so many round trips. Then a drain measures it again.
-const BASE_LIFE: (Nanos, u64) = (2 * SECOND, 16);
-/// A longer route is believed after one or two such periods.
+const BASE_LIFE: Nanos = 2 * SECOND;
+const BASE_ROUND_TRIPS: u64 = 16;
+/// A longer route is believed after once or twice this time.
 const DISTANCE_LIFE: Nanos = 60 * SECOND;
 /// After this time or so many round trips without a loss, the path has become wider.
-const CAUTION: (Nanos, u64) = (3 * SECOND, 64);
+const CAUTION: Nanos = 3 * SECOND;
+const CAUTION_ROUND_TRIPS: u64 = 64;
 /// The share of repeats is judged in periods with at least this length, and so many packets.
-const PERIOD: (Nanos, u64) = (250 * MS, 256);
+const PERIOD: Nanos = 250 * MS;
+const PERIOD_PACKETS: u64 = 256;
 /// Behind a policer each packet needs more than so many repeats. Half of all packets lost at random cost under two.
 const REPEATS_MAX: u64 = 3;
 /// After so many such periods in a row, a policer is assumed for this time.
-const POLICED: (u32, Nanos) = (3, 20 * SECOND);
+const POLICER_PERIODS: u32 = 3;
+const POLICER_LIFE: Nanos = 20 * SECOND;
 /// What the pacer allows in this time leaves at once, so that packets still form runs.
 const BURST: Nanos = 2 * MS;
 /// No wait follows a longer round trip. The samples may be old, and only a packet brings new ones.
@@ -91,16 +96,21 @@ pub struct Controller {
     /// The least round trip, the largest flight and the highest rate among the samples.
     recent: Sample,
     /// The latest round trips that surely include no disk, and until when they count.
-    prompt: (heapless::HistoryBuf<Nanos, { SAMPLES / 2 }>, Nanos),
+    prompt: heapless::HistoryBuf<Nanos, { SAMPLES / 2 }>,
+    prompt_until: Nanos,
     /// The least of those and the recent one.
     round_trip: Nanos,
     /// See [`Controller::rate`].
     rate: u64,
-    /// The least round trips of this period and the last, and the end of this one.
-    distance: ([Nanos; 2], Nanos),
+    /// The least round trips of this [`DISTANCE_LIFE`] and the last, and the end of this one.
+    distances: [Nanos; 2],
+    distance_until: Nanos,
     /// The round trip without the sender's own queue, and when it was last seen.
-    base: (Nanos, Nanos),
+    base: Nanos,
+    base_seen: Nanos,
     window: u64,
+    /// The last packet has reached the limit.
+    was_full: bool,
     /// Since when the queue has been too long.
     excess_since: Option<Nanos>,
     /// The limit while the sender drains its queue.
@@ -110,10 +120,12 @@ pub struct Controller {
     is_one_of_many: bool,
     period: Period,
     /// The bytes per second that a policer allows, and until when.
-    policed: (u64, Nanos),
-    /// When the path will have carried what was paced, and what nobody confirms.
+    policed_rate: u64,
+    policed_until: Nanos,
+    /// When the path will have carried what was paced.
     paced_until: Nanos,
-    extras_until: Nanos,
+    /// For the packets that nobody confirms.
+    extras: TokenBucket,
 }
 
 impl Controller {
@@ -127,20 +139,25 @@ impl Controller {
             confirmed: 0,
             samples: heapless::HistoryBuf::new(),
             recent: Sample::default(),
-            prompt: (heapless::HistoryBuf::new(), 0),
+            prompt: heapless::HistoryBuf::new(),
+            prompt_until: 0,
             round_trip: 0,
             rate: 0,
-            distance: ([Nanos::MAX; 2], 0),
-            base: (Nanos::MAX, 0),
+            distances: [Nanos::MAX; 2],
+            distance_until: 0,
+            base: Nanos::MAX,
+            base_seen: 0,
             window: window as u64,
+            was_full: false,
             excess_since: None,
             drain: None,
             ceiling: None,
             is_one_of_many: false,
             period: Period::default(),
-            policed: (0, 0),
+            policed_rate: 0,
+            policed_until: 0,
             paced_until: 0,
-            extras_until: 0,
+            extras: TokenBucket::default(),
         }
     }
 
@@ -194,7 +211,7 @@ impl Controller {
 
     /// How many packets to repeat after a timeout. Several long ones beyond the limit could alone fill a link.
     pub fn probes(&self) -> usize {
-        if self.is_crowded() || self.sent - self.confirmed >= self.limit() { 1 } else { PROBE_PACKETS }
+        if self.is_below_floor() || !self.has_room() { 1 } else { PROBE_PACKETS }
     }
 
     /// Whether the path sets the pace.
@@ -207,8 +224,7 @@ impl Controller {
     /// after a timeout need not ask (RFC 9002 §7.5).
     #[inline]
     pub fn is_clear(&self, now: Nanos, timer: usize, out: &mut Outbox) -> bool {
-        let (has_room, is_early) =
-            (self.sent - self.confirmed < self.limit(), self.paced_until > now + BURST);
+        let (has_room, is_early) = (self.has_room(), self.paced_until > now + BURST);
         if has_room && is_early {
             out.arm(timer, self.paced_until - BURST / 2);
         }
@@ -221,16 +237,17 @@ impl Controller {
         self.sent += length as u64;
         let period = &mut self.period;
         *if is_repeat { &mut period.repeated } else { &mut period.new } += length as u64;
-        if now >= period.began + PERIOD.0 && period.new + period.repeated >= PERIOD.1 * self.packet {
+        if now >= period.began + PERIOD && period.new + period.repeated >= PERIOD_PACKETS * self.packet {
             self.end_period(now);
         }
         if self.unconfirmed.len() == self.unconfirmed.capacity() {
             self.unconfirmed.pop_back(); // The next record counts its bytes.
         }
         let flight = self.sent - self.confirmed;
+        self.was_full = flight >= self.limit();
         self.unconfirmed.push_back(SentPacket { sequence, at: now, total: self.sent, flight });
-        if now < self.policed.1 {
-            let until = self.paced_until.max(now) + length as u64 * SECOND / self.policed.0;
+        if now < self.policed_until {
+            let until = self.paced_until.max(now) + length as u64 * SECOND / self.policed_rate;
             self.paced_until = until.min(now + ROUND_TRIP_MAX);
         } else if let Some(ceiling) = self.ceiling {
             // The pace is a little above the rate, so that it only spreads bursts (RFC 9002 §7.7).
@@ -243,11 +260,8 @@ impl Controller {
     /// Whether a packet that nobody confirms may leave, and counts it if so. Such packets get the same limit in
     /// each round trip. They share the queue with the others, so the limit falls until both fit.
     pub fn try_send_extra(&mut self, now: Nanos, length: usize) -> bool {
-        let has_room = self.extras_until <= now + self.round_trip();
-        if has_room {
-            self.extras_until = self.extras_until.max(now) + length as u64 * self.round_trip() / self.limit();
-        }
-        has_room
+        let cost = length as u64 * self.round_trip() / self.limit();
+        self.extras.try_spend(now, cost, self.round_trip() + cost)
     }
 
     /// Every packet below this sequence number has arrived, or is lost.
@@ -257,8 +271,8 @@ impl Controller {
         let Some(newest) = self.unconfirmed.drain(..count).next_back() else { return };
         let bytes = newest.total - core::mem::replace(&mut self.confirmed, newest.total);
         if is_prompt {
-            self.prompt.0.write(now.saturating_sub(newest.at));
-            self.prompt.1 = now + SECOND;
+            self.prompt.write(now.saturating_sub(newest.at));
+            self.prompt_until = now + SECOND;
         }
         self.measure(now, newest.at, newest.flight, bytes);
     }
@@ -280,7 +294,7 @@ impl Controller {
             flight: best.flight.max(sample.flight),
             rate: best.rate.max(sample.rate),
         });
-        let prompt = self.prompt.0.iter().copied().filter(|_| now < self.prompt.1);
+        let prompt = self.prompt.iter().copied().filter(|_| now < self.prompt_until);
         self.round_trip = prompt.fold(self.recent.round_trip, Nanos::min);
         // A shaper lets a short burst pass at any speed, so only a longer time proves a rate.
         let is_saturated = self.queued_round_trip() > 0 && self.drain.is_none();
@@ -298,9 +312,17 @@ impl Controller {
             let used = self.ceiling.map_or(u64::MAX, |ceiling| ceiling.bytes).min(self.recent.flight);
             let bytes = (used * 3 / 4).max(if self.is_one_of_many { self.packet } else { self.floor() });
             // Only a loss of paced packets shows that the path is full. A mere burst can overflow a short queue.
-            let caution = self.ceiling.map_or(0, |_| CAUTION.0.min(CAUTION.1 * self.round_trip));
+            let caution = self.ceiling.map_or(0, |_| CAUTION.min(CAUTION_ROUND_TRIPS * self.round_trip));
             self.ceiling = Some(Ceiling { bytes, lowered_at: now, cautious_until: now + caution });
         }
+    }
+
+    /// Each run of packets costs a round of answers. So a full window must open by a quarter, or else it would
+    /// cut the runs ever shorter, as in TCP's silly window syndrome. A short queue cannot take such a run.
+    #[inline]
+    fn has_room(&self) -> bool {
+        let reserve = if self.was_full && self.ceiling.is_none() { self.limit() / 4 } else { 0 };
+        self.sent - self.confirmed + reserve < self.limit()
     }
 
     #[cold]
@@ -308,35 +330,35 @@ impl Controller {
         let Period { began, new, repeated, streak } = self.period;
         // In an outage there are only repeats.
         let streak = if new > self.floor() && repeated > REPEATS_MAX * new { streak + 1 } else { 0 };
-        if streak >= POLICED.0 {
-            self.policed = ((new.saturating_mul(SECOND) / (now - began)).max(self.floor()), now + POLICED.1);
+        if streak >= POLICER_PERIODS {
+            self.policed_rate = (new.saturating_mul(SECOND) / (now - began)).max(self.floor());
+            self.policed_until = now + POLICER_LIFE;
         } else if 16 * repeated < new {
-            self.policed.0 = self.policed.0.saturating_add(self.policed.0 / 4);
+            self.policed_rate = self.policed_rate.saturating_add(self.policed_rate / 4);
         }
         self.period = Period { began: now, new: 0, repeated: 0, streak };
     }
 
     fn update_base(&mut self, now: Nanos, sample: Sample) {
-        let (least, period_end) = &mut self.distance;
-        if now >= *period_end {
-            (*least, *period_end) = ([Nanos::MAX, least[0]], now + DISTANCE_LIFE);
+        if now >= self.distance_until {
+            (self.distances, self.distance_until) = ([Nanos::MAX, self.distances[0]], now + DISTANCE_LIFE);
         }
-        least[0] = least[0].min(sample.round_trip);
-        self.base.0 = self.base.0.min(sample.round_trip);
+        self.distances[0] = self.distances[0].min(sample.round_trip);
+        self.base = self.base.min(sample.round_trip);
         if self.recent.round_trip < self.distance() + self.queue / 2 {
-            (self.base.1, self.drain) = (now, None);
-        } else if now >= self.base.1 + BASE_LIFE.0.max(BASE_LIFE.1 * self.base.0) {
+            (self.base_seen, self.drain) = (now, None);
+        } else if now >= self.base_seen + BASE_LIFE.max(BASE_ROUND_TRIPS * self.base) {
             let drain = self.drain.unwrap_or(self.recent.flight / 8).max(self.floor());
             self.drain = Some(drain);
             // The last packet may exceed the limit, and may span many datagrams.
             if sample.flight <= drain + 2 * wire::SPAN_MAX as u64 {
-                (self.base, self.drain) = ((self.recent.round_trip, now), None);
+                (self.base, self.base_seen, self.drain) = (self.recent.round_trip, now, None);
             }
         }
     }
 
     fn update_window(&mut self, now: Nanos, sample: Sample) {
-        let allowed = 2 * self.base.0 + self.queue;
+        let allowed = 2 * self.base + self.queue;
         let fitting = |rate: u64| rate.saturating_mul(allowed) / SECOND;
         if self.recent.round_trip <= allowed || self.recent.flight <= self.floor() {
             self.excess_since = None;
@@ -359,17 +381,17 @@ impl Controller {
 
     #[inline]
     fn distance(&self) -> Nanos {
-        self.distance.0[0].min(self.distance.0[1])
+        self.distances[0].min(self.distances[1])
     }
 
     /// Whether this sender has enough to send that a queue may be its own.
     #[inline]
     fn is_loaded(&self) -> bool {
-        self.recent.flight >= self.floor() * 3 / 4 || self.is_crowded()
+        self.recent.flight >= self.floor() * 3 / 4 || self.is_below_floor()
     }
 
     #[inline]
-    fn is_crowded(&self) -> bool {
+    fn is_below_floor(&self) -> bool {
         self.ceiling.is_some_and(|ceiling| ceiling.bytes < self.floor())
     }
 

@@ -9,6 +9,8 @@ use crate::protocol::Nanos;
 /// For how long each way is measured, and for how long the result holds.
 const LENGTH: Nanos = 400 * MS;
 const KEPT: Nanos = 20_000 * MS;
+/// Direct copies have lost as soon as they have fallen behind the chain by this time. That bounds the cost of a trial.
+const LAG_MAX: Nanos = 40 * MS;
 
 #[derive(Default)]
 pub struct ChainTrial {
@@ -36,7 +38,7 @@ impl ChainTrial {
         }
     }
 
-    /// Counts new proposals. If the leader should now send all copies itself, returns until when.
+    /// Counts new proposals. When a stage ends, returns until when the leader should send all copies itself.
     #[inline]
     pub fn count(&mut self, now: Nanos, bytes: usize) -> Option<Nanos> {
         self.bytes = self.bytes.saturating_add(bytes);
@@ -45,9 +47,15 @@ impl ChainTrial {
             Stage::Direct { chain_bytes } if now >= self.until => {
                 (Stage::Settled, KEPT, self.bytes > chain_bytes)
             }
+            Stage::Direct { chain_bytes } if self.lags(now, chain_bytes) => (Stage::Settled, KEPT, false),
             _ => return None,
         };
         *self = ChainTrial { stage, until: now + time, bytes: 0 };
-        is_direct.then_some(self.until)
+        Some(if is_direct { self.until } else { now })
+    }
+
+    fn lags(&self, now: Nanos, chain_bytes: usize) -> bool {
+        let due = (now + LENGTH).saturating_sub(self.until + LAG_MAX);
+        (self.bytes as u64).saturating_mul(LENGTH) < (chain_bytes as u64).saturating_mul(due)
     }
 }

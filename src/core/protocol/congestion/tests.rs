@@ -126,3 +126,15 @@ fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
     }
     assert_eq!(controller.limit(), before.0);
 }
+
+#[test]
+fn a_full_window_opens_for_a_run_of_packets_and_not_for_each() {
+    let mut out = Outbox::new(LAYOUT, setup(wire::Role::Client, 1, 9).me);
+    let mut controller = Controller::new(PACKET, 40 * PACKET, 64);
+    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, false));
+    let opens_at = (1..40).find(|until| {
+        controller.confirm(10 * MS, *until, false);
+        controller.is_clear(10 * MS, 0, &mut out)
+    });
+    assert_eq!(opens_at, Some(11));
+}

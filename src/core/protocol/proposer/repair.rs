@@ -110,9 +110,12 @@ impl Repairs {
         now < handed.kept_until
     }
 
-    /// Whether this repair was sent so recently that it may still wait at the leader's link.
-    fn is_queued(&self, repair: (To, u64), queued_since: Nanos) -> bool {
-        self.served.iter().any(|(sent, at)| *at > queued_since && *sent == repair)
+    /// Whether this repair was sent so recently that it may still wait at the leader's link. A crowd can ask for
+    /// more than the history holds, and would then get every repair again and again.
+    fn is_queued(&self, repair: (To, u64), queued_since: Nanos, is_crowded: bool) -> bool {
+        let overflows =
+            self.served.is_full() && self.served.oldest().is_some_and(|(_, at)| *at > queued_since);
+        is_crowded && overflows || self.served.iter().any(|(sent, at)| *at > queued_since && *sent == repair)
     }
 
     /// Whether another learner has just missed this instance too, so that probably many have.
@@ -241,7 +244,7 @@ impl Proposer {
                 }
                 let to = if shared { To::Group(Role::Learner) } else { To::Peer(from) };
                 let length = if out.is_sibling(to) { 0 } else { self.packet_length(instance) };
-                if self.repairs.is_queued((to, instance), queued_since)
+                if self.repairs.is_queued((to, instance), queued_since, is_crowded)
                     || !self.leader.path.try_send_extra(now, length)
                 {
                     continue;
@@ -258,7 +261,7 @@ impl Proposer {
             }
         }
         if let Some(missing) = elsewhere.ranges().first()
-            && !self.repairs.is_queued((To::Peer(from), missing.first), queued_since)
+            && !self.repairs.is_queued((To::Peer(from), missing.first), queued_since, is_crowded)
         {
             self.repairs.served.write(((To::Peer(from), missing.first), now));
             self.repairs.hand_on(asker, first);
