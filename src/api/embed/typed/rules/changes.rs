@@ -72,7 +72,11 @@ impl ChangeFinder<'_> {
         if gains_check && !matches!(before, Type::Any) {
             return Err(format!(
                 "`{path}` now has a type that may refuse values of earlier commands. Keep the former type, and \
-                 reject such values in a new version of the command"
+                 reject such values in a new version of the command{}",
+                self.in_language(
+                    "",
+                    ". If the class has gained a `__post_init__`, put that check into an annotation"
+                )
             ));
         }
         Ok(())
