@@ -289,7 +289,10 @@ impl Rewriter<'_> {
                 if is_given(name) || field.aliases.iter().any(|alias| alias < name || is_given(alias)) {
                     continue;
                 }
+                // A type in Rust may need a field only beside some tags. If the releases agree, it judges for both.
+                let is_still_needed = now.fields.get(name).is_some_and(|own| !own.optional);
                 match &field.default {
+                    _ if !field.optional && is_still_needed && self.own.language == RUST => {}
                     _ if !field.optional => {
                         return Err(format!("the active version of the service needs `{name}`"));
                     }

@@ -143,3 +143,10 @@ fn a_variant_without_a_sample_is_not_taken_for_its_neighbour() {
     type Command<T> = Either<Keyed<IpAddr, T>, Keyed<Pair, New>>;
     allows::<Command<New>, Command<Old>>(&[r#"{"key":"EUR/USD","item":{"price":"1","fee":"5"}}"#]);
 }
+
+#[test]
+fn a_canary_applies_an_adjacent_variant_without_content() {
+    types! { #[serde(tag = "op", content = "with")] enum Command<T> { Place(T), Clear } }
+    let (rules, command) = (beside::<Command<New>, Command<Old>>().1, &br#"{"op":"Clear"}"#[..]);
+    assert_eq!(rules.conform(command).as_deref(), Ok(command));
+}
