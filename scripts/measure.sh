@@ -2,7 +2,7 @@
 # measure.sh [--all] DIR: writes the tables and plots of docs/reference/performance.md into DIR.
 # It needs root for its network namespaces. Leave the machine idle meanwhile.
 #
-# By default it measures calls, streaming, options, failover and catch-up. --all measures the whole page,
+# By default it measures calls, streaming, failover and catch-up. --all measures the whole page,
 # in about 25 minutes after the builds. It needs wrk, iperf3, iptables and Python's venv, and it downloads etcd,
 # NATS and PySyncObj.
 set -euo pipefail
@@ -62,13 +62,7 @@ section calls "$suite/peers/calls.sh" --only calls,idle --systems multicast,omni
 short=(--runs 3 --duration 1 --no-raw)
 bench volatile "${short[@]}" --size 64,1024,32768 --reserve 1GiB
 bench durable "${short[@]}" --size 64,1024,32768 --data "$results"
-bench unicast "${short[@]}" --size 64 --reserve 1GiB --unicast
-bench key "${short[@]}" --size 64 --reserve 1GiB --key
-bench encrypt "${short[@]}" --size 64 --reserve 1GiB --encrypt
-bench trace "${short[@]}" --size 64 --reserve 1GiB --trace "$results/traces"
-rm -rf "$results/traces"
 bench latency "${short[@]}" --size 64 --rate 1000
-bench loss "${short[@]}" --size 64 --loss 10
 bench link link --runs 3 --duration 2
 bench link-unicast link --runs 3 --duration 2 --unicast
 bench failover failover --kills 10
