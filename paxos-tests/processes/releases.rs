@@ -1,16 +1,19 @@
 //! Pairs of releases of a typed service. Each change works, or is refused before it does harm.
 
+#[path = "../../src/api/embed/typed/tests/unseen.rs"]
+mod unseen;
+
 use crate::cluster::{Cluster, PATIENCE, until};
 use paxos::{
     Agreement, CallError, Codec, Config, Context, Error, FailureKind, Node, Rejection, Replica,
     ReplicaStatus, Service, Typed,
 };
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::cell::Cell;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use unseen::Unseen;
 
 /// Starts the replica with this index.
 type Release = fn(&Cluster, usize) -> Result<Box<dyn Teller>, Error>;
@@ -122,18 +125,6 @@ types! {
     #[derive(Default)] struct RatedAccount { #[serde(default)] balance: Seven, #[serde(default)] rate: Seven }
     #[derive(Default)] struct EmptyAccount {}
     struct Seven(u64);
-}
-
-/// No outline reaches into this, because its error names no field.
-#[derive(Clone, Debug, Serialize)]
-#[serde(transparent)]
-struct Unseen<T>(T);
-
-impl<'de, T: DeserializeOwned> Deserialize<'de> for Unseen<T> {
-    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let value = serde_json::Value::deserialize(from)?;
-        serde_json::from_value(value).map(Unseen).map_err(|_| serde::de::Error::custom("it is invalid"))
-    }
 }
 
 impl Default for Seven {

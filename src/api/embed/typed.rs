@@ -7,9 +7,10 @@
 //!
 //! 1. Encodings: `type_names`, `json`, `binary`, `codec`, `reply`, `rejection` and `judgement`.
 //! 2. Descriptions of types: `service`, `schema`, `shape`, `samples`, `outline` and `trace`.
-//! 3. Comparisons of values: `digest`, `difference`, `defaults` and `losses`.
+//! 3. Comparisons of values: `digest`, `difference`, `defaults`, `additions` and `losses`.
 //! 4. The running service: `snapshot`, `door`, `rules`, `machine` and `calls`.
 
+mod additions;
 #[cfg(test)]
 mod assumptions;
 mod binary;

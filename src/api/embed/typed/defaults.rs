@@ -4,8 +4,9 @@
 //! older release might need the field, so the writer keeps it and *flags* it, with a tab before the colon. A
 //! reader may drop a flagged field. A tab is white space in JSON, so flags need no protocol level.
 //!
-//! Without a word from the writer, a reader takes an [empty](EMPTY) value for a default. So the writer marks
-//! an empty value that is none, with a tab and a space.
+//! Equal releases flag nothing, because the recorded outline [tells](super::losses::find_empty) their defaults.
+//! Without a word from either, a reader takes an [empty](EMPTY) value for a default. So a writer that flags
+//! also marks an empty value that is none, with a tab and a space.
 
 use super::json::{self, EMPTY, Reader, SOME, Survey};
 use std::borrow::Cow;

@@ -26,8 +26,9 @@ pub fn of_shape<S: Serialize>(state: &S, schema: &Schema) -> Result<u64> {
 }
 
 /// A hash of all fields of any value. Only hashes from the same release can be compared.
-pub fn of_value(value: &impl Serialize) -> Result<u64> {
-    of_shape(value, &Schema::default())
+pub fn of_value(value: &impl Serialize, encoded: &[u8]) -> Result<u64> {
+    // A digest takes an empty field for an absent one, but such a field may tell untagged variants apart.
+    Ok(chain(of_shape(value, &Schema::default())?, json::hash_content(encoded)))
 }
 
 /// A hash of all data that a snapshot must restore, in any order. A collection need not keep its order.

@@ -30,6 +30,7 @@ pub fn shape_with_start<S: Service>(state: &S) -> Arc<Shape> {
     let schema = Schema { initial, ..Schema::clone(&schema_of::<S>()) };
     let serde = SerdeCommands {
         validate: validate::<S>,
+        retired: S::RETIRED,
         interpret: interpret::<S>,
         flag_defaults: flag_defaults::<S>,
     };
@@ -55,8 +56,7 @@ pub fn judge<S: Service>(bytes: &[u8]) -> Judgement {
 fn interpret<S: Service>(body: &[u8]) -> Option<Meaning> {
     let command = serde_json::from_slice::<S::Command>(body).ok()?;
     let json = json::encode(&command, Form::Exact).ok()?;
-    // A digest takes an empty field for an absent one, but such a field may tell untagged variants apart.
-    Some(Meaning { digest: json::chain(digest::of_value(&command).ok()?, json::hash_content(&json)), json })
+    Some(Meaning { digest: digest::of_value(&command, &json).ok()?, json })
 }
 
 fn flag_defaults<S: Service>(body: &[u8]) -> Option<Vec<u8>> {
@@ -87,9 +87,9 @@ fn find_loss<S: Service>(bytes: &[u8], again: &[u8]) -> Result<(), String> {
     let lost = finder
         .find(root, &Codec::json_of(bytes), || Ok(Codec::json_of(again).into()))
         .map_err(|error| error.to_string())?;
-    let Some(Loss { name, path, value, .. }) = lost else { return Ok(()) };
-    let path = S::NAME.and(path.strip_prefix("[1]")).unwrap_or(&path);
-    Err(format!("`command{path}` is {value}, and no field takes `{name}`"))
+    let Some(loss) = lost else { return Ok(()) };
+    let path = S::NAME.and(loss.path.strip_prefix("[1]")).unwrap_or(&loss.path).into();
+    Err(Loss { path, ..loss }.describe_in_command())
 }
 
 /// A caller may also use its replica to submit values for other services and for learners.

@@ -4,14 +4,16 @@
 //! That also sees into tagged enums and flattened structs, where `serde_ignored` is blind. A field that
 //! its writer has [flagged](super::defaults) holds no data.
 
-use super::defaults::{is_flagged, is_marked_as_data};
+use super::additions;
+use super::defaults::{is_flagged, is_marked_as_data, span};
 use super::difference::quote;
 use super::json::{self, EMPTY, Reader, SOME};
 use super::schema::{Schema, Type, UnknownFields, is_retired};
 use serde_json::Result;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem;
+use std::panic::{self, RefUnwindSafe};
+use std::{mem, ptr};
 
 pub struct LossFinder<'a> {
     pub schema: &'a Schema,
@@ -46,6 +48,39 @@ pub struct Loss {
     pub value: String,
     /// What is left of a value that a release converts.
     pub rest: Option<String>,
+}
+
+impl Loss {
+    pub fn describe_in_command(self) -> String {
+        format!("`command{}` is {}, and no field takes `{}`", self.path, self.value, self.name)
+    }
+}
+
+/// Finds an empty value that this release ignores, although it is no default of the active version. `digest`
+/// decodes a text, and hashes the result.
+pub fn find_empty(
+    text: &[u8],
+    [recorded, own]: [&Schema; 2],
+    retired: &[&str],
+    digest: impl Fn(&[u8]) -> Option<u64> + RefUnwindSafe,
+) -> Option<Loss> {
+    let mut tried = BTreeSet::new();
+    additions::find(text, [own, recorded]).into_iter().find_map(|removed| {
+        let (field, name) = (removed.field?, json::name(removed.key));
+        let is_data = EMPTY.contains(&removed.text) && !removed.is_default();
+        if !is_data || field.retired || is_retired(retired, "", &name) || !tried.insert(ptr::from_ref(field))
+        {
+            return None;
+        }
+        // The own outline may have missed the field, so only a trial with another value proves the loss.
+        let place = span(text, removed.text);
+        let other = [&text[..place.start], b"1", &text[place.end..]].concat();
+        if panic::catch_unwind(|| digest(&other)).ok()?? != digest(text)? {
+            return None;
+        }
+        let loss = locate(&|_, value, _| span(&other, value).start == place.start, &other, &other)?;
+        Some(Loss { value: quote(removed.text), rest: None, ..loss })
+    })
 }
 
 /// The names in this text that the schema does not describe.

@@ -37,6 +37,12 @@ enum ActiveSchema {
     Known(Arc<Schema>, u64),
 }
 
+impl ActiveSchema {
+    fn schema(&self) -> Option<&Schema> {
+        if let ActiveSchema::Known(schema, _) = self { Some(schema) } else { None }
+    }
+}
+
 impl<S: Service> Typed<S> {
     /// `state` is the state before the first command, and must be the same on every replica.
     pub fn new(state: S) -> Typed<S> {
@@ -133,12 +139,14 @@ impl<S: Service> StateMachine for Typed<S> {
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
-        let (state, shape) = (self.state.clone(), Arc::clone(&self.shape));
-        let flags_defaults = self.has_other_types && shape.schema.has_opaque_part(&shape.schema.state);
+        let (state, shape, active) = (self.state.clone(), Arc::clone(&self.shape), self.active.clone());
+        let is_unrecorded = self.has_other_types || matches!(active, ActiveSchema::Unknown);
         Some(Box::new(move |to| {
-            let bytes = snapshot::encode(state, &shape.schema).map_err(io::Error::other)?;
-            let flagged = flags_defaults.then(|| snapshot::flag_defaults::<S>(&bytes, &shape.schema));
-            to.write_all(&flagged.flatten().unwrap_or(bytes))
+            let mut bytes = snapshot::encode(state, &shape.schema).map_err(io::Error::other)?;
+            if is_unrecorded && shape.schema.has_opaque_part(&shape.schema.state) {
+                bytes = snapshot::for_other_releases::<S>(bytes, active.schema(), &shape.schema);
+            }
+            to.write_all(&bytes)
         }))
     }
 
@@ -152,8 +160,8 @@ impl<S: Service> StateMachine for Typed<S> {
             fits_recorded_shape,
             is_verified: S::HAS_DIGEST && fits_recorded_shape,
         };
-        let previous =
-            mem::replace(&mut self.state, snapshot::decode(&bytes, &finder).map_err(io::Error::other)?);
+        let state = snapshot::decode(&bytes, self.active.schema(), &finder).map_err(io::Error::other)?;
+        let previous = mem::replace(&mut self.state, state);
         // This is no refusal, because such a program works if it has one replica or overwrites the field.
         if S::HAS_DIGEST
             && self.has_other_types

@@ -9,15 +9,16 @@
 //! - A list, a tuple and a choice have their usual meanings.
 //! - An [opaque](Type::is_opaque) form stands for those that the search could not complete.
 //!
-//! An outline tells a caller's replica which names are new, and it tells releases apart. It never refuses a
-//! release, and never changes how a decided command is read.
+//! An outline tells a writer which names are new, and a reader which defaults the active version has. It also
+//! tells releases apart. It never changes how a decided command is read.
 
 mod complaints;
 mod parts;
 mod search;
 
+use super::json::{self, EMPTY, Reader};
 use super::samples::STRANGER;
-use super::schema::{Field, Fields, RUST, Record, Schema, Type, UnknownFields};
+use super::schema::{Field, Fields, RUST, Record, Schema, Type, UnknownFields, is_retired};
 use super::type_names::{bare, base_name, is_tag, unwrap};
 use parts::{FieldTypes, Part};
 use search::{Growth, Sample, Search, Trial, guesses, number_tuples};
@@ -29,11 +30,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Ends the search in a type whose recursion is not recognized.
 const DEPTH_MAX: usize = 12;
+/// An outline holds no longer default, in bytes of JSON.
+const DEFAULT_MAX: usize = 4 << 10;
 
 /// Also returns the path to each part that may have fields which the outline lacks.
-pub fn of<T: Serialize + DeserializeOwned>() -> (Schema, BTreeSet<Vec<String>>) {
+pub fn of<T: Serialize + DeserializeOwned>(
+    retired: &'static [&'static str],
+) -> (Schema, BTreeSet<Vec<String>>) {
     let mut outliner = Outliner {
         search: Search::of::<T>(),
+        retired,
         types: Vec::new(),
         ancestors: Vec::new(),
         context: Vec::new(),
@@ -59,6 +65,7 @@ pub fn sort_of(text: &[u8]) -> &'static str {
 
 struct Outliner {
     search: Search,
+    retired: &'static [&'static str],
     types: Vec<Type>,
     /// The types that enclose the part, with their places in `types`. Their names are never stored, because
     /// they depend on the compiler.
@@ -256,10 +263,27 @@ impl Outliner {
             let known = key.as_ref().and_then(|key| self.known.get(key)).cloned();
             let content = known.unwrap_or_else(|| self.outline(&sample.child(&name), type_name));
             self.known.extend(key.filter(|_| is_first_variant).map(|key| (key, content.clone())));
-            fields.entry(name).or_insert(optional(Type::Any)).content = content;
+            let field = fields.entry(name.clone()).or_insert_with(|| Field {
+                default: self.find_default(&sample, &name),
+                ..optional(Type::Any)
+            });
+            (field.content, field.retired) = (content, is_retired(self.retired, "", &name));
         }
         self.context.pop();
         Record { fields, ..Record::default() }
+    }
+
+    /// The value that a field gets when the object omits it. A default that is drawn anew each time is none.
+    fn find_default(&self, object: &Sample, name: &str) -> Option<String> {
+        let member = object.child(name);
+        // The inner `None` means that the type skips the field.
+        let written =
+            |sample: &Sample| Some(part_at(&self.search.round_trip(sample)?, &member.path).map(Vec::from));
+        let is_skipped =
+            |text: &&[u8]| json::decode(text).is_ok_and(|value| written(&member.with(value)) == Some(None));
+        let default = written(object).filter(|first| written(object).as_ref() == Some(first))?;
+        let default = default.or_else(|| EMPTY.into_iter().find(is_skipped).map(Vec::from))?;
+        String::from_utf8(default).ok().filter(|default| default.len() <= DEFAULT_MAX)
     }
 
     /// Outlines the values that an object keeps under other names than those of its fields.
@@ -294,6 +318,13 @@ impl Outliner {
         });
         whole.at(&sample.path).filter(|_| is_same_variant).map(look)
     }
+}
+
+fn part_at<'a>(text: &'a [u8], path: &[String]) -> Option<&'a [u8]> {
+    path.iter().try_fold(text, |text, step| match Reader::new(text).members() {
+        Ok(members) => Some(members.into_iter().find(|(key, _)| json::name(key) == **step)?.1),
+        Err(_) => Reader::new(text).elements().ok()?.get(step.parse::<usize>().ok()?).copied(),
+    })
 }
 
 /// Whether the search has found no value for a part, except perhaps `None`.

@@ -3,19 +3,19 @@
 //! That is needed only while the two differ, as during a deploy. It works on the JSON alone, so it serves
 //! every language and every codec.
 
-mod additions;
 mod changes;
 mod spelling;
 
+use super::additions::{self, Addition, AdditionKind};
 use super::codec::Codec;
 use super::defaults::{span, try_without};
 use super::difference::{self, Difference, quote};
 use super::json::{self, Reader};
+use super::losses::{self, Loss};
 use super::reply::{MALFORMED, REJECTED, refuse};
 use super::schema::{Field, RUST, Schema, Type, UnknownFields, hash_types};
 use super::shape::{Meaning, Recorded, SerdeCommands, Shape};
 use crate::embed::{StateMachine, lock};
-use additions::{Addition, AdditionKind, Node};
 use paxos_core::limits::VALUE_MAX;
 use paxos_core::replica::envelope::OVERHEAD_MAX;
 use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};
@@ -46,20 +46,23 @@ pub fn adopt(
         changes::check(schema, &own.schema)?;
     }
     machine.set_recorded_shape(if schema.is_some() { Recorded::Shape(&text) } else { Recorded::Unknown })?;
-    let has_retired =
+    let lists_retired =
         |part: &Type| part.fields().is_some_and(|fields| fields.values().any(|field| field.retired));
-    let is_opaque = schema.is_none() || own.schema.has_opaque_part(&own.schema.commands);
+    let has_retired = schema.as_ref().is_some_and(|schema| schema.contains(&schema.commands, lists_retired));
+    let is_opaque = own.schema.has_opaque_part(&own.schema.commands);
+    let has_recorded_types = hash_types(&text) == own.types_hash();
     Ok(Some(Box::new(JsonRules {
         needs_validation: schema.is_none() || !own.is_exact(),
-        recorded_types: hash_types(&text),
-        own_types: own.types_hash(),
+        has_recorded_types,
+        hidden: own.serde.filter(|_| is_opaque && !has_recorded_types),
         needs_json: own.schema.language != RUST,
-        may_ignore_data: is_opaque && own.schema.language == RUST,
+        may_ignore_data: (schema.is_none() || is_opaque) && own.schema.language == RUST,
         starts: schema
             .as_ref()
             .map(|schema| changes::compare_starts(schema, &own.schema))
             .unwrap_or_default(),
-        recorded: schema.filter(|schema| text != own.text || schema.contains(&schema.commands, has_retired)),
+        recorded: schema.filter(|_| text != own.text || has_retired),
+        has_retired,
         is_former_spelling: spelling::is_former(&text, &own.text),
         name: machine.service_name().map(String::from),
         digest_scheme: machine.digest_scheme(),
@@ -72,9 +75,11 @@ struct JsonRules {
     own: Arc<Shape>,
     /// `None`: commands need no translation.
     recorded: Option<Schema>,
-    /// See [`hash_types`].
-    recorded_types: u64,
-    own_types: u64,
+    /// The recorded shape has retired a part of the commands, so even its own release translates them.
+    has_retired: bool,
+    has_recorded_types: bool,
+    /// `None` unless the commands have hidden parts in which the active version may differ.
+    hidden: Option<SerdeCommands>,
     is_former_spelling: bool,
     name: Option<String>,
     needs_validation: bool,
@@ -114,7 +119,12 @@ impl CommandRules for JsonRules {
     }
 
     fn find_loss(&self, command: &[u8]) -> Option<String> {
-        self.may_ignore_data.then(|| self.own.validate(command))?.err()
+        self.may_ignore_data.then(|| self.own.validate(command))?.err().or_else(|| {
+            let (serde, outlines, json) = (self.hidden?, self.outlines()?, Codec::json_of(command));
+            let digest = |body: &[u8]| Some((serde.interpret)(body)?.digest);
+            losses::find_empty(self.body(&json)?, outlines, serde.retired, digest)
+                .map(Loss::describe_in_command)
+        })
     }
 
     fn outcome(&self, reply: &[u8]) -> CommandOutcome {
@@ -152,7 +162,7 @@ impl CommandRules for JsonRules {
     }
 
     fn has_recorded_types(&self) -> bool {
-        self.own_types == self.recorded_types
+        self.has_recorded_types
     }
 
     fn digest_scheme(&self) -> u64 {
@@ -163,10 +173,12 @@ impl CommandRules for JsonRules {
 impl JsonRules {
     /// Leaves alone whatever no release of this service can decode.
     fn translate<'a>(&self, command: &'a [u8], direction: Direction) -> Translation<'a> {
-        let Some(recorded) = &self.recorded else { return Ok(command.into()) };
+        if self.recorded.is_none() && (self.hidden.is_none() || direction == Direction::FromLog) {
+            return Ok(command.into());
+        }
         let json = Codec::json_of(command);
         let Some(body) = self.body(&json) else { return Ok(command.into()) };
-        match self.rewrite(body, recorded, direction) {
+        match self.rewrite(body, direction) {
             Ok(None) => Ok(command.into()),
             Ok(Some(body)) => Ok(self.addressed(body).into()),
             Err(reason) => {
@@ -177,25 +189,28 @@ impl JsonRules {
         }
     }
 
-    fn rewrite(&self, body: &[u8], recorded: &Schema, direction: Direction) -> Rewritten {
-        let (own, serde) = (&self.own.schema, self.own.serde);
-        let rewriter = Rewriter { recorded, own, direction, serde, body, defaults: &self.defaults };
-        let mut new = rewriter.value(body, [&recorded.commands, &own.commands], 0)?;
-        let may_hide_news =
-            direction == Direction::ToLog && self.may_ignore_data && !self.has_recorded_types();
-        let Some(serde) = serde.filter(|_| may_hide_news) else { return Ok(new) };
-        if let (Some(before), Some(now)) = (&recorded.hidden, &own.hidden) {
-            new = omit_hidden_defaults(
-                new.as_deref().unwrap_or(body),
-                serde,
-                [&*before.commands, &*now.commands],
-            )?
-            .or(new);
+    fn rewrite(&self, body: &[u8], direction: Direction) -> Rewritten {
+        let mut new = self.recorded.as_ref().map_or(Ok(None), |recorded| {
+            let own = &self.own.schema;
+            Rewriter { rules: self, recorded, own, direction, body }.value(
+                body,
+                [&recorded.commands, &own.commands],
+                0,
+            )
+        })?;
+        let Some(serde) = self.hidden.filter(|_| direction == Direction::ToLog) else { return Ok(new) };
+        if let Some(outlines) = self.outlines() {
+            new = omit_hidden_defaults(new.as_deref().unwrap_or(body), serde, outlines)?.or(new);
         }
         let flagged = panic::catch_unwind(|| (serde.flag_defaults)(new.as_deref().unwrap_or(body)));
         // A binary command may be too long as JSON.
         let room = VALUE_MAX - OVERHEAD_MAX - self.addressed(Vec::new()).len();
         Ok(flagged.ok().flatten().filter(|flagged| flagged.len() <= room).or(new))
+    }
+
+    /// The recorded outline of the commands, and the own one.
+    fn outlines(&self) -> Option<[&Schema; 2]> {
+        Some([&self.recorded.as_ref()?.hidden.as_ref()?.commands, &self.own.schema.hidden.as_ref()?.commands])
     }
 
     fn addressed(&self, body: Vec<u8>) -> Vec<u8> {
@@ -213,13 +228,12 @@ impl JsonRules {
 }
 
 struct Rewriter<'a> {
+    rules: &'a JsonRules,
     recorded: &'a Schema,
     own: &'a Schema,
     direction: Direction,
-    serde: Option<SerdeCommands>,
     /// The whole command.
     body: &'a [u8],
-    defaults: &'a ProvenDefaults,
 }
 
 /// The new JSON, `None` if it stays as it is, or why the command is refused.
@@ -289,15 +303,18 @@ impl Rewriter<'_> {
                 if is_given(name) || field.aliases.iter().any(|alias| alias < name || is_given(alias)) {
                     continue;
                 }
-                // A type in Rust may need a field only beside some tags. If the releases agree, it judges for both.
-                let is_still_needed = now.fields.get(name).is_some_and(|own| !own.optional);
+                // A type in Rust may need a field only beside some tags. If the recorded release leaves that to
+                // its type, so does this one, unless it has given the field a default.
+                let is_left_to_type = self.own.language == RUST
+                    && !self.rules.has_retired
+                    && now.fields.get(name).is_some_and(|own| !own.optional || own.depends_on_tag);
                 match &field.default {
-                    _ if !field.optional && is_still_needed && self.own.language == RUST => {}
+                    _ if !field.optional && is_left_to_type => {}
                     _ if !field.optional => {
                         return Err(format!("the active version of the service needs `{name}`"));
                     }
                     Some(default)
-                        if !now.fields.get(name).is_some_and(|own| is_default(default.as_bytes(), own)) =>
+                        if !now.fields.get(name).is_some_and(|own| own.is_default(default.as_bytes())) =>
                     {
                         items.push(format!("{}:{default}", Value::from(&**name)).into());
                         is_changed = true;
@@ -334,11 +351,11 @@ impl Rewriter<'_> {
                     Some(_) => Ok(Some(Vec::new())),
                 }
             }
-            (Some(retired), _) if is_default(value, retired) => Ok(Some(Vec::new())),
+            (Some(retired), _) if retired.is_default(value) => Ok(Some(Vec::new())),
             (Some(_), _) => Err(format!("the active version of the service has retired `{name}`")),
             (None, _) if is_from_log && others == Some(UnknownFields::Ignored) => Ok(Some(Vec::new())),
             (None, Some(_)) if is_from_log && others == Some(UnknownFields::Kept) => Ok(Some(Vec::new())),
-            (None, Some(own)) if !is_from_log && is_default(value, own) => Ok(Some(Vec::new())),
+            (None, Some(own)) if !is_from_log && own.is_default(value) => Ok(Some(Vec::new())),
             (None, Some(own)) if !is_from_log && others.is_some() => self.omit_default((key, value), own),
             (None, Some(_)) => Err(refuse_new(&name, "")),
             (None, None) if is_from_log && others == Some(UnknownFields::Refused) => {
@@ -352,10 +369,10 @@ impl Rewriter<'_> {
     fn omit_default(&self, (key, value): (&[u8], &[u8]), field: &Field) -> Rewritten {
         let (name, address, hash) =
             (json::name(key), ptr::from_ref(field).addr(), json::hash_unordered(value));
-        if lock(self.defaults).get(&address) == Some(&hash) {
+        if lock(&self.rules.defaults).get(&address) == Some(&hash) {
             return Ok(Some(Vec::new()));
         }
-        let meanings = self.serde.and_then(|SerdeCommands { interpret, .. }| {
+        let meanings = self.rules.own.serde.and_then(|SerdeCommands { interpret, .. }| {
             let member = span(self.body, key).start..span(self.body, value).end;
             try_without(&mut self.body.to_vec(), member, |rest| {
                 Some([interpret(self.body)?, interpret(rest)?, interpret(rest)?])
@@ -363,7 +380,7 @@ impl Rewriter<'_> {
         });
         match meanings {
             Some([given, without, _]) if given.digest == without.digest => {
-                lock(self.defaults).insert(address, hash);
+                lock(&self.rules.defaults).insert(address, hash);
                 Ok(Some(Vec::new()))
             }
             Some(meanings) => Err(refuse_value(&name, meanings)),
@@ -379,21 +396,21 @@ impl Rewriter<'_> {
 
 /// Leaves out the fields that the recorded outline lacks, if the command then means the same.
 fn omit_hidden_defaults(body: &[u8], serde: SerdeCommands, outlines: [&Schema; 2]) -> Rewritten {
-    let command = Node::parse(&[], body, DEPTH_MAX);
     let (variants, mut fields): (Vec<_>, Vec<_>) =
-        additions::find(&command, outlines).into_iter().partition(|new| new.kind == AdditionKind::Variant);
-    let without =
-        |fields: &[Addition<'_>]| panic::catch_unwind(|| (serde.interpret)(&command.without(fields))).ok()?;
+        additions::find(body, outlines).into_iter().partition(|new| new.kind == AdditionKind::Variant);
+    let without = |fields: &[Addition<'_>]| {
+        panic::catch_unwind(|| (serde.interpret)(&additions::without(body, fields))).ok()?
+    };
     if !fields.is_empty() {
         let Some(given) = without(&[]) else { return Ok(None) };
         let are_defaults =
             |fields: &[Addition<'_>]| without(fields).is_some_and(|rest| rest.digest == given.digest);
         if !are_defaults(&fields) {
-            fields.retain(|new| new.kind != AdditionKind::Entry);
+            fields.retain(|new| new.kind != AdditionKind::Entry || new.is_default());
             // Each trial decodes the whole command, so a bisection finds the field that holds data.
             let at = Vec::from_iter(0..fields.len()).partition_point(|at| are_defaults(&fields[..=*at]));
             if let Some(field) = fields.get(at..=at) {
-                let name = json::name(field[0].node.key);
+                let name = json::name(field[0].key);
                 return Err(match without(field).zip(without(field)) {
                     Some((first, second)) => refuse_value(&name, [given, first, second]),
                     None => refuse_new(&name, ""),
@@ -402,8 +419,8 @@ fn omit_hidden_defaults(body: &[u8], serde: SerdeCommands, outlines: [&Schema; 2
         }
     }
     match variants.first() {
-        Some(variant) => Err(refuse_new(quote(variant.node.text).trim_matches('"'), "")),
-        None => Ok((!fields.is_empty()).then(|| command.without(&fields))),
+        Some(variant) => Err(refuse_new(quote(variant.text).trim_matches('"'), "")),
+        None => Ok((!fields.is_empty()).then(|| additions::without(body, &fields))),
     }
 }
 
@@ -450,15 +467,8 @@ fn without_last_default(schema: &Schema, part: &Type, object: &[u8]) -> Option<V
         Type::Choice(_) if matches!(schema.resolve(&field.content), Type::Record(_)) => {
             items.push([key, b":", &without_last_default(schema, &field.content, value)?].concat());
         }
-        _ if is_default(value, field) => {}
+        _ if field.is_default(value) => {}
         _ => return None,
     }
     Some([b"{", &items.join(&b',')[..], b"}"].concat())
-}
-
-fn is_default(value: &[u8], field: &Field) -> bool {
-    field
-        .default
-        .as_ref()
-        .is_some_and(|default| json::hash_unordered(default.as_bytes()) == json::hash_unordered(value))
 }

@@ -45,8 +45,10 @@ pub struct HiddenParts {
     pub version: u32,
     /// The [outline](super::outline) of the commands.
     pub commands: Box<Schema>,
-    /// A hash of the state's outline.
+    /// A hash of the types in the state's outline, which may itself be too long for the record.
     pub state: u64,
+    #[serde(default)]
+    pub state_outline: Box<Schema>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -115,6 +117,9 @@ pub struct Field {
     pub aliases: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<Limits>,
+    /// In the running release this is the `content` of an enum, so the tag decides whether it is required.
+    #[serde(skip)]
+    pub depends_on_tag: bool,
 }
 
 /// The integers, or the lengths of a string, that a field of a Rust command accepts.
@@ -253,7 +258,21 @@ impl Limits {
 
 impl Field {
     pub fn new(content: Type) -> Field {
-        Field { content, optional: false, default: None, retired: false, aliases: Vec::new(), limits: None }
+        Field {
+            content,
+            optional: false,
+            default: None,
+            retired: false,
+            aliases: Vec::new(),
+            limits: None,
+            depends_on_tag: false,
+        }
+    }
+
+    pub fn is_default(&self, value: &[u8]) -> bool {
+        self.default
+            .as_ref()
+            .is_some_and(|default| json::hash_unordered(default.as_bytes()) == json::hash_unordered(value))
     }
 
     /// Whether the release has widened the recorded limits, and the value needs that.

@@ -3,17 +3,19 @@
 //! It is plain JSON whenever that holds the state, because release 0.4 and Python read only that.
 //! Otherwise it has the [extended form](Form::Extended).
 
+use super::additions::{self, Addition};
 use super::defaults::Defaults;
 use super::difference::{self, Difference};
 use super::digest;
 use super::json::{self, Form, Reader};
-use super::losses::{Loss, LossFinder, hidden_names};
+use super::losses::{Loss, LossFinder, find_empty, hidden_names};
 use super::schema::{Schema, Type};
 use super::service::Service;
 use paxos_engine::heap;
 use serde::de::Error as _;
 use serde_json::{Error, Result};
 use std::any::type_name;
+use std::panic;
 
 /// Begins a snapshot in the extended form. No JSON begins like this.
 const EXTENDED: &[u8] = b"extended\n";
@@ -47,8 +49,27 @@ pub fn encode<S: Service>(state: S, schema: &Schema) -> std::result::Result<Vec<
     verified
 }
 
-/// [Flags](super::defaults) the hidden defaults in a snapshot, if it has any, so that a rollback can load it.
-pub fn flag_defaults<S: Service>(bytes: &[u8], schema: &Schema) -> Option<Vec<u8>> {
+/// Lets a rollback load the snapshot of a release whose types are not the recorded ones.
+pub fn for_other_releases<S: Service>(bytes: Vec<u8>, recorded: Option<&Schema>, own: &Schema) -> Vec<u8> {
+    let bytes = changed_outlines(recorded, own)
+        .and_then(|outlines| omit_defaults::<S>(&bytes, outlines))
+        .unwrap_or(bytes);
+    flag_defaults::<S>(&bytes, own).unwrap_or(bytes)
+}
+
+/// Leaves out the new fields that have their defaults. The active version may refuse such a field, or take
+/// it for an entry of a flattened map.
+fn omit_defaults<S: Service>(bytes: &[u8], outlines: [&Schema; 2]) -> Option<Vec<u8>> {
+    let (form, text) = split(bytes);
+    let mut fields = additions::find(text, outlines);
+    fields.retain(Addition::is_default);
+    let rest = (!fields.is_empty()).then(|| additions::without(bytes, &fields))?;
+    let restored = panic::catch_unwind(|| interpret::<S>(form, split(&rest).1)).ok()??;
+    (restored == interpret::<S>(form, text)?).then_some(rest)
+}
+
+/// [Flags](super::defaults) the hidden defaults in a snapshot, if it has any.
+fn flag_defaults<S: Service>(bytes: &[u8], schema: &Schema) -> Option<Vec<u8>> {
     let (form, text) = split(bytes);
     let names = hidden_names(schema, &schema.state, text).ok().filter(|names| !names.is_empty())?;
     let (survey, expected) = {
@@ -63,7 +84,11 @@ pub fn flag_defaults<S: Service>(bytes: &[u8], schema: &Schema) -> Option<Vec<u8
 }
 
 /// Decodes a snapshot, unless that would drop data.
-pub fn decode<S: Service>(bytes: &[u8], finder: &LossFinder<'_>) -> std::result::Result<S, String> {
+pub fn decode<S: Service>(
+    bytes: &[u8],
+    recorded: Option<&Schema>,
+    finder: &LossFinder<'_>,
+) -> std::result::Result<S, String> {
     let unfit = |error| {
         format!(
             "the snapshot holds no {}: {error}. A renamed field needs `#[serde(rename = \"FORMER NAME\")]`, and only \
@@ -75,7 +100,10 @@ pub fn decode<S: Service>(bytes: &[u8], finder: &LossFinder<'_>) -> std::result:
     if finder.fits_recorded_shape && !finder.schema.has_opaque_part(root) {
         return Ok(state);
     }
-    match finder.find(root, split(bytes).1, || json::encode(&state, Form::Extended)).map_err(unfit)? {
+    let (form, text) = split(bytes);
+    let loss = finder.find(root, text, || json::encode(&state, Form::Extended)).map_err(unfit)?;
+    let outlines = changed_outlines(recorded, finder.schema);
+    match loss.or_else(|| find_empty(text, outlines?, S::RETIRED, |text| interpret::<S>(form, text))) {
         None => Ok(state),
         Some(Loss { path, value, rest: Some(rest), .. }) => Err(format!(
             "`state{path}` is {value} in the snapshot, and this release would keep only {rest}. Keep the former \
@@ -97,6 +125,18 @@ pub fn find_drawn<S: Service>(state: &S, bytes: &[u8], schema: &Schema) -> Optio
     }
     let [first, second] = [state, &again].map(|state| json::encode(state, split(bytes).0).ok());
     difference::find(schema, &schema.state, [&first?, &second?])
+}
+
+/// The recorded outline of the state and the own one, if they differ.
+fn changed_outlines<'a>(recorded: Option<&'a Schema>, own: &'a Schema) -> Option<[&'a Schema; 2]> {
+    let (before, now) = (recorded?.hidden.as_ref()?, own.hidden.as_ref()?);
+    (before.state != now.state).then_some([&before.state_outline, &now.state_outline])
+}
+
+/// Hashes the state that a text restores.
+fn interpret<S: Service>(form: Form, text: &[u8]) -> Option<u64> {
+    let state = read_text::<S>(form, text).ok()?;
+    digest::of_value(&state, &json::encode(&state, Form::Extended).ok()?).ok()
 }
 
 fn split(bytes: &[u8]) -> (Form, &[u8]) {

@@ -1,5 +1,7 @@
 mod guesses;
 mod hidden;
+mod releases;
+mod unseen;
 
 use super::*;
 use crate::embed::StateMachine;

@@ -13,10 +13,10 @@ use super::json::{self, Form};
 use super::outline;
 use super::samples::{STRANGER, quoted_names, scalars};
 use super::schema::{
-    Field, Fields, HiddenParts, RUST, Record, Schema, TEXT_MAX, Type, UnknownFields, is_retired,
+    Field, Fields, HiddenParts, RUST, Record, Schema, TEXT_MAX, Type, UnknownFields, hash_types, is_retired,
 };
 use super::service::Service;
-use super::type_names::{bare, unwrap};
+use super::type_names::{bare, base_name, unwrap};
 use crate::embed::lock;
 use probe::{Observation, PathStep, Request};
 use serde::Serialize;
@@ -54,7 +54,8 @@ pub fn schema_of<S: Service>() -> Arc<Schema> {
 }
 
 fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
-    let (commands, gaps) = schema.has_opaque_part(&schema.commands).then(outline::of::<S::Command>).unzip();
+    let (commands, gaps) =
+        schema.has_opaque_part(&schema.commands).then(|| outline::of::<S::Command>(S::RETIRED)).unzip();
     if let Some(gaps) = gaps.filter(|gaps| !gaps.is_empty()) {
         let paths: Vec<_> = gaps
             .iter()
@@ -67,14 +68,17 @@ fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
             paths.join(", ")
         );
     }
-    let state = schema.has_opaque_part(&schema.state).then(|| outline::of::<S>().0);
+    let state = schema.has_opaque_part(&schema.state).then(|| outline::of::<S>(S::RETIRED).0);
+    let mut room = TEXT_MAX.saturating_sub(write(schema).len());
+    let mut if_it_fits = |outline: Option<Schema>| {
+        room = room.checked_sub(write(&outline).len())?;
+        outline.map(Box::new)
+    };
     (commands.is_some() || state.is_some()).then(|| HiddenParts {
         version: *S::VERSIONS.end(),
-        commands: commands
-            .filter(|outline| write(&(schema, outline)).len() <= TEXT_MAX)
-            .unwrap_or_default()
-            .into(),
-        state: json::hash_unordered(write(&state).as_bytes()),
+        commands: if_it_fits(commands).unwrap_or_default(),
+        state: hash_types(&write(&state)),
+        state_outline: if_it_fits(state).unwrap_or_default(),
     })
 }
 
@@ -223,6 +227,15 @@ impl<'a> Tracer<'a> {
             field.optional =
                 !self.complaint(path, &others, "missing field").first().is_some_and(|key| is_same(key));
         }
+        // The sample shows only one variant of an enum with `tag` and `content`. A unit variant also takes
+        // null, so with that default even releases 0.5 and 0.6 apply such a variant under this shape.
+        if let [tag, content] = names
+            && let seen = (self.observe)(&extended(path, PathStep::Field(tag)), None)
+            && base_name(seen.visitor) == "AdjacentlyTaggedEnumVariantVisitor"
+            && let Some(field) = fields.get_mut(*content)
+        {
+            (field.optional, field.default, field.depends_on_tag) = (true, Some("null".into()), true);
+        }
         let is_strict = !self.complaint(path, &json!({STRANGER: 0}), "unknown field").is_empty();
         let others = if is_strict { UnknownFields::Refused } else { UnknownFields::Ignored };
         Type::Record(Record { fields, others, class: None, name })
@@ -288,7 +301,9 @@ impl<'a> Tracer<'a> {
         let mut is_drawn = false;
         for (index, path) in &self.paths {
             let Type::Record(record) = &mut self.types[*index] else { continue };
-            for (name, field) in record.fields.iter_mut().filter(|(_, field)| field.optional) {
+            for (name, field) in
+                record.fields.iter_mut().filter(|(_, field)| field.optional && !field.depends_on_tag)
+            {
                 let filled = || {
                     let mut sample = self.samples.get(path)?.as_object()?.clone();
                     sample.retain(|key, _| key != name && !field.aliases.contains(key));

@@ -6,6 +6,7 @@
 
 use super::complaints;
 use super::parts::Part;
+use crate::embed::typed::json::{self, Form};
 use crate::embed::typed::samples::{STRANGER, quoted_names, scalars};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -65,6 +66,7 @@ pub struct DeadEnd {
 
 pub struct Search {
     decode: fn(&Value) -> Trial,
+    round_trip: fn(&Value) -> Option<Vec<u8>>,
     trials: usize,
     limit: usize,
     /// The guess that has last worked for a part, by its name and its answer to [`STRANGER`].
@@ -161,7 +163,13 @@ impl Trial {
 
 impl Search {
     pub fn of<T: Serialize + DeserializeOwned>() -> Search {
-        Search { decode: decode::<T>, trials: 0, limit: TRIALS_MAX, hints: BTreeMap::new() }
+        Search {
+            decode: decode::<T>,
+            round_trip: round_trip::<T>,
+            trials: 0,
+            limit: TRIALS_MAX,
+            hints: BTreeMap::new(),
+        }
     }
 
     pub fn is_exhausted(&self) -> bool {
@@ -174,6 +182,11 @@ impl Search {
         }
         self.trials += 1;
         (self.decode)(&sample.whole)
+    }
+
+    /// Decodes the whole sample and encodes it again, which fills in what it omits.
+    pub fn round_trip(&self, sample: &Sample) -> Option<Vec<u8>> {
+        panic::catch_unwind(|| (self.round_trip)(&sample.whole)).ok()?
     }
 
     /// Finds any value for the part.
@@ -327,6 +340,11 @@ fn without(mut demands: Demands, others: &Demands) -> Demands {
         *count > 0
     });
     demands
+}
+
+fn round_trip<T: Serialize + DeserializeOwned>(value: &Value) -> Option<Vec<u8>> {
+    let decoded = serde_json::from_str::<T>(&value.to_string()).ok()?;
+    json::encode(&decoded, Form::Exact).or_else(|_| json::encode(&decoded, Form::Extended)).ok()
 }
 
 fn decode<T: Serialize + DeserializeOwned>(value: &Value) -> Trial {

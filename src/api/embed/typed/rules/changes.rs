@@ -117,6 +117,10 @@ impl ChangeFinder<'_> {
             (Type::Record(_), Type::Record(_)) | (Type::Choice(_), Type::Choice(_)) => {
                 self.compare_fields(path, before, now)
             }
+            (Type::Record(_), Type::Any) if self.own.language == RUST && !before.is_opaque() => Err(format!(
+                "`{path}` was a record, and serde now hides its fields. Keep the struct, and add new fields \
+                 without `#[serde(flatten)]`"
+            )),
             _ => Err(format!(
                 "`{path}` was {} and is now {}. Keep the former type, add the new one under another name in a new \
                  version, and list the former name in {}",

@@ -1,5 +1,6 @@
 //! No replica ends because of a guess (invariant 33), and real differences are still found.
 
+use super::unseen::Unseen;
 use super::*;
 use paxos_core::replica::service::CommandRules;
 
@@ -26,18 +27,6 @@ types! {
     #[serde(untagged)] pub enum Either<A, B> { First(A), Second(B) }
     #[serde(tag = "op")] pub enum Formula<T> { Sum { left: Box<Formula<T>>, right: Box<Formula<T>> }, Leaf { of: T } }
     pub struct Cancel { order: u8 }
-}
-
-/// No outline reaches into this, because its error names no field.
-#[derive(Clone, Debug, Serialize)]
-#[serde(transparent)]
-struct Unseen<T>(T);
-
-impl<'de, T: DeserializeOwned> Deserialize<'de> for Unseen<T> {
-    fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let value = serde_json::Value::deserialize(from)?;
-        serde_json::from_value(value).map(Unseen).map_err(|_| serde::de::Error::custom("it is invalid"))
-    }
 }
 
 /// Reading drops the sign of a zero, as with a decimal.

@@ -1,13 +1,13 @@
-//! Finds the parts of a command that the own [outline](crate::embed::typed::outline) has and the recorded
-//! one lacks.
+//! Finds the parts of a command or a state that one [outline](super::outline) has and another one lacks.
 //!
 //! JSON does not name an untagged variant. So each value is compared with all the forms that fit it best,
 //! and nothing counts as new while one of those is opaque.
 
-use crate::embed::typed::json::{self, Reader};
-use crate::embed::typed::outline::sort_of;
-use crate::embed::typed::samples::STRANGER;
-use crate::embed::typed::schema::{Field, Schema, Type};
+use super::defaults::span;
+use super::json::{self, Reader};
+use super::outline::sort_of;
+use super::samples::STRANGER;
+use super::schema::{Field, Schema, Type};
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -15,28 +15,25 @@ use std::ptr;
 
 /// This many levels of a value choose among the forms. More could take exponential time in a recursive type.
 const LOOKAHEAD: usize = 3;
-
-/// A JSON value, taken apart.
-pub struct Node<'a> {
-    /// It is empty unless the value is a member of an object.
-    pub key: &'a [u8],
-    name: Cow<'a, str>,
-    pub text: &'a [u8],
-    children: Vec<Node<'a>>,
-}
+/// Deeper parts of a value count as known.
+const DEPTH_MAX: usize = 128;
 
 pub struct Addition<'a> {
-    pub node: &'a Node<'a>,
+    /// It is empty for a variant.
+    pub key: &'a [u8],
+    pub text: &'a [u8],
     pub kind: AdditionKind,
+    /// How the outline that has this member describes it.
+    pub field: Option<&'a Field>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum AdditionKind {
-    /// The active version would drop this member.
+    /// The base would drop this member.
     Field,
-    /// The active version would keep this member in a map.
+    /// The base would keep this member in a map.
     Entry,
-    /// The active version cannot decode this value.
+    /// The base cannot decode this value.
     Variant,
 }
 
@@ -49,67 +46,79 @@ enum Fit {
     Values,
 }
 
-/// Here and below, the recorded outline comes before the own one.
-pub fn find<'a>(command: &'a Node<'a>, [recorded, own]: [&Schema; 2]) -> Vec<Addition<'a>> {
-    let beyond = |base: &Schema| {
-        let mut finder = Finder { outlines: [base, own], found: Vec::new() };
-        finder.compare(command, [vec![&base.commands], vec![&own.commands]]);
+/// Finds what the `base` lacks, in the order of the text. Here and below, the base comes first.
+pub fn find<'a>(text: &'a [u8], [base, wider]: [&'a Schema; 2]) -> Vec<Addition<'a>> {
+    let beyond = |base: &'a Schema| {
+        let mut finder = Finder { outlines: [base, wider], found: Vec::new(), depth: 0 };
+        finder.compare(&Node::parse(text), [vec![&base.commands], vec![&wider.commands]]);
         finder.found
     };
-    let mut found = beyond(recorded);
+    let mut found = beyond(base);
     if !found.is_empty() {
-        // A part that even the own outline cannot place says nothing about the releases.
-        let unplaced = addresses(&beyond(own));
-        found.retain(|addition| !unplaced.contains(&addition.node.text.as_ptr()));
+        // A part that even the wider outline cannot place says nothing about the releases.
+        let unplaced = BTreeSet::from_iter(beyond(wider).iter().map(|addition| addition.text.as_ptr()));
+        found.retain(|addition| !unplaced.contains(&addition.text.as_ptr()));
     }
     found
 }
 
+/// Copies a text without these members, and without one comma for each.
+pub fn without(text: &[u8], members: &[Addition<'_>]) -> Vec<u8> {
+    let (mut kept, mut copied) = (Vec::with_capacity(text.len()), 0);
+    for member in members {
+        kept.extend_from_slice(text[copied..span(text, member.key).start].trim_ascii_end());
+        let rest = text[span(text, member.text).end..].trim_ascii_start();
+        let is_first = kept.pop_if(|last| *last == b',').is_none();
+        copied = text.len() - rest.len() + usize::from(is_first && rest.starts_with(b","));
+    }
+    kept.extend_from_slice(&text[copied..]);
+    kept
+}
+
+impl Addition<'_> {
+    pub fn is_default(&self) -> bool {
+        self.field.is_some_and(|field| field.is_default(self.text))
+    }
+}
+
+/// One level of a JSON value. A tree of all levels would take far more memory than a large state does.
+struct Node<'a> {
+    text: &'a [u8],
+    children: Vec<Child<'a>>,
+}
+
+struct Child<'a> {
+    /// It is empty for an element of an array.
+    key: &'a [u8],
+    name: Cow<'a, str>,
+    text: &'a [u8],
+}
+
 impl<'a> Node<'a> {
-    /// Parts below `depth` stay whole.
-    pub fn parse(key: &'a [u8], text: &'a [u8], depth: usize) -> Node<'a> {
-        let children = match text.first().filter(|_| depth > 0) {
-            Some(b'{') => Reader::new(text).members(),
-            Some(b'[') => {
-                Reader::new(text).elements().map(|all| all.into_iter().map(|one| (&key[..0], one)).collect())
-            }
-            _ => Ok(Vec::new()),
+    fn parse(text: &'a [u8]) -> Node<'a> {
+        let member = |(key, text)| Child { key, name: json::name(key), text };
+        let element = |text| Child { key: &[], name: "".into(), text };
+        let children = match text.first() {
+            Some(b'{') => Reader::new(text).members().into_iter().flatten().map(member).collect(),
+            Some(b'[') => Reader::new(text).elements().into_iter().flatten().map(element).collect(),
+            _ => Vec::new(),
         };
-        let children = children.into_iter().flatten().map(|(key, text)| Node::parse(key, text, depth - 1));
-        let name = if key.is_empty() { "".into() } else { json::name(key) };
-        Node { key, name, text, children: children.collect() }
+        Node { text, children }
     }
 
-    pub fn without(&self, members: &[Addition<'_>]) -> Vec<u8> {
-        self.write(&addresses(members))
-    }
-
-    fn write(&self, omitted: &BTreeSet<*const u8>) -> Vec<u8> {
-        if omitted.range(self.text.as_ptr_range()).next().is_none() {
-            return self.text.into();
-        }
-        let item = |child: &Node<'_>| match child.key {
-            [] => child.write(omitted),
-            key => [key, b":", &child.write(omitted)].concat(),
-        };
-        let items = Vec::from_iter(
-            self.children.iter().filter(|child| !omitted.contains(&child.text.as_ptr())).map(item),
-        );
-        [&self.text[..1], &items.join(&b','), &self.text[self.text.len() - 1..]].concat()
-    }
-
-    fn member(&self, name: &str) -> Option<&Node<'a>> {
+    fn member(&self, name: &str) -> Option<&Child<'a>> {
         self.children.iter().find(|child| child.name == name)
     }
 }
 
-struct Finder<'a, 's> {
+struct Finder<'s> {
     outlines: [&'s Schema; 2],
-    found: Vec<Addition<'a>>,
+    found: Vec<Addition<'s>>,
+    depth: usize,
 }
 
-impl<'a, 's> Finder<'a, 's> {
-    fn compare(&mut self, node: &'a Node<'a>, types: [Vec<&'s Type>; 2]) {
+impl<'s> Finder<'s> {
+    fn compare(&mut self, node: &Node<'s>, types: [Vec<&'s Type>; 2]) {
         let all = [0, 1].map(|side| forms(self.outlines[side], &types[side]));
         let fits = [0, 1].map(|side| {
             let fit = |form: &&'s Type| Some((fit(self.outlines[side], form, node, LOOKAHEAD)?, *form));
@@ -125,15 +134,17 @@ impl<'a, 's> Finder<'a, 's> {
             return;
         }
         let is_undecodable = best[0] < best[1].min(Some(Fit::Names));
-        if !is_undecodable || before.len() == 1 {
+        if (!is_undecodable || before.len() == 1) && self.depth < DEPTH_MAX {
+            self.depth += 1;
             self.compare_children(node, &before, &now);
+            self.depth -= 1;
         }
         if is_undecodable {
-            self.found.push(Addition { node, kind: AdditionKind::Variant });
+            self.found.push(Addition { key: &[], text: node.text, kind: AdditionKind::Variant, field: None });
         }
     }
 
-    fn compare_children(&mut self, node: &'a Node<'a>, before: &[&'s Type], now: &[&'s Type]) {
+    fn compare_children(&mut self, node: &Node<'s>, before: &[&'s Type], now: &[&'s Type]) {
         let count_known =
             |form: &Type| node.children.iter().filter(|child| field(form, child).is_some()).count();
         let Some(own) = now.iter().min_by_key(|form| Reverse(count_known(form))) else { return };
@@ -157,16 +168,13 @@ impl<'a, 's> Finder<'a, 's> {
             if new.binary_search(&at).is_ok() {
                 let is_kept = takes(self.outlines[0], &contents(&takers), child, LOOKAHEAD);
                 let kind = if is_kept { AdditionKind::Entry } else { AdditionKind::Field };
-                self.found.push(Addition { node: child, kind });
+                let field = [own].into_iter().chain(now).find_map(|form| field(form, child));
+                self.found.push(Addition { key: child.key, text: child.text, kind, field });
             } else {
-                self.compare(child, [contents(&takers), contents(now)]);
+                self.compare(&Node::parse(child.text), [contents(&takers), contents(now)]);
             }
         }
     }
-}
-
-fn addresses(additions: &[Addition<'_>]) -> BTreeSet<*const u8> {
-    additions.iter().map(|addition| addition.node.text.as_ptr()).collect()
 }
 
 /// Lists each form of these types once.
@@ -182,7 +190,8 @@ fn forms<'s>(outline: &'s Schema, types: &[&'s Type]) -> Vec<&'s Type> {
     forms
 }
 
-fn takes(outline: &Schema, types: &[&Type], node: &Node<'_>, depth: usize) -> bool {
+fn takes(outline: &Schema, types: &[&Type], child: &Child<'_>, depth: usize) -> bool {
+    let node = &Node::parse(child.text);
     forms(outline, types).iter().any(|form| fit(outline, form, node, depth) == Some(Fit::Values))
 }
 
@@ -201,7 +210,7 @@ fn fit(outline: &Schema, form: &Type, node: &Node<'_>, depth: usize) -> Option<F
             for (name, tag) in
                 record.fields.iter().filter(|(_, field)| matches!(field.content, Type::Choice(_)))
             {
-                fit(outline, &tag.content, node.member(name)?, 0)?;
+                fit(outline, &tag.content, &Node::parse(node.member(name)?.text), 0)?;
             }
             if record.fields.iter().any(|(name, field)| !field.optional && node.member(name).is_none()) {
                 return Some(Fit::Tags);
@@ -217,18 +226,18 @@ fn fit(outline: &Schema, form: &Type, node: &Node<'_>, depth: usize) -> Option<F
     })
 }
 
-fn content<'s>(form: &'s Type, at: usize, child: &Node<'_>) -> Option<&'s Type> {
+fn content<'s>(form: &'s Type, at: usize, child: &Child<'_>) -> Option<&'s Type> {
     match form.fields() {
         Some(fields) => field(form, child).or(fields.get(STRANGER)).map(|field| &field.content),
         None => Some(form.element(at)),
     }
 }
 
-fn field<'s>(form: &'s Type, child: &Node<'_>) -> Option<&'s Field> {
+fn field<'s>(form: &'s Type, child: &Child<'_>) -> Option<&'s Field> {
     form.fields()?.get(&*child.name)
 }
 
-fn knows(forms: &[&Type], child: &Node<'_>) -> bool {
+fn knows(forms: &[&Type], child: &Child<'_>) -> bool {
     forms.iter().any(|form| field(form, child).is_some())
 }
 
