@@ -98,6 +98,17 @@ fn a_tagged_or_untagged_enum_asks_for_any_value_and_a_flattened_struct_for_ident
     assert_eq!((traced::<Untagged>().0, traced::<Flat>().1), (json!("any"), json!("any")));
 }
 
+/// `Tracer::trace_struct` tells such an enum from a struct by that name.
+#[test]
+fn an_enum_with_tag_and_content_reads_its_tag_with_a_visitor_of_a_fixed_name() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "op", content = "with")]
+    enum Adjacent {
+        Open(u8),
+    }
+    assert_eq!(traced::<Adjacent>().1["record"]["fields"]["with"]["optional"], true);
+}
+
 /// `Tracer::trace` calls a part checked if its visitor makes another type than the wanted one.
 #[test]
 fn a_conversion_shows_in_the_type_of_the_visitor_and_a_pointer_does_not() {

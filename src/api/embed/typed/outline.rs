@@ -120,7 +120,7 @@ impl Outliner {
         Type::Ref(index)
     }
 
-    fn forms(&mut self, sample: &Sample, identity: Option<&str>) -> Vec<Type> {
+    fn forms(&mut self, sample: &Sample, identity: Option<&'static str>) -> Vec<Type> {
         let (stranger, empty) = (self.search.offer(&sample.with(STRANGER.into())), sample.with(json!({})));
         let mut forms = self.sorts(sample, guesses(&stranger));
         let mut variants = stranger.variants();
@@ -143,7 +143,7 @@ impl Outliner {
 
         let variants: Fields = variants.into_iter().filter_map(|name| self.variant(&empty, name)).collect();
         forms.extend((!variants.is_empty()).then_some(Type::Choice(variants)));
-        forms.extend(arrays.complete.iter().map(|array| self.array(array)));
+        forms.extend(arrays.complete.iter().map(|array| self.array(array, identity)));
         forms.extend(objects.into_iter().map(|object| Type::Record(self.record(object))));
         if stranger.written.is_none()
             && forms.iter().all(|form| matches!(form, Type::Scalar(sort) if sort != "integer"))
@@ -185,8 +185,11 @@ impl Outliner {
         Some((name, Field::new(content)))
     }
 
-    fn array(&mut self, array: &Sample) -> Type {
-        let mut element = |at: usize| self.outline(&array.child(&at.to_string()), None);
+    fn array(&mut self, array: &Sample, identity: Option<&'static str>) -> Type {
+        // Without this name, only a search for a whole element would show that the type is recursive.
+        let type_name =
+            identity.filter(|name| name.starts_with("alloc::")).and_then(|name| unwrap(name, "Vec"));
+        let mut element = |at: usize| self.outline(&array.child(&at.to_string()), type_name);
         match array.part().as_array().map_or(0, Vec::len) {
             0 => Type::List(element(0).into()),
             length => Type::Tuple((0..length).map(element).collect()),

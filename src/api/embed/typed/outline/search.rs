@@ -143,9 +143,11 @@ impl Trial {
 
     fn outcome(&self) -> Vec<Option<String>> {
         let demand = |complaint: &String| {
-            let is_about_tuple = complaint.contains("tuple") || complaint.contains("an array of length");
-            let length = complaint.strip_prefix("invalid length ").filter(|_| is_about_tuple);
-            quoted_names(complaint, "missing field").pop().or_else(|| Some(length?.split_once(',')?.0.into()))
+            if let Some(rest) = complaint.strip_prefix("missing field `") {
+                return Some(rest.split_once('`')?.0.into());
+            }
+            let (length, expected) = complaint.strip_prefix("invalid length ")?.split_once(',')?;
+            (expected.contains("tuple") || expected.contains("an array of length")).then(|| length.into())
         };
         self.complaints.iter().map(demand).collect()
     }

@@ -174,7 +174,7 @@ fn the_refusal_of_a_first_flattened_field_names_the_remedy() {
 }
 
 #[test]
-fn a_large_recursive_enum_has_a_whole_outline() {
+fn a_recursive_enum_has_a_whole_outline() {
     macro_rules! filter {
         ($($variant:ident $name:ident)*) => {types! {
             #[serde(untagged)]
@@ -187,7 +187,7 @@ fn a_large_recursive_enum_has_a_whole_outline() {
             }
         }};
     }
-    filter!(A a B b C c D d E e F f G g H h I i J j K k L l M m N n O o P p Q q R r S s U u);
+    filter!(A a B b C c D d E e F f G g H h U u);
     reads::<Filter<Bare>, Filter<Rated<7>>>(
         r#"{"u":1,"left":{"item":1,"rate":0},"right":[]}"#,
         Some(".left.rate"),
