@@ -199,7 +199,7 @@ def test_an_initial_value_may_differ_between_runs_unless_the_log_is_replayed(nod
     with pytest.raises(paxos.Error, match="`Note.at`"):
         run("diary_3", source.replace("at: float", "at: int"))
     shutil.rmtree("node/replica")
-    with pytest.raises(paxos.Error, match="initial value of `state.imported`"):
+    with pytest.raises(paxos.Error, match=r"initial value of `state.imported` from \S*\d\S* to \S*\d"):
         run("diary_4", source)
 
 

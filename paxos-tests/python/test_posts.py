@@ -10,6 +10,7 @@ from decimal import Decimal
 from random import Random
 from typing import Annotated, Literal, Optional, Union
 
+import paxos
 import pydantic
 import pytest
 from ordinary import (
@@ -128,6 +129,13 @@ def test_a_declaration_means_what_it_means_to_pydantic(hint, post, is_valid):
 def test_a_post_that_would_lose_data_is_refused_although_pydantic_takes_it(hint, post):
     holder = holder_of(hint)
     assert run_call(Call(hint, post, True), holder, Fixture(holder)) == REFUSED
+
+
+def test_a_call_names_the_version_of_pydantic_that_aliases_need(monkeypatch):
+    kind = model(int, Field(alias="Value"))
+    monkeypatch.setattr(pydantic.version, "VERSION", "2.10.6")
+    with pytest.raises(paxos.Malformed, match="need Pydantic 2.11 or later, and not 2.10.6"):
+        Fixture(holder_of(kind)).service.put(kind(Value=1))
 
 
 LEAVES = [

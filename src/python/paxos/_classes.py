@@ -122,6 +122,11 @@ def fields_of(kind: Any) -> Makers:
     return {name: declared.get(name, make) for name, make in plain_fields_of(kind).items()}
 
 
+@functools.cache
+def field_names(kind: type) -> tuple[str, ...]:
+    return tuple(fields_of(kind)) if is_record(kind) else ()
+
+
 def plain_fields_of(kind: Any) -> Makers:
     """The same, but in a dataclass `Field()` is a default like any other, as it was to release 0.5."""
     if is_model(kind):

@@ -11,7 +11,7 @@ import io
 from typing import Any, TypedDict
 
 from . import _state
-from ._classes import Classes, fields_of
+from ._classes import Classes, field_names
 from ._kinds import Body
 from ._messages import Unwritten
 
@@ -33,7 +33,7 @@ def write(arguments: dict[str, Any], classes: Classes) -> Stored:
     """Raises TypeError for a value that no snapshot with these classes can hold."""
     forms = _state.Forms(_state.Schema(classes))
     text = b"".join(iter(_state.capture(arguments, forms).pieces([]).read, b""))
-    fields = [f"{kind.__name__}.{name}" for kind in forms.records for name in fields_of(kind)]
+    fields = [f"{kind.__name__}.{name}" for kind in forms.records for name in field_names(kind)]
     tuples = [kind.__name__ for kind in forms.records if issubclass(kind, tuple)]
     return Stored(arguments=text.decode(), fields=sorted(fields), tuples=sorted(tuples))
 
@@ -41,7 +41,9 @@ def write(arguments: dict[str, Any], classes: Classes) -> Stored:
 def read(stored: Stored, classes: Classes, names: dict[str, Any]) -> dict[str, Any]:
     """Returns the stored arguments among `names`. A deploy may have dropped one that has its default."""
     paths = (path.partition(".") for path in stored["fields"])
-    dropped = {f"{kind}.{name}" for kind, _, name in paths if name not in _fields(classes.get(kind))}
+    dropped = {
+        f"{kind}.{name}" for kind, _, name in paths if name not in field_names(classes.get(kind, object))
+    }
     schema = _state.Schema(classes, _state.ALL_FIELDS, dropped)
     builders = _Builders(schema, stored["tuples"])
     found = builders.read(io.BytesIO(stored["arguments"].encode()).read)
@@ -65,10 +67,6 @@ def outline(plain: Any) -> Any:
     if isinstance(plain, (list, tuple)):
         return [outline(one) for one in plain]
     return KEY if isinstance(plain, Unwritten) else plain
-
-
-def _fields(kind: type | None) -> dict[str, Any]:
-    return fields_of(kind) if kind else {}
 
 
 class _Builders(_state.Builders):

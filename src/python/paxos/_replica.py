@@ -78,7 +78,9 @@ class Replica(_lifetime.Handle, Generic[M]):
         whether it is safe to retry. With a request id, every try gets the first reply."""
         deadline = deadline_after(timeout)
         self._refuse_reentry(Outcome.NOT_SUBMITTED)
-        pending = self._inner.call(to_bytes(command), _checked_id(request_id), False)
+        if request_id is not None:
+            _check_id(request_id)
+        pending = self._inner.call(to_bytes(command), request_id, False)
         try:
             wait(pending, deadline)
         except BaseException:
@@ -93,7 +95,9 @@ class Replica(_lifetime.Handle, Generic[M]):
         applied regardless."""
         deadline = deadline_after(timeout)
         self._refuse_reentry(Outcome.NOT_SUBMITTED)
-        pending = self._inner.call(to_bytes(command), _checked_id(request_id), False)
+        if request_id is not None:
+            _check_id(request_id)
+        pending = self._inner.call(to_bytes(command), request_id, False)
         try:
             await wait_async(pending, deadline)
         except BaseException:
@@ -127,10 +131,12 @@ class Replica(_lifetime.Handle, Generic[M]):
     def start_call(self, command: Buffer, *, request_id: RequestId | None = None) -> Call:
         """Queues a command and returns at once. Commands keep their order. The call goes on even if nobody
         keeps it, so this also works within apply()."""
+        if request_id is not None:
+            _check_id(request_id)
         # Two more Python frames would add a third to the cost of this.
         call = object.__new__(Call)
         data = command if type(command) is bytes else to_bytes(command)
-        call._replica, call._pending = self, self._inner.call(data, _checked_id(request_id), True)
+        call._replica, call._pending = self, self._inner.call(data, request_id, True)
         return call
 
     def read(self, look: Callable[[M], T], timeout: float | None = None) -> T:
@@ -495,7 +501,6 @@ class _Look(Generic[T]):
         self._adapter.looks.pop(self.token, None)
 
 
-def _checked_id(request_id: RequestId | None) -> RequestId | None:
-    if request_id is None or isinstance(request_id, tuple):
-        return request_id
-    raise TypeError(f"request_id must be a RequestId; pass paxos.RequestId.from_key({request_id!r})")
+def _check_id(request_id: object) -> None:
+    if not isinstance(request_id, tuple):
+        raise TypeError(f"request_id must be a RequestId; pass paxos.RequestId.from_key({request_id!r})")

@@ -25,7 +25,7 @@ from collections.abc import Callable, Collection, Container, Iterable
 from typing import Any, NamedTuple
 
 from . import _models, _native
-from ._classes import Classes, Makers, fields_of, fixed_defaults, is_enum, is_record
+from ._classes import Classes, Makers, field_names, fields_of, fixed_defaults, is_enum, is_record
 from ._code import FACTORIES, is_constant
 from ._kinds import VALUES, ZONED, Body, Codec
 from ._messages import to_text
@@ -116,6 +116,7 @@ class _Form(NamedTuple):
     names: tuple[str, ...] = ()
 
 
+@functools.lru_cache(maxsize=1024)
 def _tagged(tag: str, body: Body, is_mutable: bool, *argument: object) -> _Form:
     opening, closing = {Body.SINGLE: ("", ""), Body.FIELDS: ("{", "}")}.get(body, ("[", "]"))
     if argument:
@@ -188,12 +189,13 @@ class Forms:
     def layout(self, record: object, keys: list[str]) -> tuple[int, list[tuple[str, list[Any]]]]:
         """Returns the form of records whose __dict__ has these keys, and the attributes to write. Each comes
         with the values at which it is left out."""
-        kind, is_tuple = type(record), isinstance(record, tuple)
+        kind: type = type(record)
+        is_tuple = isinstance(record, tuple)
         if (key := (kind, *keys)) not in self._layouts:
             name, schema = self._name(kind), self._schema
             fields = (
                 one
-                for one in fields_of(kind)
+                for one in field_names(kind)
                 if f"{name}.{one}" not in schema.retired or hasattr(record, one)
             )
             present = dict.fromkeys([*fields, *([] if is_tuple else keys)])
@@ -291,6 +293,11 @@ _BUILDERS = {
 }
 
 
+@functools.lru_cache(maxsize=1024)  # Each command in an exact form repeats the same few tags.
+def _parse_tag(text: bytes) -> Any:
+    return json.loads(b"[%s]" % text)
+
+
 class Builders:
     """Tells one reading what to make of each tag."""
 
@@ -312,7 +319,7 @@ class Builders:
 
     def find(self, text: bytes) -> Builder | None:
         """Gets a tag, perhaps with its argument. Returns None if it needs the argument."""
-        marked, *argument = json.loads(b"[%s]" % text)
+        marked, *argument = _parse_tag(text)
         tag = marked[1:]
         if tag in ("deque", "defaultdict", "enum", "record"):
             return self._find_with(tag, *argument) if argument else None
