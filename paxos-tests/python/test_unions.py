@@ -14,6 +14,7 @@ import paxos
 import pytest
 from machines import LONG
 from ordinary import Card, Cash, Lane, Line, Point
+from paxos import _release
 from test_door import keeper_of
 from test_services import prepared
 
@@ -54,3 +55,22 @@ def test_a_replica_starts_with_another_order_but_not_with_other_members(config):
     assert run("bca", 1) == 3
     with pytest.raises(paxos.Error, match="does not fit"):
         run("abcd", 1)
+
+
+def test_literals_in_another_order_fit_a_record_of_release_0_6(config, monkeypatch):
+    def run(letters):
+        tagged = make_dataclass("Tagged", [("kind", Literal[tuple(letters)])])
+        with paxos.Replica(config, 2, "replica", keeper := keeper_of(Union[int, tagged])):
+            return keeper.add.using(timeout=LONG)(tagged("a"))
+
+    def without_notes(*arguments, describe=_release.describe_commands):
+        return {key: describe(*arguments)[key] for key in ("commands", "types")}
+
+    with monkeypatch.context() as patch:
+        patch.setattr(_release, "describe_commands", without_notes)
+        assert run("abc") == 1
+    with pytest.raises(paxos.Error, match="does not fit"):
+        run("abd")
+    assert run("cab") == 2
+    shutil.rmtree("replica")
+    assert run("bca") == 3

@@ -3,7 +3,7 @@
 use crate::embed::typed::difference::{self, Difference};
 use crate::embed::typed::schema::{RUST, Schema, Type};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ptr;
 
 /// Fails with the first harmful change, and a safe way to make it.
@@ -94,7 +94,8 @@ impl ChangeFinder<'_> {
                 Ok(())
             }
             (Type::Scalar(before), Type::Scalar(now))
-                if before == now || self.recorded.scalar_type(before) == self.own.scalar_type(now) =>
+                if sort_choices(before) == sort_choices(now)
+                    || self.recorded.scalar_type(before) == self.own.scalar_type(now) =>
             {
                 Ok(())
             }
@@ -174,6 +175,15 @@ impl ChangeFinder<'_> {
     fn in_language<'a>(&self, rust: &'a str, other: &'a str) -> &'a str {
         if self.own.language == RUST { rust } else { other }
     }
+}
+
+/// Splits a scalar's name into the sorted values of each choice in it, and the text after that choice. Python
+/// lists them in the name of a union, perhaps in the order of a set. Records before 0.7 have only that name.
+fn sort_choices(name: &str) -> Vec<(BTreeSet<&str>, &str)> {
+    name.split("{choice:{")
+        .map(|part| part.split_once(":{type:{scalar:unit}}}").unwrap_or(("", part)))
+        .map(|(values, rest)| (values.split(":{type:{scalar:unit}},").collect(), rest))
+        .collect()
 }
 
 fn describe(part: &Type) -> String {
