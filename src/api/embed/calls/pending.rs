@@ -42,6 +42,12 @@ impl<M> PendingCall<M, Vec<u8>> {
         PendingCall { claim, convert: <[u8]>::to_vec, machine: PhantomData }
     }
 
+    /// `convert` runs under the lock of the call's group.
+    #[inline]
+    pub(crate) fn converted<T>(self, convert: fn(&[u8]) -> T) -> PendingCall<M, T> {
+        PendingCall { claim: self.claim, convert, machine: PhantomData }
+    }
+
     /// A call that has failed before it was queued.
     #[cold]
     pub(crate) fn refused(error: Error) -> PendingCall<M, Vec<u8>> {

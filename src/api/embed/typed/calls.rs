@@ -4,17 +4,25 @@ use super::json;
 use super::machine::Typed;
 use super::rejection::Rejection;
 use super::reply::{MALFORMED, OK, UNENCODABLE};
-use super::service::{Service, encode_with};
+use super::service::{Service, write_command};
 use crate::embed::{CallError, Error, Node, PendingCall, Replica, RequestId};
 use serde::de::DeserializeOwned;
+use smallvec::SmallVec;
+use std::cell::Cell;
 use std::fmt;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+/// A thread keeps a buffer of at most this many bytes for its next command.
+const KEPT_BYTES: usize = 16 << 10;
+
+/// A reply is copied before it is decoded, because the program's code must not run under the lock of its group.
+type ReplyBytes = SmallVec<[u8; 64]>;
+
 /// A typed command in flight, and a future for its reply. Dropping it withdraws the caller.
 #[must_use = "dropping it withdraws the command if that is still queued"]
-pub struct PendingReply<S>(Result<PendingCall<Typed<S>, Vec<u8>>, CallError>);
+pub struct PendingReply<S>(Result<PendingCall<Typed<S>, ReplyBytes>, CallError>);
 
 /// Like [`PendingReply`], but it yields a whole [`Rejection`] as [`Replica::try_execute`] does.
 #[must_use = "dropping it withdraws the command if that is still queued"]
@@ -38,7 +46,7 @@ impl<S: Service> Replica<Typed<S>> {
     /// [`Error::Malformed`] when JSON cannot hold the command or its reply, or the command uses something
     /// that the active version lacks. Otherwise as [`Replica::try_call`].
     pub fn execute(&self, command: &S::Command, timeout: Duration) -> Result<S::Reply, CallError> {
-        decode(&self.try_call(&encode::<S>(command)?, timeout)?)
+        decode(&with_encoded::<S, _>(command, |bytes| self.try_call(bytes, timeout))??)
     }
 
     /// Like [`Replica::execute`], but returns what [`Service::apply`] has returned. So a rejection keeps its
@@ -51,12 +59,12 @@ impl<S: Service> Replica<Typed<S>> {
         command: &S::Command,
         timeout: Duration,
     ) -> Result<Result<S::Reply, Rejection>, CallError> {
-        decode_outcome(&self.try_call(&encode::<S>(command)?, timeout)?)
+        decode_outcome(&with_encoded::<S, _>(command, |bytes| self.try_call(bytes, timeout))??)
     }
 
     /// Like [`Replica::execute`], for any async runtime, or to keep many commands in flight.
     pub fn execute_async(&self, command: &S::Command) -> PendingReply<S> {
-        PendingReply(encode::<S>(command).map(|bytes| self.call_async(&bytes)))
+        PendingReply::start(command, |bytes| self.call_async(bytes))
     }
 
     /// Like [`Replica::execute`], but the command takes effect once, however often it is submitted with
@@ -70,16 +78,24 @@ impl<S: Service> Replica<Typed<S>> {
         command: &S::Command,
         timeout: Duration,
     ) -> Result<S::Reply, CallError> {
-        decode(&self.call_once(id, &encode::<S>(command)?, timeout)?)
+        decode(&with_encoded::<S, _>(command, |bytes| self.call_once(id, bytes, timeout))??)
     }
 
     /// Like [`Replica::execute_once`], as a future like that of [`Replica::execute_async`].
     pub fn execute_once_async(&self, id: RequestId, command: &S::Command) -> PendingReply<S> {
-        PendingReply(encode::<S>(command).map(|bytes| self.call_once_async(id, &bytes)))
+        PendingReply::start(command, |bytes| self.call_once_async(id, bytes))
     }
 }
 
 impl<S: Service> PendingReply<S> {
+    #[inline]
+    fn start(
+        command: &S::Command,
+        call: impl FnOnce(&[u8]) -> PendingCall<Typed<S>, Vec<u8>>,
+    ) -> PendingReply<S> {
+        PendingReply(with_encoded::<S, _>(command, |bytes| call(bytes).converted(ReplyBytes::from_slice)))
+    }
+
     /// Blocks until the reply comes, or withdraws the caller after `timeout`.
     ///
     /// # Errors
@@ -143,9 +159,22 @@ impl<S> fmt::Debug for PendingReply<S> {
     }
 }
 
-#[inline]
+#[cfg(feature = "testing")]
 pub fn encode<S: Service>(command: &S::Command) -> Result<Vec<u8>, CallError> {
-    encode_with::<S>(S::CODEC, command).map_err(|error| {
+    with_encoded::<S, _>(command, <[u8]>::to_vec)
+}
+
+/// Passes the bytes of a command to `call`, in a buffer that this thread reuses.
+#[inline]
+fn with_encoded<S: Service, T>(command: &S::Command, call: impl FnOnce(&[u8]) -> T) -> Result<T, CallError> {
+    thread_local!(static BUFFER: Cell<Vec<u8>> = const { Cell::new(Vec::new()) });
+    // A nested call finds no buffer, and neither does one from the destructor of another thread-local.
+    let mut bytes = BUFFER.try_with(Cell::take).unwrap_or_default();
+    let result = write_command::<S>(S::CODEC, &mut bytes, command).map(|()| call(&bytes));
+    if bytes.capacity() <= KEPT_BYTES {
+        let _ = BUFFER.try_with(|buffer| buffer.set(bytes));
+    }
+    result.map_err(|error| {
         CallError::NotSubmitted(Error::Malformed(format!("the command cannot be encoded: {error}")))
     })
 }

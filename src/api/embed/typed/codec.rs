@@ -29,12 +29,21 @@ impl Codec {
         command.strip_prefix(binary::PREFIX).and_then(binary::to_json).map_or(command.into(), Cow::Owned)
     }
 
+    /// Replaces the contents of `out` with the command.
     #[inline]
-    pub(super) fn encode(self, command: &impl Serialize) -> serde_json::Result<Vec<u8>> {
-        match self {
-            Codec::Json => json::encode(command, Form::Exact),
-            Codec::MessagePack => binary::encode(command).or_else(|_| json::encode(command, Form::Exact)),
+    pub(super) fn write(self, out: &mut Vec<u8>, command: &impl Serialize) -> serde_json::Result<()> {
+        out.clear();
+        if self == Codec::MessagePack && binary::encode(out, command).is_ok() {
+            return Ok(());
         }
+        out.clear();
+        json::write(out, command, Form::Exact)
+    }
+
+    #[cfg(test)]
+    pub(super) fn encode(self, command: &impl Serialize) -> serde_json::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.write(&mut bytes, command).map(|()| bytes)
     }
 }
 

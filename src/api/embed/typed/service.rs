@@ -173,9 +173,20 @@ const fn require_timers<S: Service>() {
 
 #[inline]
 pub fn encode_with<S: Service>(codec: Codec, command: &S::Command) -> serde_json::Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(128);
+    write_command::<S>(codec, &mut bytes, command).map(|()| bytes)
+}
+
+/// Replaces the contents of `out` with the command.
+#[inline]
+pub fn write_command<S: Service>(
+    codec: Codec,
+    out: &mut Vec<u8>,
+    command: &S::Command,
+) -> serde_json::Result<()> {
     match S::NAME {
-        Some(name) => codec.encode(&(name, command)),
-        None => codec.encode(command),
+        Some(name) => codec.write(out, &(name, command)),
+        None => codec.write(out, command),
     }
 }
 

@@ -6,10 +6,9 @@ use serde::ser::{self, Serialize, SerializeMap, Serializer};
 use std::any::type_name;
 
 #[inline]
-pub fn encode<T: Serialize>(command: &T) -> Result<Vec<u8>> {
-    let mut bytes = Vec::with_capacity(128);
-    bytes.extend_from_slice(PREFIX);
-    command.serialize(Encoder { out: &mut bytes, depth: 0, is_hash_set: is_hash_set::<T> }).map(|()| bytes)
+pub fn encode<T: Serialize>(out: &mut Vec<u8>, command: &T) -> Result<()> {
+    out.extend_from_slice(PREFIX);
+    command.serialize(Encoder { out, depth: 0, is_hash_set: is_hash_set::<T> })
 }
 
 struct Encoder<'a> {
