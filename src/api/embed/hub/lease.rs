@@ -3,7 +3,8 @@
 //! That is the replica's thread, or a caller if the reactor applies the commands. Otherwise each
 //! decision wakes two threads: the hub's, and then that one. With a lease the hub's thread stands by.
 //! It takes over again when another thread waits, or when the holder has stayed away for [`STANDBY`].
-//! So a slow `apply` or the end of a loop of calls leaves packets unread for that long at most, once.
+//! So a slow `apply` or the end of a loop of calls leaves packets unread for that long at most. A holder
+//! that often stays away gets no lease.
 
 use super::Hub;
 use crate::embed::sync::thread::{self, ThreadId};
@@ -15,8 +16,12 @@ use std::task::{Poll, Wake, Waker};
 use std::time::Duration;
 
 const STANDBY: Duration = Duration::from_millis(1);
-/// A thread gets the lease after so many waits in a row, with no pause of [`STANDBY`] between them.
-const STREAK: u8 = 8;
+/// A thread earns one credit for each wait, and gets the lease while it has so many.
+const CREDIT_NEEDED: u8 = 8;
+const CREDIT_MAX: u8 = 16;
+/// What a pause of [`STANDBY`] between two waits costs. A busy host causes single ones, and without the lease
+/// each reply would wake its caller separately.
+const PAUSE_COST: u8 = 3;
 /// A thread that has waited this long gives the lease back, and sleeps.
 const WAIT_MAX: Duration = Duration::from_millis(20);
 
@@ -38,13 +43,15 @@ pub struct Lease {
     is_standing_by: AtomicBool,
     state: Mutex<LeaseState>,
     returned: Condvar,
+    /// The hub's thread has begun to stand by, or no longer needs to.
+    noticed: Condvar,
 }
 
 #[derive(Default)]
 struct LeaseState {
-    /// The thread that has waited last, and how often in a row.
+    /// The thread that has waited last.
     caller: Option<ThreadId>,
-    streak: u8,
+    credit: u8,
     waiter: Waiter,
     /// When that wait ended. `None`: it goes on.
     ended: Option<Instant>,
@@ -71,13 +78,14 @@ impl Lease {
         let _ = poller.notify(); // this thread may have taken a notification that the caller needs
         let mut state = lock(&self.state);
         self.is_standing_by.store(true, Relaxed);
+        self.noticed.notify_all();
         while self.is_granted.load(Relaxed) {
             let idle = state.ended.map_or(Duration::ZERO, |ended| ended.elapsed());
             match STANDBY.checked_sub(idle) {
                 Some(left) => {
                     state = self.returned.wait_timeout(state, left).unwrap_or_else(PoisonError::into_inner).0
                 }
-                None => self.revoke(&mut state),
+                None => self.is_granted.store(false, Relaxed), // The holder pays when it is back.
             }
             if state.ended.is_none() && state.deadline.is_some_and(|deadline| deadline <= Instant::now()) {
                 let _ = poller.notify(); // a timeout of its own would cost each of the caller's waits two system calls
@@ -108,9 +116,10 @@ impl Lease {
     }
 
     fn revoke(&self, state: &mut LeaseState) {
-        state.streak = 0;
+        state.credit = 0;
         if self.is_granted.swap(false, Relaxed) {
             self.returned.notify_one(); // the hub's thread begins with a turn
+            self.noticed.notify_all();
         }
     }
 }
@@ -169,23 +178,32 @@ impl Hub {
         if !is_same {
             state.tools = None;
         }
-        if state.ended.take().is_none_or(|ended| !is_same || now > ended + STANDBY) {
-            if lease.is_granted.load(Relaxed) {
-                let _ = self.poller.notify(); // the former caller may be polling
-            }
+        let credit = match state.ended.take().filter(|ended| is_same && now <= *ended + WAIT_MAX) {
+            Some(ended) if now <= ended + STANDBY => state.credit,
+            Some(_) => state.credit.saturating_sub(PAUSE_COST),
+            None => 0,
+        };
+        let credit = CREDIT_MAX.min(credit + 1);
+        if credit < CREDIT_NEEDED && lease.is_granted.load(Relaxed) {
+            let _ = self.poller.notify(); // the former caller may be polling
             lease.revoke(&mut state);
         }
-        (state.streak, state.waiter) = (state.streak.saturating_add(1), waiter);
-        if state.streak < STREAK {
+        (state.credit, state.waiter) = (credit, waiter);
+        if credit < CREDIT_NEEDED {
             return None;
-        }
-        if !lease.is_granted.swap(true, Relaxed) {
-            let _ = self.poller.notify(); // the hub's thread must leave the poller
         }
         state.deadline = Some(deadline);
         let waker = || Waker::from(Arc::new(Interrupt(Arc::clone(&self.poller), me)));
         let new = || Box::new(Tools { events: Events::new(), waker: waker() });
-        Some((state.tools.take().unwrap_or_else(new), std::mem::take(&mut state.owes_turn)))
+        let granted = (state.tools.take().unwrap_or_else(new), std::mem::take(&mut state.owes_turn));
+        if !lease.is_granted.swap(true, Relaxed) {
+            // The hub's thread must leave the poller. Until then this one would spin, perhaps on its processor.
+            let _ = self.poller.notify();
+            if !self.is_standing_by() {
+                drop(lease.noticed.wait_timeout(state, STANDBY));
+            }
+        }
+        Some(granted)
     }
 
     fn run_until<T>(
