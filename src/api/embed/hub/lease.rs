@@ -178,12 +178,7 @@ impl Hub {
         if !is_same {
             state.tools = None;
         }
-        let credit = match state.ended.take().filter(|ended| is_same && now <= *ended + WAIT_MAX) {
-            Some(ended) if now <= ended + STANDBY => state.credit,
-            Some(_) => state.credit.saturating_sub(PAUSE_COST),
-            None => 0,
-        };
-        let credit = CREDIT_MAX.min(credit + 1);
+        let credit = next_credit(state.credit, state.ended.take().filter(|_| is_same), now);
         if credit < CREDIT_NEEDED && lease.is_granted.load(Relaxed) {
             let _ = self.poller.notify(); // the former caller may be polling
             lease.revoke(&mut state);
@@ -235,6 +230,16 @@ impl Hub {
     }
 }
 
+/// The credit of a thread that begins to wait. `ended` tells when its own last wait ended.
+fn next_credit(credit: u8, ended: Option<Instant>, now: Instant) -> u8 {
+    let kept = match ended {
+        Some(ended) if now <= ended + STANDBY => credit,
+        Some(ended) if now <= ended + WAIT_MAX => credit.saturating_sub(PAUSE_COST),
+        _ => 0,
+    };
+    CREDIT_MAX.min(kept + 1)
+}
+
 /// Ends the caller's wait in the poller, unless it wakes itself.
 struct Interrupt(Arc<Poller>, ThreadId);
 
@@ -243,5 +248,27 @@ impl Wake for Interrupt {
         if thread::current().id() != self.1 {
             let _ = self.0.notify(); // otherwise the alarm ends the wait
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// In how many of 100 waits a holder has the lease, if every nth one follows this pause.
+    fn leased_waits(nth: u32, pause: Duration) -> usize {
+        let (ended, mut credit) = (Instant::now(), CREDIT_MAX);
+        let has_lease = |wait: &u32| {
+            credit = next_credit(credit, Some(ended), ended + pause * u32::from(wait.is_multiple_of(nth)));
+            credit >= CREDIT_NEEDED
+        };
+        (0..100).filter(has_lease).count()
+    }
+
+    #[test]
+    fn a_holder_loses_the_lease_only_by_frequent_or_long_pauses() {
+        assert_eq!(leased_waits(4, 2 * STANDBY), 100);
+        assert!(leased_waits(2, 2 * STANDBY) < 20);
+        assert_eq!(leased_waits(4, 2 * WAIT_MAX), 0);
     }
 }

@@ -214,3 +214,29 @@ fn content<'a>(reply: &'a [u8], kind: &[u8]) -> Option<&'a [u8]> {
 fn lost(sentence: String) -> CallError {
     CallError::AppliedWithoutReply(Error::Malformed(sentence))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::embed::Context;
+
+    #[derive(Clone, serde::Serialize, serde::Deserialize)]
+    struct Sink;
+
+    impl Service for Sink {
+        type Command = Vec<f64>;
+        type Reply = ();
+
+        fn apply(&mut self, _: Vec<f64>, _: &mut Context<Self>) -> Result<(), Rejection> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn neither_a_failed_nor_a_nested_command_leaks_into_another() {
+        let encode = |command| with_encoded::<Sink, _>(&command, <[u8]>::to_vec);
+        assert!(encode(vec![7.0, f64::NAN]).is_err());
+        let both = with_encoded::<Sink, _>(&vec![1.0], |outer| [encode(vec![2.0]).unwrap(), outer.into()]);
+        assert_eq!(both.unwrap(), [b"[2.0]", b"[1.0]"]);
+    }
+}
