@@ -195,6 +195,17 @@ impl LossFinder<'_> {
         Ok(Some(Loss { name, path, value, rest: None }))
     }
 
+    /// An entry whose struct still has the field drops nothing yet, so it cannot mean a hidden namesake.
+    fn may_drop(&self, owner: &str, name: &str) -> bool {
+        self.retired.iter().filter(|entry| is_retired(&[entry], owner, name)).any(|entry| {
+            let keeps_it = |part: &Type| {
+                let Type::Record(record) = part else { return false };
+                entry.split_once('.') == Some((record.name, name)) && record.fields.contains_key(name)
+            };
+            !owner.is_empty() || !self.schema.types.iter().any(keeps_it)
+        })
+    }
+
     /// Reads a value, and returns how many items of data it holds.
     fn count<'t>(&self, reader: &mut Reader<'t>, part: &Type, census: &mut Census<'t>) -> Result<usize> {
         let (part, mut items) = (self.schema.resolve(part), 0);
@@ -238,10 +249,7 @@ impl LossFinder<'_> {
         let name = json::name(key);
         if let Some(field) = parent.fields().and_then(|fields| fields.get(&*name)) {
             self.count(reader, &field.content, census)?;
-        } else if is_flagged(key)
-            || is_described && self.fits_recorded_shape
-            || is_retired(self.retired, owner, &name)
-        {
+        } else if is_flagged(key) || is_described && self.fits_recorded_shape || self.may_drop(owner, &name) {
             reader.skip()?;
         } else {
             // Where the struct is known, its field stands for all the names within.

@@ -89,6 +89,16 @@ fn a_zero_is_not_lost_if_the_release_reads_it_or_has_retired_it() {
 }
 
 #[test]
+fn retiring_a_field_does_not_drop_its_hidden_namesake() {
+    types! {
+        struct Plain { #[serde(default)] retired: u8 }
+    }
+    let both = state(r#"[{"retired":1},{"id":1,"item":1,"retired":5}]"#);
+    assert!(load::<(Plain, Flat<Bare>)>(&both).unwrap_err().contains("`state.value[1].retired` is 5"));
+    assert!(load::<(Plain, Flat<Plain>)>(&both.replace(r#""item":1,"#, "")).is_ok());
+}
+
+#[test]
 fn a_zero_is_no_data_under_a_record_of_release_0_6() {
     let (mut record, mut machine) = (record_of::<Untagged<Rated<7>>>(), holder::<Untagged<Bare>>(None));
     record["hidden"].take();
