@@ -247,15 +247,14 @@ impl Acceptor {
     /// What the other roles of its node can get from it at this address.
     #[inline]
     pub fn local_log(&self, address: SocketAddr) -> Option<LocalLog> {
-        (self.has_log() && self.matching.is_confirmed() && !self.is_full() && !self.disk.is_slow()).then(
-            || LocalLog {
-                address,
-                log_id: self.log_id(),
-                kept_from: self.store().kept_from(),
-                complete_until: self.complete_until(),
-                narrow_until: self.catch_up.narrow_until(),
-            },
-        )
+        (self.has_log() && !self.is_full() && !self.disk.is_slow()).then(|| LocalLog {
+            address,
+            log_id: self.log_id(),
+            kept_from: self.store().kept_from(),
+            complete_until: self.complete_until(),
+            narrow_until: self.catch_up.narrow_until(),
+            is_confirmed: self.matching.is_confirmed(),
+        })
     }
 
     /// See [`Store::share`].

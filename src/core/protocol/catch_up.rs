@@ -197,7 +197,7 @@ impl CatchUpTimer {
         out: &mut Outbox,
     ) -> Option<(u64, To)> {
         let local = self.source.choose(now, frontier, known, out);
-        let local_until = local.map(|local| local.complete_until);
+        let local_until = local.map(|local| if local.is_confirmed { local.complete_until } else { 0 });
         if core::mem::replace(&mut self.local_until, local_until).is_some() && local.is_none() {
             self.begin_anew();
             self.request_size.end();
@@ -298,6 +298,7 @@ impl CatchUpTimer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protocol::outbox::LocalLog;
     use wire::{Layout, ProcessId, Role};
 
     fn outbox() -> Outbox {
@@ -322,6 +323,28 @@ mod tests {
         assert!((500 * US..2 * MS).contains(&until));
         assert_eq!(catch_up.step(until - 1, 6, 6, &mut out), None);
         assert_eq!(catch_up.step(until + 1, 6, 6, &mut out), None);
+    }
+
+    #[test]
+    fn a_role_waits_for_a_while_until_the_log_of_its_acceptor_is_confirmed() {
+        let address = ([127, 0, 0, 1], 1).into();
+        let first_source = |confirmed_at: Nanos| {
+            let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+            (0..200).map(|turn| turn * MS).find_map(|now| {
+                let (log_id, is_confirmed) = (out.log_id(), now >= confirmed_at);
+                out.host_mut().local_log = Some(LocalLog {
+                    address,
+                    log_id,
+                    kept_from: 0,
+                    complete_until: 50,
+                    narrow_until: Nanos::MAX,
+                    is_confirmed,
+                });
+                Some(catch_up.turn_in_node(now, 0, 5, 1000, &mut out)?.1)
+            })
+        };
+        assert_eq!(first_source(50 * MS), Some(To::Peer(address)));
+        assert_eq!(first_source(Nanos::MAX), Some(To::Group(Role::Proposer)));
     }
 
     #[test]

@@ -40,7 +40,7 @@ impl SourceChoice {
         };
         self.frontier.take_if(|(before, _)| *before != frontier);
         self.least_lag.take_if(|(least, _)| lag < *least);
-        if now < local.narrow_until && !out.host().is_loopback {
+        if local.is_confirmed && now < local.narrow_until && !out.host().is_loopback {
             // A second copy would only take the link away from the first.
             (self.frontier, self.least_lag) = (None, None);
         } else if now >= self.least_lag.get_or_insert((lag, now)).1 + OUTRUN {

@@ -69,6 +69,8 @@ pub struct LocalLog {
     pub complete_until: u64,
     /// Until then the acceptor fetches as fast as the node's link allows.
     pub narrow_until: Nanos,
+    /// A majority holds the same log. Until then the other roles may wait for this log, but take nothing from it.
+    pub is_confirmed: bool,
 }
 
 impl HostFacts {
