@@ -295,6 +295,16 @@ fn a_release_retires_a_command_and_a_field_and_the_next_one_deletes_them() {
 }
 
 #[test]
+fn the_new_shape_is_active_when_the_upgrade_returns() {
+    release!(Second; const VERSIONS: Versions = 1..=2; const RETIRED: &[&str] = &["Command.Close", "Account.balance"];);
+    release!(Third, state Books<EmptyAccount>, command FewerCommands<Deposit>; const VERSIONS: Versions = 2..=2;);
+    let mut bank = Bank::new();
+    (0..3).for_each(|at| bank.deploy(at, start::<Second>));
+    bank.teller(0).switch();
+    bank.deploy(0, start::<Third>);
+}
+
+#[test]
 fn an_addition_without_a_version_takes_effect_once_all_replicas_have_it() {
     release!(Second, command MoreCommands<Deposit>);
     let (mut bank, bonus) = (Bank::new(), json!({"Bonus": 0}));

@@ -111,8 +111,14 @@ impl Replica {
     pub fn upgrade(&mut self, now: Nanos, version: u32) -> Result<bool, UpgradeRefusal> {
         self.rollout.request = None;
         let active = self.needs.version;
-        if version <= active {
-            return if version == active { Ok(true) } else { Err(UpgradeRefusal::Past { active }) };
+        if version < active {
+            return Err(UpgradeRefusal::Past { active });
+        }
+        if version == active {
+            // Only the new shape tells the next release what it may delete.
+            let recorded = self.needs.contract.as_ref().and_then(|contract| contract.active.as_ref());
+            let is_unknown = recorded.is_some_and(|recorded| recorded.shape.is_empty());
+            return Ok(!is_unknown || version != self.needs.identity.highest);
         }
         self.needs.identity.check_version(version).map_err(|_| UpgradeRefusal::Own)?;
         if self.level < level::MEMBERS {
