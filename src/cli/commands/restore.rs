@@ -53,7 +53,8 @@ pub struct RestoreArgs {
     data: Option<PathBuf>,
     /// Put the replica's state into this empty snapshot directory; may be repeated [default: DIR/replica]
     ///
-    /// If the backup has the states of several services, write NAME=DIR for each one that has a name.
+    /// The default applies to a backup with one state. If it has several, give each a directory, and write
+    /// NAME=DIR for each service that has a name.
     #[arg(long, value_name = "[NAME=]DIR")]
     state: Vec<PathBuf>,
     /// Leave out the states for which --state names no directory
