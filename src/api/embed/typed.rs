@@ -27,6 +27,7 @@ mod machine;
 mod outline;
 mod rejection;
 mod reply;
+mod retirement;
 mod rules;
 mod samples;
 mod schema;

@@ -10,7 +10,7 @@ use super::samples::STRANGER;
 use super::schema::{Field, Schema, Type};
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ptr;
 
 /// This many levels of a value choose among the forms. More could take exponential time in a recursive type.
@@ -60,6 +60,20 @@ pub fn find<'a>(text: &'a [u8], [base, wider]: [&'a Schema; 2]) -> Vec<Addition<
         found.retain(|addition| !unplaced.contains(&addition.text.as_ptr()));
     }
     found
+}
+
+/// The names that the wider outline gives to more optional fields than the base does.
+pub fn names(outlines: [&Schema; 2]) -> impl Iterator<Item = &str> {
+    let mut gains = BTreeMap::<&str, isize>::new();
+    for (outline, step) in outlines.into_iter().zip([-1, 1]) {
+        let all = forms(outline, &Vec::from_iter(&outline.types));
+        for (name, _) in
+            all.into_iter().filter_map(Type::fields).flatten().filter(|(_, field)| field.optional)
+        {
+            *gains.entry(name).or_default() += step;
+        }
+    }
+    gains.into_iter().filter(|(_, gain)| *gain > 0).map(|(name, _)| name)
 }
 
 /// Copies a text without these members, and without one comma for each.

@@ -6,6 +6,7 @@
 //! A digest errs on the side of equality (invariant 33). Serde presents a hash map that is stored as pairs
 //! as it does a vector, so order counts only in a sequence that is known to have one.
 
+use super::additions;
 use super::json::{self, DEPTH_MAX, Form, chain};
 use super::schema::{Field, Schema, Type, UnknownFields};
 use super::type_names::bare;
@@ -23,6 +24,14 @@ pub fn scheme(schema: &Schema) -> u64 {
 /// The digest that replicas compare. It leaves out the fields that the schema lacks or has retired.
 pub fn of_shape<S: Serialize>(state: &S, schema: &Schema) -> Result<u64> {
     StateHasher::new(schema, Purpose::Compare).hash(&schema.state, state)
+}
+
+/// Like [`of_shape`], for a release whose hidden fields may differ from the recorded ones. A new one may
+/// have another default on each host until `on_upgrade` sets it, so no hidden field of its name counts.
+pub fn of_recorded_shape<S: Serialize>(state: &S, recorded: &Schema, own: &Schema) -> Result<u64> {
+    let names = own.changed_outlines(Some(recorded)).into_iter().flat_map(additions::names);
+    let new_names = &Vec::from_iter(names.map(|name| of_bytes(name.as_bytes())));
+    StateHasher { new_names, ..StateHasher::new(recorded, Purpose::Compare) }.hash(&recorded.state, state)
 }
 
 /// A hash of all fields of any value. Only hashes from the same release can be compared.
@@ -51,6 +60,8 @@ enum Purpose {
 #[derive(Clone, Copy)]
 struct StateHasher<'a> {
     schema: &'a Schema,
+    /// The hashes of the names that do not count where the schema is opaque.
+    new_names: &'a [u64],
     purpose: Purpose,
     part: &'a Type,
     /// The name of the part's type in this release.
@@ -82,7 +93,16 @@ fn of_bytes(bytes: &[u8]) -> u64 {
 impl<'a> StateHasher<'a> {
     fn new(schema: &'a Schema, purpose: Purpose) -> StateHasher<'a> {
         let is_plain = schema.has_plain_state();
-        StateHasher { schema, purpose, part: &Type::Any, kind: "", is_plain, is_custom: false, depth: 0 }
+        StateHasher {
+            schema,
+            new_names: &[],
+            purpose,
+            part: &Type::Any,
+            kind: "",
+            is_plain,
+            is_custom: false,
+            depth: 0,
+        }
     }
 
     fn at(self, part: &'a Type) -> StateHasher<'a> {
@@ -155,7 +175,7 @@ impl<'a> ItemHasher<'a> {
         match self.parent.hash_part(field.map_or(&Type::Any, |field| &field.content), value)? {
             0 => {}
             hash if is_unknown => self.unknown_hash = chain(self.unknown_hash, hash),
-            hash => self.add(of_bytes(name.as_bytes()), hash),
+            hash => self.add_member(of_bytes(name.as_bytes()), hash),
         }
         Ok(())
     }
@@ -172,6 +192,12 @@ impl<'a> ItemHasher<'a> {
     fn entry<T: Serialize + ?Sized>(&self, side: usize, value: &T) -> Result<u64> {
         self.parent
             .hash_part(if let Type::Map(parts) = self.parent.part { &parts[side] } else { &Type::Any }, value)
+    }
+
+    fn add_member(&mut self, key: u64, value: u64) {
+        if !(self.parent.new_names.contains(&key) && self.parent.part.is_opaque()) {
+            self.add(key, value);
+        }
     }
 
     fn add(&mut self, key: u64, value: u64) {
@@ -329,7 +355,7 @@ impl ser::SerializeMap for ItemHasher<'_> {
     }
 
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<()> {
-        self.entry(1, value).map(|hash| self.add(self.key, hash))
+        self.entry(1, value).map(|hash| self.add_member(self.key, hash))
     }
 
     fn end(self) -> Result<u64> {

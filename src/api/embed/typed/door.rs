@@ -30,7 +30,6 @@ pub fn shape_with_start<S: Service>(state: &S) -> Arc<Shape> {
     let schema = Schema { initial, ..Schema::clone(&schema_of::<S>()) };
     let serde = SerdeCommands {
         validate: validate::<S>,
-        retired: S::RETIRED,
         interpret: interpret::<S>,
         flag_defaults: flag_defaults::<S>,
     };

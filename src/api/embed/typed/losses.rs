@@ -4,11 +4,11 @@
 //! That also sees into tagged enums and flattened structs, where `serde_ignored` is blind. A field that
 //! its writer has [flagged](super::defaults) holds no data.
 
-use super::additions;
 use super::defaults::{is_flagged, is_marked_as_data, span};
 use super::difference::quote;
 use super::json::{self, EMPTY, Reader, SOME};
-use super::schema::{Schema, Type, UnknownFields, is_retired};
+use super::schema::{Schema, Type, UnknownFields};
+use super::{additions, retirement};
 use serde_json::Result;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,15 +61,14 @@ impl Loss {
 pub fn find_empty(
     text: &[u8],
     [recorded, own]: [&Schema; 2],
-    retired: &[&str],
+    retired_names: &BTreeSet<&str>,
     digest: impl Fn(&[u8]) -> Option<u64> + RefUnwindSafe,
 ) -> Option<Loss> {
     let mut tried = BTreeSet::new();
     additions::find(text, [own, recorded]).into_iter().find_map(|removed| {
         let (field, name) = (removed.field?, json::name(removed.key));
         let is_data = EMPTY.contains(&removed.text) && !removed.is_default();
-        if !is_data || field.retired || is_retired(retired, "", &name) || !tried.insert(ptr::from_ref(field))
-        {
+        if !is_data || retired_names.contains(&*name) || !tried.insert(ptr::from_ref(field)) {
             return None;
         }
         // The own outline may have missed the field, so only a trial with another value proves the loss.
@@ -195,15 +194,11 @@ impl LossFinder<'_> {
         Ok(Some(Loss { name, path, value, rest: None }))
     }
 
-    /// An entry whose struct still has the field drops nothing yet, so it cannot mean a hidden namesake.
-    fn may_drop(&self, owner: &str, name: &str) -> bool {
-        self.retired.iter().filter(|entry| is_retired(&[entry], owner, name)).any(|entry| {
-            let keeps_it = |part: &Type| {
-                let Type::Record(record) = part else { return false };
-                entry.split_once('.') == Some((record.name, name)) && record.fields.contains_key(name)
-            };
-            !owner.is_empty() || !self.schema.types.iter().any(keeps_it)
-        })
+    fn is_retired(&self, owner: &str, name: &str) -> bool {
+        match owner {
+            "" => self.schema.retired_names.contains(name),
+            _ => retirement::is_listed(self.retired, owner, name),
+        }
     }
 
     /// Reads a value, and returns how many items of data it holds.
@@ -249,7 +244,8 @@ impl LossFinder<'_> {
         let name = json::name(key);
         if let Some(field) = parent.fields().and_then(|fields| fields.get(&*name)) {
             self.count(reader, &field.content, census)?;
-        } else if is_flagged(key) || is_described && self.fits_recorded_shape || self.may_drop(owner, &name) {
+        } else if is_flagged(key) || is_described && self.fits_recorded_shape || self.is_retired(owner, &name)
+        {
             reader.skip()?;
         } else {
             // Where the struct is known, its field stands for all the names within.

@@ -77,7 +77,7 @@ impl<S: Service> Typed<S> {
             Ok(match &active {
                 ActiveSchema::Nothing => digest::of_json(state)?,
                 ActiveSchema::Unknown => digest::of_shape(state, &shape.schema)?,
-                ActiveSchema::Known(schema, _) => digest::of_shape(state, schema)?,
+                ActiveSchema::Known(schema, _) => digest::of_recorded_shape(state, schema, &shape.schema)?,
             })
         }
     }

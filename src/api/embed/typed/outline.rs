@@ -10,7 +10,7 @@
 //! - An [opaque](Type::is_opaque) form stands for those that the search could not complete.
 //!
 //! An outline tells a writer which names are new, and a reader which defaults the active version has. It also
-//! tells releases apart. It never changes how a decided command is read.
+//! tells releases apart. It takes nothing from a decided command but [retired](super::retirement) fields.
 
 mod complaints;
 mod parts;
@@ -18,7 +18,7 @@ mod search;
 
 use super::json::{self, EMPTY, Reader};
 use super::samples::STRANGER;
-use super::schema::{Field, Fields, RUST, Record, Schema, Type, UnknownFields, is_retired};
+use super::schema::{Field, Fields, RUST, Record, Schema, Type, UnknownFields};
 use super::type_names::{bare, base_name, is_tag, unwrap};
 use parts::{FieldTypes, Part};
 use search::{Growth, Sample, Search, Trial, guesses, number_tuples};
@@ -34,12 +34,9 @@ const DEPTH_MAX: usize = 12;
 const DEFAULT_MAX: usize = 4 << 10;
 
 /// Also returns the path to each part that may have fields which the outline lacks.
-pub fn of<T: Serialize + DeserializeOwned>(
-    retired: &'static [&'static str],
-) -> (Schema, BTreeSet<Vec<String>>) {
+pub fn of<T: Serialize + DeserializeOwned>() -> (Schema, BTreeSet<Vec<String>>) {
     let mut outliner = Outliner {
         search: Search::of::<T>(),
-        retired,
         types: Vec::new(),
         ancestors: Vec::new(),
         context: Vec::new(),
@@ -65,7 +62,6 @@ pub fn sort_of(text: &[u8]) -> &'static str {
 
 struct Outliner {
     search: Search,
-    retired: &'static [&'static str],
     types: Vec<Type>,
     /// The types that enclose the part, with their places in `types`. Their names are never stored, because
     /// they depend on the compiler.
@@ -270,10 +266,11 @@ impl Outliner {
                 default: self.find_default(&sample, &name),
                 ..optional(Type::Any)
             });
-            (field.content, field.retired) = (content, is_retired(self.retired, "", &name));
+            field.content = content;
         }
         self.context.pop();
-        Record { fields, ..Record::default() }
+        let name = self.inspect(&sample, |part| part.struct_name).unwrap_or_default();
+        Record { fields, name, ..Record::default() }
     }
 
     /// The value that a field gets when the object omits it. A default that is drawn anew each time is none.

@@ -13,6 +13,7 @@ use super::difference::{self, Difference, quote};
 use super::json::{self, Reader};
 use super::losses::{self, Loss};
 use super::reply::{MALFORMED, REJECTED, refuse};
+use super::retirement;
 use super::schema::{Field, RUST, Schema, Type, UnknownFields, hash_types};
 use super::shape::{Meaning, Recorded, SerdeCommands, Shape};
 use crate::embed::{StateMachine, lock};
@@ -46,9 +47,7 @@ pub fn adopt(
         changes::check(schema, &own.schema)?;
     }
     machine.set_recorded_shape(if schema.is_some() { Recorded::Shape(&text) } else { Recorded::Unknown })?;
-    let lists_retired =
-        |part: &Type| part.fields().is_some_and(|fields| fields.values().any(|field| field.retired));
-    let has_retired = schema.as_ref().is_some_and(|schema| schema.contains(&schema.commands, lists_retired));
+    let has_retired = schema.as_ref().is_some_and(retirement::is_used_in);
     let is_opaque = own.schema.has_opaque_part(&own.schema.commands);
     let has_recorded_types = hash_types(&text) == own.types_hash();
     Ok(Some(Box::new(JsonRules {
@@ -122,7 +121,7 @@ impl CommandRules for JsonRules {
         self.may_ignore_data.then(|| self.own.validate(command))?.err().or_else(|| {
             let (serde, outlines, json) = (self.hidden?, self.outlines()?, Codec::json_of(command));
             let digest = |body: &[u8]| Some((serde.interpret)(body)?.digest);
-            losses::find_empty(self.body(&json)?, outlines, serde.retired, digest)
+            losses::find_empty(self.body(&json)?, outlines, &self.own.schema.retired_names, digest)
                 .map(Loss::describe_in_command)
         })
     }
@@ -198,7 +197,12 @@ impl JsonRules {
                 0,
             )
         })?;
-        let Some(serde) = self.hidden.filter(|_| direction == Direction::ToLog) else { return Ok(new) };
+        let Some(serde) = self.hidden else { return Ok(new) };
+        if direction == Direction::FromLog {
+            let body = new.as_deref().unwrap_or(body);
+            let rest = self.outlines().and_then(|outlines| retirement::without_deleted(body, outlines));
+            return Ok(rest.or(new));
+        }
         if let Some(outlines) = self.outlines() {
             new = omit_hidden_defaults(new.as_deref().unwrap_or(body), serde, outlines)?.or(new);
         }

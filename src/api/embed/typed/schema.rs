@@ -36,6 +36,9 @@ pub struct Schema {
     /// hash of the types alone.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unions: BTreeMap<String, String>,
+    /// The running release [retires](super::retirement) these fields in every hidden type.
+    #[serde(skip)]
+    pub retired_names: BTreeSet<&'static str>,
 }
 
 /// What tells releases apart whose types have opaque parts. Releases before 0.7 ignore it.
@@ -157,12 +160,6 @@ pub fn hash_types(text: &str) -> u64 {
     json::hash_unordered(shape.to_string().as_bytes())
 }
 
-/// Whether [`super::Service::RETIRED`] lists a member. An empty `owner` is unknown, and matches any.
-pub fn is_retired(retired: &[&str], owner: &str, name: &str) -> bool {
-    let mut listed = retired.iter().filter_map(|entry| entry.split_once('.'));
-    listed.any(|entry| entry.1 == name && (owner.is_empty() || entry.0 == owner))
-}
-
 impl Schema {
     pub fn parse(json: &str) -> Result<Schema, String> {
         serde_json::from_str(json).map_err(|error| format!("the shape of the service is unreadable: {error}"))
@@ -198,6 +195,12 @@ impl Schema {
             Type::Ref(index) => self.unordered.contains(index),
             _ => matches!(layer, Type::Checked(_)),
         })
+    }
+
+    /// The recorded outline of the state and this release's, if they differ.
+    pub fn changed_outlines<'a>(&'a self, recorded: Option<&'a Schema>) -> Option<[&'a Schema; 2]> {
+        let (before, now) = (recorded?.hidden.as_ref()?, self.hidden.as_ref()?);
+        (before.state != now.state).then_some([&before.state_outline, &now.state_outline])
     }
 
     /// Whether the state has neither opaque nor custom parts.

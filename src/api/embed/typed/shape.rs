@@ -37,8 +37,6 @@ pub enum Recorded<'a> {
 pub struct SerdeCommands {
     /// Fails unless this release decodes all the data of a command.
     pub validate: fn(&[u8]) -> Result<(), String>,
-    /// See [`super::Service::RETIRED`].
-    pub retired: &'static [&'static str],
     /// Decodes JSON without an address.
     pub interpret: fn(&[u8]) -> Option<Meaning>,
     /// [Flags](super::defaults) the hidden defaults in such JSON, if it has any.

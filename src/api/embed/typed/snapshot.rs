@@ -9,6 +9,7 @@ use super::difference::{self, Difference};
 use super::digest;
 use super::json::{self, Form, Reader};
 use super::losses::{Loss, LossFinder, find_empty, hidden_names};
+use super::retirement;
 use super::schema::{Schema, Type};
 use super::service::Service;
 use paxos_engine::heap;
@@ -51,7 +52,8 @@ pub fn encode<S: Service>(state: S, schema: &Schema) -> std::result::Result<Vec<
 
 /// Lets a rollback load the snapshot of a release whose types are not the recorded ones.
 pub fn for_other_releases<S: Service>(bytes: Vec<u8>, recorded: Option<&Schema>, own: &Schema) -> Vec<u8> {
-    let bytes = changed_outlines(recorded, own)
+    let bytes = own
+        .changed_outlines(recorded)
         .and_then(|outlines| omit_defaults::<S>(&bytes, outlines))
         .unwrap_or(bytes);
     flag_defaults::<S>(&bytes, own).unwrap_or(bytes)
@@ -96,14 +98,16 @@ pub fn decode<S: Service>(
             type_name::<S>()
         )
     };
-    let (state, root) = (read::<S>(bytes).map_err(unfit)?, &finder.schema.state);
+    let ((form, text), outlines) = (split(bytes), finder.schema.changed_outlines(recorded));
+    let rest = outlines.and_then(|outlines| retirement::without_deleted(text, outlines));
+    let text = rest.as_deref().unwrap_or(text);
+    let (state, root) = (read_text::<S>(form, text).map_err(unfit)?, &finder.schema.state);
     if finder.fits_recorded_shape && !finder.schema.has_opaque_part(root) {
         return Ok(state);
     }
-    let (form, text) = split(bytes);
     let loss = finder.find(root, text, || json::encode(&state, Form::Extended)).map_err(unfit)?;
-    let outlines = changed_outlines(recorded, finder.schema);
-    match loss.or_else(|| find_empty(text, outlines?, S::RETIRED, |text| interpret::<S>(form, text))) {
+    let retired_names = &finder.schema.retired_names;
+    match loss.or_else(|| find_empty(text, outlines?, retired_names, |text| interpret::<S>(form, text))) {
         None => Ok(state),
         Some(Loss { path, value, rest: Some(rest), .. }) => Err(format!(
             "`state{path}` is {value} in the snapshot, and this release would keep only {rest}. Keep the former \
@@ -112,7 +116,7 @@ pub fn decode<S: Service>(
         Some(Loss { name, path, value, .. }) => Err(format!(
             "`state{path}` is {value} in the snapshot, and this release would drop `{name}`. If the field is \
              renamed, keep its stored name with `#[serde(rename)]`. To drop the data, list the field in `RETIRED` \
-             as \"Type.field\""
+             as \"Type.field\". If a rollback must find the data, also keep the field until the upgrade"
         )),
     }
 }
@@ -125,12 +129,6 @@ pub fn find_drawn<S: Service>(state: &S, bytes: &[u8], schema: &Schema) -> Optio
     }
     let [first, second] = [state, &again].map(|state| json::encode(state, split(bytes).0).ok());
     difference::find(schema, &schema.state, [&first?, &second?])
-}
-
-/// The recorded outline of the state and the own one, if they differ.
-fn changed_outlines<'a>(recorded: Option<&'a Schema>, own: &'a Schema) -> Option<[&'a Schema; 2]> {
-    let (before, now) = (recorded?.hidden.as_ref()?, own.hidden.as_ref()?);
-    (before.state != now.state).then_some([&before.state_outline, &now.state_outline])
 }
 
 /// Hashes the state that a text restores.

@@ -10,13 +10,13 @@ mod probe;
 mod tagged;
 
 use super::json::{self, Form};
-use super::outline;
 use super::samples::{STRANGER, quoted_names, scalars};
 use super::schema::{
-    Field, Fields, HiddenParts, RUST, Record, Schema, TEXT_MAX, Type, UnknownFields, hash_types, is_retired,
+    Field, Fields, HiddenParts, RUST, Record, Schema, TEXT_MAX, Type, UnknownFields, hash_types,
 };
 use super::service::Service;
 use super::type_names::{bare, base_name, unwrap};
+use super::{outline, retirement};
 use crate::embed::lock;
 use probe::{Observation, PathStep, Request};
 use serde::Serialize;
@@ -49,13 +49,14 @@ pub fn schema_of<S: Service>() -> Arc<Schema> {
     if write(&schema).len() > TEXT_MAX {
         schema = Schema { commands: Type::Any, state: Type::Any, types: Vec::new(), ..schema };
     }
-    let schema = Arc::new(Schema { unordered, hidden: outline_hidden_parts::<S>(&schema), ..schema });
+    outline_hidden_parts::<S>(&mut schema);
+    let schema = Arc::new(Schema { unordered, ..schema });
     Arc::clone(lock(&SCHEMAS).entry(TypeId::of::<S>()).or_insert(schema))
 }
 
-fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
-    let (commands, gaps) =
-        schema.has_opaque_part(&schema.commands).then(|| outline::of::<S::Command>(S::RETIRED)).unzip();
+fn outline_hidden_parts<S: Service>(schema: &mut Schema) {
+    let (mut commands, gaps) =
+        schema.has_opaque_part(&schema.commands).then(outline::of::<S::Command>).unzip();
     if let Some(gaps) = gaps.filter(|gaps| !gaps.is_empty()) {
         let paths: Vec<_> = gaps
             .iter()
@@ -68,18 +69,20 @@ fn outline_hidden_parts<S: Service>(schema: &Schema) -> Option<HiddenParts> {
             paths.join(", ")
         );
     }
-    let state = schema.has_opaque_part(&schema.state).then(|| outline::of::<S>(S::RETIRED).0);
+    let mut state = schema.has_opaque_part(&schema.state).then(|| outline::of::<S>().0);
+    schema.retired_names =
+        retirement::mark(S::RETIRED, schema, commands.iter_mut().chain(&mut state).collect());
     let mut room = TEXT_MAX.saturating_sub(write(schema).len());
     let mut if_it_fits = |outline: Option<Schema>| {
         room = room.checked_sub(write(&outline).len())?;
         outline.map(Box::new)
     };
-    (commands.is_some() || state.is_some()).then(|| HiddenParts {
+    schema.hidden = (commands.is_some() || state.is_some()).then(|| HiddenParts {
         version: *S::VERSIONS.end(),
         commands: if_it_fits(commands).unwrap_or_default(),
         state: hash_types(&write(&state)),
         state_outline: if_it_fits(state).unwrap_or_default(),
-    })
+    });
 }
 
 pub fn write(schema: &impl Serialize) -> String {
@@ -279,7 +282,7 @@ impl<'a> Tracer<'a> {
     }
 
     fn field(&self, owner: &str, name: &str, content: Type) -> Field {
-        Field { retired: is_retired(self.retired, owner, name), ..Field::new(content) }
+        Field { retired: retirement::is_listed(self.retired, owner, name), ..Field::new(content) }
     }
 
     /// Offers a value. If serde's error begins with these words, this returns the names that it quotes.

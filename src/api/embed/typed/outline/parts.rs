@@ -11,6 +11,8 @@ use std::collections::BTreeMap;
 pub struct Part {
     /// Serde does not tell the type of a field that it skips.
     pub type_name: Option<&'static str>,
+    /// The name that serde gives to a struct or a variant. It is empty if the struct has a flattened field.
+    pub struct_name: &'static str,
     is_field: bool,
     /// An element has its index for a name.
     children: BTreeMap<String, Part>,
@@ -108,7 +110,12 @@ impl Serializer for Lister<'_> {
 
     collections! {
         serialize_seq(Option<usize>) serialize_tuple(usize) serialize_tuple_struct(&str, usize)
-        serialize_map(Option<usize>) serialize_struct(&str, usize)
+        serialize_map(Option<usize>)
+    }
+
+    fn serialize_struct(self, name: &'static str, _: usize) -> Result<Self> {
+        self.part.struct_name = name;
+        Ok(self)
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<()> {
@@ -133,8 +140,8 @@ impl Serializer for Lister<'_> {
         Ok(Lister { part: self.part.children.entry(variant.into()).or_default(), ..self })
     }
 
-    fn serialize_struct_variant(self, _: &str, _: u32, variant: &str, _: usize) -> Result<Self> {
-        Ok(Lister { part: self.part.children.entry(variant.into()).or_default(), ..self })
+    fn serialize_struct_variant(self, _: &str, _: u32, variant: &'static str, length: usize) -> Result<Self> {
+        self.serialize_tuple_variant("", 0, variant, length)?.serialize_struct(variant, length)
     }
 }
 

@@ -96,6 +96,83 @@ fn retiring_a_field_does_not_drop_its_hidden_namesake() {
     let both = state(r#"[{"retired":1},{"id":1,"item":1,"retired":5}]"#);
     assert!(load::<(Plain, Flat<Bare>)>(&both).unwrap_err().contains("`state.value[1].retired` is 5"));
     assert!(load::<(Plain, Flat<Plain>)>(&both.replace(r#""item":1,"#, "")).is_ok());
+    assert!(load::<(Untagged<Plain>, Flat<Bare>)>(&both).unwrap_err().contains("[1].retired` is 5"));
+}
+
+/// The release after a `Holder`. It lists nothing as retired.
+#[derive(Clone, Serialize, Deserialize)]
+struct Successor<T> {
+    value: Option<T>,
+}
+
+impl<T: Data> Service for Successor<T> {
+    type Command = T;
+    type Reply = ();
+
+    fn apply(&mut self, _: T, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
+        Ok(())
+    }
+}
+
+#[test]
+fn the_next_release_may_delete_a_retired_hidden_field_and_no_other() {
+    /// Returns what is left of the value, which is the same in a command and in a state.
+    #[track_caller]
+    fn read<Own: Data, Active: Data>(value: &str) -> Result<String, String> {
+        let mut machine = Typed::new(Successor::<Own> { value: None });
+        let rules = adopt(&mut machine, Some(record_of::<Active>().to_string().as_bytes())).unwrap().unwrap();
+        let (command, loaded) =
+            (rules.conform(value.as_bytes()).unwrap(), machine.restore(&mut state(value).as_bytes()));
+        assert_eq!(rules.find_loss(&command).is_some(), loaded.is_err());
+        loaded.map_err(|error| error.to_string())?;
+        let rest = serde_json::to_string(&machine.value).unwrap();
+        assert_eq!(rest.as_bytes(), &*command);
+        Ok(rest)
+    }
+    types! {
+        struct Plain { item: u8, #[serde(default = "number::<7>")] retired: u8 }
+        struct Namesake { item: u8, #[serde(default = "number::<7>")] retired: u8 }
+        #[serde(deny_unknown_fields)] struct Strict { item: u8 }
+        #[serde(tag = "op")] enum Kind<A, B> { Plain(A), Other(B) }
+    }
+    type Pair<A, B> = (Untagged<A>, Untagged<B>);
+    for number in [0, 5] {
+        let old = format!(r#"{{"item":1,"retired":{number}}}"#);
+        assert_eq!(read::<Untagged<Bare>, Untagged<Plain>>(&old).unwrap(), r#"{"item":1}"#);
+        assert_eq!(read::<Untagged<Strict>, Untagged<Plain>>(&old).unwrap(), r#"{"item":1}"#);
+        assert_eq!(read::<Untagged<Open>, Untagged<Plain>>(&old).unwrap(), r#"{"item":1}"#);
+        let flat = old.replace('{', r#"{"id":1,"#);
+        assert_eq!(read::<Flat<Bare>, Flat<Plain>>(&flat).unwrap(), r#"{"id":1,"item":1}"#);
+
+        let pair = format!("[{old},{old}]");
+        let rest = read::<Pair<Bare, Namesake>, Pair<Plain, Namesake>>(&pair);
+        assert_eq!(rest.unwrap(), format!(r#"[{{"item":1}},{old}]"#));
+        let refusal = read::<Pair<Bare, Bare>, Pair<Plain, Namesake>>(&pair).unwrap_err();
+        assert!(refusal.contains(&format!("`state.value[1].retired` is {number}")), "{refusal}");
+
+        let tagged = ["Plain", "Other"].map(|tag| old.replace('{', &format!(r#"{{"op":"{tag}","#)));
+        let loads = tagged
+            .map(|one| read::<Untagged<Kind<Bare, Bare>>, Untagged<Kind<Namesake, Namesake>>>(&one).is_ok());
+        assert_eq!(loads, [true, false]);
+    }
+}
+
+#[test]
+fn a_new_hidden_field_counts_in_digests_only_from_the_upgrade_on() {
+    /// Whether another `rate`, and another `item`, change the digest.
+    fn counts<Own: Data, Active: Data>(value: &str) -> [bool; 2] {
+        let digest = |value: &str| {
+            let (mut machine, _) = beside::<Own, Active>();
+            machine.restore(&mut state(value).as_bytes()).unwrap();
+            machine.digest_job().unwrap()().unwrap()
+        };
+        ['3', '2'].map(|digit| digest(value) != digest(&value.replace(digit, "9")))
+    }
+    let (flat, tagged) = (r#"{"id":1,"item":2,"rate":3}"#, r#"{"op":"Place","order":{"item":2,"rate":3}}"#);
+    assert_eq!(counts::<Flat<Rated<7>>, Flat<Bare>>(flat), [false, true]);
+    assert_eq!(counts::<Internal<Rated<7>>, Internal<Bare>>(tagged), [false, true]);
+    assert_eq!(counts::<Flat<Rated<7>>, Flat<Rated<7>>>(flat), [true, true]);
+    assert_eq!(counts::<Internal<Rated<7>>, Internal<Rated<7>>>(tagged), [true, true]);
 }
 
 #[test]
