@@ -66,14 +66,16 @@ pub fn find<'a>(text: &'a [u8], [base, wider]: [&'a Schema; 2]) -> Vec<Addition<
 pub fn names(outlines: [&Schema; 2]) -> impl Iterator<Item = &str> {
     let mut gains = BTreeMap::<&str, isize>::new();
     for (outline, step) in outlines.into_iter().zip([-1, 1]) {
-        let all = forms(outline, &Vec::from_iter(&outline.types));
-        for (name, _) in
-            all.into_iter().filter_map(Type::fields).flatten().filter(|(_, field)| field.optional)
-        {
+        for (name, _) in all_fields(outline).filter(|(_, field)| field.optional) {
             *gains.entry(name).or_default() += step;
         }
     }
     gains.into_iter().filter(|(_, gain)| *gain > 0).map(|(name, _)| name)
+}
+
+pub fn all_fields(outline: &Schema) -> impl Iterator<Item = (&str, &Field)> {
+    let all = forms(outline, &Vec::from_iter(&outline.types));
+    all.into_iter().filter_map(Type::fields).flatten().map(|(name, field)| (name.as_str(), field))
 }
 
 /// Copies a text without these members, and without one comma for each.

@@ -6,10 +6,10 @@
 //! A digest errs on the side of equality (invariant 33). Serde presents a hash map that is stored as pairs
 //! as it does a vector, so order counts only in a sequence that is known to have one.
 
-use super::additions;
 use super::json::{self, DEPTH_MAX, Form, chain};
 use super::schema::{Field, Schema, Type, UnknownFields};
 use super::type_names::bare;
+use super::{additions, retirement};
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Result};
 use sha2::{Digest, Sha256};
@@ -26,12 +26,13 @@ pub fn of_shape<S: Serialize>(state: &S, schema: &Schema) -> Result<u64> {
     StateHasher::new(schema, Purpose::Compare).hash(&schema.state, state)
 }
 
-/// Like [`of_shape`], for a release whose hidden fields may differ from the recorded ones. A new one may
-/// have another default on each host until `on_upgrade` sets it, so no hidden field of its name counts.
+/// Like [`of_shape`], but it also leaves out the hidden fields with the name of a new or a retired one. A new
+/// field may have another default on each host, and a rollback resets a retired one.
 pub fn of_recorded_shape<S: Serialize>(state: &S, recorded: &Schema, own: &Schema) -> Result<u64> {
-    let names = own.changed_outlines(Some(recorded)).into_iter().flat_map(additions::names);
-    let new_names = &Vec::from_iter(names.map(|name| of_bytes(name.as_bytes())));
-    StateHasher { new_names, ..StateHasher::new(recorded, Purpose::Compare) }.hash(&recorded.state, state)
+    let retired = recorded.hidden.iter().flat_map(|hidden| retirement::names_in(&hidden.state_outline));
+    let new = own.changed_outlines(Some(recorded)).into_iter().flat_map(additions::names);
+    let ignored_names = &Vec::from_iter(new.chain(retired).map(|name| of_bytes(name.as_bytes())));
+    StateHasher { ignored_names, ..StateHasher::new(recorded, Purpose::Compare) }.hash(&recorded.state, state)
 }
 
 /// A hash of all fields of any value. Only hashes from the same release can be compared.
@@ -61,7 +62,7 @@ enum Purpose {
 struct StateHasher<'a> {
     schema: &'a Schema,
     /// The hashes of the names that do not count where the schema is opaque.
-    new_names: &'a [u64],
+    ignored_names: &'a [u64],
     purpose: Purpose,
     part: &'a Type,
     /// The name of the part's type in this release.
@@ -95,7 +96,7 @@ impl<'a> StateHasher<'a> {
         let is_plain = schema.has_plain_state();
         StateHasher {
             schema,
-            new_names: &[],
+            ignored_names: &[],
             purpose,
             part: &Type::Any,
             kind: "",
@@ -195,7 +196,7 @@ impl<'a> ItemHasher<'a> {
     }
 
     fn add_member(&mut self, key: u64, value: u64) {
-        if !(self.parent.new_names.contains(&key) && self.parent.part.is_opaque()) {
+        if !(self.parent.ignored_names.contains(&key) && self.parent.part.is_opaque()) {
             self.add(key, value);
         }
     }

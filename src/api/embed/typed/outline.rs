@@ -269,8 +269,14 @@ impl Outliner {
             field.content = content;
         }
         self.context.pop();
-        let name = self.inspect(&sample, |part| part.struct_name).unwrap_or_default();
-        Record { fields, name, ..Record::default() }
+        Record { fields, name: self.find_name(&sample).unwrap_or_default(), ..Record::default() }
+    }
+
+    /// An untagged variant is written under the name of its enum, which does not identify it.
+    fn find_name(&mut self, object: &Sample) -> Option<&'static str> {
+        let name = self.inspect(object, |part| part.struct_name)?;
+        let misfit = self.search.offer(&object.with(true.into()));
+        (misfit.count(&[&format!("expected struct variant {name}::")]) == 0).then_some(name)
     }
 
     /// The value that a field gets when the object omits it. A default that is drawn anew each time is none.

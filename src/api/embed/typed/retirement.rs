@@ -1,7 +1,8 @@
 //! Which fields the entries of [`super::Service::RETIRED`] mean.
 //!
 //! An entry means the field of the type that it names. But serde tells neither the name of a flattened struct
-//! nor that of an untagged variant. So an entry that fits no known type means every hidden field of its name.
+//! nor that of an untagged variant. So an entry that fits no known type means that field of all those.
+//! A release that has deleted a listed field cannot tell where it was, and drops it from any hidden type.
 
 use super::additions;
 use super::schema::{Record, Schema, Type};
@@ -29,7 +30,7 @@ pub fn mark(retired: &[&'static str], schema: &Schema, outlines: Vec<&mut Schema
     let names = BTreeSet::from_iter(others.into_iter().map(|(_, name)| name));
     for record in outlines.into_iter().flat_map(records) {
         let own = known.iter().filter(|(owner, _)| is_named(record, owner)).map(|(_, name)| name);
-        for name in Vec::from_iter(own.chain(&names)) {
+        for name in Vec::from_iter(own.chain(names.iter().filter(|_| record.name.is_empty()))) {
             if let Some(field) = record.fields.get_mut(*name) {
                 field.retired = true;
             }
@@ -42,6 +43,10 @@ pub fn mark(retired: &[&'static str], schema: &Schema, outlines: Vec<&mut Schema
 pub fn is_used_in(schema: &Schema) -> bool {
     let lists_one = |part: &Type| part.fields().is_some_and(|fields| fields.values().any(|one| one.retired));
     schema.contains(&schema.commands, lists_one)
+}
+
+pub fn names_in(outline: &Schema) -> impl Iterator<Item = &str> {
+    additions::all_fields(outline).filter(|(_, field)| field.retired).map(|(name, _)| name)
 }
 
 /// Leaves out the hidden fields that the active version has retired and this release has deleted, if there are any.

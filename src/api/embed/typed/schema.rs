@@ -36,7 +36,7 @@ pub struct Schema {
     /// hash of the types alone.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unions: BTreeMap<String, String>,
-    /// The running release [retires](super::retirement) these fields in every hidden type.
+    /// The running release may [drop](super::retirement) these fields from any hidden type.
     #[serde(skip)]
     pub retired_names: BTreeSet<&'static str>,
 }

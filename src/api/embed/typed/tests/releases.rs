@@ -134,6 +134,7 @@ fn the_next_release_may_delete_a_retired_hidden_field_and_no_other() {
         struct Namesake { item: u8, #[serde(default = "number::<7>")] retired: u8 }
         #[serde(deny_unknown_fields)] struct Strict { item: u8 }
         #[serde(tag = "op")] enum Kind<A, B> { Plain(A), Other(B) }
+        #[serde(untagged)] enum Variant { Plain { item: u8, #[serde(default)] retired: u8 } }
     }
     type Pair<A, B> = (Untagged<A>, Untagged<B>);
     for number in [0, 5] {
@@ -150,6 +151,11 @@ fn the_next_release_may_delete_a_retired_hidden_field_and_no_other() {
         let refusal = read::<Pair<Bare, Bare>, Pair<Plain, Namesake>>(&pair).unwrap_err();
         assert!(refusal.contains(&format!("`state.value[1].retired` is {number}")), "{refusal}");
 
+        assert!(read::<Untagged<Bare>, Variant>(&old).is_ok());
+        type Beside<A, B> = (Flat<A>, Untagged<B>);
+        let refusal = read::<Beside<Bare, Bare>, Beside<Plain, Namesake>>(&format!("[{flat},{old}]"));
+        assert!(refusal.unwrap_err().contains("`state.value[1].retired`"));
+
         let tagged = ["Plain", "Other"].map(|tag| old.replace('{', &format!(r#"{{"op":"{tag}","#)));
         let loads = tagged
             .map(|one| read::<Untagged<Kind<Bare, Bare>>, Untagged<Kind<Namesake, Namesake>>>(&one).is_ok());
@@ -158,7 +164,7 @@ fn the_next_release_may_delete_a_retired_hidden_field_and_no_other() {
 }
 
 #[test]
-fn a_new_hidden_field_counts_in_digests_only_from_the_upgrade_on() {
+fn a_hidden_field_counts_in_digests_from_its_upgrade_until_its_retirement() {
     /// Whether another `rate`, and another `item`, change the digest.
     fn counts<Own: Data, Active: Data>(value: &str) -> [bool; 2] {
         let digest = |value: &str| {
@@ -173,6 +179,10 @@ fn a_new_hidden_field_counts_in_digests_only_from_the_upgrade_on() {
     assert_eq!(counts::<Internal<Rated<7>>, Internal<Bare>>(tagged), [false, true]);
     assert_eq!(counts::<Flat<Rated<7>>, Flat<Rated<7>>>(flat), [true, true]);
     assert_eq!(counts::<Internal<Rated<7>>, Internal<Rated<7>>>(tagged), [true, true]);
+
+    types! { struct Plain { item: u8, #[serde(default)] retired: u8 } }
+    assert_eq!(counts::<Flat<Plain>, Flat<Plain>>(&flat.replace("rate", "retired")), [false, true]);
+    assert_eq!(counts::<Internal<Plain>, Internal<Plain>>(&tagged.replace("rate", "retired")), [false, true]);
 }
 
 #[test]
