@@ -131,6 +131,17 @@ def test_a_post_that_would_lose_data_is_refused_although_pydantic_takes_it(hint,
     assert run_call(Call(hint, post, True), holder, Fixture(holder)) == REFUSED
 
 
+def test_a_posted_decimal_has_only_the_digits_that_every_python_knows():
+    def is_refused(field, text):
+        holder = holder_of(kind := model(field))
+        return run_call(Call(kind, {"value": text}, True), holder, Fixture(holder)) == REFUSED
+
+    price = Annotated[Decimal, pydantic.BeforeValidator(lambda text: str(text).strip("€"))]
+    assert is_refused(Decimal, "٣") and is_refused(Optional[Decimal], "٣")
+    assert not any(is_refused(Decimal, text) for text in ["3", " 1_000.5 ", 1.5])
+    assert not is_refused(Union[Decimal, str], "é") and not is_refused(price, "3€")
+
+
 def test_a_call_names_the_version_of_pydantic_that_aliases_need(monkeypatch):
     kind = model(int, Field(alias="Value"))
     monkeypatch.setattr(pydantic.version, "VERSION", "2.10.6")

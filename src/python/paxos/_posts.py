@@ -10,6 +10,7 @@ import collections.abc
 import contextlib
 import dataclasses
 import datetime
+import decimal
 import functools
 import json
 import math
@@ -121,6 +122,8 @@ def _speller(hint: Any, context: _Context) -> _Speller:
         return _bytes
     if hint in (datetime.datetime, datetime.date) and not context.is_parsed:
         return functools.partial(_time, _grammar.DOOR_READERS[hint])
+    if hint is decimal.Decimal and not context.is_parsed:
+        return _decimal
     if hint is float:
         return _float
     return functools.partial(_scalar, hint) if hint in (bool, int, str) else _keep
@@ -154,6 +157,13 @@ def _float(value: Any, post: _Post) -> Any:
     if not is_finite:
         raise ValueError("a float must be finite")
     return _misfit(value, post)
+
+
+def _decimal(value: Any, post: _Post) -> Any:
+    # Pydantic takes whichever Unicode digits its version of Python knows.
+    if isinstance(value, str) and not value.isascii():
+        raise ValueError(f"{value[:40]!r} is not a decimal number in ASCII digits")
+    return value
 
 
 def _bytes(value: Any, post: _Post) -> Any:
