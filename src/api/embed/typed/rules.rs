@@ -66,6 +66,7 @@ pub fn adopt(
         name: machine.service_name().map(String::from),
         digest_scheme: machine.digest_scheme(),
         defaults: Mutex::default(),
+        last_call: Mutex::default(),
         own,
     })))
 }
@@ -90,6 +91,8 @@ struct JsonRules {
     starts: BTreeMap<String, Option<String>>,
     digest_scheme: u64,
     defaults: ProvenDefaults,
+    /// The body of the last call, and what became of it.
+    last_call: Mutex<Option<(Vec<u8>, Rewritten)>>,
 }
 
 /// A hash of each default that a trial has proved, by the address of its [`Field`]. It saves further trials.
@@ -177,7 +180,11 @@ impl JsonRules {
         }
         let json = Codec::json_of(command);
         let Some(body) = self.body(&json) else { return Ok(command.into()) };
-        match self.rewrite(body, direction) {
+        let rewritten = match direction {
+            Direction::ToLog if !self.has_recorded_types => self.rewrite_call(body),
+            _ => self.rewrite(body, direction),
+        };
+        match rewritten {
             Ok(None) => Ok(command.into()),
             Ok(Some(body)) => Ok(self.addressed(body).into()),
             Err(reason) => {
@@ -186,6 +193,14 @@ impl JsonRules {
                 Err(reply)
             }
         }
+    }
+
+    /// A call that waits is offered again in each turn of the reactor. Its trials decode the command many times,
+    /// so repeating them would delay the very packets that it waits for.
+    fn rewrite_call(&self, body: &[u8]) -> Rewritten {
+        let mut last = lock(&self.last_call);
+        last.take_if(|(before, _)| before != body);
+        last.get_or_insert_with(|| (body.into(), self.rewrite(body, Direction::ToLog))).1.clone()
     }
 
     fn rewrite(&self, body: &[u8], direction: Direction) -> Rewritten {

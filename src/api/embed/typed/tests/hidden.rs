@@ -150,3 +150,22 @@ fn a_canary_applies_an_adjacent_variant_without_content() {
     let (rules, command) = (beside::<Command<New>, Command<Old>>().1, &br#"{"op":"Clear"}"#[..]);
     assert_eq!(rules.conform(command).as_deref(), Ok(command));
 }
+
+#[test]
+fn a_call_that_waits_is_not_decoded_again() {
+    static DECODINGS: AtomicU32 = AtomicU32::new(0);
+    types! { #[serde(from = "u8")] struct Counted(u8); }
+    impl From<u8> for Counted {
+        fn from(number: u8) -> Counted {
+            DECODINGS.fetch_add(1, Ordering::Relaxed);
+            Counted(number)
+        }
+    }
+    let rules = beside::<Untagged<Keyed<Counted, New>>, Untagged<Keyed<Counted, Old>>>().1;
+    for fee in [5, 0] {
+        let command = format!(r#"{{"key":1,"item":{{"price":"1","fee":"{fee}"}}}}"#);
+        let [first, second] = [(); 2].map(|()| (admit(&*rules, &command), DECODINGS.load(Ordering::Relaxed)));
+        assert_eq!(first, second);
+        assert_eq!(first.0.is_ok(), fee == 0);
+    }
+}
