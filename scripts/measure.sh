@@ -4,7 +4,7 @@
 #
 # By default it measures calls, streaming, failover and catch-up. --all measures the whole page,
 # in about 25 minutes after the builds. It needs wrk, iperf3, iptables and Python's venv, and it downloads etcd,
-# NATS and PySyncObj.
+# NATS and PySyncObj. PAXOS_BIN names a program that is built already, with the Python module beside it.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 root=$(dirname "$here")
@@ -26,10 +26,14 @@ if [[ $wants_all ]]; then
     for tool in wrk iperf3 iptables python3; do
         PATH=$PATH:/usr/sbin:/sbin command -v "$tool" >/dev/null || { echo "measure.sh: $tool is missing; install it" >&2 && exit 2; }
     done
-    (cd "$root" && cargo build --release --target-dir "$target" -p paxos -p paxos-python)
+    built=$(dirname "${PAXOS_BIN-}")
+    if [[ -z ${PAXOS_BIN-} || ! -f $built/libpaxos_python.so ]]; then
+        (cd "$root" && cargo build --release --target-dir "$target" -p paxos -p paxos-python)
+        built=$target/release
+    fi
     python3 -m venv --clear "$target/measure"
     "$target/measure/bin/pip" install --quiet --disable-pip-version-check pysyncobj
-    BUILT=$target/release "$suite/python/assemble.sh" "$target"/measure/lib/python*/site-packages
+    BUILT=$built "$suite/python/assemble.sh" "$target"/measure/lib/python*/site-packages
 elif [[ -z ${PAXOS_BIN-} ]]; then
     "$here/start.sh" rebuild
 fi
@@ -53,9 +57,8 @@ note_steal_time() {
         END { printf "steal time: %.0f %%\n", all ? 100 * steal / all : 0 }' <<<"$ticks_at_start"$'\n'"$(head -n 1 /proc/stat)" >>"$results/machine.txt"
 }
 trap note_steal_time EXIT
-simulated=(--only production --disk 1000 --round-trip 200)
 section production "$suite/peers/calls.sh" --only production,stalls --rounds 11
-section simulated-disks "$suite/peers/calls.sh" "${simulated[@]}" --rounds 11
+section simulated-disks "$suite/peers/calls.sh" --only production --disk 1000 --round-trip 200 --rounds 11
 section calls "$suite/peers/calls.sh" --only calls,idle --systems multicast,omnipaxos,openraft --at leader \
     --plot "$results/calls.svg"
 
@@ -69,7 +72,6 @@ bench failover failover --kills 10
 bench catch-up catch-up --runs 3 --rate 200000
 
 if [[ $wants_all ]]; then
-    section default-profile "$suite/peers/calls.sh" --default-profile "${simulated[@]}" --rounds 5
     section python "$target/measure/bin/python" "$suite/python/compare.py" 7
     section large-state "$target/measure/bin/python" "$suite/python/large_state.py" 1000000 1
     section sqlite-batches "$target/measure/bin/python" "$suite/python/batches.py" "$target"
