@@ -150,9 +150,11 @@ def test_a_call_that_needs_the_new_version_is_refused_until_the_upgrade(cluster)
 
 
 def test_a_release_that_does_not_wait_for_the_upgrade_is_noticed_during_its_deploy(cluster):
-    cluster.deploy(build((1, 1)))
-    queue = cluster.start(2, new := build((1, 2), [SAFE["new field"], [("if is_new: ", "")]]))
-    queue.put(99, new.Owner("ada"), new.Lane.SLOW)
+    cluster.deploy(old := build((1, 1)))
+    queue = cluster.start(2, build((1, 2), [SAFE["new field"], [("if is_new: ", "")]]))
+    queue.ping.using(timeout=LONG)()
+    # A peer makes this call, because the canary may end before it has answered.
+    cluster.running[3][1].put.using(timeout=LONG)(99, old.Owner("ada"), old.Lane.SLOW)
     assert queue.replica.wait_failure(LONG).kind is paxos.FailureKind.DIVERGED
 
 
