@@ -1,7 +1,7 @@
 //! The nodes, and the same load as in `peers/calls`: a closed loop with one future for each call.
 
 use crate::lockstep;
-use paxos::{Config, Node, Replica, StateMachine, Value};
+use paxos_broadcast::{Config, Node, Replica, StateMachine, Value};
 use std::collections::VecDeque;
 use std::error::Error;
 use std::path::Path;
