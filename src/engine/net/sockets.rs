@@ -122,13 +122,29 @@ pub fn unicast_at(interface: &Interface, port: Port, ttl: u8, buffer: usize) -> 
         .and_then(|()| optional("the multicast options", prepare_to_multicast(&socket, interface, ttl)));
     prepared.map_err(gone_or_refused("prepare a socket to send from", own, interface))?;
     let taken = |error: &io::Error| error.raw_os_error() == Some(libc::EADDRINUSE);
-    let bound = match (socket.bind(&own.into()), port) {
-        (Err(error), Port::Preferred(_)) if taken(&error) => socket.bind(&interface.at(0).into()),
+    let bound = match (bind(&socket, own), port) {
+        (Err(error), Port::Preferred(_)) if taken(&error) => bind(&socket, interface.at(0)),
         (Err(error), Port::Only(_)) if taken(&error) => return Err(NetError::PortInUse(own)),
         (bound, _) => bound,
     };
     bound.map_err(gone_or_refused("bind to the address", own, interface))?;
     Ok(socket.into())
+}
+
+/// For port 0 this prefers one that is also free for TCP, because a replica serves its state there.
+fn bind(socket: &Socket, at: SocketAddr) -> io::Result<()> {
+    const DRAWS: usize = 8;
+    let draw = || -> io::Result<()> {
+        let probe = Socket::new(Domain::for_address(at), Type::STREAM, None)?;
+        probe.bind(&at.into())?;
+        // A child that is forked meanwhile inherits the probe, which must not hinder the listener.
+        probe.set_reuse_address(true)?;
+        socket.bind(&probe.local_addr()?)
+    };
+    if at.port() == 0 && (0..DRAWS).any(|_| draw().is_ok()) {
+        return Ok(());
+    }
+    socket.bind(&at.into())
 }
 
 /// Opens a second socket at the address of this one. From now on it gets the packets of these kinds. If the
@@ -258,7 +274,7 @@ mod tests {
     use crate::conf::InterfaceSelector;
     use crate::net::interface::{self, IpVersion};
     use std::io::ErrorKind;
-    use std::net::Ipv4Addr;
+    use std::net::{Ipv4Addr, TcpListener};
     use std::time::Duration;
 
     fn loopback() -> Interface {
@@ -291,6 +307,18 @@ mod tests {
             assert_eq!(receive(receiver).unwrap(), b"to ours");
         }
         assert_eq!(receive(&bystander).unwrap_err().kind(), ErrorKind::WouldBlock);
+    }
+
+    #[test]
+    fn a_random_port_is_also_free_for_tcp() {
+        let via = loopback();
+        let listeners = Vec::from_iter((0..200).map(|_| TcpListener::bind(via.at(0)).unwrap()));
+        let taken = Vec::from_iter(listeners.iter().map(|listener| listener.local_addr().unwrap()));
+        let first = unicast(&via, 1, 65_536).unwrap();
+        for port in [Port::Any, Port::Preferred(first.local_addr().unwrap().port())].repeat(1000) {
+            let address = unicast_at(&via, port, 1, 65_536).unwrap().local_addr().unwrap();
+            assert!(!taken.contains(&address), "{address} is in use for TCP");
+        }
     }
 
     #[test]
