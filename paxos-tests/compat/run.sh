@@ -35,7 +35,8 @@ build_releases() {
         [[ $version != 0.5.0 ]] || install -D -m 644 -t "$release/examples" "$here/programs/api_0_5.rs"
         # Further optimization would take longer than it saves in the tests. Since Cargo 1.91 the releases share their dependencies.
         (cd "$release" && CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
-            CARGO_BUILD_BUILD_DIR=$PAXOS_RELEASES/build CFLAGS=-O0 cargo build --release --workspace --locked --target-dir target \
+            CARGO_PROFILE_RELEASE_DEBUG=false CARGO_BUILD_BUILD_DIR=$PAXOS_RELEASES/build CFLAGS=-O0 \
+            cargo build --release --workspace --locked --target-dir target \
             --config 'profile.release.package."*".opt-level=0' --config=profile.release.package.{twox-hash,sha2,memchr}.opt-level=2 "${targets[@]}")
     done <"$here/releases.txt"
 }

@@ -91,6 +91,8 @@ install_for_release() {
 build_tests() {
     command -v cargo >/dev/null || die "cargo is missing; install Rust, or set PAXOS_BIN and pass --shell"
     begin_step "build the programs and the tests" "$NO_LIMIT" "${build_programs[@]}" --tests
+    # That build often waits for a single crate, which leaves a processor for the releases that a whole long run needs.
+    if [[ $levels == *long* && ! $only ]]; then behind "build the earlier releases" "$suite/compat/run.sh" build; fi
     await_builds
     # The steps run copies, so that another build in this checkout does not change them.
     install -D -t target/tested target/debug/{paxos,wire,libpaxos_c.so,libpaxos_python.so,api,api_0_3}
