@@ -22,10 +22,7 @@ prepare_for() {
     if [[ $level != default && ! $quick ]]; then once "install_for_$level"; fi
     if [[ $level == release ]]; then once build_release; fi
     [[ $1 != building ]] || return 0
-    if [[ $shell && ${PAXOS_BIN-} ]]; then
-        once await_builds
-        return
-    fi
+    [[ ! $shell || ! ${PAXOS_BIN-} ]] || return 0
     once build_tests
     if [[ $shell ]]; then once build_release; fi
     local version versions
@@ -40,7 +37,7 @@ start_budget() {
     export SEEDS_BEGIN=$((EPOCHSECONDS + 40 * minutes)) SEARCH_ENDS=$((EPOCHSECONDS + 60 * minutes))
 }
 
-# install_packages PROGRAM:PACKAGE...: begins to install the Debian packages of the programs and files that are missing.
+# install_packages PROGRAM:PACKAGE...: installs the Debian packages of the programs and files that are missing.
 install_packages() {
     local pair packages=()
     for pair; do
@@ -49,7 +46,7 @@ install_packages() {
     python3 -c 'import ensurepip' 2>/dev/null || packages+=(python3-venv)
     ((${#packages[@]})) || return 0
     # shellcheck disable=SC2016 # for the inner shell
-    begin_step "install ${packages[*]}" "$NO_LIMIT" "$BASH" -c '
+    building "install ${packages[*]}" "$BASH" -c '
         skip() { echo "skipped: $1; the steps that need these packages skip themselves"; exit 77; }
         { ((EUID == 0)) && command -v apt-get; } || skip "only root with apt-get can install them"
         export DEBIAN_FRONTEND=noninteractive
@@ -57,7 +54,6 @@ install_packages() {
     ' install "${packages[@]}"
 }
 
-# The build that follows waits for these packages.
 install_for_system() {
     install_packages iptables:iptables ip:iproute2 tshark:tshark shellcheck:shellcheck mkfs.ext4:e2fsprogs \
         tcpdump:tcpdump python3:python3 chromium:chromium systemd-analyze:systemd groff:groff-base tmux:tmux \
@@ -66,15 +62,12 @@ install_for_system() {
 
 install_for_long() {
     once install_for_system
-    wait_for_steps 0
     install_packages nginx:nginx node:nodejs jq:jq
-    wait_for_steps 0
 }
 
 install_for_release() {
     local tool for_arm=()
     once install_for_system
-    wait_for_steps 0
     if [[ $(uname -m) == x86_64 ]]; then
         for_arm=(qemu-aarch64:qemu-user aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu
             /usr/aarch64-linux-gnu/lib/libc.so:libc6-dev-arm64-cross)
