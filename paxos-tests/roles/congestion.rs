@@ -126,3 +126,15 @@ fn probes_of_jumbo_packets_do_not_fill_a_link() {
         import(2000)
     ));
 }
+
+#[test]
+fn repeated_proposals_for_many_replicas_do_not_flood_the_link() {
+    for seed in 1..=3 {
+        let script = format!(
+            "programs have level 2; {UNICAST}; suspicion after 600ms; nodes 1 2 3; 3 durable acceptors; 3 proposers; \
+             expect proposer 1 leads within 9s; 20 replicas; pass 2s; links carry 5 Mbit/s behind 64 KiB; \
+             client 31 submits 600 values of 1300 bytes; pass 6s"
+        );
+        run_seed(seed, &script);
+    }
+}

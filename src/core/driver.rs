@@ -25,7 +25,7 @@ mod sources;
 pub use directory::{ADDRESSES_MAX, Directory, ListedMember};
 
 use crate::journal::{Journal, Medium};
-use crate::limits::{LAN_SPACE, MS};
+use crate::limits::{COPIES_FEW, LAN_SPACE, MS};
 use crate::protocol::acceptor::Supersession;
 use crate::protocol::{Nanos, Outbox, Process, Setup, TIMERS, To, presence};
 use crate::timer_wheel::TimerWheel;
@@ -391,6 +391,7 @@ impl Driver {
         }
         let copies = self.roster.copies(now);
         if copies != self.copies {
+            self.host_mut().has_many_copies = copies > COPIES_FEW && !self.out.host().is_loopback;
             if core::mem::replace(&mut self.copies, copies) < copies {
                 role.relay_bypassed(now, &mut self.out);
             }

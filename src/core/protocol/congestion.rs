@@ -116,8 +116,9 @@ pub struct Controller {
     /// The limit while the sender drains its queue.
     drain: Option<u64>,
     ceiling: Option<Ceiling>,
-    /// Many clients may share one short queue, so their ceilings can fall below [`PACKETS_MIN`]. Only the pacer heeds that.
-    is_one_of_many: bool,
+    /// Many clients, or many copies of each proposal, may share one short queue. The ceiling can then fall below
+    /// [`PACKETS_MIN`]. Only the pacer heeds that.
+    pub is_one_of_many: bool,
     period: Period,
     /// The bytes per second that a policer allows, and until when.
     policed_rate: u64,

@@ -246,6 +246,7 @@ impl Proposer {
         if self.leader.sent_until == frontier {
             self.leader.path.forget_flight();
         }
+        self.leader.path.is_one_of_many = out.host().has_many_copies;
         self.review_stragglers(now, out);
         self.send_missed(now, out);
         self.send_new(now, out);
@@ -365,7 +366,7 @@ impl Proposer {
 
     /// Sends a copy, because a turn may repeat a proposal more than once.
     fn repeat_2a(&self, now: Nanos, (body, batch): (Phase2a, &[u8]), out: &mut Outbox) {
-        if !out.host().is_wide {
+        if !out.host().is_wide && !out.host().has_many_copies {
             return out.send_spanning(To::Group(Role::Acceptor), 0, &body, batch);
         }
         // The timeout may only mean that the link is full. Learners ask for what they miss.
