@@ -1,6 +1,6 @@
 //! Replicas in this very program, with a cluster of real processes.
 
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{Cluster, PATIENCE, until};
 use paxos::{
     CallError, Config, Error, FailureKind, Learner, Position, Replica, Snapshot, StateMachine, Value,
 };
@@ -233,8 +233,12 @@ fn outgrow_the_log(replica: &Replica<impl StateMachine>, config: &Config, comman
     for number in 0..commands {
         replica.call(&vec![number as u8; 128 << 10], PATIENCE).expect("a reply");
     }
-    let mut learner = Learner::open(config, 9, Position::START).expect("it starts");
-    assert!(matches!(learner.receive(PATIENCE), Err(Error::Trimmed { .. })));
+    // An acceptor that has fallen behind trims later than the others.
+    until(|| match Learner::open(config, 9, Position::START).expect("it starts").receive(PATIENCE) {
+        Err(Error::Trimmed { .. }) => Ok(()),
+        Err(error) => panic!("{error}"),
+        Ok(_) => Err("the log still has its first value".into()),
+    });
 }
 
 #[test]
@@ -330,6 +334,8 @@ fn a_late_replica_shows_no_half_state_and_answers_calls_after_one_that_it_skippe
         let (seen, asked) = (scope.spawn(|| late.read_local(|state| state.count)), Instant::now());
         verdict.send(false).expect("it waits");
         begun.recv_timeout(PATIENCE).expect("it tries again").send(true).expect("it waits");
+        // A panic drops it too. Otherwise a restore would wait for its verdict, and the replica could not close.
+        drop(begun);
         assert_eq!(seen.join().expect("no panic"), Ok(882));
         assert_eq!(
             skipped.expect("it runs").join().expect("no panic"),
