@@ -1,6 +1,6 @@
 //! Imports over narrow links (invariant 35). The simulator itself fails a run in which a link is flooded.
 
-use crate::{run, run_seed};
+use crate::{run, run_seed, sweep};
 
 const NODES: &str = "suspicion after 600ms; acceptors have 4096 KiB; proposers have 4096 KiB; segments of 16384 KiB; \
                      nodes 1 2 3; 3 durable acceptors; 3 proposers; disk of acceptors takes 1ms; \
@@ -127,14 +127,47 @@ fn probes_of_jumbo_packets_do_not_fill_a_link() {
     ));
 }
 
+const SMALL_NODES: &str =
+    "suspicion after 600ms; nodes 1 2 3; 3 durable acceptors; 3 proposers; expect proposer 1 leads within 9s";
+
 #[test]
 fn repeated_proposals_for_many_replicas_do_not_flood_the_link() {
-    for seed in 1..=3 {
-        let script = format!(
-            "programs have level 2; {UNICAST}; suspicion after 600ms; nodes 1 2 3; 3 durable acceptors; 3 proposers; \
-             expect proposer 1 leads within 9s; 20 replicas; pass 2s; links carry 5 Mbit/s behind 64 KiB; \
-             client 31 submits 600 values of 1300 bytes; pass 6s"
-        );
-        run_seed(seed, &script);
+    sweep(3, |_| {
+        format!(
+            "programs have level 2; {UNICAST}; {SMALL_NODES}; 20 replicas; pass 2s; links carry 5 Mbit/s behind 64 KiB; \
+             client 31 submits 600 values of 1300 bytes; pass 6s; calm; expect clients done within 9s"
+        )
+    });
+}
+
+#[test]
+fn the_copies_for_passive_learners_fill_the_link_of_the_leader_and_no_more() {
+    for (learners, rate) in [(20, 5), (20, 20), (20, 100), (60, 20)] {
+        let world = run(&format!(
+            "{UNICAST}; {SMALL_NODES}; learners are passive; {learners} auto learners; pass 2s; begin counting; \
+             links carry {rate} Mbit/s behind 64 KiB; {}; pass 5s; expect at most 0 campaigns",
+            import(6000)
+        ));
+        let fitting = 5 * 88 * rate / learners;
+        assert!(4 * world.lines() >= 3 * fitting, "{} values, and {fitting} would fit", world.lines());
     }
+}
+
+#[test]
+fn a_crowd_that_catches_up_does_not_flood_the_links_of_the_servers() {
+    for network in ["", UNICAST] {
+        run(&format!(
+            "{network}; {SMALL_NODES}; {}; pass 2s; links carry 20 Mbit/s behind 64 KiB; 64 learners; \
+             expect all delivered within 25s",
+            import(470)
+        ));
+    }
+}
+
+#[test]
+fn a_distant_crowd_does_not_take_random_loss_for_a_full_queue() {
+    run(&format!(
+        "{UNICAST}; {SMALL_NODES}; {}; pass 2s; links take 2ms; lose 20%; 20 learners; expect all delivered within 12s",
+        import(2000)
+    ));
 }

@@ -58,8 +58,6 @@ pub struct Driver {
     /// The time for which [`ROSTER_TIMER`] is armed.
     roster_deadline: Option<Nanos>,
     encrypts: bool,
-    /// How many copies of each proposal leave from here.
-    copies: usize,
     buffers: ReceiveBuffers,
 }
 
@@ -143,6 +141,8 @@ pub struct Transmit<'a> {
     pub segment: usize,
     /// The first recipient, and all others.
     pub recipients: (Option<SocketAddr>, &'a [SocketAddr]),
+    /// The others get their copies from the last to the first.
+    pub is_reversed: bool,
 }
 
 /// The packets that leave at the end of a turn.
@@ -175,7 +175,6 @@ impl Driver {
             gate: Gate::new(setup, roster.is_unicast(), options),
             roster,
             roster_deadline: None,
-            copies: 1,
             buffers: ReceiveBuffers::default(),
         }
     }
@@ -390,9 +389,8 @@ impl Driver {
             }
         }
         let copies = self.roster.copies(now);
-        if copies != self.copies {
-            self.host_mut().has_many_copies = copies > COPIES_FEW && !self.out.host().is_loopback;
-            if core::mem::replace(&mut self.copies, copies) < copies {
+        if copies != self.out.host().copies {
+            if core::mem::replace(&mut self.host_mut().copies, copies) < copies {
                 role.relay_bypassed(now, &mut self.out);
             }
             self.set_buffers(self.buffers, role);
@@ -432,7 +430,7 @@ impl Driver {
     /// Tells the role how much senders may have in flight to it.
     pub fn set_buffers<R: Process + ?Sized>(&mut self, buffers: ReceiveBuffers, role: &mut R) {
         self.buffers = buffers;
-        let link = match self.copies {
+        let link = match self.out.host().copies {
             _ if self.out.host().is_loopback => usize::MAX,
             1 => LAN_SPACE,
             // Every copy passes this host's link. In a switch, packets take a third less space than
@@ -521,11 +519,15 @@ impl<'a> Outgoing<'a> {
 
     /// The packets in the order in which they must leave.
     pub fn transmits(self) -> impl Iterator<Item = Transmit<'a>> {
+        // Acceptors are listed first. On a full path they come last, so that their votes show how long all
+        // copies take, and whether the queue has dropped some.
+        let is_reversed = self.copies > COPIES_FEW && self.out.is_path_full();
         self.out.runs(self.held).map(move |(to, bytes, segment)| Transmit {
             to,
             bytes,
             segment,
             recipients: self.roster.recipients(to, bytes, self.copies),
+            is_reversed,
         })
     }
 }
@@ -533,7 +535,9 @@ impl<'a> Outgoing<'a> {
 impl<'a> Transmit<'a> {
     /// Every address that gets a copy.
     pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> + use<'a> {
-        let (first, others) = self.recipients;
-        first.into_iter().chain(others.iter().copied())
+        let Transmit { recipients: (first, others), is_reversed, .. } = *self;
+        let mut others = others.iter().copied();
+        let next = move || if is_reversed { others.next_back() } else { others.next() };
+        first.into_iter().chain(core::iter::from_fn(next))
     }
 }

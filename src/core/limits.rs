@@ -247,8 +247,8 @@ pub const LEADER_BACKLOG: u64 = 100 * MS;
 
 /// Receivers behind narrow paths that a leader can spare its proposals.
 pub const SPARED_MAX: usize = 16;
-/// With more copies of each proposal, even the least window of a leader overflows a queue of 64 KiB.
-pub const COPIES_FEW: usize = 7;
+/// So many copies of a leader's least window fill half of a queue of 64 KiB. With more copies that window shrinks.
+pub const COPIES_FEW: usize = 4;
 
 /// Send buffer to ask for, in bytes, where a process sends copies of a packet to several others. The kernel
 /// grants twice that. So the process waits before its packets overflow the 512 KiB or more that the port of

@@ -298,7 +298,13 @@ impl Roster {
             };
             rest = &rest[span(rest, false)..];
             let bytes = rest.split_off(..span(rest, true)).filter(|bytes| !bytes.is_empty())?;
-            Some(Transmit { to: To::Group(Role::Acceptor), bytes, segment, recipients: (None, to) })
+            Some(Transmit {
+                to: To::Group(Role::Acceptor),
+                bytes,
+                segment,
+                recipients: (None, to),
+                is_reversed: false,
+            })
         })
     }
 

@@ -82,7 +82,11 @@ impl Bundles {
                     }
                 }
                 if matches!(packet.to, To::Group(_)) || !self.others.is_empty() {
-                    env.send(sender, [Transmit { recipients: (None, &self.others), ..packet }].into_iter());
+                    env.send(
+                        sender,
+                        [Transmit { recipients: (None, &self.others), is_reversed: false, ..packet }]
+                            .into_iter(),
+                    );
                 }
             }
         }

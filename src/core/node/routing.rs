@@ -149,7 +149,11 @@ impl<M> Node<M> {
                 draft.clone_into(&mut self.scratch);
                 out.finish_draft(&mut self.scratch, to);
                 let recipients = (Some(address), &[][..]);
-                env.passed(sender, address, &Transmit { to, bytes: &self.scratch, segment, recipients });
+                env.passed(
+                    sender,
+                    address,
+                    &Transmit { to, bytes: &self.scratch, segment, recipients, is_reversed: false },
+                );
             }
         }
     }

@@ -221,7 +221,7 @@ impl CatchUpTimer {
             return None;
         }
         let network = if self.local_until.is_some() { 0 } else { out.host().round_trips.through_leader() };
-        self.path = network + self.patience.extra(now, frontier);
+        self.path = network + self.patience.extra(now, frontier) + self.request_size.backoff;
         let (flows, has_link) = (core::mem::take(&mut self.flows), !out.host().is_loopback);
         if flows {
             // Recent round trips include the queue of the answers, which would then justify itself.
@@ -263,7 +263,12 @@ impl CatchUpTimer {
         if let Some(asked) = overdue.filter(|_| self.probed.is_none() && has_link) {
             self.request_size.note_tail(now, asked.saturating_sub(self.highest.max(frontier)));
         }
-        let size = self.limit().min(self.reach).min(self.request_size.next_request(known, out));
+        if overdue.is_none() || self.probed.is_some_and(|until| frontier >= until) {
+            self.request_size.note_whole();
+        } else if let Some(is_crowded) = out.guest().is_crowded.filter(|_| has_link) {
+            self.request_size.note_partial(now, self.highest > frontier, is_crowded);
+        }
+        let size = self.limit().min(self.reach).min(self.request_size.next_request(now, known, out));
         let until = known.min(frontier + size).min(self.local_until.unwrap_or(u64::MAX));
         // Over a long or narrow path a late answer is likelier than a lost one, and a second copy is expensive.
         // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.

@@ -12,18 +12,20 @@
 //! Loss counts only while a queue stands, because the engine must work when half of all packets are lost at
 //! random. A policer has no queue, but drops far more than that. The sender then paces itself by what gets through.
 //! On a fast network none of this acts.
+//!
+//! Without multicast, each packet of a leader may cross its link in many copies. All bounds then shrink in proportion.
 
 use super::rto::PROBE_PACKETS;
 use super::token_bucket::TokenBucket;
 use super::{Nanos, Outbox};
-use crate::limits::MS;
+use crate::limits::{COPIES_FEW, MS};
 use alloc::collections::VecDeque;
 
 const SECOND: Nanos = 1_000 * MS;
 /// The queue that a sender may keep. It outlasts most pauses of a host, and is far shorter than `suspect`.
 const QUEUE: Nanos = 25 * MS;
 /// A shorter delay is noise, and no sign of a queue.
-const NOISE: Nanos = 2 * MS;
+pub const NOISE: Nanos = 2 * MS;
 /// The best of so many samples counts, because a disk or a lost answer delays single ones.
 const SAMPLES: usize = 8;
 /// So many packets may always be in flight. With fewer, only timeouts would reveal a loss.
@@ -56,6 +58,8 @@ struct SentPacket {
     /// The bytes that were ever sent, and those that were in flight. Both include this packet.
     total: u64,
     flight: u64,
+    /// It had fewer copies than a new packet has.
+    is_light: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -87,6 +91,8 @@ struct Period {
 /// The congestion controller of one path.
 pub struct Controller {
     packet: u64,
+    /// What counts as one packet in the floor, and in the growth of the ceiling. Many copies make it shorter.
+    unit: u64,
     /// See [`QUEUE`].
     pub queue: Nanos,
     unconfirmed: VecDeque<SentPacket>,
@@ -116,9 +122,8 @@ pub struct Controller {
     /// The limit while the sender drains its queue.
     drain: Option<u64>,
     ceiling: Option<Ceiling>,
-    /// Many clients, or many copies of each proposal, may share one short queue. The ceiling can then fall below
-    /// [`PACKETS_MIN`]. Only the pacer heeds that.
-    pub is_one_of_many: bool,
+    /// Many clients may share one short queue, so their ceilings can fall below [`PACKETS_MIN`]. Only the pacer heeds that.
+    is_one_of_many: bool,
     period: Period,
     /// The bytes per second that a policer allows, and until when.
     policed_rate: u64,
@@ -134,6 +139,7 @@ impl Controller {
     pub fn new(packet: usize, window: usize, packets: usize) -> Controller {
         Controller {
             packet: packet as u64,
+            unit: packet as u64,
             queue: QUEUE,
             unconfirmed: VecDeque::with_capacity(packets),
             sent: 0,
@@ -164,6 +170,27 @@ impl Controller {
 
     pub fn one_of_many(self) -> Controller {
         Controller { is_one_of_many: true, ..self }
+    }
+
+    /// Each new packet leaves in so many copies from now on.
+    #[inline]
+    pub fn set_copies(&mut self, copies: usize) {
+        let unit = match copies {
+            ..=COPIES_FEW => self.packet,
+            _ => (self.packet * COPIES_FEW as u64).div_ceil(copies as u64),
+        };
+        let former = core::mem::replace(&mut self.unit, unit);
+        if former != unit {
+            let scale = |bytes: &mut u64| *bytes = bytes.saturating_mul(unit).div_ceil(former);
+            scale(&mut self.window);
+            self.ceiling.iter_mut().for_each(|ceiling| scale(&mut ceiling.bytes));
+        }
+    }
+
+    /// The sender must then repeat a packet only to the few who confirm it.
+    #[inline]
+    pub fn has_many_copies(&self) -> bool {
+        self.unit < self.packet
     }
 
     /// Forgets all about the path, because packets take another one from now on.
@@ -235,9 +262,11 @@ impl Controller {
     /// A packet leaves, for the first time or again.
     #[inline]
     pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, is_repeat: bool) {
-        self.sent += length as u64;
+        let is_light = is_repeat && self.has_many_copies();
+        let length = if is_light { length as u64 * self.unit / self.packet } else { length as u64 };
+        self.sent += length;
         let period = &mut self.period;
-        *if is_repeat { &mut period.repeated } else { &mut period.new } += length as u64;
+        *if is_repeat { &mut period.repeated } else { &mut period.new } += length;
         if now >= period.began + PERIOD && period.new + period.repeated >= PERIOD_PACKETS * self.packet {
             self.end_period(now);
         }
@@ -246,23 +275,25 @@ impl Controller {
         }
         let flight = self.sent - self.confirmed;
         self.was_full = flight >= self.limit();
-        self.unconfirmed.push_back(SentPacket { sequence, at: now, total: self.sent, flight });
+        self.unconfirmed.push_back(SentPacket { sequence, at: now, total: self.sent, flight, is_light });
         if now < self.policed_until {
-            let until = self.paced_until.max(now) + length as u64 * SECOND / self.policed_rate;
+            let until = self.paced_until.max(now) + length * SECOND / self.policed_rate;
             self.paced_until = until.min(now + ROUND_TRIP_MAX);
         } else if let Some(ceiling) = self.ceiling {
             // The pace is a little above the rate, so that it only spreads bursts (RFC 9002 §7.7).
-            let until =
-                self.paced_until.max(now) + length as u64 * self.round_trip() / ceiling.bytes * 15 / 16;
-            self.paced_until = until.min(now + BURST + self.round_trip());
+            let until = self.paced_until.max(now) + length * self.round_trip() / ceiling.bytes * 15 / 16;
+            // The copies of one packet may take the room of several round trips.
+            let longest = self.round_trip() * self.packet.div_ceil(self.floor());
+            self.paced_until = until.min(now + BURST + longest.min(ROUND_TRIP_MAX));
         }
     }
 
     /// Whether a packet that nobody confirms may leave, and counts it if so. Such packets get the same limit in
     /// each round trip. They share the queue with the others, so the limit falls until both fit.
-    pub fn try_send_extra(&mut self, now: Nanos, length: usize) -> bool {
+    /// `may_borrow` lets it take from later round trips.
+    pub fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
         let cost = length as u64 * self.round_trip() / self.limit();
-        self.extras.try_spend(now, cost, self.round_trip() + cost)
+        self.extras.try_spend(now, cost, if may_borrow { SECOND } else { self.round_trip() } + cost)
     }
 
     /// Every packet below this sequence number has arrived, or is lost.
@@ -275,7 +306,9 @@ impl Controller {
             self.prompt.write(now.saturating_sub(newest.at));
             self.prompt_until = now + SECOND;
         }
-        self.measure(now, newest.at, newest.flight, bytes);
+        // A few copies pass sooner than many, which does not show that the queue has gone.
+        let least = if newest.is_light { self.recent.round_trip } else { 0 };
+        self.measure(now, newest.at.min(now.saturating_sub(least)), newest.flight, bytes);
     }
 
     /// Nothing that was sent matters any more, so no confirmation may ever come.
@@ -309,7 +342,14 @@ impl Controller {
     /// A packet that left at this time is lost. That counts once in a round trip, because the packets that are
     /// still in flight were sent too fast as well.
     pub fn lost(&mut self, now: Nanos, sent_at: Nanos) {
-        if self.queued_round_trip() > 0 && self.ceiling.is_none_or(|ceiling| sent_at >= ceiling.lowered_at) {
+        if self.queued_round_trip() > 0 {
+            self.overflowed(now, sent_at);
+        }
+    }
+
+    /// Like [`Controller::lost`], for a caller that has seen the queue itself.
+    pub fn overflowed(&mut self, now: Nanos, sent_at: Nanos) {
+        if self.ceiling.is_none_or(|ceiling| sent_at >= ceiling.lowered_at) {
             let used = self.ceiling.map_or(u64::MAX, |ceiling| ceiling.bytes).min(self.recent.flight);
             let bytes = (used * 3 / 4).max(if self.is_one_of_many { self.packet } else { self.floor() });
             // Only a loss of paced packets shows that the path is full. A mere burst can overflow a short queue.
@@ -374,7 +414,7 @@ impl Controller {
     fn raise_ceiling(&mut self, now: Nanos, confirmed: u64) {
         let Some(ceiling) = &mut self.ceiling else { return };
         ceiling.bytes += match now < ceiling.cautious_until {
-            true => (confirmed * self.packet / 2).div_ceil(ceiling.bytes),
+            true => (confirmed * self.unit / 2).div_ceil(ceiling.bytes),
             false => confirmed / 8,
         };
         self.ceiling.take_if(|ceiling| ceiling.bytes > 2 * self.window);
@@ -398,7 +438,7 @@ impl Controller {
 
     #[inline]
     fn floor(&self) -> u64 {
-        PACKETS_MIN * self.packet
+        PACKETS_MIN * self.unit
     }
 }
 

@@ -28,7 +28,7 @@ const FAR: u64 = 1 << 33;
 const PAST: usize = 512;
 
 /// The first receiver, and all others.
-type Copies<'a> = (Option<SocketAddr>, &'a [SocketAddr]);
+type Copies<'a> = &'a mut dyn Iterator<Item = SocketAddr>;
 
 /// Who sends.
 #[derive(Clone, Copy)]
@@ -114,7 +114,7 @@ impl World {
         self.packets.set_level(id, wire::level::of_packet(&packet));
         let sent = Old { origin, to, kind: packet.kind, packet: id };
         let told = self.story.is_told().then(|| format!("{packet} →"));
-        self.carry(&sent, self.conditions.unicast.then_some(run.recipients), told);
+        self.carry(&sent, self.conditions.unicast.then_some(&mut run.addresses()), told);
         self.remember(sent);
         if self.chance.percent(self.network.weather.replayed) {
             let at = self.chance.below(self.past.len() as u64) as usize;
@@ -247,19 +247,17 @@ impl World {
         let kind = header.and_then(|(header, _)| Kind::from_wire(header.kind)).unwrap_or(Kind::Phase2a);
         let sent = Old { origin, to: To::Group(Role::Acceptor), kind, packet };
         let told = self.story.is_told().then(|| format!("    {} passes a {kind} on to", origin.me));
-        self.carry(&sent, Some((Some(to), &[])), told);
+        self.carry(&sent, Some(&mut core::iter::once(to)), told);
     }
 
     /// Carries a packet to all who listen, or to those who get copies. `told`: the beginning of a line of the
     /// story.
     fn carry(&mut self, sent: &Old, copies: Option<Copies<'_>>, mut told: Option<String>) {
-        self.counts.datagrams +=
-            copies.map_or(1, |(first, others)| first.iter().chain(others).count() as u64);
         match (sent.to, copies) {
             (To::Peer(address), _) => self.carry_home(sent, address, None, told.as_mut()),
-            (To::Group(group), Some((first, others))) => {
-                for address in first.iter().chain(others) {
-                    self.carry_home(sent, *address, Some(group), told.as_mut());
+            (To::Group(group), Some(addresses)) => {
+                for address in addresses {
+                    self.carry_home(sent, address, Some(group), told.as_mut());
                 }
             }
             (To::Group(group), None) => {
@@ -278,6 +276,7 @@ impl World {
     fn enqueue(&mut self, sent: &Old) -> Option<Nanos> {
         let offer = self.offer_of(sent);
         let wait = self.network.weather.links.send((sent.origin.start, sent.origin.me), offer);
+        self.counts.datagrams += 1;
         self.counts.dropped += u64::from(wait.is_none());
         wait
     }

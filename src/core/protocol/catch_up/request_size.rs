@@ -2,16 +2,24 @@
 //!
 //! An acceptor sends a whole answer at once, so an answer is one flight of a [`Controller`]. The acceptor's votes,
 //! and the proposals that it relays, wait behind it. The link spreads the answer out, so the asker can measure it.
+//!
+//! The answers to many learners share one queue, which none of them fills alone. Such a queue delays an answer and
+//! cuts off its end, whereas random loss mostly leaves holes. A learner then asks for less, and in a crowd less often.
 
 use super::{Nanos, Outbox};
 use crate::limits::{CATCH_UP_MAX, FIRST_WINDOW, MS, US};
-use crate::protocol::congestion::Controller;
+use crate::protocol::congestion::{Controller, NOISE};
 
 /// The queue that an answer may cause on a short path.
 const ANSWER_TIME: Nanos = 20 * MS;
 /// The same for a node while the log grows. Without its vote, every call waits for that of its helper.
 const BUSY_ANSWER_TIME: Nanos = 4 * MS;
+/// The least request on a path that is not shared.
 const REQUEST_MIN: u64 = 16;
+/// Each answer with holes excuses one that is cut off, up to this many.
+const EXCUSES_MAX: u8 = 8;
+/// The longest pause after a short answer that is cut off.
+const BACKOFF_MAX: Nanos = 1_000 * MS;
 /// A full queue cuts off the end of an answer. Random loss rarely takes so many packets in a row.
 const TAIL: u64 = 8;
 /// The time between two packets on the narrowest link that is of any use.
@@ -34,6 +42,14 @@ pub(super) struct RequestSize {
     /// When its first repair came, and the mean time between its repairs.
     first_came: Nanos,
     spacing: Option<Nanos>,
+    /// When the last request left.
+    asked_at: Nanos,
+    /// See [`EXCUSES_MAX`].
+    excuses: u8,
+    /// Others have filled the queue since the gap opened.
+    is_shared: bool,
+    /// How much longer to wait before a request is repeated.
+    pub backoff: Nanos,
     /// The end of the log at the last request.
     known: u64,
     /// Until then the link counts as narrow.
@@ -44,7 +60,7 @@ impl RequestSize {
     /// The gap is closed, or its rest comes over another path.
     #[inline]
     pub fn end(&mut self) {
-        (self.path, self.known) = (None, 0);
+        (self.path, self.known, self.is_shared, self.backoff) = (None, 0, false, 0);
     }
 
     pub fn count_repair(&mut self) {
@@ -80,8 +96,31 @@ impl RequestSize {
         }
     }
 
+    /// All that was asked for has come.
+    pub fn note_whole(&mut self) {
+        self.backoff -= self.backoff.div_ceil(8);
+    }
+
+    /// A learner's answer is overdue. `has_holes` says that something has come from beyond its first loss.
+    pub fn note_partial(&mut self, now: Nanos, has_holes: bool, is_crowded: bool) {
+        let Some((path, began)) = self.path.as_mut().zip(self.began) else { return };
+        let waited = self.first_came.saturating_sub(self.asked_at);
+        if has_holes {
+            self.excuses = EXCUSES_MAX.min(self.excuses + 1);
+            self.backoff /= 2;
+        } else if self.excuses > 0 {
+            self.excuses -= 1;
+        } else if waited >= NOISE {
+            if is_crowded && path.limit() < 2 * REQUEST_MIN * INSTANCE {
+                self.backoff = (2 * self.backoff).max(4 * waited).min(BACKOFF_MAX);
+            }
+            path.overflowed(now, began);
+            self.is_shared = true;
+        }
+    }
+
     /// Ends the present answer, and returns how many instances to ask for next.
-    pub fn next_request(&mut self, known: u64, out: &Outbox) -> u64 {
+    pub fn next_request(&mut self, now: Nanos, known: u64, out: &Outbox) -> u64 {
         // One long answer is enough to break up a tree of relays, so passive learners and crowds begin slowly.
         let is_modest =
             out.guest().is_crowded == Some(true) || out.guest().traits & wire::traits::PASSIVE != 0;
@@ -96,6 +135,7 @@ impl RequestSize {
         let is_busy = core::mem::replace(&mut self.known, known) < known && !out.host().siblings.is_empty();
         path.queue = if is_busy { BUSY_ANSWER_TIME } else { ANSWER_TIME };
         (self.began, self.spacing, self.repairs, self.measured) = (None, None, 0, 0);
-        (path.limit() / INSTANCE).clamp(REQUEST_MIN, CATCH_UP_MAX)
+        self.asked_at = now;
+        (path.limit() / INSTANCE).clamp(if self.is_shared { 1 } else { REQUEST_MIN }, CATCH_UP_MAX)
     }
 }

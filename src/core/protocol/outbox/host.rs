@@ -58,8 +58,8 @@ pub struct HostFacts {
     pub beats_in_step: bool,
     /// So many plain learners need their own copies that they hear of decisions from the leader alone.
     pub is_wide: bool,
-    /// Many copies of each proposal cross this host's link, because no relay passes them on.
-    pub has_many_copies: bool,
+    /// How many copies of each proposal cross this host's link.
+    pub copies: usize,
 }
 
 /// The decided instances that the acceptor of a node has.
@@ -99,7 +99,7 @@ impl HostFacts {
             is_unicast: false,
             beats_in_step: false,
             is_wide: false,
-            has_many_copies: false,
+            copies: 1,
         }
     }
 }

@@ -246,7 +246,7 @@ impl Proposer {
         if self.leader.sent_until == frontier {
             self.leader.path.forget_flight();
         }
-        self.leader.path.is_one_of_many = out.host().has_many_copies;
+        self.leader.path.set_copies(out.host().copies);
         self.review_stragglers(now, out);
         self.send_missed(now, out);
         self.send_new(now, out);
@@ -287,8 +287,9 @@ impl Proposer {
         let mut credit = self.leader.flow.credit_for(wanted, now, out);
         let mut next = self.admit_next(now, &mut credit, out);
         while let Some(instance) = next {
+            let again = self.count_2a(now, instance, out); // first, because it may leave the next one no room
             next = self.admit_next(now, &mut credit, out);
-            self.send_2a(now, instance, next.is_some(), out);
+            self.send_2a(now, instance, again, next.is_some(), out);
             if self.proposals.window().long_batch(instance).is_some() {
                 self.proposals.sent_long(instance);
             }
@@ -335,14 +336,27 @@ impl Proposer {
         }
     }
 
-    /// Proposes an instance, perhaps not for the first time [Lamport01 §2.2, phase 2 (a)].
-    /// `has_more` says that another new proposal leaves in this turn.
-    pub(super) fn send_2a(&mut self, now: Nanos, instance: u64, has_more: bool, out: &mut Outbox) {
-        self.leader.told_watermark = (self.decided_until(), 0);
+    /// Notes that a proposal is about to leave, and returns whether it has left before.
+    #[inline]
+    fn count_2a(&mut self, now: Nanos, instance: u64, out: &Outbox) -> bool {
         let again = self.leader.sendings.mark(instance, now, out.sequence());
         if !out.host().is_loopback {
             self.leader.path.sent(now, out.sequence(), self.packet_length(instance), again);
         }
+        again
+    }
+
+    /// Proposes an instance that no majority has accepted in time.
+    pub(super) fn resend_2a(&mut self, now: Nanos, instance: u64, out: &mut Outbox) {
+        out.count_repeats(1);
+        let again = self.count_2a(now, instance, out);
+        self.send_2a(now, instance, again, false, out);
+    }
+
+    /// Proposes an instance, perhaps not for the first time [Lamport01 §2.2, phase 2 (a)].
+    /// `has_more` says that another new proposal leaves in this turn.
+    fn send_2a(&mut self, now: Nanos, instance: u64, again: bool, has_more: bool, out: &mut Outbox) {
+        self.leader.told_watermark = (self.decided_until(), 0);
         // On a full path the next proposal follows soon, and votes for all would only take its room.
         let is_queued = self.leader.path.is_limiting() && instance + 1 < self.proposals.proposed_until();
         // Nobody else waits for these votes, and the next proposal tells all what is decided.
@@ -366,7 +380,7 @@ impl Proposer {
 
     /// Sends a copy, because a turn may repeat a proposal more than once.
     fn repeat_2a(&self, now: Nanos, (body, batch): (Phase2a, &[u8]), out: &mut Outbox) {
-        if !out.host().is_wide && !out.host().has_many_copies {
+        if !out.host().is_wide && !self.leader.path.has_many_copies() {
             return out.send_spanning(To::Group(Role::Acceptor), 0, &body, batch);
         }
         // The timeout may only mean that the link is full. Learners ask for what they miss.

@@ -223,7 +223,7 @@ impl Proposer {
         // Proposals wait at the same link. A crowd also waits for processors, which only the votes show.
         let busy = if is_crowded { self.leader.rto.round_trip().min(QUEUED_MAX) } else { 0 };
         let queued_since = now.saturating_sub(self.leader.path.round_trip().max(busy));
-        let mut elsewhere = RangeSet::default();
+        let (mut elsewhere, sent_before) = (RangeSet::default(), self.repairs.sent);
         for range in RangeRecord::all(ranges) {
             let until = range.until.min(decided_until).min(range.first.saturating_add(CATCH_UP_MAX));
             for instance in range.first..until {
@@ -244,8 +244,10 @@ impl Proposer {
                 }
                 let to = if shared { To::Group(Role::Learner) } else { To::Peer(from) };
                 let length = if out.is_sibling(to) { 0 } else { self.packet_length(instance) };
-                if self.repairs.is_queued((to, instance), queued_since, is_crowded)
-                    || !self.leader.path.try_send_extra(now, length)
+                // A learner of a crowd would take an answer without its end for a full queue, and back off.
+                let has_begun = self.repairs.sent > sent_before;
+                if self.repairs.is_queued((to, instance), queued_since, is_crowded && !has_begun)
+                    || !self.leader.path.try_send_extra(now, length, is_crowded && has_begun)
                 {
                     continue;
                 }

@@ -45,9 +45,8 @@ impl Proposer {
                     return; // the next votes show the rest
                 }
                 left -= 1;
-                out.count_repeats(1);
                 self.pause_long_entries(now);
-                self.send_2a(now, instance, false, out);
+                self.resend_2a(now, instance, out);
             }
         }
     }
@@ -98,9 +97,12 @@ impl Proposer {
         let undecided = self.frontier()..self.leader.sent_until;
         let waiting = undecided.filter(|instance| !self.has_majority(*instance));
         let probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
+        // With many copies, too few proposals are in flight for a later one to reveal the loss.
+        if let Some(first) = probe.first().filter(|_| self.leader.path.has_many_copies()) {
+            self.leader.path.lost(now, self.leader.sendings.get(*first).at);
+        }
         for instance in probe.iter().cycle().take(self.leader.path.probes()) {
-            out.count_repeats(1);
-            self.send_2a(now, *instance, false, out);
+            self.resend_2a(now, *instance, out);
         }
         if probe.is_empty() {
             self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
