@@ -165,6 +165,27 @@ fn a_crowd_that_catches_up_does_not_flood_the_links_of_the_servers() {
 }
 
 #[test]
+fn the_followers_share_the_end_of_the_log_for_a_crowd() {
+    // The copies would take one link for 7 s.
+    sweep(2, |_| {
+        format!(
+            "{UNICAST}; {SMALL_NODES}; links carry 20 Mbit/s behind 128 KiB; {}; pass 2s; begin counting; \
+             learners are passive; 64 auto learners; expect all delivered within 6500ms; expect at most 0 campaigns",
+            import(200)
+        )
+    });
+}
+
+#[test]
+fn a_short_call_passes_an_import_for_many_passive_learners() {
+    run(&format!(
+        "{UNICAST}; {SMALL_NODES}; learners are passive; 20 auto learners; pass 2s; links carry 5 Mbit/s behind 64 KiB; \
+         {}; pass 4s; client 12 submits 1 value; pass 1300ms; expect client 12 ended",
+        import(3000)
+    ));
+}
+
+#[test]
 fn a_distant_crowd_does_not_take_random_loss_for_a_full_queue() {
     run(&format!(
         "{UNICAST}; {SMALL_NODES}; {}; pass 2s; links take 2ms; lose 20%; 20 learners; expect all delivered within 12s",

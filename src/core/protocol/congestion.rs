@@ -193,6 +193,11 @@ impl Controller {
         self.unit < self.packet
     }
 
+    /// The bytes that count as one packet in every bound.
+    pub fn unit(&self) -> u64 {
+        self.unit
+    }
+
     /// Forgets all about the path, because packets take another one from now on.
     pub fn restart(&mut self, window: usize) {
         self.forget_flight();

@@ -10,8 +10,8 @@ use crate::limits::{FIRST_WINDOW, LEADER_BACKLOG};
 use core::net::SocketAddr;
 use wire::{Body, Packet, RangeRecord};
 
-/// So many packets may wait at the leader, however slow its path is.
-const BACKLOG_MIN: usize = 32;
+/// So many packets may wait at the leader, however slow its path is. With many copies they are fewer.
+const BACKLOG_MIN: u64 = 32;
 
 impl Proposer {
     /// The length of the packet for this instance.
@@ -76,7 +76,7 @@ impl Proposer {
             free: free.min((3 * allowed).max(2 * FIRST_WINDOW as u64) / packet as u64),
             packet,
             is_path_full: self.leader.path.is_limiting(),
-            is_backlogged: backlog > allowed.max((BACKLOG_MIN * packet) as u64),
+            is_backlogged: backlog > allowed.max(BACKLOG_MIN * self.leader.path.unit()),
         }
     }
 }

@@ -4,6 +4,7 @@
 //! everybody waits for the leader, and a process that is far behind asks for much.
 
 use super::super::outbox::{Outbox, To};
+use super::super::rto::PROBE_PACKETS;
 use super::super::safety::ballots::Stage;
 use super::super::safety::batch_copy::BatchCopy;
 use super::super::safety::ranges::RangeSet;
@@ -25,6 +26,8 @@ pub(super) const KEPT: Nanos = 1_000 * MS;
 
 /// In a crowd, the second request for an instance within this time has it sent to all learners.
 const COMMON: Nanos = 5 * MS;
+/// A learner that asks for more instances in a row is catching up. Its probes are longer too, so they take the same way.
+const HOLE_MAX: u64 = PROBE_PACKETS as u64 - 1;
 /// A round trip that seems longer than this says more about losses than about a queue.
 const QUEUED_MAX: Nanos = 500 * MS;
 
@@ -223,11 +226,14 @@ impl Proposer {
         // Proposals wait at the same link. A crowd also waits for processors, which only the votes show.
         let busy = if is_crowded { self.leader.rto.round_trip().min(QUEUED_MAX) } else { 0 };
         let queued_since = now.saturating_sub(self.leader.path.round_trip().max(busy));
+        // If each learner of a crowd needs its own copy, even the last instances would fill the leader's link.
+        let serves_only_holes = is_crowded && asker.0 == Role::Learner && !shares && !out.host().is_loopback;
         let (mut elsewhere, sent_before) = (RangeSet::default(), self.repairs.sent);
         for range in RangeRecord::all(ranges) {
             let until = range.until.min(decided_until).min(range.first.saturating_add(CATCH_UP_MAX));
+            let is_too_long = serves_only_holes && until.saturating_sub(range.first) > HOLE_MAX;
             for instance in range.first..until {
-                let near = decided_until - instance < NEARLY;
+                let near = decided_until - instance < NEARLY && !is_too_long;
                 let repair = self.proposals.repair(instance).filter(|_| near || instance >= stored_until);
                 let Some(repair) = repair.filter(|_| instance >= served_from) else {
                     if elsewhere.accepts(instance) {
@@ -355,7 +361,12 @@ impl Proposer {
         let is_remote = |said: &HeardAcceptor| {
             said.complete_until > first && !out.host().siblings.contains(&said.address)
         };
-        let sure = self.helpers(now, packet).find(is_remote).filter(|_| is_first).or(sure);
+        let mut remote: heapless::Vec<_, ACCEPTORS_MAX> =
+            self.helpers(now, packet).filter(is_remote).collect();
+        // They take equal turns. Otherwise the one after this node's acceptor would serve twice as much.
+        remote.sort_unstable_by_key(|said| said.address);
+        let turn = self.repairs.source.checked_rem(remote.len()).filter(|_| is_first);
+        let sure = turn.map(|at| remote[at]).or(sure);
         // With holes of its own further down, an acceptor may still hold what is asked for.
         let helper = sure.or_else(|| self.helpers(now, packet).next());
         self.repairs.next_source();
