@@ -44,8 +44,9 @@ pub struct LearnerArgs {
     /// Exit successfully after printing everything that was decided when the learner started
     ///
     /// The exit status is 75 if values are missing, or if no leader confirms where the order ends. The
-    /// learner waits for them as long as `suspect`, and at least 2 s. Without
-    /// --from or --after it is 66 if earlier values are in the cluster before a migration.
+    /// learner waits for them as long as `suspect`, and at least 2 s. Among more than 16 clients and
+    /// learners on a network it waits 20 s longer for values. Without --from or --after the exit status
+    /// is 66 if earlier values are in the cluster before a migration.
     #[arg(long, conflicts_with = "until_idle")]
     until_now: bool,
     /// How to print a value
@@ -236,7 +237,7 @@ impl Finish {
         let has_all =
             if self.idle.is_some() { learner.lacks() == Lack::Nothing } else { learner.has_read_to_end() };
         self.is_complete = has_all && *learner.phase() == LogPhase::Open && learner.demand_start();
-        let deadline = since + self.timeout;
+        let deadline = since + self.timeout + learner.grace();
         // The learner delivers after this call, so the last packet needs a turn after its own.
         if self.is_complete || now >= deadline {
             NextTurn::End

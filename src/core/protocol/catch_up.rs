@@ -124,6 +124,11 @@ impl CatchUpTimer {
         self.request_size.narrow_until
     }
 
+    /// How long the answers to other learners may keep this one from any progress.
+    pub fn grace(&self) -> Nanos {
+        self.request_size.grace
+    }
+
     /// Somebody else is asked from now on, so the silence of the others before says nothing.
     pub fn begin_anew(&mut self) {
         self.waiting = None;
@@ -303,7 +308,7 @@ impl CatchUpTimer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::outbox::LocalLog;
+    use crate::protocol::outbox::{GuestState, LocalLog};
     use wire::{Layout, ProcessId, Role};
 
     fn outbox() -> Outbox {
@@ -362,6 +367,22 @@ mod tests {
             let next = waits(&mut catch_up, now, 5, 9, &mut out);
             assert!(next - now > last, "each wait is longer");
             (last, now) = (next - now, next);
+        }
+    }
+
+    #[test]
+    fn only_a_learner_that_shares_a_link_with_a_crowd_gets_more_time() {
+        for (is_crowded, is_loopback) in [(true, false), (true, true), (false, false)] {
+            let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+            out.publish_guest(GuestState { is_crowded: Some(is_crowded), ..out.guest() });
+            out.host_mut().is_loopback = is_loopback;
+            waits(&mut catch_up, 0, 0, 1000, &mut out);
+            for _ in 0..2 {
+                assert!(catch_up.step(deadline(&catch_up), 0, 1000, &mut out).is_some());
+            }
+            assert_eq!(catch_up.grace() > 0, is_crowded && !is_loopback);
+            catch_up.step(deadline(&catch_up), 1000, 1000, &mut out);
+            assert_eq!(catch_up.grace(), 0, "the gap is closed");
         }
     }
 

@@ -335,6 +335,11 @@ impl Learner {
         self.learned.window().known().saturating_sub(self.delivered_until())
     }
 
+    /// How much longer than usual a command must wait for progress, because a crowd shares the servers' links.
+    pub fn grace(&self) -> Nanos {
+        self.catch_up.grace()
+    }
+
     /// What is missing.
     pub fn lacks(&self) -> Lack {
         let (from, until) = (self.delivered_until(), self.learned.window().known());

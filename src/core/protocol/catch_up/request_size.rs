@@ -20,6 +20,8 @@ const REQUEST_MIN: u64 = 16;
 const EXCUSES_MAX: u8 = 8;
 /// The longest pause after a short answer that is cut off.
 const BACKOFF_MAX: Nanos = 1_000 * MS;
+/// A learner of a crowd may find the queue full many times in a row, although the cluster is healthy.
+const CROWD_GRACE: Nanos = 20 * BACKOFF_MAX;
 /// A full queue cuts off the end of an answer. Random loss rarely takes so many packets in a row.
 const TAIL: u64 = 8;
 /// The time between two packets on the narrowest link that is of any use.
@@ -48,8 +50,12 @@ pub(super) struct RequestSize {
     excuses: u8,
     /// Others have filled the queue since the gap opened.
     is_shared: bool,
+    /// An answer has had holes since the gap opened.
+    is_lossy: bool,
     /// How much longer to wait before a request is repeated.
     pub backoff: Nanos,
+    /// [`CROWD_GRACE`], if an answer to a crowd has been overdue since the gap opened.
+    pub grace: Nanos,
     /// The end of the log at the last request.
     known: u64,
     /// Until then the link counts as narrow.
@@ -60,7 +66,8 @@ impl RequestSize {
     /// The gap is closed, or its rest comes over another path.
     #[inline]
     pub fn end(&mut self) {
-        (self.path, self.known, self.is_shared, self.backoff) = (None, 0, false, 0);
+        (self.path, self.known, self.backoff, self.grace) = (None, 0, 0, 0);
+        (self.is_shared, self.is_lossy) = (false, false);
     }
 
     pub fn count_repair(&mut self) {
@@ -103,10 +110,20 @@ impl RequestSize {
 
     /// A learner's answer is overdue. `has_holes` says that something has come from beyond its first loss.
     pub fn note_partial(&mut self, now: Nanos, has_holes: bool, is_crowded: bool) {
-        let Some((path, began)) = self.path.as_mut().zip(self.began) else { return };
+        if is_crowded {
+            self.grace = CROWD_GRACE;
+        }
+        let Some((path, began)) = self.path.as_mut().zip(self.began) else {
+            // A long queue that has cut answers off may also drop them whole. On a lossy path silence proves nothing.
+            if is_crowded && self.backoff >= 2 * ANSWER_TIME && !self.is_lossy {
+                self.backoff = (2 * self.backoff).min(BACKOFF_MAX);
+            }
+            return;
+        };
         let waited = self.first_came.saturating_sub(self.asked_at);
         if has_holes {
             self.excuses = EXCUSES_MAX.min(self.excuses + 1);
+            self.is_lossy = true;
             self.backoff /= 2;
         } else if self.excuses > 0 {
             self.excuses -= 1;

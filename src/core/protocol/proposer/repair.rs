@@ -17,7 +17,7 @@ use zerocopy::IntoBytes;
 /// Requests that nobody may be able to serve, watched at once.
 const ORPHANS_MAX: usize = 16;
 /// Requests that were handed on, remembered at once.
-const HANDED_MAX: usize = 16;
+const HANDED_MAX: usize = 256;
 /// The leader serves a request itself after it was handed on this often in vain. The acceptors may
 /// not hear it, or not be heard.
 const HANDED_TIMES: u32 = 3;
@@ -49,6 +49,8 @@ struct Orphan {
 struct Handed {
     asker: AskerId,
     first: u64,
+    /// Where the request ended, if it came from a crowd.
+    until: u64,
     /// How often it was handed on, all in vain.
     times: u32,
     /// Until then the leader hands nothing of this asker on that it has itself.
@@ -146,6 +148,7 @@ impl Repairs {
         let _ = self.handed.push(Handed {
             asker,
             first,
+            until: first,
             times: 1,
             kept_until: 0,
             source: self.source,
@@ -168,6 +171,21 @@ impl Repairs {
             _ => false,
         };
         *handed.helper.insert(handed.helper.filter(|_| stays).unwrap_or(next))
+    }
+
+    /// Chooses among the `remote` acceptors for a learner of a crowd, unless they cannot serve it. The learner
+    /// stays with one until an answer is incomplete, so each acceptor gets as many learners as its link carries.
+    fn balance(&mut self, asker: AskerId, asked: &RangeSet, remote: &[SocketAddr]) -> Option<SocketAddr> {
+        let handed = self.handed.iter_mut().find(|handed| handed.asker == asker)?;
+        let (first, until) = (asked.ranges().first()?.first, asked.ranges().last()?.until);
+        let was_whole = first >= core::mem::replace(&mut handed.until, until);
+        let turn = match remote.iter().position(|address| Some(*address) == handed.helper) {
+            _ if handed.times > HANDED_TIMES => return None,
+            Some(at) => at + usize::from(!was_whole),
+            None if was_whole && handed.has_searched => return None,
+            None => self.source,
+        };
+        Some(*handed.helper.insert(remote[turn.checked_rem(remote.len())?]))
     }
 
     /// Remembers whether an acceptor is `sure` to have what is asked for.
@@ -227,7 +245,7 @@ impl Proposer {
         let busy = if is_crowded { self.leader.rto.round_trip().min(QUEUED_MAX) } else { 0 };
         let queued_since = now.saturating_sub(self.leader.path.round_trip().max(busy));
         // If each learner of a crowd needs its own copy, even the last instances would fill the leader's link.
-        let serves_only_holes = is_crowded && asker.0 == Role::Learner && !shares && !out.host().is_loopback;
+        let serves_only_holes = self.is_of_crowd(asker) && !shares && !out.host().is_loopback;
         let (mut elsewhere, sent_before) = (RangeSet::default(), self.repairs.sent);
         for range in RangeRecord::all(ranges) {
             let until = range.until.min(decided_until).min(range.first.saturating_add(CATCH_UP_MAX));
@@ -294,6 +312,10 @@ impl Proposer {
         }
     }
 
+    fn is_of_crowd(&self, asker: AskerId) -> bool {
+        asker.0 == Role::Learner && self.guests.is_crowded()
+    }
+
     fn awaits_seal(&self) -> bool {
         self.stage() == Stage::Leading && self.proposals.members().is_some_and(|list| list.ends.is_some())
     }
@@ -345,7 +367,7 @@ impl Proposer {
         }
     }
 
-    /// Hands a request for older instances to an acceptor, another one each time. Returns its address.
+    /// Hands a request for older instances to an acceptor. Returns its address.
     fn delegate(
         &mut self,
         now: Nanos,
@@ -356,23 +378,53 @@ impl Proposer {
         out: &mut Outbox,
     ) -> Option<SocketAddr> {
         let sure = self.helpers(now, packet).find(|said| said.complete_until > first);
-        // The acceptor of this node shares its link with the proposals, so it helps only on a second request.
-        let is_first = self.repairs.is_handed_once((packet.sender.role, packet.sender.id));
-        let is_remote = |said: &HeardAcceptor| {
-            said.complete_until > first && !out.host().siblings.contains(&said.address)
+        let asker = (packet.sender.role, packet.sender.id);
+        // The acceptor of this node shares its link with the proposals, so it helps only on a repeated request.
+        let mut remote: heapless::Vec<SocketAddr, ACCEPTORS_MAX> = self
+            .helpers(now, packet)
+            .filter(|said| said.complete_until > first && !out.host().siblings.contains(&said.address))
+            .map(|said| said.address)
+            .collect();
+        let next = match remote.first() {
+            Some(address) if self.repairs.is_handed_once(asker) => Some(*address),
+            // With holes of its own further down, an acceptor may still hold what is asked for.
+            _ => sure.or_else(|| self.helpers(now, packet).next()).map(|said| said.address),
         };
-        let mut remote: heapless::Vec<_, ACCEPTORS_MAX> =
-            self.helpers(now, packet).filter(is_remote).collect();
-        // They take equal turns. Otherwise the one after this node's acceptor would serve twice as much.
-        remote.sort_unstable_by_key(|said| said.address);
-        let turn = self.repairs.source.checked_rem(remote.len()).filter(|_| is_first);
-        let sure = turn.map(|at| remote[at]).or(sure);
-        // With holes of its own further down, an acceptor may still hold what is asked for.
-        let helper = sure.or_else(|| self.helpers(now, packet).next());
         self.repairs.next_source();
-        self.repairs.watch(now, (packet.sender.role, packet.sender.id), first, sure.is_some());
-        let helper = self.repairs.choose_helper((packet.sender.role, packet.sender.id), helper?.address);
+        self.repairs.watch(now, asker, first, sure.is_some());
+        // Only in a fixed order do they take equal turns.
+        remote.sort_unstable();
+        let balanced =
+            if self.is_of_crowd(asker) { self.repairs.balance(asker, ranges, &remote) } else { None };
+        let helper = balanced.or_else(|| Some(self.repairs.choose_helper(asker, next?)))?;
         out.send(To::Peer(helper), &Fetch::new(Ballot::ZERO, from), &[ranges.records().as_bytes()]);
         Some(helper)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crowd_gathers_at_the_acceptor_whose_answers_are_whole() {
+        let [narrow, wide] = [2, 3].map(|host| SocketAddr::from(([10, 0, 0, host], 7000)));
+        let (mut repairs, mut frontiers) = (Repairs::default(), [0; 64]);
+        let sent_to_narrow = [(); 3].map(|()| {
+            let mut count = 0;
+            for (id, frontier) in (1..).zip(&mut frontiers) {
+                let (asker, mut asked) = ((Role::Learner, id), RangeSet::default());
+                for instance in *frontier..*frontier + 16 {
+                    asked.insert(instance);
+                }
+                repairs.hand_on(asker, *frontier);
+                repairs.next_source();
+                let is_cut = repairs.balance(asker, &asked, &[narrow, wide]).unwrap() == narrow;
+                count += u32::from(is_cut);
+                *frontier += if is_cut { 3 } else { 16 };
+            }
+            count
+        });
+        assert_eq!(sent_to_narrow, [32, 0, 0]);
     }
 }
