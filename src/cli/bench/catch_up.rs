@@ -57,8 +57,10 @@ fn drive(running: &mut Running<'_>, behind: u64, patience: Duration) -> Result<C
     take_latency(running);
     let mut before = vec![sample(running)];
     running.wait(SAMPLE_PERIOD, |running| {
-        before.push(sample(running));
-        running.printed() >= behind
+        // The last sample is the start of the run, so it must decide. The learners print on meanwhile.
+        let latest = sample(running);
+        before.push(latest);
+        latest.live.min(latest.late) >= behind
     })?;
     let latency_before = take_latency(running);
     running.restart_learner(LATE)?;
