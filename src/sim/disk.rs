@@ -49,7 +49,7 @@ pub struct Disk {
     reused: BTreeMap<u64, Rc<[u8]>>,
     /// Every read of this segment fails.
     unreadable: Option<u64>,
-    /// It has the file that names the format.
+    /// It has the file that names the format, or the one that says that it has held a log.
     has_format_marker: bool,
     /// What happened to those since somebody last asked, for the coverage.
     events: Vec<&'static str>,
@@ -466,6 +466,7 @@ impl Medium for Disk {
 
     fn set_aside(&mut self, below: u64) -> io::Result<()> {
         self.operate()?;
+        self.has_format_marker = true;
         self.segments = self.segments.split_off(&below);
         self.deleted.clear();
         Ok(())

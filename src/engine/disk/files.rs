@@ -474,6 +474,10 @@ impl Medium for Files {
     }
 
     fn set_aside(&mut self, below: u64) -> io::Result<()> {
+        // At level 1 nothing else would show the loss of the new segments.
+        if !self.has_held_log() {
+            create_private(&self.directory.join(markers::USED))?;
+        }
         let aside = make_aside(&self.directory)?;
         for segment in self.segments()?.into_iter().filter(|segment| *segment < below) {
             fs::rename(path(&self.directory, segment), path(&aside, segment))?;
@@ -839,5 +843,14 @@ mod tests {
             std::thread::sleep(Duration::from_millis(10));
         }
         (1..=50).for_each(|more| promise(&mut journal, round + more));
+    }
+
+    #[test]
+    fn a_directory_whose_log_was_set_aside_never_looks_new() {
+        let directory = tempdir().unwrap();
+        let mut files = Files::open(directory.path(), 1 << 20, "a test").unwrap();
+        assert!(files.create(1).unwrap() && !files.has_held_log());
+        files.set_aside(2).unwrap();
+        assert!(files.segments().unwrap().is_empty() && files.has_held_log());
     }
 }

@@ -107,7 +107,7 @@ pub(super) fn mark_converted(directory: &Path) -> io::Result<()> {
     sync_directory(directory)
 }
 
-/// Only a stored batch or member list brings one of these markers.
+/// Only a stored batch, a member list or a log that was set aside brings one of these markers.
 pub(crate) fn has_held_log(directory: &Path) -> bool {
     [path(directory, FORMAT_SEGMENT), directory.join(USED)]
         .iter()
