@@ -35,7 +35,8 @@ const MISHAPS: &[Mishap] = &[
     mishap("pause F for T; crash P; pass T", (700, 220), 3),
     mishap("revive F; P restarts every T after 100ms; pass T; pass T; pass T", (700, 160), 3),
     mishap("restart P", (200, 0), 3),
-    mishap("crash proposers; revive F", (200, 0), 1),
+    // The last votes would show the newcomer that a leader has just been alive, so it would wait for `suspect`.
+    mishap("crash proposers; pass 20ms; revive F", (200, 0), 1),
     mishap("pause P for T; pass T", (200, 0), 3),
     mishap("P is cut off; pass T; heal", (200, 50), 3),
     mishap("acceptors are cut off; pass T; heal", (400, 50), 3),
