@@ -247,7 +247,8 @@ pub const LEADER_BACKLOG: u64 = 100 * MS;
 
 /// Receivers behind narrow paths that a leader can spare its proposals.
 pub const SPARED_MAX: usize = 16;
-/// So many copies of a leader's least window fill half of a queue of 64 KiB. With more copies that window shrinks.
+/// Without multicast, a leader keeps its whole window while it sends at most so many copies of each
+/// proposal. The copies of its smallest window then fill half of a queue of 64 KiB.
 pub const COPIES_FEW: usize = 4;
 
 /// Send buffer to ask for, in bytes, where a process sends copies of a packet to several others. The kernel

@@ -50,7 +50,7 @@ pub struct Disk {
     /// Every read of this segment fails.
     unreadable: Option<u64>,
     /// It has the file that names the format, or the one that says that it has held a log.
-    has_format_marker: bool,
+    has_marker: bool,
     /// What happened to those since somebody last asked, for the coverage.
     events: Vec<&'static str>,
     /// For how many segments deletions have made space, although the disk is `full`.
@@ -90,7 +90,7 @@ impl Disk {
             trim: Trim::default(),
             reused: BTreeMap::new(),
             unreadable: None,
-            has_format_marker: false,
+            has_marker: false,
             events: Vec::new(),
             freed: 0,
             prepared: None,
@@ -259,7 +259,7 @@ impl Disk {
     fn lose_segment(&mut self, chance: &mut Chance) {
         let numbers: Vec<u64> = self.segments.keys().copied().collect();
         // Nothing would be left to show that the directory had a log.
-        if numbers == [1] && !self.has_format_marker {
+        if numbers == [1] && !self.has_marker {
             return;
         }
         let newest = self.newest.map(|newest| newest.segment).filter(|newest| numbers.contains(newest));
@@ -367,7 +367,7 @@ impl SegmentSource for Disk {
     }
 
     fn has_held_log(&mut self) -> bool {
-        self.has_format_marker
+        self.has_marker
     }
 }
 
@@ -385,7 +385,7 @@ impl Medium for Disk {
     }
 
     fn require(&mut self, _: Features) -> io::Result<()> {
-        self.has_format_marker = true;
+        self.has_marker = true;
         Ok(())
     }
 
@@ -466,7 +466,7 @@ impl Medium for Disk {
 
     fn set_aside(&mut self, below: u64) -> io::Result<()> {
         self.operate()?;
-        self.has_format_marker = true;
+        self.has_marker = true;
         self.segments = self.segments.split_off(&below);
         self.deleted.clear();
         Ok(())

@@ -26,7 +26,8 @@ pub(super) const KEPT: Nanos = 1_000 * MS;
 
 /// In a crowd, the second request for an instance within this time has it sent to all learners.
 const COMMON: Nanos = 5 * MS;
-/// A learner that asks for more instances in a row is catching up. Its probes are longer too, so they take the same way.
+/// The longest gap that the leader itself fills for a learner of a crowd. A longer one means
+/// catch-up, which acceptors serve. That must include the short request after a timeout.
 const HOLE_MAX: u64 = PROBE_PACKETS as u64 - 1;
 /// A round trip that seems longer than this says more about losses than about a queue.
 const QUEUED_MAX: Nanos = 500 * MS;
