@@ -127,6 +127,52 @@ fn probes_of_jumbo_packets_do_not_fill_a_link() {
     ));
 }
 
+/// Separate processes without multicast, so that a client's probes leave in one copy for each proposer.
+fn unicast_roles(proposers: u64) -> String {
+    format!(
+        "{UNICAST}; 3 durable acceptors; {proposers} proposers; 2 learners; \
+         expect proposer 1 leads within 15s; pass 3s"
+    )
+}
+
+const RECOVERS: &str = "pass 5s; heal; calm; expect all delivered within 30s";
+
+#[test]
+fn a_client_that_waits_with_long_entries_does_not_flood_its_link() {
+    for proposers in [3, 9] {
+        run(&format!(
+            "packets of 9000 bytes; {}; client 11 submits 20 values of 8000 bytes at 4/s; pass 50ms; \
+             links carry 5 Mbit/s behind 64 KiB; acceptors hear no 2a; {RECOVERS}",
+            unicast_roles(proposers)
+        ));
+    }
+}
+
+#[test]
+fn clients_that_wait_for_decisions_do_not_flood_the_link_to_the_leader() {
+    let clients: String =
+        (11..31).map(|id| format!("client {id} submits 8 values of 1300 bytes at 1/s; ")).collect();
+    for stall in ["acceptors hear no 2a", "disk of acceptors takes 300ms"] {
+        run(&format!(
+            "{}; {clients}pass 50ms; proposer 1 receives 5 Mbit/s behind 64 KiB; {stall}; {RECOVERS}",
+            unicast_roles(3)
+        ));
+    }
+}
+
+#[test]
+fn a_leader_that_waits_for_votes_does_not_flood_its_link() {
+    for (packets, stall) in
+        [("", "acceptors hear no 2a"), ("packets of 9000 bytes", "disk of acceptors takes 60ms")]
+    {
+        run(&format!(
+            "{packets}; {}; client 11 submits 100 values of 50000 bytes at 200/s; pass 50ms; \
+             links carry 5 Mbit/s behind 64 KiB; {stall}; {RECOVERS}",
+            unicast_roles(3)
+        ));
+    }
+}
+
 const SMALL_NODES: &str =
     "suspicion after 600ms; nodes 1 2 3; 3 durable acceptors; 3 proposers; expect proposer 1 leads within 9s";
 

@@ -386,6 +386,8 @@ impl Driver {
             self.probes.turn(now, &mut self.out);
             if self.roster.next.is_some_and(|next| now >= next) {
                 self.roster.turn(now, &mut self.out);
+                let (_, proposers) = self.roster.listeners(To::Group(Role::Proposer));
+                self.host_mut().proposer_copies = proposers.len().max(1);
             }
         }
         let copies = self.roster.copies(now);

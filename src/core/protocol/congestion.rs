@@ -30,6 +30,9 @@ pub const NOISE: Nanos = 2 * MS;
 const SAMPLES: usize = 8;
 /// So many packets may always be in flight. With fewer, only timeouts would reveal a loss.
 const PACKETS_MIN: u64 = 6;
+/// Counts of packets are meant for this length. Fewer of longer ones may leave, because a queue
+/// holds bytes (RFC 9002 §7.2).
+const ETHERNET_PACKET: usize = 1500;
 /// The base holds for this time, or for so many round trips. Then a drain measures it again.
 const BASE_LIFE: Nanos = 2 * SECOND;
 const BASE_ROUND_TRIPS: u64 = 16;
@@ -93,6 +96,8 @@ pub struct Controller {
     packet: u64,
     /// What counts as one packet in the floor, and in the growth of the ceiling. Many copies make it shorter.
     unit: u64,
+    /// See [`PACKETS_MIN`].
+    floor_packets: u64,
     /// See [`QUEUE`].
     pub queue: Nanos,
     unconfirmed: VecDeque<SentPacket>,
@@ -140,6 +145,7 @@ impl Controller {
         Controller {
             packet: packet as u64,
             unit: packet as u64,
+            floor_packets: packets_for(PACKETS_MIN as usize, packet).max(2) as u64,
             queue: QUEUE,
             unconfirmed: VecDeque::with_capacity(packets),
             sent: 0,
@@ -172,7 +178,8 @@ impl Controller {
         Controller { is_one_of_many: true, ..self }
     }
 
-    /// Each new packet leaves in so many copies from now on.
+    /// From now on the sender's link carries each new packet this often. Beyond [`COPIES_FEW`], the
+    /// window and the ceiling shrink in proportion.
     #[inline]
     pub fn set_copies(&mut self, copies: usize) {
         let unit = match copies {
@@ -242,9 +249,9 @@ impl Controller {
         self.round_trip.min(ROUND_TRIP_MAX)
     }
 
-    /// How many packets to repeat after a timeout. Several long ones beyond the limit could alone fill a link.
-    pub fn probes(&self) -> usize {
-        if self.is_below_floor() || !self.has_room() { 1 } else { PROBE_PACKETS }
+    /// How many packets to repeat after a timeout, if the longest puts so many bytes on the link.
+    pub fn probes(&self, length: usize) -> usize {
+        if self.is_below_floor() || !self.has_room() { 1 } else { packets_for(PROBE_PACKETS, length).max(1) }
     }
 
     /// Whether the path sets the pace.
@@ -363,6 +370,12 @@ impl Controller {
         }
     }
 
+    /// Packets have been lost throughout several timeouts, so the window says nothing about the path
+    /// any more. It begins anew at the floor, and doubles in each round trip (RFC 9002 §7.6).
+    pub fn collapse(&mut self) {
+        self.window = self.floor();
+    }
+
     /// Each run of packets costs a round of answers. So a full window must open by a quarter, or else it would
     /// cut the runs ever shorter, as in TCP's silly window syndrome. A short queue cannot take such a run.
     #[inline]
@@ -443,8 +456,13 @@ impl Controller {
 
     #[inline]
     fn floor(&self) -> u64 {
-        PACKETS_MIN * self.unit
+        self.floor_packets * self.unit
     }
+}
+
+/// How many packets of this length take the place of `count` usual ones.
+fn packets_for(count: usize, length: usize) -> usize {
+    count * ETHERNET_PACKET / length.max(ETHERNET_PACKET)
 }
 
 #[cfg(test)]

@@ -15,12 +15,16 @@ pub const RESEND_LIMIT: u16 = 16;
 /// The timeout doubles only after this many timeouts in a row. On a LAN the first ones mean loss, not
 /// a queue.
 const UNDOUBLED: u32 = 2;
+const DOUBLINGS_MAX: u32 = 16;
 /// No timeout is longer than this before it is doubled. If a round trip seems longer, answers were
 /// mostly lost, and came with a later one.
 const FIRST_MAX: Nanos = 20 * MS;
 /// After a timeout that came too early, the next ones are longer for this time, but no longer than that.
 const CAUTION: Nanos = 2_000 * MS;
 const CAUTIOUS_MAX: Nanos = 200 * MS;
+/// What a byte takes at 2 Mbit/s. Probes ignore the window, so the back-off goes on until they need
+/// no more than that rate.
+const PROBE_BYTE_TIME: Nanos = 4_000;
 
 /// A shorter round trip is that of a LAN, for which the fixed timeouts are made.
 pub const NEAR: Nanos = MS;
@@ -53,16 +57,29 @@ pub struct Rto {
     min: Nanos,
     max: Nanos,
     path: Nanos,
-    /// The sequence number of the first probe since the last answer, and when that wait began.
+    /// The first sequence number among the probes of the last timeout, and when that wait began.
     probe: Option<(u64, Nanos)>,
-    /// The least timeout since one came too early, and until when.
+    /// The least timeout since one came too early, and until when. Each timeout halves it.
     caution: (Nanos, Nanos),
+    /// What the last timeout put on the sender's link, with all copies.
+    probe_bytes: u64,
 }
 
 impl Rto {
-    /// A timeout never below `min` nor above `max`. Before the first measurement it is 10 × `min`.
+    /// A timeout never below `min`, and above `max` only for a long path or long probes. Before the
+    /// first measurement it is 10 × `min`.
     pub fn new(min: Nanos, max: Nanos) -> Rto {
-        Rto { smoothed: None, variation: 0, doublings: 0, min, max, path: 0, probe: None, caution: (0, 0) }
+        Rto {
+            smoothed: None,
+            variation: 0,
+            doublings: 0,
+            min,
+            max,
+            path: 0,
+            probe: None,
+            caution: (0, 0),
+            probe_bytes: 0,
+        }
     }
 
     /// A round trip was measured on something that was sent once (RFC 6298 §3: Karn).
@@ -88,14 +105,32 @@ impl Rto {
 
     /// A timeout passed in vain.
     pub fn expired(&mut self) {
-        self.doublings = (self.doublings + 1).min(16);
+        self.doublings = (self.doublings + 1).min(DOUBLINGS_MAX);
+        self.probe_bytes = 0;
     }
 
     /// The timeout has passed, and the packets from this sequence number on repeat earlier ones.
     pub fn probes(&mut self, now: Nanos, sequence: u64) {
-        self.probe.get_or_insert((sequence, now.saturating_sub(self.timeout())));
-        self.caution.0 = 0;
+        self.probe = Some((sequence, now.saturating_sub(self.timeout())));
+        self.caution.0 /= 2;
         self.expired();
+    }
+
+    /// One of those probes has put so many bytes on the sender's link.
+    pub fn count_probe(&mut self, bytes: usize) {
+        self.probe_bytes += bytes as u64;
+    }
+
+    /// Those probes are unlikely to help, so the back-off skips to where it limits their rate.
+    pub fn limit_probe_rate(&mut self) {
+        while self.doubled() < self.probe_bytes * PROBE_BYTE_TIME && self.doublings < DOUBLINGS_MAX {
+            self.doublings += 1;
+        }
+    }
+
+    /// Whether the back-off has reached `max`, which random loss seldom causes.
+    pub fn is_backed_off(&self) -> bool {
+        self.doubled() >= self.max
     }
 
     /// Whether [`Rto::answered`] has anything to decide.
@@ -104,8 +139,9 @@ impl Rto {
         self.probe.is_some() || self.caution.0 > 0
     }
 
-    /// An awaited answer came from a peer that has heard the packets below `heard_until`. If it needed no
-    /// probe, the answer was only late (RFC 3522). Then more probes would fill a slow link (RFC 4015).
+    /// An awaited answer came from a peer that has heard the packets below `heard_until`. If it did
+    /// not need the last probes, the answer was only late (RFC 3522). Then more probes would fill a
+    /// slow link (RFC 4015).
     #[inline]
     pub fn answered(&mut self, now: Nanos, heard_until: u64) {
         match self.probe.take() {
@@ -118,10 +154,13 @@ impl Rto {
     }
 
     pub fn timeout(&self) -> Nanos {
-        let base = self.smoothed.map_or(10 * self.min, |smoothed| smoothed + 4 * self.variation);
-        let timeout =
-            (base.clamp(self.min, FIRST_MAX) << self.doublings.saturating_sub(UNDOUBLED)).min(self.max);
+        let timeout = self.doubled().min(self.max.max(self.probe_bytes * PROBE_BYTE_TIME));
         timeout.max(self.min + self.path * 3 / 2).max(self.caution.0)
+    }
+
+    fn doubled(&self) -> Nanos {
+        let base = self.smoothed.map_or(10 * self.min, |smoothed| smoothed + 4 * self.variation);
+        base.clamp(self.min, FIRST_MAX) << self.doublings.saturating_sub(UNDOUBLED)
     }
 
     /// The round trip as far as it is known, after which an answer should have come.
@@ -145,6 +184,33 @@ mod tests {
         assert_eq!(rto.timeout(), 60 * MS);
         rto.answered(60 * MS + CAUTION, 900);
         assert_eq!(rto.timeout(), 10 * MS);
+    }
+
+    #[test]
+    fn a_needed_probe_does_not_excuse_the_needless_ones_behind_it() {
+        let mut rto = Rto::new(MS, 100 * MS);
+        rto.probes(10 * MS, 7);
+        rto.probes(20 * MS, 11);
+        rto.answered(50 * MS, 8);
+        rto.progress();
+        assert_eq!(rto.timeout(), 80 * MS);
+        rto.probes(130 * MS, 20);
+        assert_eq!(rto.timeout(), 40 * MS, "one loss does not show that the queue has gone");
+    }
+
+    #[test]
+    fn long_probes_back_off_further_but_no_sooner() {
+        for (bytes, longest) in [(6_000, 100 * MS), (75_000, 300 * MS)] {
+            let mut rto = Rto::new(MS, 100 * MS);
+            let timeouts = [0; 12].map(|_| {
+                rto.probes(0, 0);
+                rto.count_probe(bytes);
+                rto.timeout()
+            });
+            assert_eq!((timeouts[0], timeouts[11]), (10 * MS, longest));
+            rto.progress();
+            assert_eq!(rto.timeout(), 10 * MS);
+        }
     }
 
     #[test]

@@ -103,19 +103,33 @@ impl Client {
         if may_be_lost {
             self.path.lost(now, self.slots[self.slot(first)].sent);
         }
-        let probe = probe.iter().cycle().take(self.path.probes());
         // A leader in this node loses nothing, and answers at once unless it has stepped down.
         let asks_sibling = was_answered && self.slots[self.slot(first)].sends < SIBLING_SENDS;
         if let Some(sibling) = leader.filter(|leader| asks_sibling && out.is_sibling(*leader)) {
+            let probe = probe.iter().cycle().take(self.path.probes(0));
             return probe.for_each(|number| self.send_to(now, *number, sibling, out));
         }
-        probe.for_each(|number| self.send(now, *number, out));
+        let on_link = probe.iter().filter(|_| !out.host().is_loopback);
+        let length = on_link.map(|number| FRONT + self.slots[self.slot(*number)].length).max().unwrap_or(0);
+        // Several packets only help against loss. While the cluster stalls, all its clients ask at once.
+        let has_asked = was_answered && self.slots[self.slot(first)].sends > 1;
+        let is_stalled = !may_be_lost && (has_asked || self.rto.is_backed_off());
+        let count = if is_stalled { 1 } else { self.path.probes(length) };
+        for number in probe.iter().cycle().take(count) {
+            self.rto.count_probe(length * out.host().proposer_copies);
+            self.send(now, *number, out);
+        }
         self.direct_failures += u32::from(leader.is_some() && was_answered && may_be_lost);
         // A lone entry gets no ack before its decision, so a slow disk looks like a blocked path. The
         // answer to one last direct packet tells them apart.
         if let Some(leader) = leader.filter(|_| self.direct_failures >= DIRECT_FAILURES) {
             self.detour_ends = now + DETOUR_TIME;
+            self.rto.count_probe(length);
             self.send_to(now, first, leader, out);
+        }
+        // The arrival of a later entry ends the back-off, but not the stall.
+        if is_stalled && self.slots[self.slot(first)].sends >= RESEND_LIMIT {
+            self.rto.limit_probe_rate();
         }
     }
 

@@ -378,15 +378,23 @@ impl Proposer {
         }
     }
 
+    /// Whether a repeated proposal goes to all listeners, or only to the acceptors.
+    pub(super) fn repeats_to_all(&self, out: &Outbox) -> bool {
+        !out.host().is_wide && !self.leader.path.has_many_copies()
+    }
+
     /// Sends a copy, because a turn may repeat a proposal more than once.
     fn repeat_2a(&self, now: Nanos, (body, batch): (Phase2a, &[u8]), out: &mut Outbox) {
-        if !out.host().is_wide && !self.leader.path.has_many_copies() {
+        if self.repeats_to_all(out) {
             return out.send_spanning(To::Group(Role::Acceptor), 0, &body, batch);
         }
         // The timeout may only mean that the link is full. Learners ask for what they miss.
         let acceptors = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
         for acceptor in acceptors.filter(|heard| now < heard.at + self.setup.suspect) {
-            out.send_spanning(To::Peer(acceptor.address), 0, &body, batch);
+            // If repeats reached a spared acceptor, no stall would ever show that it is needed.
+            if !out.spared().contains(&acceptor.address) {
+                out.send_spanning(To::Peer(acceptor.address), 0, &body, batch);
+            }
         }
     }
 

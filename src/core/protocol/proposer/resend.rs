@@ -41,6 +41,10 @@ impl Proposer {
                     continue;
                 }
                 self.leader.path.lost(now, sending.at);
+                // Timeouts alone could mean a slow disk, and a loss alone could be random.
+                if self.leader.rto.is_backed_off() {
+                    self.leader.path.collapse();
+                }
                 if left == 0 || out.room() == 0 || !self.leader.path.is_clear(now, PACE, out) {
                     return; // the next votes show the rest
                 }
@@ -101,7 +105,14 @@ impl Proposer {
         if let Some(first) = probe.first().filter(|_| self.leader.path.has_many_copies()) {
             self.leader.path.lost(now, self.leader.sendings.get(*first).at);
         }
-        for instance in probe.iter().cycle().take(self.leader.path.probes()) {
+        let on_link = probe.iter().filter(|_| !out.host().is_loopback);
+        let length = on_link.map(|instance| self.packet_length(*instance)).max().unwrap_or(0);
+        let copies = match self.repeats_to_all(out) {
+            true => out.host().copies,
+            false => self.acceptors.set.len(),
+        };
+        for instance in probe.iter().cycle().take(self.leader.path.probes(length)) {
+            self.leader.rto.count_probe(length * copies);
             self.resend_2a(now, *instance, out);
         }
         if probe.is_empty() {
