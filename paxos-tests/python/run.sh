@@ -11,10 +11,16 @@ root=$(dirname "$suite")
 python=${PYTHON:-python3}
 tools=$root/target/python/$("$python" -c 'import platform; print(platform.python_version())')
 if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
+    # Steps that run beside each other share these tools, so they take turns and keep a package that is current.
+    exec 7<"$here/run.sh"
+    flock 7
     "$tools/bin/pip" --version &>/dev/null || "$python" -m venv --clear "$tools" || die "$python cannot make a virtual environment; on Debian, install python3-venv"
     "$tools/bin/pip" install --quiet --no-compile --disable-pip-version-check 'pytest>=8,<10' 'hypothesis>=6,<7' 'mypy>=1.19,<3' 'cloudpickle>=3,<4' 'pydantic>=2.11,<3'
     need_programs
-    "$here/assemble.sh" "$("$tools/bin/python" -c 'import sysconfig; print(sysconfig.get_path("platlib"))')"
+    packages=$("$tools/bin/python" -c 'import sysconfig; print(sysconfig.get_path("platlib"))')
+    "$here/assemble.sh" "$tools/staged"
+    diff -rq -x __pycache__ "$tools/staged/paxos" "$packages/paxos" &>/dev/null || "$here/assemble.sh" "$packages"
+    exec 7<&-
 fi
 # Only those faults change the firewall.
 if [[ " $*" == *" --faults"* ]]; then required=1 enter_private_net; fi
