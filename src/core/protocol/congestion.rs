@@ -30,8 +30,8 @@ pub const NOISE: Nanos = 2 * MS;
 const SAMPLES: usize = 8;
 /// So many packets may always be in flight. With fewer, only timeouts would reveal a loss.
 const PACKETS_MIN: u64 = 6;
-/// Counts of packets are meant for this length. Fewer of longer ones may leave, because a queue
-/// holds bytes (RFC 9002 §7.2).
+/// The packet counts in this module assume this length. They shrink for longer packets, because a
+/// queue holds bytes (RFC 9002 §7.2).
 const ETHERNET_PACKET: usize = 1500;
 /// The base holds for this time, or for so many round trips. Then a drain measures it again.
 const BASE_LIFE: Nanos = 2 * SECOND;

@@ -66,8 +66,8 @@ pub struct Rto {
 }
 
 impl Rto {
-    /// A timeout never below `min`, and above `max` only for a long path or long probes. Before the
-    /// first measurement it is 10 × `min`.
+    /// The timeout is at least `min`. It exceeds `max` only on a long path, after long probes, or after
+    /// a timeout that came too early. Until it is measured, the round trip counts as 10 × `min`.
     pub fn new(min: Nanos, max: Nanos) -> Rto {
         Rto {
             smoothed: None,

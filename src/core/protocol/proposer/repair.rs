@@ -27,7 +27,8 @@ pub(super) const KEPT: Nanos = 1_000 * MS;
 /// In a crowd, the second request for an instance within this time has it sent to all learners.
 const COMMON: Nanos = 5 * MS;
 /// The longest gap that the leader itself fills for a learner of a crowd. A longer one means
-/// catch-up, which acceptors serve. That must include the short request after a timeout.
+/// catch-up, which acceptors serve. A learner that catches up asks for only [`PROBE_PACKETS`]
+/// instances after a timeout, so the limit lies below that.
 const HOLE_MAX: u64 = PROBE_PACKETS as u64 - 1;
 /// A round trip that seems longer than this says more about losses than about a queue.
 const QUEUED_MAX: Nanos = 500 * MS;
