@@ -118,3 +118,17 @@ fn a_log_of_level_1_refuses_calls_that_need_an_upgrade() {
     };
     sweep_and(1, script, |world| assert!(world.tally().contains_key("needs an upgrade")));
 }
+
+/// Without a watermark the replica does not know that the log was empty when it came.
+#[test]
+fn a_new_replica_applies_its_own_first_calls_instead_of_fetching_them() {
+    let script = |_| {
+        "3 acceptors; 1 proposer; learner 2 hears no watermark; 2 replicas; wait 1s; replica 2 gets 10 calls; \
+         wait 500ms; heal; expect replicas answer within 20s"
+            .into()
+    };
+    sweep_and(3, script, |world| {
+        assert!(world.tally().contains_key("replied"));
+        assert!(!world.tally().contains_key("applied without a reply"));
+    });
+}

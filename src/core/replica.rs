@@ -5,7 +5,7 @@
 //! 1. applies the delivered values to its [`Service`] if [`Replica::takes_values`], ends the batch, and
 //!    tells [`Replica::applied`], [`Replica::set_needs`] and then [`Replica::observe`];
 //! 2. performs each [`Action`] that [`Replica::poll`] returns;
-//! 3. passes [`Replica::brief`] to [`calls::Calls`], lets that advance, and hands out its answers
+//! 3. passes [`Replica::brief`] to [`calls::Calls`], calls [`Replica::advance`], and hands out the answers
 //!    while [`Replica::may_answer`].
 //!
 //! The library and the simulator are such hosts. `docs/internals/replica.md` has the whole picture.

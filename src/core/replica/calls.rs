@@ -181,8 +181,8 @@ impl Calls {
         id
     }
 
-    /// Takes the replica's news. `latest` is as for [`Calls::advance`], which comes after this. Returns
-    /// when the host should come back for a tick.
+    /// Takes the replica's news. `latest` is as for [`super::Replica::advance`], which comes after this.
+    /// Returns when the host should come back for a tick.
     pub fn brief(&mut self, now: Nanos, briefing: Briefing, latest: &Session) -> Option<Nanos> {
         let (number, submitted) = self.last_tick;
         // A service that nobody has used leaves the order empty.
@@ -297,11 +297,8 @@ impl Calls {
         self.admission.measure(commands, took);
     }
 
-    /// The state holds this much of the latest session with the replica's client id.
-    pub fn advance(&mut self, latest: &Session, client: &Client) {
-        if client.certain_session() != Some(latest.incarnation) {
-            return;
-        }
+    /// The state holds this much of the client's session.
+    pub(super) fn advance(&mut self, latest: &Session, client: &Client) {
         self.session = Some(*latest);
         self.skip_through(latest.values - latest.former);
         self.pass_marks(latest, client);
@@ -361,7 +358,7 @@ impl Calls {
         self.queued.is_empty() && self.submitted.is_empty() && self.reads.is_empty()
     }
 
-    /// Whether [`Calls::advance`] or [`Calls::submit`] may have work. A plain call needs neither.
+    /// Whether [`super::Replica::advance`] or [`Calls::submit`] may have work. A plain call needs neither.
     pub fn needs_client(&self, latest: &Session) -> bool {
         let is_skipped =
             self.submitted.front().is_some_and(|span| span.number <= latest.values - latest.former);

@@ -5,16 +5,19 @@
 //! replica asks for that. Otherwise it replays the log after all. It also does if the leader knows of no peer
 //! that runs, or if none answers for a few seconds.
 
+use super::calls::Calls;
 use super::search::PeerSearch;
 use super::{Action, Phase, Replica};
 use crate::protocol::Nanos;
+use crate::protocol::client::Client;
 use crate::protocol::learner::Learner;
+use crate::protocol::safety::sessions::Session;
 use crate::protocol::safety::value_list::{HEAD, Position, ValueCursor};
 use wire::level;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Newcomer {
-    /// The state is empty, and the learner has not reached the end of the log.
+    /// The state is empty, and the learner has reached neither the end of the log nor the replica's session.
     Undecided,
     /// It looks for a peer's state instead of applying the order from this command on.
     Searching(Position),
@@ -29,6 +32,17 @@ impl Replica {
             self.look_at_first_value(learner);
         }
         self.is_following()
+    }
+
+    /// Lets the calls advance. `latest` is the learner's session for the replica's client id. Call it only
+    /// while [`Replica::is_current`].
+    #[inline]
+    pub fn advance(&mut self, calls: &mut Calls, latest: &Session, client: &Client) {
+        if client.certain_session() == Some(latest.incarnation) {
+            // All further commands are newer than this run. A peer's state might hold its own, without replies.
+            self.newcomer = Newcomer::Settled;
+            calls.advance(latest, client);
+        }
     }
 
     #[cold]

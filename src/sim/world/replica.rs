@@ -279,7 +279,13 @@ impl World {
     fn apply(&mut self, process: &mut Process, replica: &mut ReplicaHost) -> Checked {
         let local = process.clock.local(self.now);
         let (cluster, learner) = (cluster_of(process), learner_of(&mut process.node));
+        let was_following = replica.core.is_following();
         let (is_following, before) = (replica.core.takes_values(learner), replica.state.count);
+        if was_following && !is_following {
+            let offered = process.node.client().expect("a replica has a client").progress().offered;
+            assert_eq!(offered, 0, "replica {} prefers a state that may hold its own calls", replica.id);
+        }
+        let learner = learner_of(&mut process.node);
         let mut replies = ReplyBatch::default();
         replica.live.0.tags_keys_from = learner.sessions().level_begins(level::SERVICES);
         for (origin, value) in values(learner).filter(|_| is_following) {
@@ -450,7 +456,8 @@ impl World {
         }
         let needs_client = replica.calls.needs_client(&session) || replica.calls.held_until().is_some();
         if needs_client && is_current {
-            replica.calls.advance(&session, process.node.client().expect("a replica has a client"));
+            let client = process.node.client().expect("a replica has a client");
+            replica.core.advance(&mut replica.calls, &session, client);
         }
         // A group commit must also see the commands in flight, to measure how long their decision takes.
         if needs_client || !replica.calls.is_idle() {

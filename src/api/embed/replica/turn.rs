@@ -84,7 +84,7 @@ impl<M: StateMachine> ReplicaHook<M> {
             callers.calls.brief(now, briefing, &session).is_some_and(|due| due < applier.wakes_at);
         shared.signals.published(&status, wakers);
         if let Some(client) = reactor.client() {
-            callers.calls.advance(&session, client);
+            applier.core.advance(&mut callers.calls, &session, client);
         }
         if !applier.core.may_answer() {
             return false;

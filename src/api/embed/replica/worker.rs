@@ -19,7 +19,6 @@ use crate::embed::sync::{Instant, Mutex, lock, thread};
 use crate::embed::{Client, Config, Error, Failure, FailureKind, Hosted, Position, StateMachine};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
-use paxos_core::protocol::safety::sessions::Session;
 use paxos_core::replica::service::Unsupported;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Action, Capture, NoSave, Replica, Service};
@@ -252,7 +251,7 @@ impl<M: StateMachine> Worker<M> {
     fn serve_callers(&mut self, applier: &mut Applier, learner: &mut Subscription) -> Duration {
         let is_current = applier.core.is_current(learner.role());
         let tick = self.publish(applier, learner.role());
-        let served = self.advance_calls(learner.role().session(self.id), is_current);
+        let served = self.advance_calls(&mut applier.core, learner.role());
         if applier.core.may_answer() && self.shared.callers.lock().has_answers() {
             self.answer_with_looks(applier);
         }
@@ -297,7 +296,8 @@ impl<M: StateMachine> Worker<M> {
     }
 
     /// Fails if the client has ended.
-    fn advance_calls(&mut self, session: &Session, is_current: bool) -> Result<(), Failure> {
+    fn advance_calls(&mut self, core: &mut Replica, learner: &Learner) -> Result<(), Failure> {
+        let session = learner.session(self.id);
         // A caller holds the client's lock while it sends, so this thread avoids it between ticks.
         if self.client_checked.elapsed() < TICK && !self.shared.callers.lock().calls.needs_client(session) {
             return Ok(());
@@ -305,8 +305,8 @@ impl<M: StateMachine> Worker<M> {
         self.client_checked = Instant::now();
         self.client.with_role(|client| {
             let calls = &mut self.shared.callers.lock().calls;
-            if is_current {
-                calls.advance(session, client);
+            if core.is_current(learner) {
+                core.advance(calls, session, client);
             }
             calls.submit(client, &|| self.shared.clock.now())
         })
