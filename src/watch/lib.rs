@@ -6,6 +6,7 @@
 //!
 //! [`paxos_core::health`] collects the reports and judges them. This crate has no stable API.
 
+mod census;
 mod crowd;
 pub mod hosts;
 pub mod interrupt;

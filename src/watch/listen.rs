@@ -4,6 +4,7 @@
 //! does. A listener sends nothing, with two exceptions. In a cluster with a key it asks each process
 //! whether it runs now, see [`Guard`]. And in a unicast group it says that it is there, see [`Roster`].
 
+use super::census::Census;
 use super::crowd::Crowd;
 use super::hosts;
 use crate::interrupt::{self, is_interrupted};
@@ -238,20 +239,21 @@ impl StatusListener {
         Ok(())
     }
 
-    /// Listens for this time, or until a signal ends the tool. If reports are still unread then, it takes
-    /// up to as long again for them.
+    /// Listens for this time, or until a signal ends the tool. If reports are still unread then, or
+    /// those of a crowd are incomplete, it takes up to as long again for them.
     pub fn listen_for(&mut self, time: Duration) -> Result<(), String> {
+        let mut census = Census::default();
         let given_up = self.now() + nanos(NAMES_WAIT);
         while self.receiver.endpoints.lookup.is_starting() && self.now() < given_up && !is_interrupted() {
-            self.listen(PAUSE, None)?;
+            self.take_census(&mut census, given_up)?;
         }
         let end = self.now() + nanos(time);
         while self.now() < end && !is_interrupted() {
-            let left = Duration::from_nanos(end.saturating_sub(self.now()));
-            self.listen(left.min(PAUSE), None)?;
+            self.take_census(&mut census, end)?;
         }
-        while self.receiver.is_behind && self.now() < end.saturating_add(nanos(time)) && !is_interrupted() {
-            self.listen(Duration::ZERO, None)?;
+        let end = end.saturating_add(nanos(time));
+        while (self.receiver.is_behind || census.is_incomplete()) && self.now() < end && !is_interrupted() {
+            self.take_census(&mut census, end)?;
         }
         if self.receiver.is_behind && !is_interrupted() {
             log::warn!(
@@ -260,6 +262,17 @@ impl StatusListener {
                  run this on a less busy host"
             );
         }
+        Ok(())
+    }
+
+    /// Like [`StatusListener::listen`], for one pause that ends by this time.
+    fn take_census(&mut self, census: &mut Census, end: Nanos) -> Result<(), String> {
+        let left = Duration::from_nanos(end.saturating_sub(self.now()));
+        self.receiver.receive(left.min(PAUSE), None, |heard| {
+            census.hears(&heard);
+            self.cluster.packet(heard);
+        })?;
+        self.cluster.tick(self.now());
         Ok(())
     }
 }

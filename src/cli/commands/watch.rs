@@ -30,7 +30,7 @@ pub struct StatusArgs {
     /// Configuration file of the cluster
     conf: PathBuf,
     /// How long to listen, as in `3s`; by default a bit longer than two periods of `status` in the
-    /// configuration
+    /// configuration. With many clients and learners it may take up to twice as long
     #[arg(long, value_name = "DURATION", value_parser = conf::wait)]
     wait: Option<Duration>,
     /// Print one JSON object instead of a table
