@@ -1,7 +1,7 @@
 //! Tells a new listener whether a crowd has reported completely.
 //!
-//! With a key, a process must answer a question before its reports count, and a listener asks only so many
-//! at once. So the first report of some guests of a crowd comes periods later than that of the others.
+//! With a key, a process must answer a question before its reports count, and a listener limits
+//! the rate of its questions. In a crowd, some guests therefore appear several periods late.
 
 use paxos_core::health::cluster::HeardPacket;
 use paxos_core::limits::{CROWD, WATCH_PROCESSES};
@@ -12,6 +12,7 @@ use wire::{Body, Role};
 #[derive(Default)]
 pub struct Census(BTreeMap<SocketAddr, Entry>);
 
+/// What is known of an address. An entry only ever changes to a later variant.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Entry {
     /// A proposer has named a guest there, or a sender there has yet to answer.

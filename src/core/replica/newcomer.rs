@@ -39,7 +39,8 @@ impl Replica {
     #[inline]
     pub fn advance(&mut self, calls: &mut Calls, latest: &Session, client: &Client) {
         if client.certain_session() == Some(latest.incarnation) {
-            // All further commands are newer than this run. A peer's state might hold its own, without replies.
+            // Further commands were decided after this replica started. It applies them itself,
+            // because a peer's state lacks the replies to its calls.
             self.newcomer = Newcomer::Settled;
             calls.advance(latest, client);
         }
