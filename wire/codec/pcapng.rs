@@ -122,7 +122,7 @@ pub fn packet(file: &mut Vec<u8>, passage: &Passage, bytes: &[u8], snap: usize, 
     let counted = if passage.from.is_ipv4() && passage.to.is_ipv4() { HEADERS } else { 8 };
     assert!(counted + bytes.len() <= usize::from(u16::MAX) && (snap == 0 || snap >= HEADERS));
     let kept = if snap == 0 { bytes.len() } else { bytes.len().min(snap - HEADERS) };
-    let headers = headers(passage, bytes.len() as u16);
+    let headers = headers(passage, bytes);
     let (original, captured) = (headers.len() + bytes.len(), headers.len() + kept);
     block(file, ENHANCED_PACKET, |file| {
         put(file, &[0; 4]); // interface 0
@@ -170,41 +170,53 @@ pub fn filler(file: &mut Vec<u8>, length: usize) {
     block(file, FILLER, |file| file.resize(file.len() + length - FILLER_MIN, 0));
 }
 
-/// The headers that a packet with `length` bytes of content has on its way. How many hops it really had
-/// left a socket does not show.
-fn headers(passage: &Passage, length: u16) -> heapless::Vec<u8, { HEADERS + IPV6_MORE }> {
+/// The headers that a packet with this content has on its way. How many hops it really had left a
+/// socket does not show.
+fn headers(passage: &Passage, content: &[u8]) -> heapless::Vec<u8, { HEADERS + IPV6_MORE }> {
     const HOPS: u8 = 64;
     const UDP: u8 = 17;
     let mut all = heapless::Vec::new();
     let mut put = |bytes: &[u8]| all.extend_from_slice(bytes).expect("there is room for both versions");
-    let length = length + 8;
-    match (passage.from.ip(), passage.to.ip()) {
+    let length = content.len() as u16 + 8;
+    let udp = [passage.from.port(), passage.to.port(), length].map(u16::to_be_bytes);
+    let udp = udp.as_flattened();
+    let udp_checksum = match (passage.from.ip(), passage.to.ip()) {
         (IpAddr::V4(from), IpAddr::V4(to)) => {
             let mut ip = [0x45, 0, 0, 0, 0, 0, 0x40, 0, HOPS, UDP]; // 5 words, not to be fragmented
             ip[2..4].copy_from_slice(&(length + 20).to_be_bytes());
-            let word = |pair: &[u8]| u32::from(u16::from_be_bytes([pair[0], pair[1]]));
-            let words = |bytes: &[u8]| bytes.chunks_exact(2).map(word).sum::<u32>();
-            let sum = words(&ip) + words(&from.octets()) + words(&to.octets());
-            let sum = (sum & 0xFFFF) + (sum >> 16);
-            let checksum = !(((sum & 0xFFFF) + (sum >> 16)) as u16);
             put(&ip);
-            put(&checksum.to_be_bytes());
+            put(&internet_checksum(&[&ip, &from.octets(), &to.octets()]).to_be_bytes());
             put(&from.octets());
             put(&to.octets());
+            0 // IPv4 lets a datagram go without a checksum.
         }
         (from, to) => {
-            let [high, low] = length.to_be_bytes();
+            let ([high, low], from, to) = (length.to_be_bytes(), address_field(from), address_field(to));
             put(&[0x60, 0, 0, 0, high, low, UDP, HOPS]);
-            put(&address_field(from));
-            put(&address_field(to));
+            put(&from);
+            put(&to);
+            // IPv6 demands a checksum, and forbids the value 0 (RFC 8200 §8.1).
+            match internet_checksum(&[&from, &to, &[high, low, 0, UDP], udp, content]) {
+                0 => u16::MAX,
+                checksum => checksum,
+            }
         }
-    }
-    for port in [passage.from.port(), passage.to.port()] {
-        put(&port.to_be_bytes());
-    }
-    put(&length.to_be_bytes());
-    put(&[0; 2]); // no checksum of UDP
+    };
+    put(udp);
+    put(&udp_checksum.to_be_bytes());
     all
+}
+
+/// The checksum of RFC 1071 over the parts of one datagram. Only the last may have an odd length.
+fn internet_checksum(parts: &[&[u8]]) -> u16 {
+    let mut sum = 0_u32;
+    for part in parts {
+        let (words, rest) = part.as_chunks::<2>();
+        sum += words.iter().map(|word| u32::from(u16::from_be_bytes(*word))).sum::<u32>();
+        sum += rest.first().map_or(0, |byte| u32::from(*byte) << 8);
+    }
+    let sum = (sum & 0xFFFF) + (sum >> 16);
+    !(((sum & 0xFFFF) + (sum >> 16)) as u16)
 }
 
 /// A time as a block has it: its upper half first.

@@ -97,13 +97,17 @@ impl fmt::Display for LinkType {
     }
 }
 
-/// Stands for an address family other than IPv4.
+/// Stands for an address family other than IPv4 and IPv6.
 const OTHER: EtherType = EtherType(0);
 
 /// The family is in the byte order of the capturing host (type 0) or of the network (type 108). On
-/// all systems 2 means IPv4.
+/// all systems 2 means IPv4. IPv6 is 24 on NetBSD and OpenBSD, 28 on FreeBSD, and 30 on macOS.
 fn family_type(family: [u8; 4]) -> EtherType {
-    if u32::from_le_bytes(family) == 2 || u32::from_be_bytes(family) == 2 { EtherType::IPV4 } else { OTHER }
+    match family {
+        [2, 0, 0, 0] | [0, 0, 0, 2] => EtherType::IPV4,
+        [24 | 28 | 30, 0, 0, 0] | [0, 0, 0, 24 | 28 | 30] => EtherType::IPV6,
+        _ => OTHER,
+    }
 }
 
 fn version_type(first: u8) -> EtherType {
@@ -124,6 +128,19 @@ mod tests {
             let link = LinkType(number);
             assert_eq!(link.network(&[0x45; 100]).is_some(), link.is_supported(), "{link}");
             assert_eq!(link.network(&[]), None, "{link}");
+        }
+    }
+
+    #[test]
+    fn bsd_loopback_has_three_families_for_ipv6_in_both_byte_orders() {
+        let ipv6 = [24, 28, 30].map(|family| (family, EtherType::IPV6));
+        for (family, expected) in [(2_u32, EtherType::IPV4), (7, OTHER)].into_iter().chain(ipv6) {
+            for header in [family.to_le_bytes(), family.to_be_bytes()] {
+                for link in [LinkType::NULL, LinkType::LOOP] {
+                    let ether_type = link.network(&header).map(|(ether_type, _)| ether_type);
+                    assert_eq!(ether_type, Some(expected), "{link}, {header:?}");
+                }
+            }
         }
     }
 

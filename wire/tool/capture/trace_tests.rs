@@ -75,6 +75,26 @@ fn the_headers_are_what_others_compute_too() {
 }
 
 #[test]
+fn an_ipv6_datagram_has_the_checksum_of_its_whole_content() {
+    let address = |text: &str| text.parse().expect("an address");
+    let (from, to) = (address("[fd00::1]:5000"), address("[ff15::1]:7000"));
+    let check = |content: &[u8], snap| {
+        let mut file = Vec::new();
+        packet(&mut file, &Passage { from, to, ..passage(Direction::In) }, content, snap, "");
+        let (ip, rest) = etherparse::Ipv6Header::from_slice(&file[28..]).expect("a header");
+        let (udp, _) = etherparse::UdpHeader::from_slice(rest).expect("a header");
+        assert_eq!(udp.checksum, udp.calc_checksum_ipv6(&ip, content).expect("UDP can carry it"));
+        udp.checksum
+    };
+    check(b"", 0);
+    check(b"odd", 0);
+    check(&[0xFF; 65_527], 96);
+    // This content makes the sum 0, which would mean that there is no checksum.
+    let complement = check(&[0, 0], 0).to_be_bytes();
+    assert_eq!(check(&complement, 0), u16::MAX);
+}
+
+#[test]
 fn packets_are_cut_after_so_many_bytes_and_say_so() {
     let mut file = begun(64);
     packet(&mut file, &passage(Direction::In), &sample(7), 64, "");
