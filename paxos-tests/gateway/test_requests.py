@@ -72,6 +72,13 @@ class Values(unittest.TestCase):
         newest = request(near, "/v1/values?last=2&limit=2").lines()
         self.assertEqual([one["position"] for one in newest], [second, third])
 
+    def test_a_limit_counts_anew_when_an_event_source_reconnects(self):
+        start, *positions = request(near, "/v1/values", lines(*"abcde"), MANY).json()["positions"]
+        path = f"/v1/values?after={start}&limit=2"
+        for last_id, expected in ("", positions[:2]), (positions[1], positions[2:]):
+            text = request(far, path, headers={**EVENTS, "Last-Event-ID": last_id}).body.decode()
+            self.assertEqual(re.findall(r"^id: (.*)", text, re.MULTILINE), expected)
+
     def test_a_reader_of_new_values_can_resume_before_its_first_one(self):
         client(near, tickets=False).submit("earlier")
         opened = request(near, "/v1/values?last=0&limit=0", headers=EVENTS)
@@ -110,6 +117,19 @@ class Values(unittest.TestCase):
             ("/v1/commands", b"x", {}, (404, "not-found")),
         ]:
             self.assertEqual(request(near, path, body, headers).refusal(), expected, path)
+
+    def test_no_cache_may_keep_an_answer_or_a_refusal(self):
+        for path, status in [
+            ("/v1/values?after=1.1.1", 410),
+            ("/v1/nothing", 404),
+            ("/v1/tickets", 405),
+            ("/v1/values?limit=1", 200),
+            ("/v1/ready", 200),
+            ("/page.js", 200),
+        ]:
+            response = request(far, path)
+            self.assertEqual(response.status, status, path)
+            self.assertEqual(response.headers.get_all("Cache-Control"), ["no-store"], path)
 
     def test_the_openapi_file_names_only_what_is_served(self):
         for path, methods in request(near, "/v1/openapi.json").json()["paths"].items():

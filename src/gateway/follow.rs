@@ -134,7 +134,7 @@ pub async fn respond<S: Source>(
         Format::Lines => "application/x-ndjson",
     };
     // The last one keeps nginx from collecting the values.
-    let head = [("content-type", content_type), ("cache-control", "no-store"), ("x-accel-buffering", "no")];
+    let head = [("content-type", content_type), ("x-accel-buffering", "no")];
     let Opening { source, first, after } = match life.while_serving(open).await {
         // `EventSource` gives up for good after any other status.
         Err(problem) if format == Format::Events && problem.is_transient() && !is_strict(headers) => {

@@ -98,6 +98,8 @@ fn finish(routes: Router) -> Router {
         let headers = response.headers_mut();
         headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+        // No answer stays true. Without this header a browser would keep a 410 for ever (RFC 9110 §15.5.11).
+        headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
         response
     };
     routes
