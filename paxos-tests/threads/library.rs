@@ -36,7 +36,7 @@ pub mod embed {
 
     pub use client::Client;
     pub use error::{CallError, Error, Failure, FailureKind};
-    pub use machine::hosted::Hosted;
+    pub use machine::hosted::{AnyMachine, Hosted};
     pub use machine::{DigestJob, Snapshot, StateMachine};
     pub use value::{Ticket, Value};
 

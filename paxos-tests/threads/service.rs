@@ -3,7 +3,7 @@
 use crate::embed::calls::PendingCall;
 use crate::embed::hub::HubOwner;
 use crate::embed::replica::handle::Handle;
-use crate::embed::{Failure, FailureKind, StateMachine, Value};
+use crate::embed::{Failure, FailureKind, Hosted, StateMachine, Value};
 use crate::stand_ins::Config;
 use crate::sync;
 use paxos_engine::reactor::{Conf, Reactor, ReactorOwner};
@@ -35,7 +35,7 @@ std::thread_local! {
 }
 
 pub struct Service {
-    pub replica: Handle<Machine>,
+    pub replica: Handle,
     node: Arc<HubOwner>,
 }
 
@@ -53,7 +53,7 @@ impl Service {
         let reactor = Reactor::open(1, ReactorOwner::Embedder).expect("it needs no system");
         let node = HubOwner::start("node", reactor).expect("it needs no system");
         let config = Config(Conf { keep: u64::MAX, is_durable: has_group_commit });
-        let replica = Handle::open(Some(&node), &config, 1, "".as_ref(), Machine { applied: 0 });
+        let replica = Handle::open(Some(&node), &config, 1, "".as_ref(), Hosted::new(Machine { applied: 0 }));
         Arc::new(Service { replica: replica.expect("it needs no system"), node })
     }
 

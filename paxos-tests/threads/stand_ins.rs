@@ -16,7 +16,7 @@ pub mod typed {
     pub enum Shape {}
     pub type Recorded<'a> = &'a Shape;
 
-    pub fn adopt<M>(_: &mut M, _: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+    pub fn adopt<M: ?Sized>(_: &mut M, _: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
         Ok(None)
     }
 

@@ -53,7 +53,7 @@ pub use fork::Origin;
 pub use learner::{Learner, LearnerOptions};
 #[doc(hidden)]
 pub use machine::DigestJob;
-pub(crate) use machine::hosted::Hosted;
+pub(crate) use machine::hosted::{AnyMachine, Hosted};
 pub use machine::{Snapshot, StateMachine};
 pub use members::{Member, MemberList, Members};
 pub use node::Node;

@@ -267,7 +267,7 @@ impl<M: StateMachine, C: Into<Vec<u8>>, N: Fn() -> M, G: FnMut(&mut Random) -> C
     for UserWorkload<N, G>
 {
     fn machine(&self) -> Box<dyn Subject> {
-        Box::new(Hosted((self.machine)()))
+        Box::new(Hosted::new((self.machine)()))
     }
 
     fn command(&self, chance: &mut Chance, _: Nanos) -> Vec<u8> {
@@ -275,12 +275,12 @@ impl<M: StateMachine, C: Into<Vec<u8>>, N: Fn() -> M, G: FnMut(&mut Random) -> C
     }
 }
 
-impl<M: StateMachine> Subject for Hosted<M> {
+impl Subject for Hosted {
     fn snapshot(&self) -> Option<service::Snapshot> {
-        self.0.snapshot().map(|snapshot| snapshot as service::Snapshot)
+        self.inner.snapshot().map(|snapshot| snapshot as service::Snapshot)
     }
 
     fn digest(&self) -> Option<u64> {
-        self.0.digest_job().map_or_else(|| self.0.digest(), |job| job().ok())
+        self.inner.digest_job().map_or_else(|| self.inner.digest(), |job| job().ok())
     }
 }

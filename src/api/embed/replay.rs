@@ -3,7 +3,7 @@
 pub(super) mod files;
 
 use super::machine::callback;
-use super::{Codec, Failure, FailureKind, Hosted, Position, StateMachine, Value};
+use super::{AnyMachine, Codec, Failure, FailureKind, Hosted, Position, StateMachine, Value};
 use files::ArchiveFiles;
 use paxos_core::procedures::archive::{
     Archive, ArchiveError, ArchivedValue, Departure, Moment, Plan, Point, Timestamp,
@@ -64,10 +64,12 @@ pub struct Replayed<M> {
     pub command: Option<Vec<u8>>,
 }
 
+type Condition<'a> = &'a mut dyn FnMut(&dyn AnyMachine) -> bool;
+
 /// A replay in progress.
-struct Player<M, C> {
-    service: Service<Hosted<M>>,
-    condition: C,
+struct Player<'a> {
+    service: Service<Hosted>,
+    condition: Condition<'a>,
     /// The condition looks at the state after each value, so each is a batch.
     is_search: bool,
     /// Whether the condition held before the next value. `None`: it has not been asked yet.
@@ -106,7 +108,7 @@ impl Replay {
     /// When the archive does not have the point, or the state machine refuses a state or panics. After a
     /// panic [`Failure::position`] names the command.
     pub fn run<M: StateMachine>(&self, machine: M) -> Result<Replayed<M>, Failure> {
-        self.play(machine, Departure::Newest, |_| false).map(|(player, _)| player.finish())
+        self.play(Hosted::new(machine), Departure::Newest, &mut |_| false).map(|(player, _)| player.finish())
     }
 
     /// Stops at the first value that turns `condition` from false to true. Without [`Replay::after`], the
@@ -117,9 +119,10 @@ impl Replay {
     pub fn find<M: StateMachine>(
         &self,
         machine: M,
-        condition: impl FnMut(&M) -> bool,
+        mut condition: impl FnMut(&M) -> bool,
     ) -> Result<Option<Replayed<M>>, Failure> {
-        let (mut player, is_found) = self.play(machine, Departure::Oldest, condition)?;
+        let mut condition = |machine: &dyn AnyMachine| condition(machine.downcast());
+        let (mut player, is_found) = self.play(Hosted::new(machine), Departure::Oldest, &mut condition)?;
         if !player.was_ever_false && player.ask() {
             let sentence =
                 "the condition holds from the start of the replay to its end, so its cause lies earlier";
@@ -129,13 +132,13 @@ impl Replay {
     }
 
     /// Also returns whether the condition has ended it.
-    fn play<M: StateMachine, C: FnMut(&M) -> bool>(
+    fn play<'a>(
         &self,
-        machine: M,
+        machine: Hosted,
         departure: Departure,
-        condition: C,
-    ) -> Result<(Player<M, C>, bool), Failure> {
-        if machine.position().is_some() {
+        condition: Condition<'a>,
+    ) -> Result<(Player<'a>, bool), Failure> {
+        if machine.inner.position().is_some() {
             let sentence = "a replay needs an empty state machine, but this one has a position already";
             return Err(Failure::new(FailureKind::Unsupported, sentence));
         }
@@ -143,7 +146,8 @@ impl Replay {
         let files = ArchiveFiles::open(&self.path).map_err(ArchiveError::Io);
         let mut archive = files.and_then(|files| Archive::open(files.with_progress())).map_err(unreadable)?;
         let plan = archive.plan(self.start.map_or(departure, Departure::At), self.end).map_err(unreadable)?;
-        let mut service = Service::new(Hosted(machine)).map_err(Failure::unsupported)?;
+        let run_batch = machine.binding.run_batch;
+        let mut service = Service::new(machine).map_err(Failure::unsupported)?;
         let wanted = self.load_state(&mut archive, &plan, &mut service)?..plan.stop;
         callback::end_batch(&mut service)?;
         let mut player = Player {
@@ -161,7 +165,7 @@ impl Replay {
             if !archive.advance(&mut walk) {
                 return Err(unreadable(archive.outside(self.end)));
             }
-            M::run_batch(&mut || {
+            run_batch(&mut || {
                 let values = walk.values().filter(|value| wanted.contains(&value.origin.position));
                 let mut outcomes = values.map(|value| player.step(&value, &plan));
                 outcome = outcomes.find(|outcome| *outcome != Ok(false)).unwrap_or(Ok(false));
@@ -174,14 +178,14 @@ impl Replay {
     }
 
     /// Returns the position from which the service needs the values.
-    fn load_state<M: StateMachine>(
+    fn load_state(
         &self,
         archive: &mut Archive<ArchiveFiles>,
         plan: &Plan,
-        service: &mut Service<Hosted<M>>,
+        service: &mut Service<Hosted>,
     ) -> Result<Position, Failure> {
         let name: ServiceName =
-            service.machine.0.service_name().and_then(|name| name.parse().ok()).unwrap_or_default();
+            service.machine.inner.service_name().and_then(|name| name.parse().ok()).unwrap_or_default();
         let named = |name| plan.states.iter().find(|(state, _)| state.name == name);
         // The service may have taken its name since.
         let unnamed = named(ServiceName::NONE).filter(|_| !plan.is_whole());
@@ -212,7 +216,7 @@ impl Replay {
     }
 }
 
-impl<M: StateMachine, C: FnMut(&M) -> bool> Player<M, C> {
+impl Player<'_> {
     /// Applies a value, and returns whether that has made the condition true.
     fn step(&mut self, value: &ArchivedValue<'_>, plan: &Plan) -> Result<bool, Failure> {
         let ValueOrigin { position, client, session, sequence } = value.origin;
@@ -237,15 +241,15 @@ impl<M: StateMachine, C: FnMut(&M) -> bool> Player<M, C> {
     }
 
     fn ask(&mut self) -> bool {
-        let holds = (self.condition)(&self.service.machine.0);
+        let holds = (self.condition)(&*self.service.machine.inner);
         self.was_ever_false |= !holds;
         *self.held.insert(holds)
     }
 
-    fn finish(self) -> Replayed<M> {
+    fn finish<M: StateMachine>(self) -> Replayed<M> {
         let time = self.last.and_then(|last| UNIX_EPOCH.checked_add(Duration::from_millis(last.time?.0)));
         let position = self.last.map(|last| last.position);
-        Replayed { state: self.service.machine.0, position, time, command: self.command }
+        Replayed { state: self.service.machine.inner.unbox(), position, time, command: self.command }
     }
 }
 

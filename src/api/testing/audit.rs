@@ -19,7 +19,7 @@ const TIMELESS: usize = 16;
 
 pub type Order = [(ValueOrigin, Vec<u8>)];
 /// Makes a replica in its initial state.
-pub type Factory = Rc<dyn Fn() -> Box<dyn Specimen>>;
+pub type Factory = Rc<dyn Fn() -> Specimen>;
 /// Gets the state machines before and after a value, its command unless it is a tick, and its reply.
 pub type Check = Box<dyn Fn(&dyn Any, &dyn Any, Option<&[u8]>, &[u8]) -> bool>;
 
@@ -31,19 +31,7 @@ pub struct Audit {
 }
 
 /// The replicated state of a replica, whatever the type of its state machine.
-pub trait Specimen {
-    fn apply(&mut self, origin: &ValueOrigin, value: &[u8]) -> Vec<u8>;
-    fn image(&mut self) -> Image;
-    fn restore(&mut self, image: &Image) -> std::io::Result<()>;
-    fn digest(&self) -> Option<u64>;
-    fn contract(&self) -> Option<&Contract>;
-    fn events(&self) -> &EventTail;
-    /// The active version.
-    fn version(&self) -> u32;
-    fn machine(&self) -> &dyn Any;
-    /// Its name, and the highest version that it can apply.
-    fn identity(&self) -> (ServiceName, u32);
-}
+pub struct Specimen(Service<Hosted>);
 
 pub struct Image {
     bookkeeping: Vec<u8>,
@@ -51,9 +39,7 @@ pub struct Image {
 }
 
 pub fn factory<M: StateMachine>(machine: impl Fn() -> M + 'static) -> Factory {
-    Rc::new(move || {
-        Box::new(Service::new(Hosted(machine())).expect("the simulator has run such a state machine"))
-    })
+    Rc::new(move || Specimen::new(Hosted::new(machine())))
 }
 
 /// Finds the user's type in a state machine, which may wrap it.
@@ -99,7 +85,7 @@ impl Audit {
 
     /// The simulator judges a restored state by its digest, which may omit the very field that is lost.
     fn check_restores(&self, order: &Order, replies: &[Vec<u8>]) {
-        let [first, second] = [(); 2].map(|()| images(order, (self.current)().as_mut()));
+        let [first, second] = [(); 2].map(|()| images(order, &mut (self.current)()));
         // A snapshot may hold something of its own process, such as the time at which it was taken.
         let is_stable = first.iter().zip(&second).all(|((_, first), (_, second))| first.is_like(second));
         for (at, image) in &first {
@@ -131,7 +117,7 @@ impl Image {
     }
 }
 
-fn images(order: &Order, replica: &mut dyn Specimen) -> Vec<(usize, Image)> {
+fn images(order: &Order, replica: &mut Specimen) -> Vec<(usize, Image)> {
     let step = |(at, (origin, value)): (usize, &(ValueOrigin, Vec<u8>))| {
         replica.apply(origin, value);
         (at % STRIDE == 0).then(|| (at, replica.image()))
@@ -139,12 +125,7 @@ fn images(order: &Order, replica: &mut dyn Specimen) -> Vec<(usize, Image)> {
     order.iter().enumerate().filter_map(step).collect()
 }
 
-pub fn restore(
-    order: &Order,
-    at: usize,
-    (who, factory): (&str, &Factory),
-    image: &Image,
-) -> Box<dyn Specimen> {
+pub fn restore(order: &Order, at: usize, (who, factory): (&str, &Factory), image: &Image) -> Specimen {
     let mut replica = factory();
     if let Err(error) = replica.restore(image) {
         report(order, at, &format!(" {who} refuses the snapshot: {error}"));
@@ -215,51 +196,56 @@ pub fn report(order: &Order, at: usize, finding: &str) -> ! {
     panic!("{DIFFERENCE} {} of the order, {what},{finding}", at + 1);
 }
 
-impl<M: StateMachine> Specimen for Service<Hosted<M>> {
-    fn apply(&mut self, origin: &ValueOrigin, value: &[u8]) -> Vec<u8> {
+impl Specimen {
+    fn new(machine: Hosted) -> Specimen {
+        Specimen(Service::new(machine).expect("the simulator has run such a state machine"))
+    }
+
+    pub fn apply(&mut self, origin: &ValueOrigin, value: &[u8]) -> Vec<u8> {
         let mut reply = Vec::new();
-        let verdict =
-            Service::apply(self, origin, value, &mut reply).unwrap_or_else(|error| panic!("{error}"));
+        let verdict = self.0.apply(origin, value, &mut reply).unwrap_or_else(|error| panic!("{error}"));
         let _ = verdict; // the simulator has judged it
-        self.end_batch().unwrap_or_else(|error| panic!("`on_batch_end` fails: {error}"));
+        self.0.end_batch().unwrap_or_else(|error| panic!("`on_batch_end` fails: {error}"));
         reply
     }
 
-    fn image(&mut self) -> Image {
+    pub fn image(&mut self) -> Image {
         let mut state = Vec::new();
         let snapshot =
-            self.machine.0.snapshot().expect("the state machine must offer a snapshot at any time");
+            self.0.machine.inner.snapshot().expect("the state machine must offer a snapshot at any time");
         snapshot(&mut state).unwrap_or_else(|error| panic!("a snapshot cannot be written: {error}"));
-        Image { bookkeeping: self.bookkeeping(), state }
+        Image { bookkeeping: self.0.bookkeeping(), state }
     }
 
-    fn restore(&mut self, image: &Image) -> std::io::Result<()> {
-        Service::restore(self, &image.bookkeeping, &mut &image.state[..])?;
-        self.end_batch()
+    pub fn restore(&mut self, image: &Image) -> std::io::Result<()> {
+        self.0.restore(&image.bookkeeping, &mut &image.state[..])?;
+        self.0.end_batch()
     }
 
-    fn digest(&self) -> Option<u64> {
-        self.machine.digest()
+    pub fn digest(&self) -> Option<u64> {
+        self.0.machine.digest()
     }
 
-    fn contract(&self) -> Option<&Contract> {
-        Service::contract(self)
+    pub fn contract(&self) -> Option<&Contract> {
+        self.0.contract()
     }
 
-    fn events(&self) -> &EventTail {
-        Service::events(self)
+    pub fn events(&self) -> &EventTail {
+        self.0.events()
     }
 
-    fn version(&self) -> u32 {
-        Service::version(self)
+    /// The active version.
+    pub fn version(&self) -> u32 {
+        self.0.version()
     }
 
-    fn machine(&self) -> &dyn Any {
-        &self.machine.0
+    pub fn machine(&self) -> &dyn Any {
+        &*self.0.machine.inner
     }
 
-    fn identity(&self) -> (ServiceName, u32) {
-        let name = self.machine.0.service_name().and_then(|name| name.parse().ok());
-        (name.unwrap_or_default(), *self.machine.0.service_versions().end())
+    /// Its name, and the highest version that it can apply.
+    pub fn identity(&self) -> (ServiceName, u32) {
+        let name = self.0.machine.inner.service_name().and_then(|name| name.parse().ok());
+        (name.unwrap_or_default(), *self.0.machine.inner.service_versions().end())
     }
 }

@@ -24,18 +24,18 @@ pub fn rehearse(order: &Order, previous: &Factory, current: &Factory) {
     let mut deploy = Values::new();
     for (origin, value) in order {
         // The previous release has recorded the shape, and the callers use the new one.
-        let mut decide = |value: Option<Vec<u8>>, old: &mut dyn Specimen, new: &mut dyn Specimen| {
+        let mut decide = |value: Option<Vec<u8>>, old: &mut Specimen, new: &mut Specimen| {
             let Some(value) = value else { return };
             old.apply(origin, &value);
             new.apply(origin, &value);
             deploy.push((*origin, value));
         };
         if command(origin, value).is_some() {
-            decide(declaration(origin, &*old), &mut *old, &mut *new);
+            decide(declaration(origin, &old), &mut old, &mut new);
         }
-        let value = admitted(origin, value, &*new);
-        let loss = value.as_ref().and_then(|value| find_loss(command(origin, value)?, &*old, &*new));
-        decide(value, &mut *old, &mut *new);
+        let value = admitted(origin, value, &new);
+        let loss = value.as_ref().and_then(|value| find_loss(command(origin, value)?, &old, &new));
+        decide(value, &mut old, &mut new);
         if let Some(loss) = loss {
             let finding =
                 format!(" {PREVIOUS} would stop: {loss}. Callers must not use that before the upgrade");
@@ -54,11 +54,11 @@ pub fn rehearse(order: &Order, previous: &Factory, current: &Factory) {
     let upgraded = with_upgrade(&commands.take(4 * STRIDE).collect::<Values>(), 0, name, highest);
     let who = "after the upgrade, the replica that was deployed last";
     for (origin, value) in upgraded {
-        for value in declaration(&origin, &*new).into_iter().chain([value]) {
+        for value in declaration(&origin, &new).into_iter().chain([value]) {
             let (expected, reply) = (new.apply(&origin, &value), late.apply(&origin, &value));
             deploy.push((origin, value));
             compare_replies(&deploy, deploy.len() - 1, who, &reply, &expected);
-            if differ(&*new, &*late) {
+            if differ(&new, &late) {
                 let finding =
                     format!(" {who} has another digest. A new field must keep its default until the upgrade");
                 report(&deploy, deploy.len() - 1, &finding);
@@ -69,7 +69,7 @@ pub fn rehearse(order: &Order, previous: &Factory, current: &Factory) {
 
 /// In a rolling deploy and in a rollback, either version replays the other's order and loads its state.
 fn compare(order: &Order, (giver, first): (&str, &Factory), (taker, second): (&str, &Factory)) {
-    let (mut original, mut replayed, mut restored) = (first(), second(), None::<Box<dyn Specimen>>);
+    let (mut original, mut replayed, mut restored) = (first(), second(), None::<Specimen>);
     let is_typed = original.contract().is_some();
     // Whether these are the same, except for fields that only the new release has.
     let is_alike = |given: &[u8], taken: &[u8]| {
@@ -79,10 +79,10 @@ fn compare(order: &Order, (giver, first): (&str, &Factory), (taker, second): (&s
     };
     let heir = format!("{taker}, with a snapshot of {giver},");
     for (at, (origin, value)) in order.iter().enumerate() {
-        let (reply, expected) = apply(&mut *original, origin, value);
+        let (reply, expected) = apply(&mut original, origin, value);
         for (who, other) in [(taker, Some(&mut replayed)), (heir.as_str(), restored.as_mut())] {
             let Some(other) = other else { continue };
-            let (other_reply, events) = apply(&mut **other, origin, value);
+            let (other_reply, events) = apply(other, origin, value);
             if !is_alike(&reply, &other_reply) {
                 compare_replies(order, at, who, &other_reply, &reply);
             }
@@ -92,7 +92,7 @@ fn compare(order: &Order, (giver, first): (&str, &Factory), (taker, second): (&s
             if events.len() != expected.len() || !expected.iter().zip(&events).all(is_same) {
                 report(order, at, &format!(" {who} emits {events:?} instead of {expected:?}"));
             }
-            if differ(&*original, &**other) {
+            if differ(&original, other) {
                 report(order, at, &format!(" {who} has another digest than {giver}"));
             }
         }
@@ -116,14 +116,14 @@ fn has_only_gained_fields(old: &Value, new: &Value) -> bool {
 }
 
 /// Returns the reply to a value, and its events.
-fn apply(replica: &mut dyn Specimen, origin: &ValueOrigin, value: &[u8]) -> (Vec<u8>, Vec<Emission>) {
+fn apply(replica: &mut Specimen, origin: &ValueOrigin, value: &[u8]) -> (Vec<u8>, Vec<Emission>) {
     let (last, reply) = (replica.events().last(), replica.apply(origin, value));
     (reply, replica.events().after(last).into_iter().flatten().map(|event| event.content.clone()).collect())
 }
 
 /// Whether two replicas would find that their digests differ.
-fn differ(first: &dyn Specimen, second: &dyn Specimen) -> bool {
-    let scheme = |replica: &dyn Specimen| match replica.contract() {
+fn differ(first: &Specimen, second: &Specimen) -> bool {
+    let scheme = |replica: &Specimen| match replica.contract() {
         Some(contract) => contract.active.as_ref().map(|active| active.rules.digest_scheme()),
         None => Some(0),
     };
@@ -133,7 +133,7 @@ fn differ(first: &dyn Specimen, second: &dyn Specimen) -> bool {
 }
 
 /// The tick with which a typed replica records its shape, if the active version has none.
-fn declaration(origin: &ValueOrigin, replica: &dyn Specimen) -> Option<Vec<u8>> {
+fn declaration(origin: &ValueOrigin, replica: &Specimen) -> Option<Vec<u8>> {
     let contract = replica
         .contract()
         .filter(|contract| contract.active.as_ref().is_none_or(|active| active.shape.is_empty()))?;
@@ -148,7 +148,7 @@ fn declaration(origin: &ValueOrigin, replica: &dyn Specimen) -> Option<Vec<u8>> 
 }
 
 /// Finds data that only the new release takes, where no shape has told its door that this is new.
-fn find_loss(command: &[u8], old: &dyn Specimen, new: &dyn Specimen) -> Option<String> {
+fn find_loss(command: &[u8], old: &Specimen, new: &Specimen) -> Option<String> {
     let [old, new] = [old, new].map(|replica| {
         let rules = &replica.contract()?.active.as_ref()?.rules;
         rules.find_loss(&rules.conform(command).ok()?)
@@ -157,7 +157,7 @@ fn find_loss(command: &[u8], old: &dyn Specimen, new: &dyn Specimen) -> Option<S
 }
 
 /// A value as this replica would submit it. `None`: its caller is refused until the upgrade.
-fn admitted(origin: &ValueOrigin, value: &[u8], replica: &dyn Specimen) -> Option<Vec<u8>> {
+fn admitted(origin: &ValueOrigin, value: &[u8], replica: &Specimen) -> Option<Vec<u8>> {
     let active = replica.contract().and_then(|contract| contract.active.as_ref());
     let Some((active, command)) = active.zip(command(origin, value)) else { return Some(value.into()) };
     let command = &active.rules.admit(command).ok()?;

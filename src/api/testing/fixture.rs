@@ -80,7 +80,7 @@ impl<M: StateMachine> Fixture<M> {
     /// # Errors
     /// [`Error::Unsupported`] when a replica would refuse the state machine.
     pub fn of_machine(machine: M) -> Result<Fixture<M>, Error> {
-        Standalone::new(Hosted(machine)).map(Fixture).map_err(unsupported)
+        Standalone::new(Hosted::with_type(machine)).map(Fixture).map_err(unsupported)
     }
 
     /// Applies a command that is given as bytes, and returns the reply.
@@ -117,7 +117,7 @@ impl<M: StateMachine> Fixture<M> {
 
     /// The state, as a read sees it.
     pub fn state(&self) -> &M {
-        &self.0.service.machine.0
+        &self.0.service.machine.inner
     }
 
     fn pass_door(&mut self, id: Option<RequestId>, command: &[u8]) -> Result<Vec<u8>, Refusal> {

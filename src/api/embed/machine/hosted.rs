@@ -1,92 +1,151 @@
-//! Presents a program's state machine to the core.
+//! Presents a program's state machine to the core, and hides its type.
+//!
+//! Generic code is compiled again for each state machine of each program. A plain [`Hosted`] is not
+//! generic, so the replica, the replay and the test kit are compiled once, in this crate.
 
 use super::StateMachine;
 use crate::embed::{Emission, Position, Timers, Value, typed};
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::replica::service::{CommandRules, Machine};
+use std::any::Any;
 use std::borrow::Cow;
 use std::io::{self, Read};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// A program's state machine as the core sees it.
-pub struct Hosted<M>(pub M);
+pub struct Hosted<M: ?Sized = dyn AnyMachine> {
+    pub inner: Box<M>,
+    pub binding: Binding,
+    /// The answer never changes, and each command would ask for it twice.
+    event_bytes_kept: Option<usize>,
+}
 
-impl<M: StateMachine> Machine for Hosted<M> {
+/// The functions of [`StateMachine`] that take no `self`, and that a trait object therefore lacks.
+#[derive(Clone, Copy)]
+pub struct Binding {
+    pub run_batch: fn(&mut dyn FnMut()),
+    pub run_thread: fn(Box<dyn FnOnce() + Send + '_>),
+    pub has_callbacks: bool,
+}
+
+/// A state machine that can get its type back.
+pub trait AnyMachine: StateMachine + Any {}
+
+impl<M: StateMachine> AnyMachine for M {}
+
+const SAME_TYPE: &str = "a caller asks for the type that it has passed in";
+
+impl<M: StateMachine> Hosted<M> {
+    /// Keeps the type, and with it the auto traits of the state machine.
+    pub fn with_type(machine: M) -> Hosted<M> {
+        let binding = Binding {
+            run_batch: M::run_batch,
+            run_thread: |work| M::run_thread(work),
+            has_callbacks: M::has_callbacks(),
+        };
+        Hosted { binding, event_bytes_kept: machine.event_bytes_kept(), inner: Box::new(machine) }
+    }
+}
+
+impl Hosted {
+    pub fn new(machine: impl StateMachine) -> Hosted {
+        let Hosted { inner, binding, event_bytes_kept } = Hosted::with_type(machine);
+        Hosted { inner, binding, event_bytes_kept }
+    }
+
+    #[inline]
+    pub fn has_events(&self) -> bool {
+        self.event_bytes_kept.is_some()
+    }
+}
+
+impl dyn AnyMachine {
+    #[inline]
+    pub fn downcast<M: StateMachine>(&self) -> &M {
+        (self as &dyn Any).downcast_ref().expect(SAME_TYPE)
+    }
+
+    pub fn unbox<M: StateMachine>(self: Box<Self>) -> M {
+        *(self as Box<dyn Any>).downcast().expect(SAME_TYPE)
+    }
+}
+
+impl<M: StateMachine + ?Sized> Machine for Hosted<M> {
     #[inline]
     fn apply(&mut self, origin: &ValueOrigin, bytes: &[u8], reply: &mut Vec<u8>) {
         let ValueOrigin { position, client, session, sequence } = *origin;
-        self.0.apply(&Value { position, client, session, sequence, bytes }, reply);
+        self.inner.apply(&Value { position, client, session, sequence, bytes }, reply);
     }
 
     fn apply_judged(&mut self, origin: &ValueOrigin, bytes: &[u8], reply: &mut Vec<u8>) {
         let ValueOrigin { position, client, session, sequence } = *origin;
-        self.0.apply_judged(&Value { position, client, session, sequence, bytes }, reply);
+        self.inner.apply_judged(&Value { position, client, session, sequence, bytes }, reply);
     }
 
     fn timers(&mut self) -> Option<&mut Timers> {
-        self.0.timers()
+        self.inner.timers()
     }
 
     fn on_timer(&mut self, key: &[u8]) {
-        self.0.on_timer(key);
+        self.inner.on_timer(key);
     }
 
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {
-        self.0.restore(from)
+        self.inner.restore(from)
     }
 
     fn position(&self) -> Option<Position> {
-        self.0.position()
+        self.inner.position()
     }
 
     fn load_records(&mut self) -> Option<Vec<u8>> {
-        self.0.load_records()
+        self.inner.load_records()
     }
 
     fn store_record(&mut self, position: Position, record: &[u8], replaces: bool) {
-        self.0.store_record(position, record, replaces);
+        self.inner.store_record(position, record, replaces);
     }
 
     fn on_batch_end(&mut self) -> io::Result<()> {
-        self.0.on_batch_end()
+        self.inner.on_batch_end()
     }
 
     fn service_name(&self) -> Option<&str> {
-        self.0.service_name()
+        self.inner.service_name()
     }
 
     fn type_name(&self) -> Option<&str> {
-        self.0.machine_type_name()
+        self.inner.machine_type_name()
     }
 
     fn service_versions(&self) -> RangeInclusive<u32> {
-        self.0.service_versions()
+        self.inner.service_versions()
     }
 
     fn set_service_version(&mut self, version: u32) {
-        self.0.set_service_version(version);
+        self.inner.set_service_version(version);
     }
 
     fn on_upgrade(&mut self, version: u32) {
-        self.0.on_upgrade(version);
+        self.inner.on_upgrade(version);
     }
 
     #[inline]
     fn event_bytes_kept(&self) -> Option<usize> {
-        self.0.event_bytes_kept()
+        self.event_bytes_kept
     }
 
     fn take_emitted(&mut self) -> Vec<Emission> {
-        self.0.take_emitted()
+        self.inner.take_emitted()
     }
 
     fn shape(&self) -> Option<Arc<[u8]>> {
-        self.0.command_shape().map(|shape| shape.text().as_bytes().into())
+        self.inner.command_shape().map(|shape| shape.text().as_bytes().into())
     }
 
     fn types_hash(&self) -> Option<u64> {
-        self.0.command_shape().map(|shape| shape.types_hash())
+        self.inner.command_shape().map(|shape| shape.types_hash())
     }
 
     fn base_form(command: &[u8]) -> Cow<'_, [u8]> {
@@ -94,6 +153,6 @@ impl<M: StateMachine> Machine for Hosted<M> {
     }
 
     fn adopt_shape(&mut self, recorded: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
-        typed::adopt(&mut self.0, recorded)
+        typed::adopt(&mut *self.inner, recorded)
     }
 }

@@ -1,7 +1,7 @@
 //! Where a replica posts the events of its service for subscribers.
 
+use crate::embed::Error;
 use crate::embed::sync::{Mutex, lock};
-use crate::embed::{Error, StateMachine};
 use paxos_core::replica::events::{EventBoard, EventId, EventTail};
 use std::mem;
 use std::sync::OnceLock;
@@ -38,10 +38,4 @@ impl SharedBoard {
     pub fn last(&self) -> EventId {
         lock(&self.board).last()
     }
-}
-
-/// For a typed service in Rust this is a constant, so one without events runs none of their code.
-#[inline]
-pub fn has_events<M: StateMachine>(machine: &M) -> bool {
-    machine.event_bytes_kept().is_some()
 }

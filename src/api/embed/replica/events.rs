@@ -2,7 +2,7 @@
 //! `apply`. [`paxos_core::replica::events`] makes the decisions.
 
 use super::Replica;
-use super::board::{SharedBoard, has_events};
+use super::board::SharedBoard;
 use crate::embed::fork::ProcessBound;
 use crate::embed::typed::json;
 use crate::embed::wait::sleep;
@@ -28,6 +28,10 @@ pub struct Events(ProcessBound<Registration>);
 struct Registration {
     shared: Arc<SharedBoard>,
     id: SubscriberId,
+}
+
+fn has_events<M: StateMachine>(machine: &M) -> bool {
+    machine.event_bytes_kept().is_some()
 }
 
 impl<M: StateMachine> Replica<M> {

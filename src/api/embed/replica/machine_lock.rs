@@ -1,7 +1,7 @@
 //! The lock around a replica's state machine.
 
 use crate::embed::sync::{FairGuard, FairMutex};
-use crate::embed::{Hosted, Position, StateMachine};
+use crate::embed::{AnyMachine, Hosted, Position};
 use paxos_core::protocol::Nanos;
 use paxos_core::replica::Service;
 use paxos_core::replica::service::Machine;
@@ -13,41 +13,43 @@ use std::time::Duration;
 
 /// A mutex that knows its holder, so that a nested use of the replica fails instead of deadlocking.
 /// It is eventually fair, so readers cannot starve the commands.
-pub struct MachineLock<M> {
+pub struct MachineLock {
     /// A reader's panic changes nothing, and writers maintain `is_whole`.
-    state: AssertUnwindSafe<FairMutex<MachineState<M>>>,
+    state: AssertUnwindSafe<FairMutex<MachineState>>,
     /// See [`this_thread`]; 0 for nobody. A thread only asks whether it wrote this itself, so any order will do.
     holder: AtomicUsize,
 }
 
-pub struct MachineState<M> {
-    pub service: Service<Hosted<M>>,
+pub struct MachineState {
+    pub service: Service<Hosted>,
     /// False after a failed `restore` or `apply`. Nobody may see half a state.
     pub is_whole: bool,
 }
 
-pub struct MachineGuard<'a, M> {
-    state: FairGuard<'a, MachineState<M>>,
+pub struct MachineGuard<'a> {
+    state: FairGuard<'a, MachineState>,
     holder: &'a AtomicUsize,
 }
 
-impl<M> MachineState<M> {
-    pub fn machine(&self) -> &M {
-        &self.service.machine.0
+impl MachineState {
+    pub fn machine(&self) -> &dyn AnyMachine {
+        &*self.service.machine.inner
     }
-}
 
-impl<M: StateMachine> MachineState<M> {
     /// The rest of a snapshot that is taken now, after the command at this position.
     pub fn head(&mut self, position: Position) -> SnapshotHead {
         SnapshotHead { position, bookkeeping: self.service.bookkeeping() }
     }
 
     /// Runs a read, in which timers count from the `present` cluster time.
-    pub fn look<T>(&mut self, present: impl FnOnce() -> Option<Nanos>, look: impl FnOnce(&M) -> T) -> T {
+    pub fn look<T>(
+        &mut self,
+        present: impl FnOnce() -> Option<Nanos>,
+        look: impl FnOnce(&dyn AnyMachine) -> T,
+    ) -> T {
         /// Also after a panic, because the next digest must not depend on the read.
-        struct Reset<'a, M: StateMachine>(&'a mut MachineState<M>);
-        impl<M: StateMachine> Drop for Reset<'_, M> {
+        struct Reset<'a>(&'a mut MachineState);
+        impl Drop for Reset<'_> {
             fn drop(&mut self) {
                 self.0.service.set_present(None);
             }
@@ -59,29 +61,29 @@ impl<M: StateMachine> MachineState<M> {
     }
 }
 
-impl<M> MachineLock<M> {
-    pub fn new(service: Service<Hosted<M>>) -> MachineLock<M> {
+impl MachineLock {
+    pub fn new(service: Service<Hosted>) -> MachineLock {
         MachineLock {
             state: AssertUnwindSafe(FairMutex::new(MachineState { service, is_whole: true })),
             holder: AtomicUsize::new(0),
         }
     }
 
-    pub fn lock(&self) -> MachineGuard<'_, M> {
+    pub fn lock(&self) -> MachineGuard<'_> {
         self.guard(self.state.lock())
     }
 
-    pub fn lock_within(&self, timeout: Duration) -> Option<MachineGuard<'_, M>> {
+    pub fn lock_within(&self, timeout: Duration) -> Option<MachineGuard<'_>> {
         self.state.try_lock_for(timeout).map(|state| self.guard(state))
     }
 
     /// Like [`MachineLock::lock`], if nobody holds it and the state is whole.
-    pub fn try_lock(&self) -> Option<MachineGuard<'_, M>> {
+    pub fn try_lock(&self) -> Option<MachineGuard<'_>> {
         let state = self.state.try_lock()?;
         state.is_whole.then(|| self.guard(state))
     }
 
-    fn guard<'a>(&'a self, state: FairGuard<'a, MachineState<M>>) -> MachineGuard<'a, M> {
+    fn guard<'a>(&'a self, state: FairGuard<'a, MachineState>) -> MachineGuard<'a> {
         self.holder.store(this_thread(), Relaxed);
         MachineGuard { state, holder: &self.holder }
     }
@@ -98,22 +100,22 @@ fn this_thread() -> usize {
     MARK.with(|mark| std::ptr::from_ref(mark).addr())
 }
 
-impl<M> Drop for MachineGuard<'_, M> {
+impl Drop for MachineGuard<'_> {
     fn drop(&mut self) {
         self.holder.store(0, Relaxed);
     }
 }
 
-impl<M> Deref for MachineGuard<'_, M> {
-    type Target = MachineState<M>;
+impl Deref for MachineGuard<'_> {
+    type Target = MachineState;
 
-    fn deref(&self) -> &MachineState<M> {
+    fn deref(&self) -> &MachineState {
         &self.state
     }
 }
 
-impl<M> DerefMut for MachineGuard<'_, M> {
-    fn deref_mut(&mut self) -> &mut MachineState<M> {
+impl DerefMut for MachineGuard<'_> {
+    fn deref_mut(&mut self) -> &mut MachineState {
         &mut self.state
     }
 }

@@ -5,7 +5,7 @@ use super::shared::Shared;
 use crate::embed::learner::Subscription;
 use crate::embed::machine::callback;
 use crate::embed::transfer::{self, Download, Secrets, Server, SharedSecrets, Uploads};
-use crate::embed::{Config, Failure, FailureKind, StateMachine, lock, spawn};
+use crate::embed::{Config, Failure, FailureKind, lock, spawn};
 use paxos_engine::status::pulse::SharedPulse;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -118,11 +118,7 @@ impl Peers {
     }
 
     /// [`Message::Transferred`] follows, or [`Message::RestoreFailed`].
-    pub fn restore<M: StateMachine>(
-        &mut self,
-        download: Download,
-        shared: Arc<Shared<M>>,
-    ) -> Result<(), Failure> {
+    pub fn restore(&mut self, download: Download, shared: Arc<Shared>) -> Result<(), Failure> {
         if let Some(peer) = self.asked {
             log::info!(target: "paxos", "loading the state of the replica at {peer}");
         }
@@ -171,7 +167,7 @@ impl Drop for Peers {
 }
 
 /// The outer error ends the replica. After the inner one it asks another peer.
-fn restore<M: StateMachine>(mut download: Download, shared: &Shared<M>) -> Result<io::Result<()>, Failure> {
+fn restore(mut download: Download, shared: &Shared) -> Result<io::Result<()>, Failure> {
     let (mut state, position) = (shared.machine.lock(), download.position);
     state.is_whole = false;
     let loaded = callback::run("restore", || {

@@ -3,7 +3,7 @@
 use super::mailbox::{Mailbox, Message};
 use crate::embed::directory::SnapshotDirectory;
 use crate::embed::machine::callback;
-use crate::embed::{DigestJob, Failure, FailureKind, Hosted, Position, Snapshot, StateMachine, lock, spawn};
+use crate::embed::{DigestJob, Failure, FailureKind, Hosted, Position, Snapshot, lock, spawn};
 use paxos_core::replica::Service;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::store::{AHEAD, Displaced, SnapshotStore, StoredState};
@@ -34,12 +34,12 @@ impl Saver {
     /// Locks the directory, and restores the state machine from it.
     pub fn open(
         path: &Path,
-        service: &mut Service<Hosted<impl StateMachine>>,
+        service: &mut Service<Hosted>,
         mailbox: Mailbox,
     ) -> Result<(Saver, StoredState), Failure> {
         let failed = |error| Failure::new(FailureKind::Storage, format!("{}: {error}", path.display()));
         let mut store = SnapshotStore::new(SnapshotDirectory::lock(path).map_err(failed)?);
-        let committed = callback::run("position", || service.machine.0.position())?;
+        let committed = callback::run("position", || service.machine.inner.position())?;
         let load = || store.load(committed, |bookkeeping, from| service.restore(bookkeeping, from));
         let stored = callback::run("restore", load)?.map_err(failed)?;
         if let (None, Some(last)) = (committed, stored.last) {
@@ -74,7 +74,7 @@ impl Saver {
     }
 
     /// Replaces a state that is ahead of the log by the snapshot before it, and returns its last command.
-    pub fn load_older(&self, service: &mut Service<Hosted<impl StateMachine>>) -> Option<Position> {
+    pub fn load_older(&self, service: &mut Service<Hosted>) -> Option<Position> {
         let path = self.path.display();
         log::warn!(
             target: "paxos",

@@ -18,8 +18,8 @@ use paxos_engine::status::pulse::SharedPulse;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 
-pub struct Shared<M> {
-    pub machine: MachineLock<M>,
+pub struct Shared {
+    pub machine: MachineLock,
     pub replies: ReplyQueue,
     pub callers: Arc<Callers>,
     pub clock: Clock,
@@ -37,7 +37,7 @@ pub struct Shared<M> {
     pub secrets: SharedSecrets,
 }
 
-impl<M> Shared<M> {
+impl Shared {
     #[inline]
     pub fn check_running(&self) -> Result<(), Error> {
         self.failure.get().map_or(Ok(()), |failure| Err(failure.clone().into_error()))

@@ -43,7 +43,7 @@ pub struct ReplicaStatus {
 
 impl ReplicaStatus {
     /// `None`: the replica belongs to another process.
-    pub(super) fn of<M>(shared: Option<&Shared<M>>) -> ReplicaStatus {
+    pub(super) fn of(shared: Option<&Shared>) -> ReplicaStatus {
         let status = shared.map(|shared| shared.callers.lock().calls.status()).unwrap_or_default();
         let failure = shared.and_then(|shared| shared.failure.get()).map(|failure| failure.kind());
         let is_stuck = failure.is_none()

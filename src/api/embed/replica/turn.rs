@@ -1,12 +1,11 @@
 //! A replica's part of each turn of its hub, in whichever thread takes that turn.
 //!
 //! A turn submits the queued calls. On a node it also answers reads, and applies the commands of a
-//! [non-blocking](StateMachine::is_nonblocking) state machine, which saves each a wake-up. It leaves everything
+//! [non-blocking](crate::StateMachine::is_nonblocking) state machine, which saves each a wake-up. It leaves everything
 //! unusual to the replica's thread.
 
 use super::applier::Applier;
 use super::shared::Shared;
-use crate::embed::StateMachine;
 use crate::embed::calls::CallerState;
 use crate::embed::hub::{LearnerSlot, TurnHook};
 use crate::embed::sync::Mutex;
@@ -18,13 +17,13 @@ use wire::Role;
 /// After applying this many bytes a turn lets the replica's thread see whether a save is due.
 const UNWATCHED_MAX: usize = 4 << 20;
 
-pub struct ReplicaHook<M> {
-    pub shared: Arc<Shared<M>>,
+pub struct ReplicaHook {
+    pub shared: Arc<Shared>,
     pub applier: Arc<Mutex<Applier>>,
     pub is_nonblocking: bool,
 }
 
-impl<M: StateMachine> TurnHook for ReplicaHook<M> {
+impl TurnHook for ReplicaHook {
     fn serve(&self, reactor: &mut Reactor, mut learner: Option<&mut LearnerSlot>, wakers: &mut Vec<Waker>) {
         let shared = &*self.shared;
         if self.is_nonblocking
@@ -51,7 +50,7 @@ impl<M: StateMachine> TurnHook for ReplicaHook<M> {
     }
 }
 
-impl<M: StateMachine> ReplicaHook<M> {
+impl ReplicaHook {
     /// Takes the learner's news if that needs no waiting. Returns false if the replica's thread must look.
     fn take_news(&self, reactor: &mut Reactor, wakers: &mut Vec<Waker>) -> bool {
         let (shared, Ok(mut applier)) = (&*self.shared, self.applier.try_lock()) else { return false };

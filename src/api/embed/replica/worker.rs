@@ -16,7 +16,7 @@ use crate::embed::learner::Subscription;
 use crate::embed::machine::callback;
 use crate::embed::sync::mpsc::{Receiver, Sender};
 use crate::embed::sync::{Instant, Mutex, lock, thread};
-use crate::embed::{Client, Config, Error, Failure, FailureKind, Hosted, Position, StateMachine};
+use crate::embed::{Client, Config, Error, Failure, FailureKind, Hosted, Position};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::replica::service::Unsupported;
@@ -41,8 +41,8 @@ const REST_BYTES: usize = 32 << 10;
 
 const VOLATILE: &str = "the state machine offers neither `snapshot` nor `position`";
 
-pub struct Worker<M> {
-    pub shared: Arc<Shared<M>>,
+pub struct Worker {
+    pub shared: Arc<Shared>,
     pub client: Arc<Client>,
     applier: Arc<Mutex<Applier>>,
     node: Option<Arc<HubOwner>>,
@@ -59,14 +59,14 @@ pub struct Worker<M> {
     is_volatile: bool,
 }
 
-impl<M: StateMachine> Worker<M> {
+impl Worker {
     pub fn open(
         node: Option<&Arc<HubOwner>>,
         config: &Config,
         id: u16,
         directory: &Path,
-        machine: M,
-    ) -> Result<(Worker<M>, Subscription), Failure> {
+        machine: Hosted,
+    ) -> Result<(Worker, Subscription), Failure> {
         let pulse = SharedPulse::start();
         // A node is not ready while its replica loads a snapshot.
         node.into_iter().for_each(|node| attach(&pulse, node));
@@ -82,12 +82,12 @@ impl<M: StateMachine> Worker<M> {
         node: Option<&Arc<HubOwner>>,
         config: &Config,
         (id, directory): (u16, &Path),
-        machine: M,
+        machine: Hosted,
         pulse: &Arc<SharedPulse>,
-    ) -> Result<(Worker<M>, Subscription), Failure> {
-        let ((mailbox, messages), is_nonblocking) = (Mailbox::new(), machine.is_nonblocking());
-        callback::run("position", || machine.position())?; // first, so that the next line has one suspect
-        let service = callback::run("load_records", || Service::new(Hosted(machine)))?;
+    ) -> Result<(Worker, Subscription), Failure> {
+        let ((mailbox, messages), is_nonblocking) = (Mailbox::new(), machine.inner.is_nonblocking());
+        callback::run("position", || machine.inner.position())?; // first, so that the next line has one suspect
+        let service = callback::run("load_records", || Service::new(machine))?;
         let mut service = service.map_err(Failure::unsupported)?;
         let (saver, stored) = Saver::open(directory, &mut service, mailbox.clone())?;
         callback::end_batch(&mut service)?;
@@ -408,7 +408,7 @@ impl<M: StateMachine> Worker<M> {
     }
 
     fn capture(&mut self, core: &mut Replica, with_snapshot: bool) {
-        let take = |state: &mut MachineState<M>| with_snapshot.then(|| state.machine().snapshot()).flatten();
+        let take = |state: &mut MachineState| with_snapshot.then(|| state.machine().snapshot()).flatten();
         let Some(snapshot) = self.inspect(core, "snapshot", take) else { return };
         let Some(committed) = self.inspect(core, "position", |state| state.machine().position()) else {
             return;
@@ -450,7 +450,7 @@ impl<M: StateMachine> Worker<M> {
         &self,
         core: &mut Replica,
         name: &str,
-        look: impl FnOnce(&mut MachineState<M>) -> T,
+        look: impl FnOnce(&mut MachineState) -> T,
     ) -> Option<T> {
         let result = callback::run(name, || look(&mut self.shared.machine.lock()));
         result.map_err(|failure| self.abandon(core, failure)).ok()

@@ -253,7 +253,8 @@ fn python_fits_what_release_0_5_has_recorded_for_the_same_code_and_refuses_what_
 #[test]
 fn a_binary_command_becomes_json_for_release_0_4_and_for_other_languages() {
     let (binary, json) = (Codec::MessagePack.encode(&Plain { count: 3 }).unwrap(), br#"{"count":3}"#);
-    let service = paxos_core::replica::Service::new(crate::embed::Hosted(holder::<Plain>(None))).unwrap();
+    let service =
+        paxos_core::replica::Service::new(crate::embed::Hosted::with_type(holder::<Plain>(None))).unwrap();
     let unrecorded = service.contract().unwrap();
     assert_eq!(unrecorded.admit(&binary), Ok(json.into()));
     let rules = adopt(&mut Foreign::taking(r#""any""#, ""), Some(&unrecorded.own)).unwrap().unwrap();
@@ -343,11 +344,11 @@ fn the_door_draws_a_default_for_all_replicas_and_a_retry_is_still_a_retry() {
     let (sent, id) = (br#"[{"id":7}, {}]"#, Some(crate::RequestId::from_key(b"order")));
     let [first, retry] = [(); 2].map(|()| shape.judge(sent));
     assert!(!shape.is_exact() && first != retry);
-    let mut replica = Standalone::new(crate::embed::Hosted(holder::<Vec<Order>>(None))).unwrap();
+    let mut replica = Standalone::new(crate::embed::Hosted::with_type(holder::<Vec<Order>>(None))).unwrap();
     for judgement in [&first, &retry] {
         assert_eq!(replica.call(judgement.command(id, sent)).unwrap(), br#"{"ok":null}"#);
     }
-    let drawn = replica.service.machine.0.value.as_ref().unwrap()[1].id;
+    let drawn = replica.service.machine.inner.value.as_ref().unwrap()[1].id;
     assert_eq!(first.ruling, Ruling::Normalized(format!(r#"[{{"id":7}},{{"id":{drawn}}}]"#).into()));
 
     // A door that refuses the retry does not hide the first reply. Below level 5 it cannot ask.
