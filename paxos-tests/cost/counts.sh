@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # counts.sh [--check | --record | --causes | ARGUMENT...]: counts the instructions and system calls of a replicated call.
 # An argument is a shape such as 256x64 (calls in flight, and their bytes), or a line for the configuration.
-#   --check   fails if a count is a tenth above counts.txt, which is for the test build of CI
+#   --check   fails if a count is a tenth above counts.txt
 #   --record  writes that file
 #   --causes  also groups the instructions by module
-# COUNTS_BIN names the program. By default --check and --record make that build, and otherwise this
-# script builds a release. If PROFILES names an empty directory, it gets the files for callgrind_annotate.
+# COUNTS_BIN names the program. By default this script makes a release build of it, because the test build does not
+# optimize the library. If PROFILES names an empty directory, it gets the files for callgrind_annotate.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
@@ -15,14 +15,12 @@ command -v valgrind >/dev/null || skip "valgrind is missing"
 mode=${1-} baseline=$suite/cost/counts.txt
 if [[ $mode == --check || $mode == --record ]]; then
     is_lint_rust rustc || skip "the recorded counts are those of Rust $lint_rust"
-    # An incremental build inlines less, so it has other counts.
-    [[ ${COUNTS_BIN-} ]] || env -C "$workspace" "${not_incremental[@]}" cargo build "${shared_build[@]}" --bin counts
-    export COUNTS_BIN=${COUNTS_BIN:-$workspace/target/debug/counts}
     [[ $mode == --record || -f $baseline ]] || die "$baseline is missing; write it with --record"
     set -- 1x64 256x64 256x1024
-elif [[ -z ${COUNTS_BIN-} ]]; then
-    (cd "$suite" && cargo build --release --workspace --bin counts)
-    export COUNTS_BIN=$suite/../target/release/counts
+fi
+if [[ -z ${COUNTS_BIN-} ]]; then
+    env -C "$workspace" cargo build --release --target-dir target -p paxos-counts
+    export COUNTS_BIN=$workspace/target/release/counts
 fi
 [[ $mode != --causes ]] || shift
 (($#)) || set -- 1x64 16x64 256x64 4096x64 256x1024
