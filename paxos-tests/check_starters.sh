@@ -157,6 +157,9 @@ expect "a build ends with its script" yes "$([[ -e $work/ended ]] && echo yes)"
 DURING_BUILD='kill -KILL $STARTER $$' outcome bash -c 'STARTER=$$ exec "$@"' - "${learner[@]}" &>/dev/null
 expect "after a build that was killed" fifth,0,1,updating "$(outcome timeout 60 "${learner[@]}")"
 
+edit prepared
+expect "roles" ,0,1,updating "$(outcome "$start" roles)"
+expect "a role after that" prepared,0,0, "$(outcome "${learner[@]}")"
 expect "build" ,0,1,building "$(outcome "$start" build)"
 expect "build without an edit" ,0,0, "$(outcome "$start" build)"
 expect "rebuild" ,0,1,updating "$(outcome "$start" rebuild)"

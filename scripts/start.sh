@@ -1,5 +1,6 @@
 #!/bin/sh
 # start.sh ROLE ID CONF [OPTION...]   becomes `paxos ROLE ID CONF [OPTION...]`, after a build if the source has changed
+# start.sh roles                      builds only what the role scripts need, so that they start at once
 # start.sh build                      builds target/release/paxos, which has all commands, if the source has changed
 # start.sh rebuild                    lets cargo decide whether that program needs a build
 #
@@ -77,19 +78,40 @@ fall_back() {
     is_current "$program" || note "warning: $program is older than its source, and cannot be built because $1"
 }
 
+# choose_program: sets `program` to the one that runs the roles, and builds it if necessary.
+choose_program() {
+    if [ "${PAXOS_BIN-}" ]; then
+        program=$PAXOS_BIN
+        if ! command -v "$program" >/dev/null; then
+            note "PAXOS_BIN names '$program', which is not a program"
+            exit 127
+        fi
+    elif is_current "$whole"; then
+        program=$whole
+    elif is_current "$quick"; then
+        program=$quick
+    else
+        build "$quick" --profile roles --no-default-features --features roles
+    fi
+}
+
 role=${1-}
 case $role in
 acceptor) options='--data DIR, ' ;;
 proposer) options= ;;
 learner) options='--until-now, --output FILE, --from INSTANCE, --format json, ' ;;
 client) options='--rate N, --resume, --acked FILE, ' ;;
+roles)
+    choose_program
+    exit
+    ;;
 build | rebuild)
     [ "${PAXOS_BIN-}" ] || { [ "$role" = build ] && is_current "$whole"; } || build "$whole" --release
     exit
     ;;
 -h | --help) exec sed -n '2,/^set /s/^# \{0,1\}//p' "$0" ;;
 *)
-    echo "usage: start.sh acceptor|proposer|learner|client ID CONF [OPTION...], or start.sh build|rebuild" >&2
+    echo "usage: start.sh acceptor|proposer|learner|client ID CONF [OPTION...], or start.sh roles|build|rebuild" >&2
     exit 2
     ;;
 esac
@@ -117,17 +139,5 @@ if [ ! -r "$2" ]; then
     refuse
 fi
 
-if [ "${PAXOS_BIN-}" ]; then
-    program=$PAXOS_BIN
-    if ! command -v "$program" >/dev/null; then
-        note "PAXOS_BIN names '$program', which is not a program"
-        exit 127
-    fi
-elif is_current "$whole"; then
-    program=$whole
-elif is_current "$quick"; then
-    program=$quick
-else
-    build "$quick" --profile roles --no-default-features --features roles
-fi
+choose_program
 exec "$program" "$role" "$@"
