@@ -3,6 +3,9 @@
 //! All deposit into named accounts on three nodes without disks, in one process. The byte service has the
 //! cheapest possible format, and no digest. Rounds alternate, and each line gives their medians. Under
 //! `cargo test` there are few calls, and the goal is not judged.
+//!
+//! `scripts/versus.sh` compiles this file with the libraries of two commits, and runs it with `--serve`.
+//! So it may use only what release 0.6.0 offers.
 
 mod subscribers;
 
@@ -68,7 +71,19 @@ impl<const IS_BINARY: bool> Bank<IS_BINARY> {
     }
 }
 
+/// Takes the number of calls in flight and of all calls, and returns the calls per second.
+type Meter<'a> = &'a mut dyn FnMut(usize, u64) -> f64;
+
+/// Starts a cluster whose commands carry this receipt, and lends its meter to the function.
+type Contender = fn(&[u8], &mut dyn FnMut(Meter<'_>));
+
+const CONTENDERS: [(&str, Contender); 3] =
+    [("bytes", with_bytes), ("json", with_typed::<false>), ("messagepack", with_typed::<true>)];
+
 fn main() {
+    if let Some(name) = std::env::args().skip_while(|argument| argument != "--serve").nth(1) {
+        return serve(&name);
+    }
     let measures = std::env::args().any(|argument| argument == "--bench");
     let (rounds, calls) = if measures { (5, 10_000) } else { (1, 50) };
     if std::env::args().any(|argument| argument == "subscribers") {
@@ -79,10 +94,25 @@ fn main() {
     assert!(!measures || ratios.iter().all(|ratio| *ratio >= GOAL), "JSON misses its goal of {GOAL}");
 }
 
+/// Answers each line `IN_FLIGHT CALLS` on stdin with the calls per second of this contender.
+fn serve(name: &str) {
+    let (_, contender) = CONTENDERS.iter().find(|(known, _)| *known == name).expect("no such contender");
+    contender(&[], &mut |meter| {
+        for line in std::io::stdin().lines().map(Result::unwrap) {
+            let (width, calls) = line.split_once(' ').expect("a request has two numbers");
+            println!("{}", meter(width.parse().unwrap(), calls.parse().unwrap()));
+        }
+    });
+}
+
 /// Prints one line, and returns the ratio of JSON calls to byte calls.
 fn compare(rounds: usize, width: usize, calls: u64, receipt: &[u8]) -> f64 {
-    let contenders = [byte_rate, typed_rate::<false>, typed_rate::<true>];
-    let rounds: Vec<_> = (0..rounds).map(|_| contenders.map(|rate| rate(width, calls, receipt))).collect();
+    let measure = |(_, contender): (_, Contender)| {
+        let mut rate = f64::NAN;
+        contender(receipt, &mut |meter| rate = meter(width, calls));
+        rate
+    };
+    let rounds: Vec<_> = (0..rounds).map(|_| CONTENDERS.map(measure)).collect();
     let [bytes, json, binary] = [0, 1, 2].map(|at| median(rounds.iter().map(|round| round[at])));
     let [json_ratio, binary_ratio] = [1, 2].map(|at| median(rounds.iter().map(|round| round[at] / round[0])));
     println!(
@@ -99,15 +129,15 @@ fn median(figures: impl Iterator<Item = f64>) -> f64 {
     figures[figures.len() / 2]
 }
 
-fn byte_rate(width: usize, calls: u64, receipt: &[u8]) -> f64 {
+fn with_bytes(receipt: &[u8], run: &mut dyn FnMut(Meter<'_>)) {
     with_replica(<Bank>::default, |bank| {
         let start =
             |account: String| bank.call_async(&[&1_u64.to_le_bytes(), account.as_bytes(), receipt].concat());
-        rate(width, calls, start, |call| u64::from_le_bytes(call.wait(TIMEOUT).unwrap().try_into().unwrap()))
+        run(&mut meter(start, |call| u64::from_le_bytes(call.wait(TIMEOUT).unwrap().try_into().unwrap())));
     })
 }
 
-fn typed_rate<const IS_BINARY: bool>(width: usize, calls: u64, receipt: &[u8]) -> f64 {
+fn with_typed<const IS_BINARY: bool>(receipt: &[u8], run: &mut dyn FnMut(Meter<'_>)) {
     with_replica(
         || Typed::new(Bank::<IS_BINARY>::default()),
         |bank| {
@@ -117,25 +147,34 @@ fn typed_rate<const IS_BINARY: bool>(width: usize, calls: u64, receipt: &[u8]) -
                     _ => Command::Document { account, amount: 1, receipt: receipt.into() },
                 })
             };
-            rate(width, calls, start, |call| call.wait(TIMEOUT).unwrap())
+            run(&mut meter(start, |call| call.wait(TIMEOUT).unwrap()));
         },
     )
 }
 
-/// Keeps `width` calls in flight, and checks every reply.
+/// Measures once.
 fn rate<C>(width: usize, calls: u64, start: impl Fn(String) -> C, finish: impl Fn(C) -> u64) -> f64 {
+    meter(start, finish)(width, calls)
+}
+
+/// Returns a [`Meter`], which checks every reply.
+fn meter<C>(start: impl Fn(String) -> C, finish: impl Fn(C) -> u64) -> impl FnMut(usize, u64) -> f64 {
     finish(start("the first call waits for the cluster".into()));
     let accounts: Vec<_> = (0..ACCOUNTS).map(|number| format!("account-{number}")).collect();
-    let (mut flight, begun) = (VecDeque::new(), Instant::now());
-    let check = |(number, call)| assert_eq!(finish(call), number / ACCOUNTS + 1);
-    for number in 0..calls {
-        flight.push_back((number, start(accounts[(number % ACCOUNTS) as usize].clone())));
-        if flight.len() == width {
-            check(flight.pop_front().unwrap());
+    let mut made = 0;
+    move |width, calls| {
+        let (mut flight, begun) = (VecDeque::new(), Instant::now());
+        let check = |(number, call)| assert_eq!(finish(call), number / ACCOUNTS + 1);
+        for number in made..made + calls {
+            flight.push_back((number, start(accounts[(number % ACCOUNTS) as usize].clone())));
+            if flight.len() == width {
+                check(flight.pop_front().unwrap());
+            }
         }
+        flight.into_iter().for_each(check);
+        made += calls;
+        calls as f64 / begun.elapsed().as_secs_f64()
     }
-    flight.into_iter().for_each(check);
-    calls as f64 / begun.elapsed().as_secs_f64()
 }
 
 fn with_replica<M: StateMachine, T>(machine: impl Fn() -> M, run: impl FnOnce(&Replica<M>) -> T) -> T {

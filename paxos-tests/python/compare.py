@@ -2,6 +2,9 @@
 
 Each runs as three processes on loopback, keeps its log in memory, and counts commands of 64 bytes. The leader
 makes the calls. PySyncObj first tries several settings, and then uses its best one for each load.
+
+scripts/versus.sh runs our nodes with `--serve` and the packages of two commits. So they may use only what
+release 0.6.0 offers.
 """
 
 from __future__ import annotations
@@ -58,7 +61,7 @@ class Counter(paxos.StateMachine):
         self.value = int(state)
 
 
-def ours(id: int, port: int, seconds: float, directory: str) -> Figures:
+def start_node(id: int, port: int, directory: str) -> tuple[paxos.Node, paxos.Replica[Counter]]:
     config = paxos.Config(
         {n: f"127.0.0.1:{port + 2 * n}" for n in (1, 2, 3)},
         data="none",
@@ -68,10 +71,10 @@ def ours(id: int, port: int, seconds: float, directory: str) -> Figures:
     node = paxos.Node(config, id, f"{directory}/{id}")
     replica = node.replica(Counter())
     replica.call(COMMAND)
-    time.sleep(0.3)
-    while not node.is_leader():
-        time.sleep(1)
+    return node, replica
 
+
+def window_rate(replica: paxos.Replica[Counter], seconds: float) -> float:
     calls = collections.deque(replica.start_call(COMMAND) for _ in range(WINDOW))
     count, start = 0, time.perf_counter()
     while (elapsed := time.perf_counter() - start) < seconds:
@@ -79,11 +82,14 @@ def ours(id: int, port: int, seconds: float, directory: str) -> Figures:
         calls.append(replica.start_call(COMMAND))
         count += 1
     calls[-1].result()
+    return count / elapsed
 
+
+def asyncio_rate(replica: paxos.Replica[Counter], seconds: float, timeout: float | None = None) -> float:
     async def task(end: float) -> int:
         done = 0
         while time.perf_counter() < end:
-            await replica.acall(COMMAND)
+            await replica.acall(COMMAND, timeout)
             done += 1
         return done
 
@@ -92,8 +98,31 @@ def ours(id: int, port: int, seconds: float, directory: str) -> Figures:
         done = await asyncio.gather(*(task(start + seconds) for _ in range(WINDOW)))
         return sum(done) / (time.perf_counter() - start)
 
-    figures = {"rate": count / elapsed, "asyncio": asyncio.run(tasks())}
-    return {**figures, "latency": latency(lambda: replica.call(COMMAND), seconds)}
+    return asyncio.run(tasks())
+
+
+MEASURES: dict[str, Callable[[paxos.Replica[Counter], float], float]] = {
+    "rate": window_rate,
+    "asyncio": asyncio_rate,
+    "timeout": lambda replica, seconds: asyncio_rate(replica, seconds, 60),
+    "latency": lambda replica, seconds: latency(lambda: replica.call(COMMAND), seconds),
+}
+
+
+def ours(id: int, port: int, seconds: float, directory: str) -> Figures:
+    node, replica = start_node(id, port, directory)
+    time.sleep(0.3)
+    while not node.is_leader():
+        time.sleep(1)
+    return {name: MEASURES[name](replica, seconds) for name in ("rate", "asyncio", "latency")}
+
+
+def serve(id: int, port: int, directory: str) -> None:
+    """Answers each line `leads` on stdin with 1 or 0, and each line `MEASURE SECONDS` with its figure."""
+    node, replica = start_node(id, port, directory)
+    for name, *seconds in map(str.split, sys.stdin):
+        answer = int(node.is_leader()) if name == "leads" else MEASURES[name](replica, float(seconds[0]))
+        print(answer, flush=True)
 
 
 def theirs(id: int, port: int, seconds: float, setting: dict[str, Any]) -> Figures:
@@ -189,5 +218,7 @@ if sys.argv[1:2] == ["--node"]:
     )
     print(json.dumps(result), flush=True)
     time.sleep(60)
+elif sys.argv[1:2] == ["--serve"]:
+    serve(int(sys.argv[2]), int(sys.argv[3]), sys.argv[4])
 else:
     main(int(sys.argv[1]) if sys.argv[1:] else 5)

@@ -20,7 +20,8 @@ exempt=(':!paxos-tests/lib/flow_page.py')
 files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exempt[@]}" "$@"; }
 files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/system/ruff.toml
 files ':!*/test_*.py' ':!paxos-tests/'{compat,gateway,hosts,python/{conftest,machines,ordinary}.py} |
-    MYPYPATH=src/python xargs -0 "$tools/bin/mypy" --strict --follow-imports silent --cache-dir "$tools/cache"
+    MYPYPATH=src/python:paxos-tests/hosts xargs -0 "$tools/bin/mypy" --strict --follow-imports silent \
+        --untyped-calls-exclude lab --cache-dir "$tools/cache"
 
 PATH=$PATH:$PWD/target/actionlint/bin
 if command -v actionlint >/dev/null || timeout 120 micromamba create -y -q -p "$PWD/target/actionlint" -c conda-forge --no-deps actionlint=1.7.12; then

@@ -1,0 +1,155 @@
+"""The rounds of the loads in which each process has a host of hosts/lab.py."""
+
+import re
+import subprocess
+import tempfile
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from lab import Host, Lab, Process, values, wait_for
+
+from .builds import SUITE, Build, Failure
+from .schedule import Round, blaming, in_turn
+
+ROLES = [("acceptor", 1), ("acceptor", 2), ("acceptor", 3), ("proposer", 1), ("proposer", 2)]
+ROLES += [("learner", 1), ("learner", 2), ("client", 1), ("client", 2)]
+IDLE_SECONDS = 2
+
+
+def loss(lab: Lab, transport: str, percent: str) -> Round:
+    """The run of system/run_per_receiver_loss.sh, on hosts that last for all rounds."""
+    hosts = plug(lab, len(ROLES))
+    for host in hosts:
+        # Without gso_max_segs, a sender's whole run of packets would be lost or kept as one.
+        host.sh(f"""ip link set eth0 gso_max_segs 1; ip route add 224.0.0.0/4 dev eth0
+            iptables -A INPUT -p udp -m statistic --mode random --probability {int(percent) / 100} -j DROP""")
+    conf = lab.dir / "paxos.conf"
+    if transport == "multicast":
+        conf.write_text((SUITE / "paxos.conf").read_text() + "interface eth0\n")
+    else:
+        conf.write_text(
+            "clients unicast\nlearners unicast\n" + "".join(map(listed, ("acceptor", "proposer")))
+        )
+    inputs = {id: values(f"c{id}", 10_000, 19) for id in (1, 2)}
+    for id, text in inputs.items():
+        (lab.dir / f"values-{id}").write_text(text)
+
+    def measure(build: Build) -> float:
+        program, begun = build.programs / "paxos", 0.0
+        started: dict[str, list[Process]] = {}
+        for host, (role, id) in zip(hosts, ROLES, strict=True):
+            if (role, id) == ("client", 1):
+                begun = time.time()
+            with open(lab.dir / f"values-{id}" if role == "client" else "/dev/null") as stdin:
+                started.setdefault(role, []).append(host.start(role, id, conf, stdin=stdin, program=program))
+        outputs = [learner.out for learner in started["learner"]]
+        size = sum(map(len, inputs.values()))
+
+        def is_complete() -> bool:
+            check_running(hosts)
+            return all(output.stat().st_size >= size for output in outputs)
+
+        wait_for("both learners have all values", is_complete)
+        ended: float = max(output.stat().st_mtime for output in outputs)
+        first, second = (output.read_text() for output in outputs)
+        by_client = sorted(first.splitlines(keepends=True), key=lambda line: line[:2])
+        if first != second or "".join(by_client) != "".join(inputs.values()):
+            raise Failure("the learners have not printed the clients' values once each, and in one order")
+        clear(hosts)
+        return 1000 * (ended - begun)
+
+    return in_turn(measure)
+
+
+def listed(wanted: str) -> str:
+    members = (f"{id}=10.9.0.{at}:7000" for at, (role, id) in enumerate(ROLES, 1) if role == wanted)
+    return f"{wanted}s unicast {' '.join(members)}\n"
+
+
+def idle(lab: Lab) -> Round:
+    """Both builds wait at the same time, each on three hosts. These figures do not depend on speed."""
+    all_hosts = plug(lab, 6)
+    clusters = [all_hosts[:3], all_hosts[3:]]
+
+    def run(builds: Sequence[Build]) -> list[list[float]]:
+        sides = list(zip(builds, clusters, strict=True))
+        figures: list[list[float]] = [[], []]
+        with tempfile.TemporaryDirectory(dir=lab.dir, ignore_cleanup_errors=True) as directory:
+            confs = [Path(directory, str(side), "paxos.conf") for side in (0, 1)]
+
+            def submit_and_rest(text: str) -> None:
+                for (build, hosts), conf in zip(sides, confs, strict=True):
+                    with blaming(build):
+                        hosts[0].submit(conf, text, build.programs / "paxos")
+                time.sleep(IDLE_SECONDS)
+
+            def note_memory() -> None:
+                for (build, hosts), found in zip(sides, figures, strict=True):
+                    with blaming(build):
+                        check_running(hosts)
+                        found.append(mean_of_nodes(hosts, "status", r"VmRSS:\s*(\d+)"))
+
+            for (build, hosts), conf in zip(sides, confs, strict=True):
+                with blaming(build):
+                    start_nodes(build, hosts, conf)
+            submit_and_rest("first\n")
+            begun, before = time.monotonic(), [packets_sent(hosts) for hosts in clusters]
+            time.sleep(IDLE_SECONDS)
+            for hosts, earlier, found in zip(clusters, before, figures, strict=True):
+                found.append((packets_sent(hosts) - earlier) / (time.monotonic() - begun))
+            note_memory()
+            submit_and_rest(values("burst", 10_000, 1024))
+            note_memory()
+            clear(all_hosts)
+        return figures
+
+    return run
+
+
+def start_nodes(build: Build, hosts: list[Host], conf: Path) -> None:
+    program = build.programs / "paxos"
+    conf.parent.mkdir()
+    command = [str(program), "init", *(host.v4 for host in hosts)]
+    subprocess.run(command, cwd=conf.parent, stdout=subprocess.DEVNULL, check=True)
+    for id, host in enumerate(hosts, 1):
+        host.start("node", id, conf, program=program)
+
+
+def packets_sent(hosts: list[Host]) -> float:
+    return mean_of_nodes(hosts, "net/dev", r"eth0:(?:\s*\d+\s){9}\s*(\d+)")
+
+
+def mean_of_nodes(hosts: list[Host], file: str, pattern: str) -> float:
+    """The mean of a number in /proc/PID/FILE. A node is the first process of its host."""
+    texts = [Path(f"/proc/{host.processes[0].child.pid}/{file}").read_text() for host in hosts]
+    numbers = [int(number) for text in texts for number in re.findall(pattern, text)]
+    if len(numbers) != len(hosts):
+        raise Failure("a node has exited")
+    return sum(numbers) / len(hosts)
+
+
+def plug(lab: Lab, count: int) -> list[Host]:
+    hosts = [lab.host().plug() for _ in range(count)]
+    for host in hosts:
+        # The kernel may take a second to notice a link, and would drop the first packets meanwhile.
+        host.sh("until ip link show eth0 | grep -q 'state UP'; do sleep 0.02; done")
+    return hosts
+
+
+def check_running(hosts: list[Host]) -> None:
+    """Only a client may exit, and only with success."""
+    for process in (process for host in hosts for process in host.processes):
+        status = process.child.poll()
+        if status is not None and (status or "client" not in process.err.name):
+            raise Failure(f"{process.err.stem} exited with status {status}")
+
+
+def clear(hosts: list[Host]) -> None:
+    """Ends a good round. Its logs go too, so that a failure shows only its own."""
+    for host in hosts:
+        host.kill()
+        for process in host.processes:
+            process.out.unlink()
+            process.err.unlink()
+        host.processes.clear()
