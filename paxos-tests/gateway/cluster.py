@@ -27,11 +27,11 @@ remote = sys.modules["remote"] = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(remote)
 
 
-def until(what, condition, seconds=LONG):
+def until(what, condition, seconds=LONG, pause=0.05):
     deadline = time.monotonic() + seconds
     while not (result := condition()):
         assert time.monotonic() < deadline, f"this did not happen: {what}"
-        time.sleep(0.05)
+        time.sleep(pause)
     return result
 
 
@@ -79,7 +79,7 @@ def is_ready(port):
 
 
 class Cluster:
-    def __init__(self, nodes, settings="", options=(), program=PAXOS):
+    def __init__(self, nodes, settings="", options=(), program=PAXOS, status="200ms"):
         self.options, self.program = options, program
         self.path = Path(tempfile.mkdtemp(prefix="paxos-gateway."))
         self.first = draw_ports()
@@ -88,7 +88,7 @@ class Cluster:
         conf = self.path / "paxos.conf"
         replaced = {line.split()[0] for line in settings.splitlines()} | {"status"}
         kept = [line for line in conf.read_text().splitlines() if (line.split() or [""])[0] not in replaced]
-        conf.write_text("\n".join([*kept, "status 200ms", settings, ""]))
+        conf.write_text("\n".join([*kept, f"status {status}", settings, ""]))
         self.ids = list(range(1, nodes + 1))
         for id in self.ids:
             self.start(id)

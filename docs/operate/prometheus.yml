@@ -1,0 +1,21 @@
+# A Prometheus configuration for one cluster. Keep alerts.yml beside this file.
+
+# Prometheus scrapes once a minute by default. These lines give finer graphs and earlier alerts:
+# global:
+#   scrape_interval: 15s
+
+rule_files:
+  - alerts.yml
+
+scrape_configs:
+  # Give each cluster its own job, with a name that begins with "paxos".
+  - job_name: paxos
+    static_configs:
+      # List each `paxos exporter` of the cluster, as in ["db1:9464", "db2:9464"].
+      - targets: ["127.0.0.1:9464"]
+
+# The alerts notify somebody only through an Alertmanager:
+# alerting:
+#   alertmanagers:
+#     - static_configs:
+#         - targets: ["127.0.0.1:9093"]
