@@ -137,8 +137,9 @@ def tuning(manifest: str) -> dict[int, str]:
 
 
 def cargo_command(manifest: str, with_python: bool) -> list[str]:
-    command = ["cargo", "build", "--release", "--locked", "--target-dir", "target", "--lib", "--bin", "paxos"]
-    command += ["-p", "paxos", *(["-p", "paxos-python"] if with_python else [])]
+    command = ["cargo", "build", "--release", "--locked", "--target-dir", "target"]
+    # Other packages would give the dependencies other features, so the loads choose only the targets.
+    command += ["-p", "paxos", "-p", "paxos-python", "--bin", "paxos", *(["--lib"] if with_python else [])]
     for key in tuning(manifest).values():
         command += ["--config", f"{key}={CARGO_DEFAULTS[key.rpartition('.')[2]]}"]
     return command
