@@ -237,7 +237,7 @@ impl Drop for PacketTrace {
         let TraceCounts { traced, left_out } = self.counts;
         self.statistics(Comment::new(format_args!("the end: {traced} packets, {left_out} left out")));
         self.submit_block();
-        self.blocks.wait_until_written(deadline);
+        self.blocks.close(deadline);
         if self.blocks.is_writing() {
             log::warn!(
                 target: "paxos",

@@ -215,6 +215,19 @@ fn two_processes_do_not_write_one_file() {
 }
 
 #[test]
+fn a_trace_that_has_ended_has_released_its_file() {
+    let directory = tempdir().unwrap();
+    let path = directory.path().join("a2.pcapng");
+    for _ in 0..100 {
+        let trace = PacketTrace::open(&options(&path), ME).expect("the former trace has ended");
+        let other = File::open(&path).unwrap();
+        drop(trace);
+        rustix::fs::flock(&other, rustix::fs::FlockOperation::NonBlockingLockExclusive).unwrap();
+        rustix::fs::flock(&other, rustix::fs::FlockOperation::Unlock).unwrap();
+    }
+}
+
+#[test]
 fn an_empty_file_is_used_and_the_drops_of_all_sockets_add_up() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let mut trace = PacketTrace::open(&options(file.path()), ME).expect("it can be written");

@@ -30,8 +30,8 @@ pub struct Blocks {
     empty: Vec<TraceBlock>,
     /// How many blocks are with the writer, and not yet written.
     writing: usize,
-    /// To the writer. The flag says that the disk is falling behind.
-    full: SyncSender<(TraceBlock, bool)>,
+    /// To the writer, until the trace ends. The flag says that the disk is falling behind.
+    full: Option<SyncSender<(TraceBlock, bool)>>,
     written: Receiver<TraceBlock>,
     /// The writer has stopped, because a write failed.
     pub over: bool,
@@ -59,7 +59,9 @@ impl Blocks {
         }
         let behind = self.writing > self.empty.len();
         self.writing += 1;
-        let _ = self.full.send((block, behind)); // there is room for all blocks; `take` notices an end
+        if let Some(full) = &self.full {
+            let _ = full.send((block, behind)); // there is room for all blocks; `take` notices an end
+        }
     }
 
     /// Waits until all blocks are written, or until the deadline.
@@ -70,6 +72,16 @@ impl Blocks {
                 Err(RecvTimeoutError::Timeout) => return,
                 Err(RecvTimeoutError::Disconnected) => self.over = true,
             }
+        }
+    }
+
+    /// Ends the writer, and waits until it has released the file, or until the deadline.
+    pub fn close(&mut self, deadline: Instant) {
+        self.full = None;
+        self.wait_until_written(deadline);
+        if !self.is_writing() {
+            // No block is left, so this returns when the thread ends.
+            let _ = self.written.recv_timeout(deadline.saturating_duration_since(Instant::now()));
         }
     }
 
@@ -146,7 +158,7 @@ impl Writer {
         Ok(Writer { path, file, direct, length: 0, last_block: 0, length_max: options.bytes_max / 2, header })
     }
 
-    /// Starts the thread, which ends when the blocks are dropped and written.
+    /// Starts the thread, which ends when the blocks are closed and written.
     pub fn start(self) -> Result<Blocks, TraceError> {
         // A file holds at least a few blocks.
         let room = (self.length_max / 4).clamp(TRACE_BLOCK_MIN, TRACE_BLOCK);
@@ -156,7 +168,7 @@ impl Writer {
         let (done, written) = sync_channel(empty.len());
         let thread = spawn_thread("trace", move || self.run(blocks, &done));
         thread.map_err(TraceError::Thread)?;
-        Ok(Blocks { empty, writing: 0, full, written, over: false })
+        Ok(Blocks { empty, writing: 0, full: Some(full), written, over: false })
     }
 
     fn run(mut self, blocks: Receiver<(TraceBlock, bool)>, done: &SyncSender<TraceBlock>) {
@@ -181,6 +193,8 @@ impl Writer {
                 self.path.display()
             );
         }
+        // Closing the file would leave the lock with a child that another thread has just forked.
+        let _ = flock(&self.file, FlockOperation::Unlock);
     }
 
     /// Cuts the file behind a whole block, and tells its readers that later packets are missing.
