@@ -64,12 +64,12 @@ pub struct Replayed<M> {
     pub command: Option<Vec<u8>>,
 }
 
-type Condition<'a> = &'a mut dyn FnMut(&dyn AnyMachine) -> bool;
+type StateTest<'a> = &'a mut dyn FnMut(&dyn AnyMachine) -> bool;
 
 /// A replay in progress.
 struct Player<'a> {
     service: Service<Hosted>,
-    condition: Condition<'a>,
+    condition: StateTest<'a>,
     /// The condition looks at the state after each value, so each is a batch.
     is_search: bool,
     /// Whether the condition held before the next value. `None`: it has not been asked yet.
@@ -136,7 +136,7 @@ impl Replay {
         &self,
         machine: Hosted,
         departure: Departure,
-        condition: Condition<'a>,
+        condition: StateTest<'a>,
     ) -> Result<(Player<'a>, bool), Failure> {
         if machine.inner.position().is_some() {
             let sentence = "a replay needs an empty state machine, but this one has a position already";
