@@ -75,8 +75,8 @@ fn free_ports(count: usize) -> Result<Vec<u16>, String> {
 
 fn next_port() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Other programs that do the same begin elsewhere.
-    let first = std::process::id() as u16;
+    // Programs that start together have neighbouring ids, and the factor moves their ports far apart.
+    let first = (std::process::id() as u16).wrapping_mul(1009);
     PORTS.start + first.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS.len() as u16
 }
 
