@@ -20,8 +20,8 @@ def sh(script, prefix=()):
     subprocess.run([*prefix, "sh", "-ec", script], check=True)
 
 
-def wait_for(what, condition):
-    end = time.monotonic() + TIMEOUT
+def wait_for(what, condition, timeout=TIMEOUT):
+    end = time.monotonic() + timeout
     while not condition():
         assert time.monotonic() < end, f"timed out waiting until {what}"
         time.sleep(0.01)
@@ -88,8 +88,9 @@ class Host:
         return self
 
     def start(self, *words, stdin=subprocess.DEVNULL, program=PAXOS):
-        self.processes.append(Process(self, words, stdin, program))
-        return self.processes[-1]
+        process = Process(self, words, stdin, program)
+        self.processes.append(process)
+        return process
 
     def submit(self, conf, text, program=PAXOS):
         client = self.start("client", next(SERIAL), conf, stdin=subprocess.PIPE, program=program)

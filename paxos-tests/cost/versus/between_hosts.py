@@ -1,20 +1,22 @@
 """The rounds of the loads in which each process has a host of hosts/lab.py."""
 
+import itertools
 import re
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Sequence
 from pathlib import Path
 
 from lab import Host, Lab, Process, values, wait_for
 
-from .builds import SUITE, Build, Failure
+from .builds import Build, Failure
 from .schedule import Round, blaming, in_turn
 
 ROLES = [("acceptor", 1), ("acceptor", 2), ("acceptor", 3), ("proposer", 1), ("proposer", 2)]
 ROLES += [("learner", 1), ("learner", 2), ("client", 1), ("client", 2)]
-IDLE_SECONDS = 2
+LOSS_TIMEOUT, IDLE_SECONDS = 60, 2
 
 
 def loss(lab: Lab, transport: str, percent: str) -> Round:
@@ -24,47 +26,54 @@ def loss(lab: Lab, transport: str, percent: str) -> Round:
         # Without gso_max_segs, a sender's whole run of packets would be lost or kept as one.
         host.sh(f"""ip link set eth0 gso_max_segs 1; ip route add 224.0.0.0/4 dev eth0
             iptables -A INPUT -p udp -m statistic --mode random --probability {int(percent) / 100} -j DROP""")
-    conf = lab.dir / "paxos.conf"
-    if transport == "multicast":
-        conf.write_text((SUITE / "paxos.conf").read_text() + "interface eth0\n")
-    else:
-        conf.write_text(
-            "clients unicast\nlearners unicast\n" + "".join(map(listed, ("acceptor", "proposer")))
-        )
     inputs = {id: values(f"c{id}", 10_000, 19) for id in (1, 2)}
     for id, text in inputs.items():
         (lab.dir / f"values-{id}").write_text(text)
+    expected = "".join(inputs.values())
+    ports, starting = itertools.cycle(range(10_000, 30_000, 4)), threading.Lock()
 
     def measure(build: Build) -> float:
         program, begun = build.programs / "paxos", 0.0
-        started: dict[str, list[Process]] = {}
-        for host, (role, id) in zip(hosts, ROLES, strict=True):
-            if (role, id) == ("client", 1):
-                begun = time.time()
-            with open(lab.dir / f"values-{id}" if role == "client" else "/dev/null") as stdin:
-                started.setdefault(role, []).append(host.start(role, id, conf, stdin=stdin, program=program))
-        outputs = [learner.out for learner in started["learner"]]
-        size = sum(map(len, inputs.values()))
+        started: list[tuple[Host, Process]] = []
+        with starting:  # The processes of a cluster start together.
+            port = next(ports)
+            conf = lab.dir / f"{port}.conf"
+            conf.write_text(configuration(transport, port))
+            for host, (role, id) in zip(hosts, ROLES, strict=True):
+                if (role, id) == ("client", 1):
+                    begun = time.time()
+                with open(lab.dir / f"values-{id}" if role == "client" else "/dev/null") as stdin:
+                    started.append((host, host.start(role, id, conf, stdin=stdin, program=program)))
+        outputs = [process.out for _, process in started if "learner" in process.out.name]
 
         def is_complete() -> bool:
-            check_running(hosts)
-            return all(output.stat().st_size >= size for output in outputs)
+            # The outputs have their own times, so a long run can leave the processor to the others.
+            time.sleep((time.time() - begun) / 20)
+            check_running(started)
+            return all(output.stat().st_size >= len(expected) for output in outputs)
 
-        wait_for("both learners have all values", is_complete)
+        wait_for("both learners have all values", is_complete, LOSS_TIMEOUT)
         ended: float = max(output.stat().st_mtime for output in outputs)
         first, second = (output.read_text() for output in outputs)
         by_client = sorted(first.splitlines(keepends=True), key=lambda line: line[:2])
-        if first != second or "".join(by_client) != "".join(inputs.values()):
+        if first != second or "".join(by_client) != expected:
             raise Failure("the learners have not printed the clients' values once each, and in one order")
-        clear(hosts)
+        clear(started)
         return 1000 * (ended - begun)
 
     return in_turn(measure)
 
 
-def listed(wanted: str) -> str:
-    members = (f"{id}=10.9.0.{at}:7000" for at, (role, id) in enumerate(ROLES, 1) if role == wanted)
-    return f"{wanted}s unicast {' '.join(members)}\n"
+def configuration(transport: str, first_port: int) -> str:
+    """Clusters that run at the same time share the hosts, and differ in their ports."""
+    lines = ["interface eth0"] if transport == "multicast" else []
+    for port, group in enumerate(("client", "proposer", "acceptor", "learner"), first_port):
+        members = (f"{id}=10.9.0.{at}:{port}" for at, (role, id) in enumerate(ROLES, 1) if role == group)
+        listed = " ".join(members) if group in ("proposer", "acceptor") else ""
+        lines.append(
+            f"{group}s 239.0.0.1 {port}" if transport == "multicast" else f"{group}s unicast {listed}"
+        )
+    return "\n".join(lines) + "\n"
 
 
 def idle(lab: Lab) -> Round:
@@ -87,7 +96,7 @@ def idle(lab: Lab) -> Round:
             def note_memory() -> None:
                 for (build, hosts), found in zip(sides, figures, strict=True):
                     with blaming(build):
-                        check_running(hosts)
+                        check_running(processes_of(hosts))
                         found.append(mean_of_nodes(hosts, "status", r"VmRSS:\s*(\d+)"))
 
             for (build, hosts), conf in zip(sides, confs, strict=True):
@@ -101,7 +110,7 @@ def idle(lab: Lab) -> Round:
             note_memory()
             submit_and_rest(values("burst", 10_000, 1024))
             note_memory()
-            clear(all_hosts)
+            clear(processes_of(all_hosts))
         return figures
 
     return run
@@ -137,19 +146,23 @@ def plug(lab: Lab, count: int) -> list[Host]:
     return hosts
 
 
-def check_running(hosts: list[Host]) -> None:
+def processes_of(hosts: list[Host]) -> list[tuple[Host, Process]]:
+    return [(host, process) for host in hosts for process in host.processes]
+
+
+def check_running(started: list[tuple[Host, Process]]) -> None:
     """Only a client may exit, and only with success."""
-    for process in (process for host in hosts for process in host.processes):
+    for _, process in started:
         status = process.child.poll()
         if status is not None and (status or "client" not in process.err.name):
             raise Failure(f"{process.err.stem} exited with status {status}")
 
 
-def clear(hosts: list[Host]) -> None:
-    """Ends a good round. Its logs go too, so that a failure shows only its own."""
-    for host in hosts:
-        host.kill()
-        for process in host.processes:
-            process.out.unlink()
-            process.err.unlink()
-        host.processes.clear()
+def clear(started: list[tuple[Host, Process]]) -> None:
+    """Ends a good run. Its logs go too, so that a failure shows only its own."""
+    for host, process in started:
+        process.child.kill()
+        process.child.wait()
+        process.out.unlink()
+        process.err.unlink()
+        host.processes.remove(process)

@@ -1,5 +1,6 @@
 """The loads that can be chosen. measure.py runs them."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from .builds import MODULE, Failure
@@ -15,6 +16,7 @@ class Load:
     kind: str  # Names the function in loopback.py or between_hosts.py that makes its rounds.
     arguments: str = ""
     needs: tuple[str, ...] = ()
+    lanes: int = 1  # This many rounds run at the same time.
 
     @property
     def is_bench(self) -> bool:
@@ -29,37 +31,45 @@ IDLE = [Figure(unit, is_more_better=False) for unit in ("packets/s", "KiB", "KiB
 
 
 def rust(name: str, about: str, arguments: str) -> Load:
-    return Load(f"calls-{name}", about, 30, CALLS, "rust_calls", arguments, ("calls",))
+    return Load(f"calls-{name}", about, 25, CALLS, "rust_calls", arguments, ("calls",))
 
 
 def python(name: str, about: str, figures: list[Figure], measure: str) -> Load:
-    return Load(f"python-{name}", about, 25, figures, "python_calls", measure, (MODULE,))
+    return Load(f"python-{name}", about, 28, figures, "python_calls", measure, (MODULE,))
 
 
-def loss(transport: str, percent: int, seconds: float) -> Load:
+def loss(transport: str, percent: int, seconds: float, lanes: int) -> Load:
     about = f"nine hosts with {percent} % loss; two clients submit 10,000 values each"
-    return Load(f"loss-{transport}-{percent}", about, seconds, MILLIS, "loss", f"{transport} {percent}")
+    name, arguments = f"loss-{transport}-{percent}", f"{transport} {percent}"
+    return Load(name, about, seconds, MILLIS, "loss", arguments, lanes=lanes)
 
 
+# The runs under loss come first. They can exceed their time, and the other loads then get less.
 LOADS = [
-    Load("streaming-64", "`paxos bench` with values of 64 B", 50, VALUES, "streaming", "64"),
-    Load("streaming-1024", "the same with 1 KiB", 40, VALUES, "streaming", "1024"),
-    rust("json", "a typed Rust service with 256 calls in flight", "json 256 10000"),
-    rust("messagepack", "the same with MessagePack", "messagepack 256 10000"),
-    rust("lone", "the same with JSON, and one call in flight", "json 1 200"),
+    *(
+        loss(transport, percent, seconds, lanes)
+        for transport in ("multicast", "unicast")
+        for percent, seconds, lanes in ((10, 12, 1), (30, 18, 6), (50, 30, 20))
+    ),
+    Load("streaming-64", "`paxos bench` with values of 64 B", 45, VALUES, "streaming", "64 200000"),
+    Load("streaming-1024", "the same with 1 KiB", 45, VALUES, "streaming", "1024 15000"),
+    rust("json", "a typed Rust service with 256 calls in flight", "json 256 15000"),
+    rust("messagepack", "the same with MessagePack", "messagepack 256 15000"),
+    rust("lone", "the same with JSON, and one call in flight on one processor", "json 1 200"),
     python("window", "256 calls in flight, with start_call and a blocking result", CALLS, "rate"),
     python("asyncio", "256 tasks with acall", CALLS, "asyncio"),
     python("timeout", "the same with a timeout", CALLS, "timeout"),
-    python("lone", "one blocking call after the other", P50, "latency"),
-    *(
-        loss(transport, percent, seconds)
-        for transport in ("multicast", "unicast")
-        for percent, seconds in ((10, 10), (30, 20), (50, 35))
-    ),
-    Load("failover", "`paxos bench failover`: the pause after the leader's death", 20, MILLIS, "failover"),
-    Load("catch-up", "`paxos bench catch-up`: a learner is 200,000 values behind", 30, VALUES, "catch_up"),
-    Load("idle", "three nodes as `paxos init` sets them up; the mean of a node", 40, IDLE, "idle"),
+    python("lone", "one blocking call after the other, on one processor", P50, "latency"),
+    Load("failover", "`paxos bench failover`: the pause after the leader's death", 25, MILLIS, "failover"),
+    Load("catch-up", "`paxos bench catch-up`: a learner is 200,000 values behind", 25, VALUES, "catch_up"),
+    Load("idle", "three nodes as `paxos init` sets them up; the mean of a node", 44, IDLE, "idle"),
 ]
+LIMIT = 540  # All loads end within this many seconds, apart from their last rounds.
+
+
+def time_for(remaining: Sequence[Load], elapsed: float) -> float:
+    """The seconds for the first of the remaining loads."""
+    return remaining[0].seconds * min(1, (LIMIT - elapsed) / sum(load.seconds for load in remaining))
 
 
 def choose(names: str | None) -> list[Load]:

@@ -22,8 +22,8 @@ TIMEOUT = 40
 ports = itertools.cycle(range(10_000, 20_000, 10))
 
 
-def streaming(old: Build, size: str) -> Round:
-    options = f"--no-raw --duration 0.2 --size {size}"
+def streaming(old: Build, size: str, values: str) -> Round:
+    options = f"--no-raw --size {size} --values {values}"
     return in_turn(lambda build: bench(old, build, options)["values_per_s"])
 
 
@@ -61,7 +61,7 @@ def bench(old: Build, build: Build, options: str) -> dict[str, float]:
 def rust_calls(_: Build, codec: str, in_flight: str, calls: str) -> Round:
     @contextlib.contextmanager
     def start(build: Build) -> Iterator[Callable[[], float]]:
-        with server([build.programs / "calls", "--serve", codec]) as ask:
+        with server([*placement(in_flight == "1"), build.programs / "calls", "--serve", codec]) as ask:
             yield lambda: ask(f"{in_flight} {calls}")
 
     return in_slices(start, 12)
@@ -73,6 +73,7 @@ def python_calls(_: Build, measure: str) -> Round:
         with contextlib.ExitStack() as stack:
             job = [next(ports), stack.enter_context(tempfile.TemporaryDirectory())]
             command = ["env", f"PYTHONPATH={package(build)}", sys.executable, SUITE / "python/compare.py"]
+            command = [*placement(measure == "latency"), *command]
             ask, *_ = [stack.enter_context(server([*command, "--serve", id, *job])) for id in (1, 2, 3)]
 
             def at_the_leader() -> float:
@@ -86,6 +87,11 @@ def python_calls(_: Build, measure: str) -> Round:
             yield at_the_leader
 
     return in_slices(start, 12)
+
+
+def placement(is_lone_call: bool) -> list[str]:
+    """A lone call takes several times as long if the scheduler happens to wake another processor."""
+    return ["taskset", "--cpu-list", str(max(os.sched_getaffinity(0)))] if is_lone_call else []
 
 
 @functools.cache

@@ -10,7 +10,7 @@ from lab import Lab, sh
 
 from . import between_hosts, loopback
 from .builds import Build
-from .loads import Load
+from .loads import Load, time_for
 from .ratios import HEADER, failed_row, row
 from .schedule import FAULTS, Round, alternate
 
@@ -28,9 +28,10 @@ def main(builds: Sequence[Build], loads: Sequence[Load], rounds: int | None) -> 
     sh("ip link set lo up multicast on; ip route add 224.0.0.0/4 dev lo")
     print(f"old: {builds[0].name}\nnew: {builds[1].name}\n\n{HEADER}", flush=True)
     begun, failed = time.monotonic(), []
-    for load in loads:
+    for at, load in enumerate(loads):
+        seconds = time_for(loads[at:], time.monotonic() - begun)
         try:
-            print(*compare(builds, load, rounds), sep="\n", flush=True)
+            print(*compare(builds, load, rounds, seconds), sep="\n", flush=True)
         except FAULTS as fault:
             reason, _, details = str(fault).partition("\n")
             print(failed_row(load.name, reason), flush=True)
@@ -42,7 +43,7 @@ def main(builds: Sequence[Build], loads: Sequence[Load], rounds: int | None) -> 
     return int(bool(failed))
 
 
-def compare(builds: Sequence[Build], load: Load, rounds: int | None) -> list[str]:
+def compare(builds: Sequence[Build], load: Load, rounds: int | None, seconds: float) -> list[str]:
     begun = time.monotonic()
     # After a failure the lab prints its logs, which do not belong in the table.
     with contextlib.redirect_stdout(sys.stderr), contextlib.ExitStack() as stack:
@@ -50,7 +51,7 @@ def compare(builds: Sequence[Build], load: Load, rounds: int | None) -> list[str
             run = BETWEEN_HOSTS[load.kind](stack.enter_context(Lab()), *load.arguments.split())
         else:
             run = ON_LOOPBACK[load.kind](builds[0], *load.arguments.split())
-        old, new = alternate(run, builds, rounds, load.seconds - (time.monotonic() - begun))
+        old, new = alternate(run, builds, rounds, seconds - (time.monotonic() - begun), load.lanes)
     return [
         row(load.name, figure, [figures[at] for figures in old], [figures[at] for figures in new])
         for at, figure in enumerate(load.figures)

@@ -38,6 +38,9 @@ def estimate(ratios: Sequence[float]) -> Ratio:
 
 def critical_rank(count: int) -> int:
     """How many of the lowest signed-rank sums together have a probability of at most 2.5 %."""
+    if count > 50:  # The normal distribution is close by now, and counting would be slow.
+        deviation = math.sqrt(count * (count + 1) * (2 * count + 1) / 24)
+        return math.floor(count * (count + 1) / 4 - 1.96 * deviation + 0.5)
     ways = [1]
     for rank in range(1, count + 1):
         ways = [without + added for without, added in zip(ways + [0] * rank, [0] * rank + ways, strict=True)]

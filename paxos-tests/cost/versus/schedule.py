@@ -1,9 +1,12 @@
 """Alternates two builds in the rounds of a load."""
 
+import concurrent.futures
 import contextlib
+import itertools
 import math
 import statistics
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 
@@ -17,19 +20,34 @@ FAULTS = AssertionError, Failure, OSError, subprocess.SubprocessError, ValueErro
 
 
 def alternate(
-    run: Round, builds: Sequence[Build], rounds: int | None, seconds: float
+    run: Round, builds: Sequence[Build], rounds: int | None, seconds: float, lanes: int = 1
 ) -> list[list[list[float]]]:
-    """Makes this many rounds, or else as many as fit the time. Returns each build's figures by round."""
-    results: list[list[list[float]]] = [[], []]
-    begun = time.monotonic()
-    while True:
-        order = (1, 0) if len(results[0]) % 2 else (0, 1)
-        for side, figures in zip(order, run([builds[side] for side in order]), strict=True):
-            with blaming(builds[side]):
-                results[side].append([checked(figure) for figure in figures])
-        done = len(results[0])
-        if done == rounds or rounds is None and (time.monotonic() - begun) * (done + 1) / done > seconds:
-            return results
+    """Makes this many rounds, or else as many as fit the time. Returns each build's figures by round.
+
+    A load that mostly waits has several lanes, which make their rounds at the same time.
+    """
+    pairs: list[dict[int, list[float]]] = []
+    numbers, failed, begun = itertools.count(), threading.Event(), time.monotonic()
+
+    def fill_lane() -> None:
+        for done, number in enumerate(numbers, 1):
+            if failed.is_set() or rounds is not None and number >= rounds:
+                return
+            order = (1, 0) if number % 2 else (0, 1)
+            pair = {}
+            for side, figures in zip(order, run([builds[side] for side in order]), strict=True):
+                with blaming(builds[side]):
+                    pair[side] = [checked(figure) for figure in figures]
+            pairs.append(pair)
+            if rounds is None and (time.monotonic() - begun) * (done + 1) / done > seconds:
+                return
+
+    with concurrent.futures.ThreadPoolExecutor(lanes) as pool:
+        for lane in concurrent.futures.as_completed([pool.submit(fill_lane) for _ in range(lanes)]):
+            if fault := lane.exception():
+                failed.set()
+                raise fault
+    return [[pair[side] for pair in pairs] for side in (0, 1)]
 
 
 def in_turn(measure: Callable[[Build], float]) -> Round:

@@ -3,13 +3,14 @@ import io
 import math
 import random
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 from unittest import mock
 
 from . import builds, hashes, loopback, schedule
 from .builds import Build, Failure
-from .loads import CALLS, LOADS, MILLIS
+from .loads import CALLS, LIMIT, LOADS, MILLIS, time_for
 from .options import parse
 from .ratios import critical_rank, estimate, row
 
@@ -30,8 +31,8 @@ class WithPrograms(unittest.TestCase):
 
 class Ratios(unittest.TestCase):
     def test_critical_ranks_are_one_above_those_of_wilcoxons_table(self):
-        ranks = {count: critical_rank(count) for count in (1, 5, 6, 10, 20, 30)}
-        self.assertEqual(ranks, {1: 0, 5: 0, 6: 1, 10: 9, 20: 53, 30: 138})
+        ranks = {count: critical_rank(count) for count in (1, 5, 6, 10, 20, 30, 50, 60)}
+        self.assertEqual(ranks, {1: 0, 5: 0, 6: 1, 10: 9, 20: 53, 30: 138, 50: 435, 60: 649})
 
     def test_an_outlier_does_not_move_the_estimate(self):
         self.assertAlmostEqual(estimate([0.97] * 9 + [50]).estimate, 0.97)
@@ -72,6 +73,17 @@ class Schedule(unittest.TestCase):
             old, _ = schedule.alternate(schedule.in_turn(lambda _: 1), BUILDS, None, 10)
         self.assertEqual(len(old), 3)
 
+    def test_lanes_run_at_the_same_time_and_share_the_rounds(self):
+        barrier = threading.Barrier(3, timeout=60)
+
+        def measure(build):
+            barrier.wait()
+            return 1 if build == OLD else 2
+
+        self.assertEqual(
+            schedule.alternate(schedule.in_turn(measure), BUILDS, 6, 0, 3), [6 * [[1]], 6 * [[2]]]
+        )
+
     def test_slices_cancel_a_drift_and_leave_out_the_warm_up(self):
         speeds = iter([1, 1000, *(2**turn for turn in range(8))])
         run = schedule.in_slices(lambda _: contextlib.nullcontext(lambda: next(speeds)), 4)
@@ -90,7 +102,7 @@ class Loads(WithPrograms):
         good = self.build("old", paxos="""echo '{"values_per_s": 5}'""")
         bad = self.build("new", paxos="""echo '{"values_per_s": 5}'; echo wrong order >&2; exit 1""")
         with self.assertRaisesRegex(Failure, "^new: .* status 1\nwrong order"):
-            loopback.streaming(good, "64")([good, bad])
+            loopback.streaming(good, "64", "9")([good, bad])
 
     def test_a_learner_that_never_catches_up_has_failed(self):
         build = self.build("old", paxos="""echo '{"catch_up_values_per_s": 5, "catch_up_ms": 10003}'""")
@@ -105,10 +117,13 @@ class Loads(WithPrograms):
 
     def test_the_older_benchmark_measures_both_programs(self):
         old = self.build("old", bench="""echo "{\\"values_per_s\\": $("$1")}" """, paxos="echo 1")
-        self.assertEqual(loopback.streaming(old, "64")([old, self.build("new", paxos="echo 2")]), [[1], [2]])
+        self.assertEqual(
+            loopback.streaming(old, "64", "9")([old, self.build("new", paxos="echo 2")]), [[1], [2]]
+        )
 
-    def test_all_loads_leave_room_in_ten_minutes(self):
-        self.assertLessEqual(sum(load.seconds for load in LOADS), 9 * 60)
+    def test_later_loads_make_up_for_a_delay(self):
+        self.assertEqual(time_for(LOADS, 0), LOADS[0].seconds)
+        self.assertAlmostEqual(time_for(2 * LOADS[:1], LIMIT - 8), 4)
 
 
 class Hashes(WithPrograms):
