@@ -4,6 +4,7 @@ import atexit
 import compileall
 import contextlib
 import functools
+import gzip
 import http.client
 import json
 import os
@@ -13,6 +14,8 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -44,16 +47,84 @@ def since(first):
     return versions[versions.index(first) :]
 
 
+def name_for(test: str, version: str) -> str:
+    """The name of a test for one release, such as test_it_opens_0_7_0."""
+    return f"{test}_{version.replace('.', '_')}"
+
+
+@dataclass
+class ReleaseTests:
+    """Replaces a method of a test class with one test for each release, so that each can run alone."""
+
+    first: str
+    method: Callable[..., None]
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        delattr(owner, name)
+        for version in since(self.first):
+            setattr(owner, name_for(name, version), lambda test, version=version: self.method(test, version))
+
+
+def for_releases(first: str) -> Callable[..., ReleaseTests]:
+    """Decorates a test that takes a version. It runs for this release and all later ones."""
+    return functools.partial(ReleaseTests, first)
+
+
+def with_fixture(name: str, first: str, without: tuple[str, ...] = ()) -> Callable[..., ReleaseTests]:
+    """Like `for_releases`, but the test takes a cluster with this fixture of each release."""
+
+    def decorate(method: Callable[..., None]) -> ReleaseTests:
+        def run(test: object, version: str) -> None:
+            with Cluster(fixture=f"{version}/{name}", without=without) as cluster:
+                method(test, cluster)
+
+        return ReleaseTests(first, run)
+
+    return decorate
+
+
 def source(build):
     """The checkout that a build was made from."""
     return HERE.parents[1] if build == CURRENT else build.parents[1]
 
 
-@functools.cache
-def package(build: Path) -> str:
-    """A directory with the Python package, which that build's own script assembles."""
-    directory = tempfile.mkdtemp(prefix="paxos-python-")
+def shared_directory(kind: str) -> Path:
+    """A temporary directory that lasts for all tests."""
+    directory = tempfile.mkdtemp(prefix=f"paxos-{kind}-")
     atexit.register(shutil.rmtree, directory)
+    return Path(directory)
+
+
+@functools.cache
+def unpacked(fixture: str) -> Path:
+    """A directory with the files of a fixture, which tests only copy."""
+    directory = shared_directory("fixture")
+    # Python's zlib is several times as quick as the program gzip.
+    with (
+        gzip.open(FIXTURES / f"{fixture}.tar.gz") as archive,
+        subprocess.Popen(["tar", "--no-same-owner", "-x"], cwd=directory, stdin=subprocess.PIPE) as tar,
+    ):
+        shutil.copyfileobj(archive, tar.stdin)
+    assert tar.returncode == 0, f"tar cannot unpack {fixture}"
+    return directory
+
+
+@functools.cache
+def compiled(name: str, build: Path, headers: Path = FIXTURES / "0.2.0") -> Path:
+    """Links a C program with the library of `build`. Programs of other builds may be running."""
+    directory = shared_directory("program")
+    library = [f"-L{directory}", "-lpaxos", f"-Wl,-rpath,{directory}"]
+    for link in "libpaxos.so", "libpaxos.so.0":
+        (directory / link).symlink_to(build / "libpaxos_c.so")
+    command = ["cc", f"-I{headers}", HERE / f"programs/{name}.c", *library, "-o", directory / name]
+    subprocess.run(command, check=True)
+    return directory / name
+
+
+@functools.cache
+def package(build: Path) -> Path:
+    """A directory with the Python package, which that build's own script assembles."""
+    directory = shared_directory("python")
     command = [source(build) / "paxos-tests/python/assemble.sh", directory]
     subprocess.run(command, env=os.environ | {"BUILT": str(build)}, check=True)
     compileall.compile_dir(directory, quiet=1)  # Otherwise each of the many programs would do that.
@@ -62,9 +133,13 @@ def package(build: Path) -> str:
 
 def wait_for(condition, what):
     deadline = time.monotonic() + TIMEOUT
-    while not condition():
+    while True:
+        begin = time.monotonic()
+        if condition():
+            return
         assert time.monotonic() < deadline, f"waited in vain for {what}"
-        time.sleep(0.01)
+        # A costly condition, such as one that runs a program, must not keep a processor busy.
+        time.sleep(min(max(4 * (time.monotonic() - begin), 0.01), 0.2))
 
 
 def lines(prefix, count):
@@ -99,14 +174,13 @@ class Cluster:
     """A temporary directory with a paxos.conf, and the processes that run in it."""
 
     def __init__(self, conf=None, fixture=None, without=()):
-        """Without `conf` or `fixture` the directory is empty, for `init`. `without` is not unpacked."""
+        """Without `conf` or `fixture` the directory is empty, for `init`. `without` is left out."""
         self.temporary = tempfile.TemporaryDirectory(prefix="paxos-compat-")
         self.path = Path(self.temporary.name)
-        self.processes, self.programs = {}, {}
+        self.processes = {}
         if fixture:
-            archive = FIXTURES / f"{fixture}.tar.gz"
-            excluded = [f"--exclude={name}" for name in without]
-            subprocess.run(["tar", "--no-same-owner", *excluded, "-xf", archive], cwd=self.path, check=True)
+            files = [path for path in unpacked(fixture).iterdir() if path.name not in without]
+            subprocess.run(["cp", "--archive", *files, self.path], check=True)
         elif conf:
             (self.path / "paxos.conf").write_text(conf)
 
@@ -185,22 +259,10 @@ class Cluster:
         until = "--until-idle 2" if build == RELEASES["0.1.0"] else "--until-now"
         return self.run(build, f"paxos learner 9 {conf} {until} {arguments}", **options).stdout
 
-    def compile(self, name, build, headers=FIXTURES / "0.2.0"):
-        """Links a C program with the library of `build`. Programs of other builds may be running."""
-        if (name, build, headers) not in self.programs:
-            directory = Path(tempfile.mkdtemp(prefix="program-", dir=self.path))
-            library = [f"-L{directory}", "-lpaxos", f"-Wl,-rpath,{directory}"]
-            for link in "libpaxos.so", "libpaxos.so.0":
-                (directory / link).symlink_to(build / "libpaxos_c.so")
-            command = ["cc", f"-I{headers}", HERE / f"programs/{name}.c", *library, "-o", directory / name]
-            subprocess.run(command, check=True)
-            self.programs[name, build, headers] = directory / name
-        return self.programs[name, build, headers]
-
     def python(self, build):
         """The command for a Python with the package of `build`."""
         return ["env", f"PYTHONPATH={package(build)}", sys.executable]
 
     def counter(self, build, calls, size=1):
-        command = [self.compile("counter", build), "paxos.conf", "50", "state", str(calls), str(size)]
+        command = [compiled("counter", build), "paxos.conf", "50", "state", str(calls), str(size)]
         return self.spawn("counter", command, stdin=subprocess.PIPE)

@@ -16,7 +16,7 @@ import time
 import unittest
 
 from harness import CURRENT, DURABLE, HERE, RELEASES, SCALE, TIMEOUT, Cluster, wait_for
-from service import EVENT_KINDS, EventService, Service, TypedService
+from service import EVENT_KINDS, EventService, PollService, Service, TypedService
 
 UNICAST = """\
 clients unicast
@@ -251,7 +251,7 @@ class From04(From03):
                 for service in services.values():
                     service.expect(request, count)
                 self.assertEqual(services[number].look()["applied"], 0, "it has loaded its snapshot")
-                if language == "rust" and number < len(services):
+                if language == "rust" and number < len(services) and self.level < 6:
                     # Since release 0.7 a state with hidden fields has another scheme, so the test compares.
                     self.assertEqual(len({one.look()["digest"] for one in services.values()}), 1)
                 else:
@@ -314,7 +314,7 @@ class From05(From04):
 
             def compare(is_mixed: bool = False) -> None:
                 # The ledger has hidden fields, so only this test compares the digests of two builds.
-                if is_mixed and kind == "ledger":
+                if is_mixed and kind == "ledger" and self.level < 6:
                     have_compared()
                 else:
                     wait_for(have_compared, "equal digests")
@@ -337,3 +337,22 @@ class From05(From04):
 
 class From06(From05):
     previous, level = RELEASES["0.6.0"], 5
+
+
+class From07(From06):
+    previous, level = RELEASES["0.7.0"], 6
+
+    def test_a_python_service_with_exact_commands(self):
+        """Each build applies the other's commands, and recognizes their retries."""
+        with Cluster() as cluster:
+            cluster.init(self.previous, 1)
+            cluster.start(self.previous, "node", 1)
+            services = {one: PollService(cluster, self.previous, one) for one in (11, 12)}
+            turns = itertools.product(self.builds(), services)
+            for part, (build, number) in enumerate(turns, start=1):
+                services[number].ask("look")
+                services[number].close()
+                services[number] = PollService(cluster, build, number)
+                for service in services[number], *services.values():
+                    service.make_history(part)
+                self.assertEqual(len({service.ask("look") for service in services.values()}), 1)

@@ -5,11 +5,13 @@ import gzip
 import json
 import os
 import re
+import resource
 import shutil
 import signal
 import struct
 import subprocess
 import sys
+from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 from unittest import mock
@@ -30,7 +32,15 @@ from harness import (
     source,
     wait_for,
 )
-from service import LANGUAGES, Service, TicketService, await_archived, event_services, typed_services
+from service import (
+    LANGUAGES,
+    PollService,
+    Service,
+    TicketService,
+    await_archived,
+    event_services,
+    typed_services,
+)
 
 SEALED = "key keys\nencrypt yes\n"
 ODD_VALUES = b"\n\0\xff\r\n" + b"long" * 5000 + b"\n"
@@ -182,6 +192,12 @@ def read_header(segment: Path) -> tuple[int, bool]:
     return 0, False
 
 
+def has_only_reused_segments(directory: Path) -> bool:
+    """Whether the log lies in one file that was a segment before, and so was the next spare."""
+    segment, spare, *_ = sorted(directory.glob("*.log"))
+    return read_header(segment)[1] and read_header(spare)[0] not in (0, int(spare.stem))
+
+
 def delete_further_spares(directory: Path) -> None:
     """One is enough to test them, and each would make the fixture larger and slower."""
     spares = [path for path in sorted(directory.glob("0*.log")) if read_header(path)[0] != int(path.stem)]
@@ -205,7 +221,7 @@ def trimmed(build, archive):
         cluster.run(build, "paxos client 4 paxos.conf --resume", input=lines(b"value", 300))
         service.make_history()
         data = cluster.path / "data-1"
-        while (data / "00000001.log").exists() or reuses and not read_header(min(data.glob("*.log")))[1]:
+        while (data / "00000001.log").exists() or reuses and not has_only_reused_segments(data):
             cluster.submit(build, 5, b"x" * (1 << 20) + b"\n")
             service.expect("save", "saved")
         if reuses:
@@ -432,22 +448,133 @@ def recovery(build: Path, archive: Path) -> None:
         pack(cluster, archive, "paxos.key", "data-?")
 
 
+@contextlib.contextmanager
+def mounted_volume(cluster: Cluster) -> Iterator[None]:
+    """Mounts a volume at /mnt, for DATA_ON_VOLUME. run.sh has made a mount namespace for this."""
+    subprocess.run(["mount", "-t", "tmpfs", "volume", "/mnt"], check=True)
+    try:
+        (cluster.path / "volume").symlink_to("/mnt")
+        yield
+    finally:
+        subprocess.run(["umount", "--lazy", "/mnt"], check=True)
+
+
+def store_on_volume(
+    cluster: Cluster, build: Path, value: bytes, copy: str, how: int = signal.SIGTERM
+) -> None:
+    """Runs the only node until it has stored a value, and then copies its volume."""
+    cluster.start(build, "node", 1, "--data", DATA_ON_VOLUME)
+    cluster.submit(build, 4, value)
+    cluster.stop(how=how)
+    shutil.copytree("/mnt", cluster.path / copy)
+
+
 def volume(build: Path, archive: Path) -> None:
     """The mount marker of a node whose volume was at /mnt. `unmounted` is a copy of that volume."""
+    with Cluster() as cluster, mounted_volume(cluster):
+        cluster.init(build, 1)
+        store_on_volume(cluster, build, b"stored\n", "unmounted")
+        assert any(cluster.path.glob("paxos-founded/*.*")), "the node has left no marker"
+        pack(cluster, archive, "paxos.key", "unmounted")
+
+
+def stamps(build: Path, archive: Path) -> None:
+    """A volume marker, and three copies of the volume that only their stamps tell apart.
+
+    The marker names `current`, and `outdated` is from the run before. `successor` began empty, and is
+    as a crash leaves it between the writes of its stamp and of the marker.
+    """
+    with Cluster() as cluster, mounted_volume(cluster):
+        cluster.init(build, 1)
+        store_on_volume(cluster, build, b"first\n", "outdated")
+        store_on_volume(cluster, build, b"second\n", "current")
+        [marker] = cluster.path.glob("paxos-founded/*.volume")
+        before = marker.read_bytes()
+        shutil.rmtree("/mnt/data-1")
+        store_on_volume(cluster, build, b"other\n", "successor", signal.SIGKILL)
+        marker.write_bytes(before)
+        pack(cluster, archive, "paxos.key", "outdated", "current", "successor")
+
+
+def contradicted(build: Path, archive: Path) -> None:
+    """Nodes 1 and 2 went back to copies, and have decided another value than node 3 holds.
+
+    Node 3 has noticed that, and has exited. `set-aside` is its directory after its next start.
+    """
+
+    def store(value: bytes, *nodes: int) -> None:
+        for number in nodes:
+            cluster.start(build, "node", number)
+        cluster.submit(build, 4, value)
+        for number in nodes:
+            cluster.run(build, f"paxos ready {number} paxos.conf --wait 60s")
+
+    def replace(directory: str, copy: str) -> None:
+        shutil.rmtree(cluster.path / directory)
+        (cluster.path / copy).rename(cluster.path / directory)
+
+    with Cluster() as cluster:
+        cluster.init(build, 3)
+        store(b"common\n", 1, 2, 3)
+        cluster.stop()
+        for number in 1, 2:
+            shutil.copytree(cluster.path / f"data-{number}", cluster.path / f"copy-{number}")
+        store(b"lost\n", 1, 3)
+        cluster.stop()
+        for number in 1, 2:
+            replace(f"data-{number}", f"copy-{number}")
+        store(b"other\n", 1, 2)
+        assert cluster.start(build, "node", 3).wait(TIMEOUT) == 1
+        cluster.stop()
+        shutil.copytree(cluster.path / "data-3", cluster.path / "copy-3")
+        cluster.start(build, "node", 3)
+        cluster.says("node3", b"rejoins with an empty one")
+        cluster.run(build, "paxos ready 3 paxos.conf --wait 2s", 1)
+        cluster.stop()
+        (cluster.path / "data-3").rename(cluster.path / "set-aside")
+        (cluster.path / "copy-3").rename(cluster.path / "data-3")
+        pack(cluster, archive, "paxos.key", "data-?", "set-aside")
+
+
+def unfinished_recovery(build: Path, archive: Path) -> None:
+    """A log that is damaged after its first value. `paxos recover` has failed while it copied the rest."""
     with Cluster() as cluster:
         cluster.init(build, 1)
-        # run.sh has made a mount namespace for this.
-        subprocess.run(["mount", "-t", "tmpfs", "volume", "/mnt"], check=True)
-        try:
-            (cluster.path / "volume").symlink_to("/mnt")
-            cluster.start(build, "node", 1, "--data", DATA_ON_VOLUME)
-            cluster.submit(build, 4, b"stored\n")
-            cluster.stop()
-            shutil.copytree("/mnt", cluster.path / "unmounted")
-        finally:
-            subprocess.run(["umount", "--lazy", "/mnt"], check=True)
-        assert any(cluster.path.glob("paxos-founded/*.mount")), "the node has left no marker"
-        pack(cluster, archive, "paxos.key", "unmounted")
+        cluster.start(build, "node", 1)
+        for value in b"intact\n", b"damaged\n", b"later\n":
+            cluster.submit(build, 4, value)
+        cluster.stop()
+        with open(cluster.path / "data-1/00000001.log", "r+b") as segment:
+            beginning = segment.read(1 << 20)
+            segment.seek(beginning.rindex(b"PXFR", 0, beginning.index(b"damaged")))
+            segment.write(b"?" * 512)
+        limit = partial(resource.setrlimit, resource.RLIMIT_FSIZE, (1 << 20, 1 << 20))
+        cluster.run(build, "paxos recover data-1 --from log --yes", status=None, preexec_fn=limit)
+        assert (cluster.path / "data-1/unfinished-recovery").exists(), "the recovery was not interrupted"
+        pack(cluster, archive, "paxos.key", "data-1")
+
+
+@years_ago()
+def exact(build: Path, archive: Path) -> None:
+    """A service with both forms of exact commands, and an archive of it.
+
+    Its snapshot and the full backup hold one command of each form. Only the log and the segments hold
+    the other two.
+    """
+    with Cluster() as cluster:
+        cluster.init(build, 1)
+        cluster.start(build, "node", 1)
+        service = PollService(cluster, build, 11)
+        service.make_history(1)
+        service.expect("save", "saved")
+        start_archiver(cluster, build)
+        service.make_history(2)
+        (cluster.path / "state.json").write_text(service.ask("look"))
+        cluster.submit(build, 4, b"last\n")
+        await_archived(cluster, build, b"last\n")
+        (cluster.path / "order").write_bytes(cluster.order(build))
+        cluster.stop(how=signal.SIGKILL)
+        pack(cluster, archive, "paxos.key", "data-1", "replica-11", "archive", "state.json", "order")
 
 
 def all_kinds(build):
@@ -534,6 +661,12 @@ WRITERS = {
     },
     "0.5.0": {"events.tar.gz": events, "events.json": event_states},
     "0.6.0": {"late.tar.gz": late, "recovery.tar.gz": recovery, "volume.tar.gz": volume},
+    "0.7.0": {
+        "exact.tar.gz": exact,
+        "stamps.tar.gz": stamps,
+        "contradicted.tar.gz": contradicted,
+        "unfinished-recovery.tar.gz": unfinished_recovery,
+    },
     # Last, because some of these compile against the header.
     "0.1.0": {
         "stopped.tar.gz": stopped,

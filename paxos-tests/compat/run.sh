@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # run.sh TEST...: tests the promises to users of earlier releases. A TEST is a module in this directory, or one of
 # its tests, such as long_rolling.From03.test_nodes.
+# The TEST parts.sample runs a sample of the modules test_*.py, and parts.rest runs their other tests.
 # run.sh record VERSION: writes the fixtures of a release in releases.txt, once.
 # run.sh build [VERSION]: only builds the releases, or that one.
 #
@@ -59,10 +60,6 @@ if [[ $is_shared_net ]]; then
     exec 7<"$here/releases.txt"
     flock 7
     python3 -B "$here/fixed_ports.py"
-fi
-if [[ $* == *test_programs* ]]; then
-    export PAXOS_PYTHON=python3 PYTHONPATH=$root/target/compat
-    BUILT=${PAXOS_BIN%/*} "$suite/python/assemble.sh" "$PYTHONPATH"
 fi
 cd "$here"
 if [[ $* == *long_data* ]]; then exec python3 -m unittest -v "$@"; fi # It measures the disk.

@@ -5,7 +5,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from harness import FIXTURES, HERE, TIMEOUT, Cluster, http_request, wait_for
+from harness import FIXTURES, HERE, TIMEOUT, Cluster, compiled, http_request, wait_for
 
 HOUR, CENTURY = 3600, 100 * 365 * 24 * 3600
 LANGUAGES = ("rust", "python")
@@ -49,7 +49,7 @@ class Service(Program):
     """programs/service.c, with the library of `build`."""
 
     def __init__(self, cluster, build, number, conf="paxos.conf"):
-        command = [cluster.compile("service", build, FIXTURES / "0.3.0"), conf, str(number), f"data-{number}"]
+        command = [compiled("service", build, FIXTURES / "0.3.0"), conf, str(number), f"data-{number}"]
         super().__init__(cluster, number, command)
 
     def look(self):
@@ -173,6 +173,19 @@ class TicketService(Program):
         body, key = json.dumps({"file": {"ticket": {"title": f" {count} "}}}), {"Idempotency-Key": str(count)}
         answer = http_request(self.ask("url"), "POST /v1/commands", body, key).text
         assert json.loads(answer) == count, answer
+
+
+class PollService(Program):
+    """A replica of programs/exact.py, with the library of `build`."""
+
+    def __init__(self, cluster: Cluster, build: Path, number: int) -> None:
+        command = [*cluster.python(build), HERE / "programs/exact.py", "paxos.conf", str(number)]
+        super().__init__(cluster, number, command)
+
+    def make_history(self, part: int) -> None:
+        """Makes a call of each form, or repeats those requests. The parts count from 1."""
+        self.expect(f"poll {part}", str(2 * part - 1))
+        self.expect(f"rule {part}", str(2 * part))
 
 
 def await_archived(cluster: Cluster, build: Path, line: bytes) -> None:

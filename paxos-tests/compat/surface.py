@@ -19,7 +19,7 @@ from harness import (
 )
 from service import Service
 
-# Every key of every release, in each of its forms.
+# Every key of every release, in each of its forms. A semicolon separates lines.
 SETTINGS = [
     "interface lo",
     "interface 127.0.0.1",
@@ -55,6 +55,7 @@ SETTINGS = [
     "status 1h",
     "founders none",
     "founders 1,2",
+    "mtu 9000; mtu 1300",
 ]
 # Command lines that end at once, while no cluster runs.
 ENDINGS = [
@@ -107,6 +108,8 @@ ENDINGS = [
     "paxos node none",
     "paxos recover none",
     "paxos recover d1 --alone",
+    "paxos recover 1 paxos.conf --from log",
+    "paxos recover 1 paxos.conf --from state",
     "paxos restore empty keys --key keys",
     "paxos restore empty none --until nonsense",
     "paxos backup bad.conf archive --follow",
@@ -207,7 +210,7 @@ def declarations(build):
 
 def settings(cluster, build):
     for setting in SETTINGS:
-        (cluster.path / "other.conf").write_text(f"{MULTICAST}{setting}\n")
+        (cluster.path / "other.conf").write_text(f"{MULTICAST}{setting}\n".replace("; ", "\n"))
         result = cluster.run(build, "paxos check other.conf", status=None)
         if result.returncode == 0:
             for line in result.stdout.decode().splitlines():

@@ -1,20 +1,21 @@
 """The current build opens what the releases have written. record.py describes each fixture."""
 
 import json
+import re
 import shutil
 import unittest
 
 from harness import (
     CURRENT,
     DATA_ON_VOLUME,
-    FIXTURES,
-    RELEASES,
     TIMEOUT,
     Cluster,
+    for_releases,
     lines,
     objects,
-    since,
+    source,
     wait_for,
+    with_fixture,
 )
 from service import EVENT_KINDS, Service, await_archived
 
@@ -38,27 +39,35 @@ def differences(old, new, path=""):
 class Fixtures(unittest.TestCase):
     maxDiff = None
 
-    def test_every_value_keeps_its_place_and_the_order_continues(self):
-        for version in RELEASES:
-            with self.subTest(version), Cluster(fixture=f"{version}/stopped") as cluster:
-                records = cluster.run(CURRENT, "paxos log dump d1").stdout
-                self.assertIn(b"accepted i0 ", records)
-                cluster.serve(CURRENT)
-                now = objects(cluster.order(CURRENT, "--format json"))
-                self.assertEqual(list(differences(objects(cluster.read("order.json")), now))[:5], [])
-                cluster.submit(CURRENT, 0, b"new\n")
-                self.assertEqual(cluster.order(CURRENT), cluster.read("order") + b"new\n")
+    @with_fixture("stopped", "0.1.0")
+    def test_every_value_keeps_its_place_and_the_order_continues(self, cluster):
+        records = cluster.run(CURRENT, "paxos log dump d1").stdout
+        self.assertIn(b"accepted i0 ", records)
+        cluster.serve(CURRENT)
+        now = objects(cluster.order(CURRENT, "--format json"))
+        self.assertEqual(list(differences(objects(cluster.read("order.json")), now))[:5], [])
+        cluster.submit(CURRENT, 0, b"new\n")
+        self.assertEqual(cluster.order(CURRENT), cluster.read("order") + b"new\n")
 
-    def test_killed_acceptors_that_hold_different_parts_lose_nothing(self):
-        for version in RELEASES:
-            with self.subTest(version), Cluster(fixture=f"{version}/killed") as cluster:
-                cluster.serve(CURRENT, [2, 3])
-                cluster.submit(CURRENT, 1, b"new\n")
-                order = cluster.order(CURRENT)
-                self.assertTrue(order.startswith(cluster.read("order")) and order.endswith(b"\nnew\n"))
-                for prefix in b"1" * 900, b"2" * 900:
-                    own = [line for line in order.splitlines(keepends=True) if line.startswith(prefix)]
-                    self.assertEqual(b"".join(own), lines(prefix, len(own)))
+    @for_releases("0.3.0")
+    def test_the_log_has_the_newest_level_and_format_of_its_release(self, version):
+        table = (source(CURRENT) / "docs/reference/releases.md").read_text()
+        [(level, newest)] = re.findall(rf"(?m)^\| {version} \|.* (\d+) \|[^|]* (\d+) \|$", table)
+        with Cluster(fixture=f"{version}/stopped") as cluster:
+            marker = cluster.read("d1/999999999999.log")
+            self.assertEqual(marker[:8], b"PXSG" + int(newest).to_bytes(4, "big"))
+            self.assertRegex(cluster.run(CURRENT, "paxos log dump d1").stdout.decode(), rf"\blevel {level}\b")
+            cluster.run(CURRENT, "paxos log verify d1")
+
+    @with_fixture("killed", "0.1.0")
+    def test_killed_acceptors_that_hold_different_parts_lose_nothing(self, cluster):
+        cluster.serve(CURRENT, [2, 3])
+        cluster.submit(CURRENT, 1, b"new\n")
+        order = cluster.order(CURRENT)
+        self.assertTrue(order.startswith(cluster.read("order")) and order.endswith(b"\nnew\n"))
+        for prefix in b"1" * 900, b"2" * 900:
+            own = [line for line in order.splitlines(keepends=True) if line.startswith(prefix)]
+            self.assertEqual(b"".join(own), lines(prefix, len(own)))
 
     def test_a_converted_log_is_kept_whole_until_keep_is_written(self):
         with Cluster(fixture="0.1.0/stopped") as cluster:
@@ -82,36 +91,30 @@ class Fixtures(unittest.TestCase):
                 break
         self.assertEqual(found, expected)
 
-    def test_a_replica_continues_from_its_snapshot(self):
-        for archive in FIXTURES.glob("*/replica.tar.gz"):
-            with Cluster(fixture=f"{archive.parent.name}/replica") as cluster:
-                cluster.serve(CURRENT, [1])
-                cluster.counter(CURRENT, calls=1).communicate(timeout=90)
-                self.assertEqual(cluster.read("counter.out"), b"restored\n19\n")
+    @with_fixture("replica", "0.2.0")
+    def test_a_replica_continues_from_its_snapshot(self, cluster):
+        cluster.serve(CURRENT, [1])
+        cluster.counter(CURRENT, calls=1).communicate(timeout=90)
+        self.assertEqual(cluster.read("counter.out"), b"restored\n19\n")
 
-    def test_wire_says_the_same_of_old_traces(self):
-        for version in RELEASES:
-            with Cluster(fixture=f"{version}/traces") as cluster:
-                for line, (status, old) in json.loads(cluster.read("outputs.json")).items():
-                    with self.subTest(f"{version}: {line}"):
-                        new = objects(cluster.run(CURRENT, line, status).stdout)
-                        if version == "0.5.0":  # It left out the packets within a bundle.
-                            new = [one for one in new if "bundled" not in one]
-                        self.assertEqual(list(differences(old, new))[:5], [])
-                trace = "sealed-proposer.pcapng --key keys"
-                self.assertIn(b"decided", cluster.run(CURRENT, f"wire story {trace} --instance 0").stdout)
-                self.assertIn(b"value 0", cluster.run(CURRENT, f"wire dump -v {trace}").stdout)
-                cluster.run(CURRENT, f"wire flow {trace} -o flow.svg")
-                self.assertIn(b"P1 2a", cluster.read("flow.svg"))
+    @for_releases("0.1.0")
+    def test_wire_says_the_same_of_old_traces(self, version):
+        with Cluster(fixture=f"{version}/traces") as cluster:
+            for line, (status, old) in json.loads(cluster.read("outputs.json")).items():
+                with self.subTest(line):
+                    new = objects(cluster.run(CURRENT, line, status).stdout)
+                    if version == "0.5.0":  # It left out the packets within a bundle.
+                        new = [one for one in new if "bundled" not in one]
+                    self.assertEqual(list(differences(old, new))[:5], [])
+            trace = "sealed-proposer.pcapng --key keys"
+            self.assertIn(b"decided", cluster.run(CURRENT, f"wire story {trace} --instance 0").stdout)
+            self.assertIn(b"value 0", cluster.run(CURRENT, f"wire dump -v {trace}").stdout)
+            cluster.run(CURRENT, f"wire flow {trace} -o flow.svg")
+            self.assertIn(b"P1 2a", cluster.read("flow.svg"))
 
 
 class Nodes(unittest.TestCase):
     """What releases with nodes have written. Their timers of one and two hours are due by now."""
-
-    def each(self, fixture, check, first="0.3.0", without=()):
-        for version in since(first):
-            with self.subTest(version), Cluster(fixture=f"{version}/{fixture}", without=without) as cluster:
-                check(cluster)
 
     def begins_with(self, output, recorded):
         """Both are a learner's JSON. Replicas add values to the order when their timers fire."""
@@ -123,45 +126,41 @@ class Nodes(unittest.TestCase):
         self.assertEqual(service.look()["restored"], is_restored)
         service.expect("4 add", "7")
 
-    def test_stopped_nodes_keep_values_timers_and_request_ids(self):
-        def check(cluster):
-            for number in 1, 2, 3:
-                cluster.run(CURRENT, f"paxos log verify data-{number}")
-            first, second, empty = (Service(cluster, CURRENT, number) for number in (1, 2, 3))
-            for service in empty, second:
-                service.check_history(fired=2)
-            self.continues(first)
-            second.expect("4 add", "7")
-            self.begins_with(cluster.order(CURRENT, "--format json"), cluster.read("order.json"))
+    @with_fixture("nodes-stopped", "0.3.0")
+    def test_stopped_nodes_keep_values_timers_and_request_ids(self, cluster):
+        for number in 1, 2, 3:
+            cluster.run(CURRENT, f"paxos log verify data-{number}")
+        first, second, empty = (Service(cluster, CURRENT, number) for number in (1, 2, 3))
+        for service in empty, second:
+            service.check_history(fired=2)
+        self.continues(first)
+        second.expect("4 add", "7")
+        self.begins_with(cluster.order(CURRENT, "--format json"), cluster.read("order.json"))
 
-        self.each("nodes-stopped", check)
+    @with_fixture("nodes-killed", "0.3.0")
+    def test_killed_nodes_that_hold_different_parts_lose_nothing(self, cluster):
+        cluster.start(CURRENT, "node", 3)
+        cluster.start(CURRENT, "node", 1)
+        cluster.submit(CURRENT, 4, b"new\n")
+        self.continues(Service(cluster, CURRENT, 2))
+        order = cluster.order(CURRENT)
+        self.assertTrue(order.startswith(cluster.read("order")) and b"\nnew\n" in order)
+        for prefix in b"4" * 900, b"5" * 900:
+            own = [line for line in order.splitlines(keepends=True) if line.startswith(prefix)]
+            self.assertEqual(b"".join(own), lines(prefix, len(own)))
 
-    def test_killed_nodes_that_hold_different_parts_lose_nothing(self):
-        def check(cluster):
-            cluster.start(CURRENT, "node", 3)
-            cluster.start(CURRENT, "node", 1)
-            cluster.submit(CURRENT, 4, b"new\n")
-            self.continues(Service(cluster, CURRENT, 2))
-            order = cluster.order(CURRENT)
-            self.assertTrue(order.startswith(cluster.read("order")) and b"\nnew\n" in order)
-            for prefix in b"4" * 900, b"5" * 900:
-                own = [line for line in order.splitlines(keepends=True) if line.startswith(prefix)]
-                self.assertEqual(b"".join(own), lines(prefix, len(own)))
+    @with_fixture("backups", "0.3.0")
+    def test_a_backup_restores_with_its_state(self, cluster):
+        self.restores(cluster, "state.backup", has_state=True)
 
-        self.each("nodes-killed", check)
+    @with_fixture("backups", "0.3.0")
+    def test_a_backup_of_only_the_log_rebuilds_the_state(self, cluster):
+        self.restores(cluster, "log.backup", has_state=False)
 
-    def test_a_backup_restores_with_its_state(self):
-        self.each("backups", lambda cluster: self.restores(cluster, "state.backup", has_state=True))
-
-    def test_a_backup_of_only_the_log_rebuilds_the_state(self):
-        self.each("backups", lambda cluster: self.restores(cluster, "log.backup", has_state=False))
-
-    def test_a_directory_that_the_release_restored_opens(self):
-        def check(cluster):
-            (cluster.path / "restored").rename(cluster.path / "data-1")
-            self.serves_the_backup(cluster, has_state=True)
-
-        self.each("backups", check)
+    @with_fixture("backups", "0.3.0")
+    def test_a_directory_that_the_release_restored_opens(self, cluster):
+        (cluster.path / "restored").rename(cluster.path / "data-1")
+        self.serves_the_backup(cluster, has_state=True)
 
     def restore(self, cluster, backup, has_state):
         cluster.run(CURRENT, f"paxos backup --verify {backup}")
@@ -182,22 +181,19 @@ class Nodes(unittest.TestCase):
         position = objects(cluster.read("order.json"))[0]["position"]
         self.assertEqual(cluster.order(CURRENT, f"--after {position}"), order.partition(b"\n")[2])
 
-    def test_a_trimmed_log_continues(self):
-        self.each("trimmed", self.serves_the_trimmed_log)
+    @with_fixture("trimmed", "0.3.0")
+    def test_a_trimmed_log_continues(self, cluster):
+        self.serves_the_trimmed_log(cluster)
 
-    def test_a_backup_of_a_trimmed_log_restores(self):
-        def check(cluster):
-            self.restore(cluster, "state.backup", has_state=True)
-            self.serves_the_trimmed_log(cluster)
+    @with_fixture("trimmed", "0.3.0", without=("data-1",))
+    def test_a_backup_of_a_trimmed_log_restores(self, cluster):
+        self.restore(cluster, "state.backup", has_state=True)
+        self.serves_the_trimmed_log(cluster)
 
-        self.each("trimmed", check, without=["data-1"])
-
-    def test_an_archive_of_a_trimmed_log_restores(self):
-        def check(cluster):
-            self.restore(cluster, "archive", has_state=True)
-            self.serves_the_trimmed_log(cluster)
-
-        self.each("trimmed", check, "0.5.0", without=["data-1"])
+    @with_fixture("trimmed", "0.5.0", without=("data-1",))
+    def test_an_archive_of_a_trimmed_log_restores(self, cluster):
+        self.restore(cluster, "archive", has_state=True)
+        self.serves_the_trimmed_log(cluster)
 
     def serves_the_trimmed_log(self, cluster):
         # With a small `keep`, the node could trim again before the learner has read it all.
@@ -215,50 +211,45 @@ class Nodes(unittest.TestCase):
         self.assertEqual(new[-len(old) :], old)
         self.assertEqual([value["value"] for value in kept if value["client"] == 4], ["value 300"])
 
-    def test_a_grown_cluster_continues(self):
-        def check(cluster):
-            first, second = Service(cluster, CURRENT, 1), Service(cluster, CURRENT, 2)
-            cluster.start(CURRENT, "node", 3)
-            second.check_history(fired=2)
-            self.continues(first)
-            cluster.submit(CURRENT, 4, b"new\n")
-            values = objects(cluster.order(CURRENT, "--from oldest --format json"))
-            own = [(value["sequence"], value["value"]) for value in values if value["client"] == 4]
-            self.assertEqual(own, [(200 + at, f"after {at}") for at in range(200)] + [(400, "new")])
+    @with_fixture("grown", "0.3.0")
+    def test_a_grown_cluster_continues(self, cluster):
+        first, second = Service(cluster, CURRENT, 1), Service(cluster, CURRENT, 2)
+        cluster.start(CURRENT, "node", 3)
+        second.check_history(fired=2)
+        self.continues(first)
+        cluster.submit(CURRENT, 4, b"new\n")
+        values = objects(cluster.order(CURRENT, "--from oldest --format json"))
+        own = [(value["sequence"], value["value"]) for value in values if value["client"] == 4]
+        self.assertEqual(own, [(200 + at, f"after {at}") for at in range(200)] + [(400, "new")])
 
-        self.each("grown", check)
+    @with_fixture("grown", "0.3.0")
+    def test_a_node_with_the_file_from_before_the_growth_serves_both_clusters(self, cluster):
+        first = Service(cluster, CURRENT, 1, "old.conf")
+        cluster.start(CURRENT, "node", 3)
+        self.continues(first)
+        self.assertTrue(cluster.order(CURRENT, conf="old.conf").startswith(cluster.read("order")))
+        self.begins_with(cluster.order(CURRENT, "--format json", "old.conf"), cluster.read("before.json"))
 
-    def test_a_node_with_the_file_from_before_the_growth_serves_both_clusters(self):
-        def check(cluster):
-            first = Service(cluster, CURRENT, 1, "old.conf")
-            cluster.start(CURRENT, "node", 3)
-            self.continues(first)
-            self.assertTrue(cluster.order(CURRENT, conf="old.conf").startswith(cluster.read("order")))
-            self.begins_with(cluster.order(CURRENT, "--format json", "old.conf"), cluster.read("before.json"))
+    @with_fixture("joined", "0.4.0")
+    def test_joined_nodes_keep_their_member_list_and_need_no_seed(self, cluster):
+        cluster.join(CURRENT, 3)
+        self.continues(Service(cluster, CURRENT, 2, "data-2/cluster.conf"))
+        self.begins_with(cluster.order(CURRENT, "--format json"), cluster.read("order.json"))
+        recorded = json.loads(cluster.read("members.json"))
 
-        self.each("grown", check)
+        def has_the_recorded_list():
+            listed = cluster.run(CURRENT, "paxos member list paxos.conf --json").stdout
+            return not any(differences(recorded, json.loads(listed)))
 
-    def test_joined_nodes_keep_their_member_list_and_need_no_seed(self):
-        def check(cluster):
-            cluster.join(CURRENT, 3)
-            self.continues(Service(cluster, CURRENT, 2, "data-2/cluster.conf"))
-            self.begins_with(cluster.order(CURRENT, "--format json"), cluster.read("order.json"))
-            recorded = json.loads(cluster.read("members.json"))
+        wait_for(has_the_recorded_list, f"the members {recorded}")
+        cluster.join(CURRENT, 4, "127.0.0.1:7200")
+        cluster.run(CURRENT, f"paxos ready 4 paxos.conf --spare --wait {TIMEOUT}s")
+        cluster.stop("node3")
+        cluster.submit(CURRENT, 5, b"new\n")
+        self.assertIn(b"removed", cluster.run(CURRENT, "paxos node 1 first.conf", 78).stderr)
 
-            def has_the_recorded_list():
-                listed = cluster.run(CURRENT, "paxos member list paxos.conf --json").stdout
-                return not any(differences(recorded, json.loads(listed)))
-
-            wait_for(has_the_recorded_list, f"the members {recorded}")
-            cluster.join(CURRENT, 4, "127.0.0.1:7200")
-            cluster.run(CURRENT, f"paxos ready 4 paxos.conf --spare --wait {TIMEOUT}s")
-            cluster.stop("node3")
-            cluster.submit(CURRENT, 5, b"new\n")
-            self.assertIn(b"removed", cluster.run(CURRENT, "paxos node 1 first.conf", 78).stderr)
-
-        self.each("joined", check, "0.4.0")
-
-    def test_long_entries_reach_a_node_that_lacks_them_and_restore_from_a_backup(self):
+    @with_fixture("long-entries", "0.4.0")
+    def test_long_entries_reach_a_node_that_lacks_them_and_restore_from_a_backup(self, cluster):
         def serves(cluster, *nodes):
             for number in nodes:
                 cluster.start(CURRENT, "node", number)
@@ -266,82 +257,134 @@ class Nodes(unittest.TestCase):
             self.assertEqual(cluster.order(CURRENT), cluster.read("order") + b"new\n")
             cluster.stop()
 
-        def check(cluster):
-            cluster.run(CURRENT, "paxos log verify data-1")
-            serves(cluster, 2, 3)
-            for number in 1, 2, 3:
-                shutil.rmtree(cluster.path / f"data-{number}")
-            self.restore(cluster, "log.backup", has_state=False)
-            serves(cluster, 1, 2, 3)
+        cluster.run(CURRENT, "paxos log verify data-1")
+        serves(cluster, 2, 3)
+        for number in 1, 2, 3:
+            shutil.rmtree(cluster.path / f"data-{number}")
+        self.restore(cluster, "log.backup", has_state=False)
+        serves(cluster, 1, 2, 3)
 
-        self.each("long-entries", check, "0.4.0")
+    @with_fixture("events", "0.5.0")
+    def test_an_archive_prints_its_history_and_its_archiver_resumes(self, cluster):
+        cluster.start(CURRENT, "node", 1)
+        options = ["--follow", "--keep-for", "36500d", "--full-every", "36500d"]
+        cluster.spawn("archiver", [CURRENT / "paxos", "backup", "paxos.conf", "archive", *options])
+        cluster.submit(CURRENT, 4, b"new\n")
+        await_archived(cluster, CURRENT, b"new\n")
+        cluster.stop()
+        cluster.run(CURRENT, "paxos backup --verify archive")
+        history = cluster.run(CURRENT, "paxos history archive --format json").stdout
+        self.begins_with(history, cluster.read("history.json"))
 
-    def test_an_archive_prints_its_history_and_its_archiver_resumes(self):
-        def check(cluster):
-            cluster.start(CURRENT, "node", 1)
-            options = ["--follow", "--keep-for", "36500d", "--full-every", "36500d"]
-            cluster.spawn("archiver", [CURRENT / "paxos", "backup", "paxos.conf", "archive", *options])
-            cluster.submit(CURRENT, 4, b"new\n")
-            await_archived(cluster, CURRENT, b"new\n")
-            cluster.stop()
-            cluster.run(CURRENT, "paxos backup --verify archive")
-            history = cluster.run(CURRENT, "paxos history archive --format json").stdout
-            self.begins_with(history, cluster.read("history.json"))
+    @with_fixture("events", "0.5.0")
+    def test_an_archive_restores_to_an_earlier_point(self, cluster):
+        *earlier, last = objects(cluster.read("history.json"))
+        shutil.rmtree(cluster.path / "data-1")
+        states = " ".join(f"--state {kind}=restored-{kind}" for kind in EVENT_KINDS.values())
+        cluster.run(
+            CURRENT, f"paxos restore data-1 archive --key paxos.key --before {last['position']} {states}"
+        )
+        cluster.spawn("node1", [CURRENT / "paxos", "node", "data-1"])
+        restored = objects(cluster.order(CURRENT, "--format json", "data-1"))
+        old, new = ([one.get("value", one.get("bytes")) for one in order] for order in (earlier, restored))
+        self.assertEqual(new, old)
 
-        self.each("events", check, "0.5.0")
+    @with_fixture("recovery", "0.6.0")
+    def test_a_recorded_recovery_ends_the_former_nodes(self, cluster):
+        cluster.spawn("node1", [CURRENT / "paxos", "node", "data-1"])
+        self.assertEqual(cluster.order(CURRENT, conf="data-1"), b"before\nafter\n")
+        for former in [cluster.start(CURRENT, "node", number) for number in (2, 3)]:
+            self.assertNotEqual(former.wait(TIMEOUT), 0)
+        self.assertEqual(len(list(cluster.path.glob("data-[23]/superseded-*"))), 2)
 
-    def test_an_archive_restores_to_an_earlier_point(self):
-        def check(cluster):
-            *earlier, last = objects(cluster.read("history.json"))
-            shutil.rmtree(cluster.path / "data-1")
-            states = " ".join(f"--state {kind}=restored-{kind}" for kind in EVENT_KINDS.values())
-            cluster.run(
-                CURRENT, f"paxos restore data-1 archive --key paxos.key --before {last['position']} {states}"
-            )
-            cluster.spawn("node1", [CURRENT / "paxos", "node", "data-1"])
-            restored = objects(cluster.order(CURRENT, "--format json", "data-1"))
-            old, new = (
-                [one.get("value", one.get("bytes")) for one in order] for order in (earlier, restored)
-            )
-            self.assertEqual(new, old)
+    @with_fixture("volume", "0.6.0")
+    def test_a_mount_marker_holds_a_node_back_until_its_data_is_there(self, cluster):
+        (cluster.path / "volume").mkdir()
+        cluster.start(CURRENT, "node", 1, "--data", DATA_ON_VOLUME)
+        cluster.says("node1", b"/mnt")
+        cluster.run(CURRENT, "paxos ready 1 paxos.conf --wait 2s", 1)
+        cluster.stop()
+        shutil.rmtree(cluster.path / "volume")
+        (cluster.path / "unmounted").rename(cluster.path / "volume")
+        cluster.start(CURRENT, "node", 1, "--data", DATA_ON_VOLUME)
+        self.assertEqual(cluster.order(CURRENT), b"stored\n")
 
-        self.each("events", check, "0.5.0")
+    @with_fixture("stamps", "0.7.0")
+    def test_a_volume_marker_admits_only_its_directory_and_the_successor(self, cluster):
+        [marker] = cluster.path.glob("paxos-founded/*.volume")
+        recorded = marker.read_bytes()
+        point, _, _, generation = recorded.splitlines()
+        identity, number = generation.split()
+        self.assertEqual(point, b"/mnt")
+        outdated, current, successor = (
+            cluster.read(f"{copy}/data-1/stamp").split() for copy in ("outdated", "current", "successor")
+        )
+        self.assertEqual(current, [identity, number, b"replaces", b"none"])
+        self.assertTrue(outdated[0] == identity and int(outdated[1]) < int(number))
+        self.assertEqual(successor[2:], [b"replaces", identity, number])
 
-    def test_a_recorded_recovery_ends_the_former_nodes(self):
-        def check(cluster):
-            cluster.spawn("node1", [CURRENT / "paxos", "node", "data-1"])
-            self.assertEqual(cluster.order(CURRENT, conf="data-1"), b"before\nafter\n")
-            for former in [cluster.start(CURRENT, "node", number) for number in (2, 3)]:
-                self.assertNotEqual(former.wait(TIMEOUT), 0)
-            self.assertEqual(len(list(cluster.path.glob("data-[23]/superseded-*"))), 2)
-
-        self.each("recovery", check, "0.6.0")
-
-    def test_a_mount_marker_holds_a_node_back_until_its_data_is_there(self):
-        def check(cluster):
-            (cluster.path / "volume").mkdir()
+        for copy, order in ("outdated", None), ("current", b"first\nsecond\n"), ("successor", b"other\n"):
+            marker.write_bytes(recorded)
+            (cluster.path / copy).rename(cluster.path / "volume")
             cluster.start(CURRENT, "node", 1, "--data", DATA_ON_VOLUME)
-            cluster.says("node1", b"/mnt")
-            cluster.run(CURRENT, "paxos ready 1 paxos.conf --wait 2s", 1)
+            if order:
+                self.assertEqual(cluster.order(CURRENT), order)
+            else:
+                cluster.says("node1", b"move the outdated")
+                cluster.run(CURRENT, "paxos ready 1 paxos.conf --wait 500ms", 1)
             cluster.stop()
             shutil.rmtree(cluster.path / "volume")
-            (cluster.path / "unmounted").rename(cluster.path / "volume")
-            cluster.start(CURRENT, "node", 1, "--data", DATA_ON_VOLUME)
-            self.assertEqual(cluster.order(CURRENT), b"stored\n")
 
-        self.each("volume", check, "0.6.0")
+    @with_fixture("backups", "0.7.0")
+    def test_the_stamp_of_a_restored_directory_is_continued(self, cluster):
+        (cluster.path / "restored").rename(cluster.path / "data-1")
+        identity, *rest = cluster.read("data-1/stamp").split()
+        self.assertEqual(rest, [b"0", b"replaces", b"any"])
+        cluster.start(CURRENT, "node", 1)
+        self.assertTrue(cluster.order(CURRENT).startswith(cluster.read("order")))
+        self.assertEqual(cluster.read("data-1/stamp").split(), [identity, b"1", b"replaces", b"any"])
 
-    def test_learners_and_a_client_resume(self):
-        self.each("positions", self.resumes)
+    @with_fixture("contradicted", "0.7.0")
+    def test_a_log_that_is_marked_as_contradicted_is_set_aside(self, cluster):
+        self.assertTrue((cluster.path / "data-3/contradicted").is_dir())
+        self.rejoins_and_keeps_its_former_log(cluster)
 
-    def test_they_also_resume_in_a_log_that_the_release_recovered(self):
-        def check(cluster):
-            for number in 1, 2, 3:
-                shutil.rmtree(cluster.path / f"data-{number}")
-            (cluster.path / "recovered").rename(cluster.path / "data-1")
-            self.resumes(cluster)
+    @with_fixture("contradicted", "0.7.0", without=("data-3",))
+    def test_a_contradicted_log_that_the_release_set_aside_opens(self, cluster):
+        (cluster.path / "set-aside").rename(cluster.path / "data-3")
+        self.assertTrue(any(cluster.path.glob("data-3/contradicted-*/*.log")))
+        self.rejoins_and_keeps_its_former_log(cluster)
 
-        self.each("positions", check)
+    def rejoins_and_keeps_its_former_log(self, cluster):
+        for number in 1, 2, 3:
+            cluster.start(CURRENT, "node", number)
+        cluster.run(CURRENT, f"paxos ready 3 paxos.conf --spare --wait {TIMEOUT}s")
+        self.assertEqual(cluster.order(CURRENT), b"common\nother\n")
+        [kept] = cluster.path.glob("data-3/contradicted*")
+        cluster.run(CURRENT, f"paxos backup paxos.conf lost.backup --data data-3/{kept.name}")
+        history = cluster.run(CURRENT, "paxos history lost.backup --format value").stdout
+        self.assertEqual(history, b"common\nlost\n")
+
+    @with_fixture("unfinished-recovery", "0.7.0")
+    def test_an_unfinished_recovery_holds_a_node_back_until_it_is_repeated(self, cluster):
+        self.assertTrue(cluster.read("data-1/unfinished-recovery").startswith(b"damaged-"))
+        refusal = cluster.run(CURRENT, "paxos node data-1", status=None)
+        self.assertTrue(refusal.returncode and b"has not finished" in refusal.stderr, refusal)
+        cluster.run(CURRENT, "paxos recover data-1 --from log --yes")
+        cluster.spawn("node1", [CURRENT / "paxos", "node", "data-1"])
+        cluster.run(CURRENT, "paxos client 5 data-1", input=b"new\n")
+        self.assertEqual(cluster.order(CURRENT, conf="data-1"), b"intact\nnew\n")
+
+    @with_fixture("positions", "0.3.0")
+    def test_learners_and_a_client_resume(self, cluster):
+        self.resumes(cluster)
+
+    @with_fixture("positions", "0.3.0")
+    def test_they_also_resume_in_a_log_that_the_release_recovered(self, cluster):
+        for number in 1, 2, 3:
+            shutil.rmtree(cluster.path / f"data-{number}")
+        (cluster.path / "recovered").rename(cluster.path / "data-1")
+        self.resumes(cluster)
 
     def resumes(self, cluster):
         for number in 1, 2, 3:

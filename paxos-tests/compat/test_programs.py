@@ -1,16 +1,12 @@
-"""Programs that use the whole library of a release still work. Never adapt them to a change.
+"""Programs that use the whole library of a release still work. Never adapt them to a change."""
 
-run.sh lets PAXOS_PYTHON name an interpreter that has the package.
-"""
-
-import os
 import re
 import subprocess
 import unittest
 from collections.abc import Callable
 
 import surface
-from harness import CURRENT, FIXTURES, HERE, MULTICAST, TIMEOUT, Cluster, source
+from harness import CURRENT, FIXTURES, HERE, MULTICAST, TIMEOUT, Cluster, compiled, source
 
 CURRENT_HEADERS = source(CURRENT) / "src/capi"
 
@@ -23,8 +19,8 @@ class Programs(unittest.TestCase):
             for headers in FIXTURES / "0.2.0", CURRENT_HEADERS:
                 for command in (
                     [CURRENT / "api"],
-                    [cluster.compile("api", CURRENT, headers)],
-                    [os.environ["PAXOS_PYTHON"], HERE / "programs/api.py"],
+                    [compiled("api", CURRENT, headers)],
+                    [*cluster.python(CURRENT), HERE / "programs/api.py"],
                 ):
                     subprocess.run([*command, "paxos.conf"], cwd=cluster.path, check=True, timeout=TIMEOUT)
 
@@ -32,36 +28,34 @@ class Programs(unittest.TestCase):
         self.run_alone(lambda _: [CURRENT / "api_0_3"])
 
     def test_0_3_in_c(self):
-        self.run_alone(lambda cluster: [cluster.compile("api_0_3", CURRENT, FIXTURES / "0.3.0")])
+        self.run_alone(lambda _: [compiled("api_0_3", CURRENT, FIXTURES / "0.3.0")])
 
     def test_0_3_in_c_with_the_current_header(self):
-        self.run_alone(lambda cluster: [cluster.compile("api_0_3", CURRENT, CURRENT_HEADERS)])
+        self.run_alone(lambda _: [compiled("api_0_3", CURRENT, CURRENT_HEADERS)])
 
     def test_0_3_in_python(self):
-        self.run_alone(lambda _: [os.environ["PAXOS_PYTHON"], HERE / "programs/api_0_3.py"])
+        self.run_alone(lambda cluster: [*cluster.python(CURRENT), HERE / "programs/api_0_3.py"])
 
     def test_0_4_in_rust(self):
         self.run_alone(lambda _: [CURRENT / "examples/api_0_4"])
 
     def test_0_4_in_c(self):
-        self.run_alone(lambda cluster: [cluster.compile("api_0_4", CURRENT, FIXTURES / "0.4.0")])
+        self.run_alone(lambda _: [compiled("api_0_4", CURRENT, FIXTURES / "0.4.0")])
 
     def test_0_4_in_c_with_the_current_header(self):
-        self.run_alone(lambda cluster: [cluster.compile("api_0_4", CURRENT, CURRENT_HEADERS)])
+        self.run_alone(lambda _: [compiled("api_0_4", CURRENT, CURRENT_HEADERS)])
 
     def test_0_4_in_python(self):
-        self.run_alone(lambda _: [os.environ["PAXOS_PYTHON"], HERE / "programs/api_0_4.py"])
+        self.run_alone(lambda cluster: [*cluster.python(CURRENT), HERE / "programs/api_0_4.py"])
 
     def test_0_5_in_rust(self) -> None:
         self.run_with_a_configuration(lambda _: [CURRENT / "examples/api_0_5"])
 
     def test_0_5_in_c(self) -> None:
-        self.run_with_a_configuration(
-            lambda cluster: [cluster.compile("api_0_5", CURRENT, FIXTURES / "0.5.0")]
-        )
+        self.run_with_a_configuration(lambda _: [compiled("api_0_5", CURRENT, FIXTURES / "0.5.0")])
 
     def test_0_5_in_c_with_the_current_header(self) -> None:
-        self.run_with_a_configuration(lambda cluster: [cluster.compile("api_0_5", CURRENT, CURRENT_HEADERS)])
+        self.run_with_a_configuration(lambda _: [compiled("api_0_5", CURRENT, CURRENT_HEADERS)])
 
     def test_0_5_in_python(self) -> None:
         def beside_a_gateway(cluster: Cluster) -> list[object]:
@@ -69,9 +63,22 @@ class Programs(unittest.TestCase):
             cluster.says("node1", b"listens at")
             cluster.run(CURRENT, f"paxos ready 1 paxos.conf --wait {TIMEOUT}s")
             [url] = re.findall(r"listens at (\S+)", cluster.read("node1.err").decode())
-            return [os.environ["PAXOS_PYTHON"], HERE / "programs/api_0_5.py", url]
+            return [*cluster.python(CURRENT), HERE / "programs/api_0_5.py", url]
 
         self.run_with_a_configuration(beside_a_gateway)
+
+    def test_0_7_in_rust(self):
+        self.run_with_a_configuration(lambda _: [CURRENT / "examples/api_0_7"])
+
+    def test_0_7_in_c(self):
+        self.run_with_a_configuration(lambda _: [compiled("api_0_7", CURRENT, FIXTURES / "0.7.0")])
+
+    def test_0_7_in_c_with_the_current_header(self):
+        self.run_with_a_configuration(lambda _: [compiled("api_0_7", CURRENT, CURRENT_HEADERS)])
+
+    def test_0_7_in_python(self):
+        program = HERE / "programs/api_0_7.py"
+        self.run_with_a_configuration(lambda cluster: [*cluster.python(CURRENT), program])
 
     def run_with_a_configuration(self, command: Callable[[Cluster], list[object]]) -> None:
         """Runs a program in a directory whose paxos.conf lists one node."""
