@@ -356,11 +356,13 @@ impl Client {
     }
 
     /// Begins this session in the log, if it has not begun. That ends the earlier ones of this client
-    /// id.
-    pub fn begin_session(&mut self) {
-        if self.closed_until == 0 {
+    /// id. Returns whether there is a new entry to send.
+    pub fn begin_session(&mut self) -> bool {
+        let before = self.closed_until;
+        if before == 0 {
             self.mark();
         }
+        self.closed_until > before
     }
 
     /// How many values of the earlier sessions of this client id are in the order. `None`: this one has
@@ -390,10 +392,6 @@ impl Client {
     }
 
     #[inline]
-    pub fn undecided_entries(&self) -> u64 {
-        self.closed_until - self.decided_until
-    }
-
     /// Lets the next turn send all that was offered, however much is in flight.
     #[inline]
     pub fn flush(&mut self) {

@@ -265,8 +265,7 @@ impl Calls {
             }
         } else if !self.queued.is_empty() || self.due_tick.is_some() {
             // A new replica may need a peer's state. If that held the command, its reply would be lost.
-            client.begin_session();
-            has_offered = client.former().is_none();
+            has_offered = client.begin_session();
         }
         let has_reads = !self.reads.is_empty() || self.shape_read.is_some();
         has_reads && self.place_reads(client) || has_offered

@@ -492,11 +492,7 @@ impl World {
     fn submit_calls(&mut self, process: &mut Process, replica: &mut ReplicaHost) {
         let (local, client) = (process.clock.local(self.now), process.node.client_mut());
         let client = client.expect("a replica has a client");
-        let entries = client.undecided_entries();
-        // While the session opens, `submit` asks for a turn each time, although it adds nothing.
-        if replica.calls.submit(client, &|| local)
-            && (client.former().is_some() || client.undecided_entries() > entries)
-        {
+        if replica.calls.submit(client, &|| local) {
             process.node.request_turn(Role::Client);
         }
         self.note_submissions(process);

@@ -437,8 +437,7 @@ fn a_mark_is_an_entry_that_has_not_left_yet() {
 #[test]
 fn a_client_learns_what_earlier_ones_have_got_decided_when_its_session_begins() {
     let mut bench = Bench::led();
-    bench.role.begin_session();
-    bench.role.begin_session();
+    assert_eq!([bench.role.begin_session(), bench.role.begin_session()], [true, false]);
     assert_eq!((bench.numbers(), bench.role.former()), (vec![0], None));
     let mut record = Bench::record(0, 1, PLENTY);
     bench.acks(ballot(1, 1), &[record]);
