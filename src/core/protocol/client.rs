@@ -391,7 +391,6 @@ impl Client {
         self.turned_until.saturating_sub(self.decided_until) < NAGLE_INSTANCES
     }
 
-    #[inline]
     /// Lets the next turn send all that was offered, however much is in flight.
     #[inline]
     pub fn flush(&mut self) {
