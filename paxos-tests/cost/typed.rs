@@ -179,7 +179,9 @@ fn meter<C>(start: impl Fn(String) -> C, finish: impl Fn(C) -> u64) -> impl FnMu
 
 fn with_replica<M: StateMachine, T>(machine: impl Fn() -> M, run: impl FnOnce(&Replica<M>) -> T) -> T {
     let directory = tempfile::tempdir().unwrap();
-    let config = (1..=3).fold(Config::builder(), |config, id| config.node(id, &free_address()));
+    let port = free_ports();
+    let config = (1..=3)
+        .fold(Config::builder(), |config, id| config.node(id, &format!("127.0.0.1:{}", port + 2 * id)));
     let config =
         config.set("data", "none").set("clients", "unicast").set("learners", "unicast").build().unwrap();
     let nodes = [1, 2, 3].map(|id| Node::open(&config, id, directory.path().join(id.to_string())).unwrap());
@@ -187,12 +189,10 @@ fn with_replica<M: StateMachine, T>(machine: impl Fn() -> M, run: impl FnOnce(&R
     run(&replicas[0])
 }
 
-/// A node takes two consecutive ports.
-fn free_address() -> String {
-    loop {
-        let address = UdpSocket::bind("127.0.0.1:0").and_then(|socket| socket.local_addr()).unwrap();
-        if address.port().is_multiple_of(2) && UdpSocket::bind((address.ip(), address.port() + 1)).is_ok() {
-            return address.to_string();
-        }
-    }
+/// The first of eight free ports, because a node takes two consecutive ones. They lie below the ephemeral
+/// ports, which the nodes' other sockets get. Each process begins its search elsewhere.
+fn free_ports() -> u16 {
+    let mut firsts = (0..1250).map(|at| (20_000 + (std::process::id() + at) % 1250 * 8) as u16);
+    let is_free = |port: u16| UdpSocket::bind(("127.0.0.1", port)).is_ok();
+    firsts.find(|first| (*first..first + 8).all(is_free)).expect("no eight ports are free")
 }

@@ -82,11 +82,11 @@ def python_calls(_: Build, measure: str) -> Round:
                     if time.monotonic() > deadline:
                         raise Failure(f"node 1 did not lead within {TIMEOUT} s")
                     time.sleep(0.01)
-                return ask(f"{measure} 0.05")
+                return ask(f"{measure} 0.04")
 
             yield at_the_leader
 
-    return in_slices(start, 12)
+    return in_slices(start, 6)
 
 
 def placement(is_lone_call: bool) -> list[str]:
