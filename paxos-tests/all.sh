@@ -67,7 +67,7 @@ if [[ ! $levels ]]; then
 fi
 # With --long, a pattern also finds the searches. They have no time budget then.
 if [[ $levels == *long* && $only ]]; then levels+=' search'; fi
-quick_steps='^(rustfmt|unit-tests|scenarios|run|run-kill-leader)$'
+quick_steps='^(rustfmt|unit-tests|other-unit-tests|scenarios|run|run-kill-leader)$'
 
 cd "$workspace"
 if [[ ! $list ]]; then

@@ -5,9 +5,6 @@ workspace=$(readlink -f "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..")
 # Each command selects the whole workspace, as `cargo test --workspace` does, so no crate is compiled twice.
 shared_build=(--workspace --target-dir "$workspace/target")
 build_programs=(cargo build "${shared_build[@]}" --keep-going --lib --bins --examples)
-# CI builds only once, so it compiles each crate as a whole. The compiler then inlines more.
-# shellcheck disable=SC2034 # for those that source this
-not_incremental=(CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_CODEGEN_UNITS=1)
 lint_rust=$(sed -n 's/^lint-rust-version = "\(.*\)"$/\1/p' "$workspace/Cargo.toml")
 
 # is_lint_rust RUSTC: whether this is the compiler whose warnings fail the tests. Other versions have other lints.

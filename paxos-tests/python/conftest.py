@@ -36,6 +36,12 @@ def pytest_configure(config):
     config.real_stderr = os.dup(2)
 
 
+def pytest_collection_finish():
+    # A garbage collection follows every test. It need not visit the modules and the tests themselves.
+    gc.collect()
+    gc.freeze()
+
+
 @pytest.fixture(autouse=True)
 def end_a_hang(pytestconfig):
     """Ends the run with all stacks. That needs no GIL, which a deadlock may hold.

@@ -171,6 +171,6 @@ fn the_page_of_all_packets_is_what_the_code_says() {
     let page = std::fs::read_to_string(path).unwrap_or_default();
     assert_eq!(
         now, page,
-        "docs/reference/packets.md is not of this code: UPDATE_GOLDEN=1 cargo test -p paxos-codec"
+        "docs/reference/packets.md is not of this code: UPDATE_GOLDEN=1 cargo test --workspace --test codec-units"
     );
 }
