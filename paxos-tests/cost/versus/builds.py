@@ -17,7 +17,6 @@ SUITE = HERE.parents[1]
 ROOT = SUITE.parent
 CACHE = ROOT / "target/versus"
 MODULE = "libpaxos_python.so"
-CARGO_DEFAULTS = {"lto": "false", "codegen-units": "16"}
 
 
 class Failure(Exception):
@@ -104,11 +103,8 @@ def export(commit: str) -> Path:
     run(["git", "archive", "--output", draft / "source.tar", commit], ROOT)
     run(["tar", "--no-same-owner", "-xmf", "source.tar"], draft)
     (draft / "source.tar").unlink()
-    # To Cargo, a setting with the default value is another profile, which could share no dependency.
-    manifest = (draft / "Cargo.toml").read_text()
-    lines = enumerate(manifest.splitlines(keepends=True))
-    tuned = tuning(manifest)
-    (draft / "Cargo.toml").write_text("".join(line for number, line in lines if number not in tuned))
+    manifest = draft / "Cargo.toml"
+    manifest.write_text(without_link_time_optimization(manifest.read_text()))
     copy_dependencies(draft / "target/release")
     return draft.rename(tree)
 
@@ -124,30 +120,16 @@ def copy_dependencies(destination: Path) -> None:
                 shutil.copytree(latest / part, destination / part, ignore=ours)
 
 
-def tuning(manifest: str) -> dict[int, str]:
-    """The lines that set link-time optimization or codegen units for `release`, with their whole keys."""
-    table, found = "", {}
-    for number, line in enumerate(manifest.splitlines()):
-        if header := re.match(r"\s*\[+([^]]+)]", line):
-            table = header[1]
-        key = f"{table}.{line.partition('=')[0].strip()}"
-        if re.fullmatch(r"profile\.release\.([^#]+\.)?(lto|codegen-units)", key):
-            found[number] = key
-    return found
-
-
-def cargo_command(manifest: str, with_python: bool) -> list[str]:
-    command = ["cargo", "build", "--release", "--locked", "--target-dir", "target"]
-    # Other packages would give the dependencies other features, so the loads choose only the targets.
-    command += ["-p", "paxos", "-p", "paxos-python", "--bin", "paxos", *(["--lib"] if with_python else [])]
-    for key in tuning(manifest).values():
-        command += ["--config", f"{key}={CARGO_DEFAULTS[key.rpartition('.')[2]]}"]
-    return command
+def without_link_time_optimization(manifest: str) -> str:
+    """Gives such a release Cargo's default profile, because the drivers cannot link its libraries."""
+    return re.sub(r'(?m)^(\[profile\.release]\n)lto = "(fat|thin)"\n(codegen-units = .*\n)?', r"\1", manifest)
 
 
 def run_cargo(tree: Path, with_python: bool) -> dict[str, Path]:
     """Returns the files that Cargo has made, by their names without hashes."""
-    command = cargo_command((tree / "Cargo.toml").read_text(), with_python)
+    command = ["cargo", "build", "--release", "--locked", "--target-dir", "target"]
+    # Other packages would give the dependencies other features, so the loads choose only the targets.
+    command += ["-p", "paxos", "-p", "paxos-python", "--bin", "paxos", *(["--lib"] if with_python else [])]
     print(f"versus.sh: {shlex.join(command)}", file=sys.stderr)
     output = run([*command, "--message-format=json-render-diagnostics"], tree)
     artifacts = [one for one in map(json.loads, output.splitlines()) if one["reason"] == "compiler-artifact"]
@@ -177,8 +159,7 @@ def compile_driver(program: Path, tree: Path, files: dict[str, Path]) -> None:
 
 def run(command: Collection[str | Path], directory: Path) -> str:
     words = [str(word) for word in command]
-    ignored = "CARGO_PROFILE_RELEASE_LTO", "CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "CARGO_BUILD_BUILD_DIR"
-    environment = {name: value for name, value in os.environ.items() if name not in ignored}
+    environment = {name: value for name, value in os.environ.items() if name != "CARGO_BUILD_BUILD_DIR"}
     # Cargo compiles PyO3 again whenever PATH changes, and Python's launchers extend it.
     environment["PATH"] = os.environ.get("CALLER_PATH", os.environ["PATH"])
     result = subprocess.run(words, cwd=directory, env=environment, stdout=subprocess.PIPE, text=True)

@@ -16,8 +16,8 @@ finished programs, such as target/tested, works too. The loads take about \
 builds, and need network namespaces, iproute2 and iptables.
 
 Both builds use their commit's `release` profile, including its settings for single packages.
-Link-time optimization and codegen units have Cargo's defaults on both sides, so that the code is
-compared. The build of a commit stays in target/versus for the next time.
+Only link-time optimization, which 0.6.0 had, is left out.
+The build of a commit stays in target/versus for the next time.
 
 The exit status is 1 if a load fails or a seed differs or fails, and 2 if nothing could be compared.
 A slower load does not change it. paxos-tests/cost/README.md explains the table."""

@@ -187,19 +187,10 @@ class Options(WithPrograms):
         with self.assertRaisesRegex(Failure, "lacks 'calls'"):
             builds.build(source, ["calls"])
 
-    def test_only_lto_and_codegen_units_of_the_release_profile_are_reset(self):
-        manifest = """\
-            [profile.release]
-            lto = "fat" # why
-            # codegen-units = 1
-            [profile.release.package]
-            a.opt-level = 1
-            b.codegen-units = 1
-            [profile.release-lto]
-            lto = "fat"
-            """
-        settings = [word for word in builds.cargo_command(manifest, False) if "=" in word]
-        self.assertEqual(
-            settings, ["profile.release.lto=false", "profile.release.package.b.codegen-units=16"]
-        )
-        self.assertEqual(list(builds.tuning(manifest)), [1, 5])
+    def test_a_commit_keeps_its_profile_unless_that_has_link_time_optimization(self):
+        def profile(lto):
+            return f'[profile.release]\nlto = "{lto}"\ncodegen-units = 1\n\n[profile.other]\nlto = "fat"\n'
+
+        plain = '[profile.release]\n\n[profile.other]\nlto = "fat"\n'
+        self.assertEqual(builds.without_link_time_optimization(profile("fat")), plain)
+        self.assertEqual(builds.without_link_time_optimization(profile("off")), profile("off"))
