@@ -1,4 +1,5 @@
-//! The lead comes to rest (invariant 36), in every small network and over long links.
+//! The lead comes to rest (invariant 36), in every small network and over long links. After a crash it
+//! returns to the lowest id (invariant 37).
 
 use crate::members::NETWORKS;
 use crate::{run, run_seed, sweep};
@@ -167,6 +168,30 @@ fn a_client_is_rescued_each_time_that_it_loses_another_leader() {
             format!("host {leader} hears no host 9; expect 20 more delivered within 4s; heal; pass 1500ms");
         world.run(&Script::parse(&cut).unwrap()).unwrap();
     }
+}
+
+#[test]
+fn with_the_default_timing_a_crashed_leader_is_not_blamed_for_its_silence_and_leads_again() {
+    let clusters =
+        ["3 acceptors; 2 proposers", "3 acceptors; 3 proposers", "nodes 1 2 3; 3 durable acceptors"];
+    sweep(12, |seed| {
+        format!(
+            "{} {}; 1 learner; expect proposer 1 leads within 15s; begin counting; client 9 submits 100 values at 5/s; \
+             pass {}ms; crash proposer 1; pass {}ms; revive proposer 1; expect proposer 1 leads within 15s; \
+             expect at most 0 rescues",
+            NETWORKS[seed as usize % 2],
+            clusters[seed as usize % 3],
+            1000 + seed * 170 % 2000,
+            [8000, 5500, 8000, 4900, 100][seed as usize % 5]
+        )
+    });
+}
+
+#[test]
+fn a_rescue_holds_until_the_former_leader_restarts() {
+    run("3 acceptors; 2 proposers; pass 9s; proposer 1 hears no clients; client 9 submits 1 value; \
+         expect clients done within 6500ms; heal; pass 30s; expect proposer 2 leads within 1ms; \
+         restart proposer 1; expect proposer 1 leads within 15s");
 }
 
 #[test]

@@ -238,6 +238,7 @@ impl World {
                 let count = |counts: &Counts| match counter {
                     Counter::Packets => counts.sent.iter().sum(),
                     Counter::Campaigns => counts.campaigns,
+                    Counter::Rescues => counts.rescues,
                     Counter::Overflows => counts.overflowed,
                     Counter::Drops => counts.dropped,
                 };

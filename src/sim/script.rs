@@ -111,7 +111,7 @@
 //! expect ballots still for 10s within 60s                        expect acceptors whole within 5s
 //! expect clients done within 3s          expect everybody caught up within 3s    (acceptors and proposers)
 //! expect level 2 within 3s               expect clients wait within 3s           expect 90 instances within 1s
-//! begin counting                         expect at most 90 packets               (or campaigns, overflows, drops)
+//! begin counting                         expect at most 90 packets      (or campaigns, rescues, overflows, drops)
 //! expect the cluster moved within 5s                             (at once if it does not move)
 //! ```
 //!
@@ -323,6 +323,8 @@ pub enum HostStep {
 pub enum Counter {
     Packets,
     Campaigns,
+    /// Campaigns for a client or learner that the leader does not answer.
+    Rescues,
     /// Packets that a full receive buffer dropped.
     Overflows,
     /// Packets that the full queue of a link dropped.

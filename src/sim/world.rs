@@ -78,6 +78,8 @@ pub struct Counts {
     pub arrivals: u64,
     /// Ballots that proposers began.
     pub campaigns: u64,
+    /// Those that blame the former leader for not answering a client or learner.
+    pub rescues: u64,
     /// Notices that a process with a disk logs as warnings.
     pub warnings: u64,
     /// Packets lost because a receive buffer was full.
@@ -96,6 +98,7 @@ impl Default for Counts {
             events: 0,
             sent: [0; Kind::ALL.len() + 1],
             campaigns: 0,
+            rescues: 0,
             warnings: 0,
             datagrams: 0,
             arrivals: 0,

@@ -99,6 +99,28 @@ const LOADS: [Load; 4] = [
 ];
 
 impl Adversary {
+    /// Invariant 37. The crash may come at any moment between two heartbeats, and the return before or
+    /// after another proposer has taken over.
+    pub(super) fn leader_comes_back(&mut self, world: &World) {
+        let suspect = self.cluster.suspect;
+        self.recover(world);
+        self.say(format!("expect proposer 1 leads within {}ms", 3 * suspect));
+        self.say("begin counting");
+        for _ in 0..self.chance.between(1, 4) {
+            let rate = self.chance.pick(&[1, 3, 10]);
+            self.next_client(&format!("{} values at {rate}/s", rate * (5 * suspect).div_ceil(1_000)));
+        }
+        let uptime = self.chance.between(1, suspect);
+        let downtime = self.chance.between(1, 3 * suspect);
+        self.wait_out(uptime);
+        self.say("crash proposer 1");
+        self.wait_out(downtime);
+        self.say("revive proposer 1");
+        self.say(format!("expect proposer 1 leads within {}ms", 3 * suspect));
+        self.say("expect at most 0 rescues");
+        self.recover(world);
+    }
+
     pub(super) fn drill(&mut self, world: &World) {
         let (acceptors, proposers, suspect) =
             (self.cluster.acceptors, self.cluster.proposers, self.cluster.suspect);

@@ -59,6 +59,8 @@ enum Episode {
     Examination,
     /// One mishap in a healthy cluster, which may cost only so much.
     Drill,
+    /// The leader crashes for the first time, returns, and must lead again.
+    Comeback,
     /// All acceptors forget everything, and begin a new log.
     NewLog,
     /// Every process gets the current release, and the level rises.
@@ -257,6 +259,10 @@ impl Adversary {
                 episodes.extend([Episode::Reshuffle(members::Reshuffle::Begin), before]);
             }
         }
+        // It comes first, because a proposer that has failed before must wait longer.
+        if focus.is_none() && cluster.proposers > 1 && chance.percent(50) {
+            episodes.push(Episode::Comeback);
+        }
         let coverage = SweepCoverage::of(cluster.layout);
         Adversary {
             focus,
@@ -298,6 +304,7 @@ impl Adversary {
                 Episode::Recovery => self.recover(world),
                 Episode::Examination => self.examine(world),
                 Episode::Drill => self.drill(world),
+                Episode::Comeback => self.leader_comes_back(world),
                 Episode::NewLog => self.begin_anew(world),
                 Episode::Upgrade => self.upgrade(world),
                 Episode::Abandonment => self.abandon_values(world),

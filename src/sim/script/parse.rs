@@ -450,6 +450,7 @@ fn expectation(words: &[&str]) -> Understood<Expectation> {
         ["everybody", "caught", "up", "within", time] => Expectation::CaughtUp { within: duration(time)? },
         ["at", "most", count, "packets"] => Expectation::AtMost(number(count)?, Counter::Packets),
         ["at", "most", count, "campaigns"] => Expectation::AtMost(number(count)?, Counter::Campaigns),
+        ["at", "most", count, "rescues"] => Expectation::AtMost(number(count)?, Counter::Rescues),
         ["at", "most", count, "overflows"] => Expectation::AtMost(number(count)?, Counter::Overflows),
         ["at", "most", count, "drops"] => Expectation::AtMost(number(count)?, Counter::Drops),
         ["level", word, "within", time] => {

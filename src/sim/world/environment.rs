@@ -11,6 +11,7 @@ use paxos_core::driver::roster::is_proposal;
 use paxos_core::driver::{Receipt, Transmit};
 use paxos_core::limits::{MS, US};
 use paxos_core::node::{DiskJob, Environment};
+use paxos_core::protocol::notice::CampaignCause;
 use paxos_core::protocol::{Notice, Outbox, Process, To};
 use wire::{Kind, Range, Role, flags};
 
@@ -80,7 +81,10 @@ impl Environment<Disk> for Surroundings<'_> {
         for notice in &out.take_notices() {
             match notice {
                 Notice::Member { how, .. } => state.admitted = Some(*how),
-                Notice::Campaign { .. } => self.world.counts.campaigns += 1,
+                Notice::Campaign { cause, .. } => {
+                    self.world.counts.campaigns += 1;
+                    self.world.counts.rescues += u64::from(matches!(cause, CampaignCause::Unserved { .. }));
+                }
                 Notice::Moved { .. } | Notice::Blank => state.bond.leave(state.me),
                 _ => {}
             }
