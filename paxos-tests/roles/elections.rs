@@ -1,5 +1,5 @@
-//! The lead comes to rest (invariant 36), in every small network and over long links. After a crash it
-//! returns to the lowest id (invariant 37).
+//! The lead comes to rest (invariant 36), in every small network and over long links. After a crash
+//! it returns to the lowest id (invariant 37).
 
 use crate::members::NETWORKS;
 use crate::{run, run_seed, sweep};
@@ -185,13 +185,6 @@ fn with_the_default_timing_a_crashed_leader_is_not_blamed_for_its_silence_and_le
             [8000, 5500, 8000, 4900, 100][seed as usize % 5]
         )
     });
-}
-
-#[test]
-fn a_rescue_holds_until_the_former_leader_restarts() {
-    run("3 acceptors; 2 proposers; pass 9s; proposer 1 hears no clients; client 9 submits 1 value; \
-         expect clients done within 6500ms; heal; pass 30s; expect proposer 2 leads within 1ms; \
-         restart proposer 1; expect proposer 1 leads within 15s");
 }
 
 #[test]

@@ -87,6 +87,8 @@ pub struct Election {
     /// The ballot of the latest term, and when that term expires.
     ballot: Ballot,
     expires: Nanos,
+    /// When the owner of a term last gave a sign of life, directly or through an acceptor.
+    pub renewed: Nanos,
     /// Why and since when no other proposer has a term.
     vacancy: Option<(Cause, Nanos)>,
     /// How much of the recent past this process was not running.
@@ -112,6 +114,7 @@ impl Election {
         }
         if ballot == self.ballot {
             self.expires = now + self.suspect;
+            self.renewed = now;
         }
     }
 
@@ -131,11 +134,11 @@ impl Election {
         }
     }
 
-    /// This process campaigns. Returns the owner of the former term.
-    pub fn campaign(&mut self, now: Nanos, ballot: Ballot, cause: Cause) -> u16 {
+    /// This process campaigns. Returns the ballot of the former term.
+    pub fn campaign(&mut self, now: Nanos, ballot: Ballot, cause: Cause) -> Ballot {
         self.end_term(now, cause);
         self.vacancy = Some((Cause::Retry, now));
-        core::mem::replace(&mut self.ballot, ballot).proposer()
+        core::mem::replace(&mut self.ballot, ballot)
     }
 
     /// This process gives up its ballot.

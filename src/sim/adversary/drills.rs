@@ -99,8 +99,8 @@ const LOADS: [Load; 4] = [
 ];
 
 impl Adversary {
-    /// Invariant 37. The crash may come at any moment between two heartbeats, and the return before or
-    /// after another proposer has taken over.
+    /// Invariant 37. The crash may come at any moment between two heartbeats, and the return before
+    /// or after another proposer has taken over.
     pub(super) fn leader_comes_back(&mut self, world: &World) {
         let suspect = self.cluster.suspect;
         self.recover(world);

@@ -3,6 +3,10 @@
 //! A leader cannot know that it is deaf or mute to clients or learners. Its followers can: they
 //! hear that somebody asks for the same thing again and again. One of them then *rescues* that asker by
 //! taking the lead.
+//!
+//! A dead leader answers nobody either, and an asker's time often runs out just before that
+//! leader's term. So a rescue needs a leader that has outlived this time, and holds only against
+//! that run of it (invariant 37).
 
 use crate::limits::MS;
 use crate::protocol::Nanos;
@@ -56,6 +60,15 @@ impl Asker {
     }
 }
 
+/// How the leader serves the clients and learners.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LeaderVerdict {
+    Serves,
+    /// Somebody has asked in vain, but the leader has given no sign of life since. It may be dead.
+    MayBeDead,
+    Neglects(ProcessId),
+}
+
 #[derive(Default)]
 pub(super) struct Askers {
     askers: heapless::Vec<Asker, ASKERS_MAX>,
@@ -71,7 +84,8 @@ pub(super) struct Askers {
     /// While its rescue holds, this process neither hands the lead back nor rescues the same askers again.
     pub hold: Backoff,
     rescued: AskerSet,
-    pub rescued_from: u16,
+    /// The term that the latest rescue has ended.
+    rescued_from: Ballot,
 }
 
 impl Askers {
@@ -103,10 +117,20 @@ impl Askers {
     }
 
     /// This process takes the lead for those who ask now.
-    pub(super) fn rescue(&mut self, now: Nanos, leader: u16, suspect: Nanos) {
+    pub(super) fn rescue(&mut self, now: Nanos, term: Ballot, suspect: Nanos) {
         self.rescued = union(self.heard_lately(), if self.hold.waits(now) { self.rescued } else { [0; 32] });
-        self.rescued_from = leader;
+        self.rescued_from = term;
         self.hold.fail(now, HOLD * suspect);
+    }
+
+    /// The proposer against which a rescue holds.
+    pub(super) fn holds_against(&self, now: Nanos) -> Option<u16> {
+        self.hold.waits(now).then_some(self.rescued_from.proposer())
+    }
+
+    /// Whether this is a later run of the leader that the latest rescue has deposed.
+    pub(super) fn has_restarted(&self, proposer: ProcessId) -> bool {
+        proposer.id == self.rescued_from.proposer() && proposer.incarnation > self.rescued_from.incarnation()
     }
 
     /// Whether a crowd explains why some wait.
@@ -126,8 +150,9 @@ impl Askers {
         self.askers.iter_mut().for_each(|asker| asker.since = now);
     }
 
-    /// Returns somebody who has asked in vain for this time, and whom this process should rescue.
-    pub(super) fn look(&mut self, now: Nanos, time: Nanos, leads: bool) -> Option<ProcessId> {
+    /// Looks for somebody who has asked in vain for this time, and whom this process should rescue.
+    /// `alive` is the time of the leader's last sign of life.
+    pub(super) fn look(&mut self, now: Nanos, time: Nanos, leads: bool, alive: Nanos) -> LeaderVerdict {
         let patience = time.max(PATIENCE_MIN);
         if self.askers.iter().any(|asker| asker.is_served(now)) {
             self.note_progress(now);
@@ -136,19 +161,24 @@ impl Askers {
         if self.is_excused(now, patience) {
             self.begin(now);
         }
-        self.askers.iter_mut().find_map(|asker| {
+        let unserved = self.askers.iter_mut().filter_map(|asker| {
             // The time since its last request does not count, because the answer may have come.
             let (waited, (byte, bit)) = (asker.asked.saturating_sub(asker.since), place(asker.who));
             let held = if self.hold.waits(now) { self.rescued[byte] & !self.reached.1[byte] } else { 0 };
             asker.hopeless |= leads && waited >= patience / 2;
-            (waited >= patience && !asker.hopeless && (held | self.queued[byte]) & bit == 0)
-                .then_some(asker.who)
-        })
+            (waited >= patience && !asker.hopeless && (held | self.queued[byte]) & bit == 0).then_some(*asker)
+        });
+        match unserved.min_by_key(|asker| asker.since) {
+            None => LeaderVerdict::Serves,
+            Some(asker) if alive < asker.since + patience => LeaderVerdict::MayBeDead,
+            Some(asker) => LeaderVerdict::Neglects(asker.who),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::LeaderVerdict::{MayBeDead, Neglects, Serves};
     use super::*;
 
     const SUSPECT: Nanos = 5_000 * MS;
@@ -157,13 +187,13 @@ mod tests {
     /// Somebody asks for number 7 every 100 ms for so long. Returns whether it needs a rescue then.
     fn asks_for(askers: &mut Askers, now: &mut Nanos, time: Nanos, leads: bool) -> bool {
         let end = *now + time;
-        let mut found = None;
+        let mut found = Serves;
         while *now < end {
             askers.asks(*now, CLIENT, 7);
             *now += 100 * MS;
-            found = askers.look(*now, SUSPECT, leads);
+            found = askers.look(*now, SUSPECT, leads, *now);
         }
-        found == Some(CLIENT)
+        found == Neglects(CLIENT)
     }
 
     #[test]
@@ -172,7 +202,15 @@ mod tests {
         assert!(!asks_for(&mut askers, &mut now, SUSPECT, false));
         assert!(asks_for(&mut askers, &mut now, 100 * MS, false));
         askers.begin(now);
-        assert_eq!(askers.look(now, SUSPECT, false), None, "another one leads");
+        assert_eq!(askers.look(now, SUSPECT, false, now), Serves, "another one leads");
+    }
+
+    #[test]
+    fn only_a_leader_that_has_outlived_the_wait_is_blamed_for_it() {
+        let (mut askers, mut now) = (Askers::default(), 0);
+        asks_for(&mut askers, &mut now, 2 * SUSPECT, false);
+        assert_eq!(askers.look(now, SUSPECT, false, SUSPECT - 1), MayBeDead);
+        assert_eq!(askers.look(now, SUSPECT, false, SUSPECT), Neglects(CLIENT));
     }
 
     #[test]
@@ -180,7 +218,7 @@ mod tests {
         let mut askers = Askers::default();
         for second in 0..60 {
             askers.asks(second * 1_000 * MS, CLIENT, 7 + second);
-            assert_eq!(askers.look(second * 1_000 * MS, SUSPECT, false), None);
+            assert_eq!(askers.look(second * 1_000 * MS, SUSPECT, false, second * 1_000 * MS), Serves);
         }
     }
 
@@ -189,7 +227,7 @@ mod tests {
         let mut askers = Askers::default();
         for incarnation in 0..60 {
             askers.asks(incarnation * 500 * MS, ProcessId { incarnation, ..CLIENT }, 0);
-            assert_eq!(askers.look(incarnation * 500 * MS, SUSPECT, false), None);
+            assert_eq!(askers.look(incarnation * 500 * MS, SUSPECT, false, incarnation * 500 * MS), Serves);
         }
     }
 
@@ -200,7 +238,7 @@ mod tests {
         askers.begin(now);
         assert!(!asks_for(&mut askers, &mut now, 4 * SUSPECT, false));
         now += SUSPECT;
-        assert_eq!(askers.look(now, SUSPECT, false), None);
+        assert_eq!(askers.look(now, SUSPECT, false, now), Serves);
         assert!(asks_for(&mut askers, &mut now, 2 * SUSPECT, false), "it had been served");
     }
 }

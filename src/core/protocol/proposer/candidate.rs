@@ -90,7 +90,7 @@ impl Proposer {
         self.candidate.asks = 0;
         self.catch_up.begin_anew();
         self.become_fit(out);
-        out.notice(Notice::Campaign { ballot, former, cause });
+        out.notice(Notice::Campaign { ballot, former: former.proposer(), cause });
         self.tell_members(To::Group(Role::Acceptor), 0, out); // they ignore an epoch that they do not know
         self.heartbeat(To::Group(Role::Proposer), 0, out);
         self.ask_for_span(now, out);

@@ -4,7 +4,7 @@ use super::super::flow::ReadReporter;
 use super::super::notice::{CampaignCause, Notice};
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
-use super::askers::Askers;
+use super::askers::{Askers, LeaderVerdict};
 use super::candidate::SETTLE;
 use super::{CAMPAIGN, FLOW, Nanos, Proposer, RETRANSMIT};
 use core::net::SocketAddr;
@@ -75,9 +75,7 @@ impl Proposer {
     pub(super) fn judge_others(&mut self, now: Nanos, out: &mut Outbox) {
         let can_lead = self.follows() && self.may_lead() && self.hears_majority(now, self.setup.suspect);
         self.election.round_trip = out.host().round_trips.farthest;
-        if self.election.look(now, can_lead, out) {
-            self.heartbeat(To::Group(Role::Proposer), flags::ASK, out);
-        }
+        let misses_somebody = self.election.look(now, can_lead, out);
         // A wait counts against the leader only during its term, and only if this process could have done better.
         let is_new =
             core::mem::replace(&mut self.follower.judged, self.proposals.highest()) != self.highest();
@@ -86,7 +84,13 @@ impl Proposer {
         }
         self.follower.askers.note_leader(self.election.heard_by_leader());
         let (patience, leads) = (self.with_round_trips(self.setup.suspect), !self.follows());
-        self.election.judge_service(now, self.follower.askers.look(now, patience, leads));
+        let verdict = self.follower.askers.look(now, patience, leads, self.election.renewed);
+        let unserved = if let LeaderVerdict::Neglects(asker) = verdict { Some(asker) } else { None };
+        self.election.judge_service(now, unserved);
+        // Otherwise a rescue would wait for the leader's next heartbeat.
+        if misses_somebody || verdict == LeaderVerdict::MayBeDead {
+            self.heartbeat(To::Group(Role::Proposer), flags::ASK, out);
+        }
     }
 
     /// Something has changed, so earlier rescues say nothing any more.

@@ -60,9 +60,12 @@ impl Proposer {
         self.proposals.heard_of(body.ballot.get());
         self.proposals.heard_decided(body.decided_until.get());
         self.election.hears(now, packet, self.highest());
+        if self.follower.askers.has_restarted(packet.sender) {
+            self.end_hold();
+        }
         // A proposer that knows only a lower ballot does not hear this one.
         let may_offer = self.leads() && !self.fitness.unfit && body.ballot.get() >= self.proposals.ballot();
-        let held = self.follower.askers.hold.waits(now).then_some(self.follower.askers.rescued_from);
+        let held = self.follower.askers.holds_against(now);
         if may_offer && self.election.successor(now, held) == Some(packet.sender.id) {
             self.heartbeat(To::Peer(from), flags::WAITING, out);
         } else if packet.has(flags::ASK) {
