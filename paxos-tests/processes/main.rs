@@ -34,6 +34,7 @@ mod retention;
 mod sealed;
 mod sentences;
 mod services;
+mod signals;
 mod strangers;
 mod supervised;
 mod survivors;

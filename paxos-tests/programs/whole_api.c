@@ -26,12 +26,20 @@ static const char CONF[] = "acceptors unicast 1=127.0.0.1:7200\nproposers unicas
 typedef struct { uint64_t count, fired; int64_t now, remaining; int refused; } state;
 static atomic_int messages, views, digests;
 
+/* A process that a callback starts inherits its mask, and must not ignore SIGTERM. */
+static void has_the_mask_of_the_program(void) {
+    sigset_t mask;
+    assert(!pthread_sigmask(SIG_BLOCK, NULL, &mask) && !sigismember(&mask, SIGTERM));
+}
+
 static void note(void *context, int level, const char *message) {
+    has_the_mask_of_the_program();
     assert(context == &messages && level >= PAXOS_LOG_ERROR && level <= PAXOS_LOG_INFO && strlen(message) > 0);
     messages++;
 }
 
 static int apply(void *context, const paxos_value *command, paxos_buffer *reply) {
+    has_the_mask_of_the_program();
     state *s = context;
     if (command->length == 5 && !memcmp(command->bytes, "timer", 5)) {
         OK(paxos_timer_set("soon", 4, 20));
@@ -44,20 +52,23 @@ static int apply(void *context, const paxos_value *command, paxos_buffer *reply)
     return 0;
 }
 static int on_timer(void *context, const uint8_t *key, size_t length) {
+    has_the_mask_of_the_program();
     ((state *)context)->fired++;
     return length != 4 || memcmp(key, "soon", 4);
 }
-static uint64_t digest(void *context) { digests++; return ((state *)context)->count; }
+static uint64_t digest(void *context) { has_the_mask_of_the_program(); digests++; return ((state *)context)->count; }
 static int capture(void *context, void **view) {
+    has_the_mask_of_the_program();
     views++;
     *view = memcpy(malloc(sizeof(state)), context, sizeof(state));
     return 0;
 }
 static int write_view(void *view, paxos_writer *to) {
+    has_the_mask_of_the_program();
     static const char padding[PADDING];
     return paxos_snapshot_write(to, view, sizeof(state)) || paxos_snapshot_write(to, padding, PADDING);
 }
-static void free_view(void *view) { views--; free(view); }
+static void free_view(void *view) { has_the_mask_of_the_program(); views--; free(view); }
 static int restore_from(void *context, paxos_reader *from) {
     char chunk[4096];
     size_t length, rest = 0;
@@ -91,6 +102,7 @@ static uint64_t call(const paxos_replica *replica, const paxos_request_id *id, c
 
 typedef struct { sem_t done; uint64_t last; int result, outcome, kind; } progress;
 static void done(void *argument, int result, const uint8_t *reply, size_t length) {
+    has_the_mask_of_the_program();
     progress *p = argument;
     p->result = result, p->outcome = paxos_error_outcome(), p->kind = paxos_error_kind();
     if (result == PAXOS_OK) assert(length == 8 && !memcmp(reply, &(uint64_t){++p->last}, 8));
@@ -295,6 +307,7 @@ static void closing_completes_pending_calls(void) {
 
 static atomic_int committed, commit_result;
 static int commit(void *context) {
+    has_the_mask_of_the_program();
     if (commit_result == 0) committed = (int)((state *)context)->count;
     return commit_result;
 }
@@ -312,6 +325,22 @@ static void replies_wait_for_the_end_of_their_batch(void) {
     s = (state){0}, service.size = offsetof(paxos_service, on_batch_end); /* as a program of release 0.6 has it */
     replica = paxos_node_replica(node, &service);
     assert(replica && call(replica, NULL, "x") == 22);
+    paxos_replica_close(replica), paxos_node_close(node);
+}
+
+static void a_signal_that_is_blocked_after_opening_waits_under_load(void) {
+    state s = {0};
+    paxos_service service = {.size = sizeof service, .machine = {.context = &s, .apply = apply}};
+    paxos_node *node = paxos_node_open_text(CONF, 1, "signals");
+    paxos_replica *replica = paxos_node_replica(node, &service);
+    sigset_t set;
+    int caught;
+    sigemptyset(&set), sigaddset(&set, SIGUSR1);
+    assert(replica && !pthread_sigmask(SIG_BLOCK, &set, NULL));
+    for (time_t end = time(NULL) + 2; time(NULL) < end;) call(replica, NULL, "x");
+    assert(!kill(getpid(), SIGUSR1));
+    for (int i = 0; i < CALLS; i++) call(replica, NULL, "x");
+    assert(!sigwait(&set, &caught) && !pthread_sigmask(SIG_UNBLOCK, &set, NULL));
     paxos_replica_close(replica), paxos_node_close(node);
 }
 
@@ -345,6 +374,7 @@ int main(void) {
     a_slow_command_moves_no_callback_to_another_thread();
     closing_completes_pending_calls();
     replies_wait_for_the_end_of_their_batch();
+    a_signal_that_is_blocked_after_opening_waits_under_load();
     a_new_node_joins();
     paxos_set_logger(0, NULL, NULL);
     assert(messages > 0);

@@ -1,9 +1,11 @@
 """Signals, forks and the end of the interpreter."""
 
 import signal
+import sys
 import time
 
 import paxos
+import pytest
 from machines import LONG, Counter
 
 # A node rightly says this on a loaded host.
@@ -42,6 +44,48 @@ def test_ctrl_c_ends_every_wait(program):
         process.send_signal(signal.SIGINT)
         assert process.stdout.readline() == "interrupted\n"
     assert process.wait(LONG) == 0
+
+
+def test_a_job_of_a_pool_that_a_callback_has_started_can_be_stopped(program):
+    process = program("""
+        import concurrent.futures, logging, signal, subprocess
+        def run():
+            job = subprocess.Popen(["sleep", "5"])
+            job.terminate()
+            return job.wait()
+        class Scheduler(Counter):
+            def apply(self, command):
+                return b"%d" % concurrent.futures.ThreadPoolExecutor(1).submit(run).result()
+        masks = {}
+        class Handler(logging.Handler):
+            def emit(self, record):
+                masks[threading.current_thread().name] = signal.pthread_sigmask(signal.SIG_BLOCK, [])
+        logging.basicConfig(level=logging.INFO, handlers=[Handler()])
+        with paxos.Node(conf, 1, "node") as node:
+            print(node.replica(Scheduler()).call(b"", LONG).decode())
+            until(lambda: "paxos log" in masks)
+            print(signal.SIGTERM in masks["paxos log"])
+    """)
+    assert output(process) == [str(-signal.SIGTERM), "False"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux shows the mask of another thread")
+def test_a_signal_that_is_blocked_after_opening_reaches_the_program_under_load(program):
+    process = program("""
+        import signal
+        def call_for(seconds):
+            end = time.monotonic() + seconds
+            while time.monotonic() < end:
+                replica.call(b"", LONG)
+        with paxos.Node(conf, 1, "node") as node:
+            replica = node.replica(Counter())
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+            call_for(1)
+            os.kill(os.getpid(), signal.SIGUSR1)
+            call_for(0.2)
+            print(signal.sigwait([signal.SIGUSR1]).name)
+    """)
+    assert output(process) == ["SIGUSR1"]
 
 
 def test_exit_saves_a_busy_replica_while_daemon_threads_wait(config, program):

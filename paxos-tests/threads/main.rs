@@ -22,8 +22,9 @@ mod stand_ins;
 mod sync;
 
 use embed::CallError;
-use engine::{clock, poller, reactor, status};
+use engine::{clock, poller, reactor, signals, status};
 use library::embed;
+use log as logging;
 use scenarios::{Outcome, STRAY_WAKERS, Scenario};
 use service::{Kind, Service};
 use shuttle::scheduler::RandomScheduler;

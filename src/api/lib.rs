@@ -67,6 +67,9 @@ pub use embed::{
 // For the Python binding.
 #[doc(hidden)]
 pub use embed::{DigestJob, Emission, Judgement, Origin, Recorded, Ruling, Shape};
-// For the Python binding and the gateway.
+// For the bindings and the gateway.
 #[doc(hidden)]
-pub use paxos_engine::signals::spawn_thread;
+pub use paxos_engine::{
+    logging as program_log,
+    signals::{ProgramCode, ProgramMask, spawn_thread},
+};

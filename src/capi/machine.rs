@@ -4,6 +4,7 @@ use crate::outcome::Fault;
 use crate::streams::{paxos_buffer, paxos_reader, paxos_writer, read_with, write_with};
 use crate::timers::{self, Access};
 use crate::{arg, paxos_position, paxos_value};
+use paxos::ProgramCode;
 use paxos::{Position, Snapshot, StateMachine, Timers, Value};
 use std::cell::RefCell;
 use std::ffi::{CStr, c_char, c_int, c_void};
@@ -164,6 +165,7 @@ impl Machine {
 
     /// Runs a callback that reads the state. It gets the context.
     pub fn look<T>(&self, look: impl FnOnce(*mut c_void) -> T) -> T {
+        let _code = ProgramCode::enter();
         timers::lend(self.timers.as_ref(), Access::Read, || look(self.service.machine.context))
     }
 
@@ -176,7 +178,7 @@ impl Machine {
 
     fn capture(&self) -> Option<Snapshot> {
         let (capture, write) = self.service.capture.zip(self.service.write_view)?;
-        let mut pointer = std::ptr::null_mut();
+        let (mut pointer, _code) = (std::ptr::null_mut(), ProgramCode::enter());
         // SAFETY: the caller passed this function for these arguments, which live until it returns.
         if unsafe { capture(self.service.machine.context, &mut pointer) } != 0 {
             return None;
@@ -206,14 +208,19 @@ impl StateMachine for Machine {
         true
     }
 
+    fn masks_inspections(&self) -> bool {
+        true
+    }
+
     fn snapshot(&self) -> Option<Snapshot> {
         if self.service.capture.is_some() {
             return self.capture();
         }
         let (paxos_machine { context, snapshot, .. }, mut buffer) =
             (self.service.machine, paxos_buffer::default());
+        let (snapshot, _code) = (snapshot?, ProgramCode::enter());
         // SAFETY: as above.
-        let is_whole = unsafe { snapshot?(context, &mut buffer) } == 0 && !buffer.has_failed;
+        let is_whole = unsafe { snapshot(context, &mut buffer) } == 0 && !buffer.has_failed;
         is_whole.then(|| Box::new(move |to: &mut dyn Write| to.write_all(&buffer.bytes)) as Snapshot)
     }
 
@@ -235,8 +242,9 @@ impl StateMachine for Machine {
     fn position(&self) -> Option<Position> {
         let (paxos_machine { context, position, .. }, mut last) =
             (self.service.machine, Position::START.into());
+        let (position, _code) = (position?, ProgramCode::enter());
         // SAFETY: as above.
-        match unsafe { position?(context, &mut last) } {
+        match unsafe { position(context, &mut last) } {
             0 => Some(last.into()),
             ..0 if self.position_can_fail => end_replica(),
             _ => None,
@@ -320,6 +328,7 @@ impl StateMachine for Machine {
 impl Drop for View {
     fn drop(&mut self) {
         if let Some(free) = self.free {
+            let _code = ProgramCode::enter();
             // SAFETY: the caller passed this function for its views.
             unsafe { free(self.pointer) };
         }

@@ -33,7 +33,7 @@ impl Clock {
 
 /// A turn reads the clock several times, and [`std::time::Instant`] takes four times the instructions.
 #[inline]
-fn monotonic() -> Nanos {
+pub(crate) fn monotonic() -> Nanos {
     let mut time = std::mem::MaybeUninit::<libc::timespec>::zeroed();
     // SAFETY: the call writes one timespec, and zeros are one too.
     let time = unsafe {

@@ -1,5 +1,6 @@
 //! Logs what a role reports: each notice at its level, and never a flood of them.
 
+use crate::logging as log;
 use log::Level;
 use paxos_core::protocol::{Nanos, Notice};
 

@@ -29,6 +29,7 @@ use crate::conf::{Conf, Diagnostics};
 use crate::disk::acceptor_start::AcceptorStart;
 use crate::disk::{contradicted, recoveries};
 use crate::event_loop::{EventLoop, OUTPUT, SIGNALS};
+use crate::logging as log;
 use crate::net::interface;
 use crate::poller::{Events, Poller};
 use crate::stdio::stdout::Stdout;
@@ -68,6 +69,8 @@ pub struct Reactor {
     output: Option<Stdout>,
     /// When the application wants the next turn.
     wake: Option<Nanos>,
+    /// The alarm rings at most this long after a turn.
+    wait_max: Option<Nanos>,
     /// The command's client or learner, once it has ended.
     departed: Option<HostedRole>,
     /// The service manager has heard that the process is ready.
@@ -95,6 +98,7 @@ impl Reactor {
             final_stats: [None; 4],
             output: None,
             wake: None,
+            wait_max: None,
             departed: None,
             is_ready: false,
         })
@@ -233,7 +237,16 @@ impl Reactor {
 
     /// Makes the poller report an event when the next turn is due. Returns true instead if it is due now.
     pub fn set_alarm(&mut self) -> io::Result<bool> {
-        self.event_loop.set_alarm(self.event_loop.clock.now(), self.deadline())
+        let now = self.event_loop.clock.now();
+        let latest = self.wait_max.map_or(Nanos::MAX, |time| now + time);
+        self.event_loop.set_alarm(now, self.deadline().min(latest))
+    }
+
+    /// From now on the alarm rings at most this long after each turn, in whichever thread that is
+    /// taken.
+    #[inline]
+    pub fn limit_waits(&mut self, time: Option<Nanos>) {
+        self.wait_max = time;
     }
 
     /// Asks for a turn after this time, or withdraws that.

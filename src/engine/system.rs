@@ -17,6 +17,7 @@ mod linux {
     pub mod probes;
     pub mod process;
     pub mod selector;
+    pub mod signals;
     pub mod tcp;
     pub mod timer;
     pub mod udp;
@@ -33,6 +34,7 @@ mod posix {
     pub mod probes;
     pub mod process;
     pub mod selector;
+    pub mod signals;
     pub mod tcp;
     pub mod timer;
     pub mod udp;

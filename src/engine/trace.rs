@@ -8,6 +8,7 @@
 mod block;
 mod writer;
 
+use crate::logging as log;
 use block::TraceBlock;
 use paxos_core::limits::{TRACE_BLOCK_MIN, TRACE_FLUSH};
 use paxos_core::protocol::Nanos;

@@ -5,6 +5,7 @@ use crate::feed::Feed;
 use crate::limits::{BACKFILL, RECENT};
 use crate::lock;
 use crate::search::scan;
+use paxos_broadcast::program_log as log;
 use paxos_broadcast::{Error, Position};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;

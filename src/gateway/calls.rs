@@ -7,6 +7,7 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
+use paxos_broadcast::ProgramCode;
 use paxos_broadcast::{
     Config, Error, EventId, EventStart, Events, Rejection, Replica, RequestId, StateMachine, Typed,
 };
@@ -172,7 +173,10 @@ impl<M: StateMachine> AnyCalls for Calls<M> {
             // Withdrawing the call tells whether it has left this process.
             let reply = timeout(TIMEOUT, &mut call).await.unwrap_or_else(|_| call.wait(Duration::ZERO))?;
             let reply = match redaction {
-                Some((redact, command)) => redact(&command, reply)?,
+                Some((redact, command)) => {
+                    let _code = ProgramCode::enter();
+                    redact(&command, reply)?
+                }
                 None => reply,
             };
             Ok((to_body(reply)?, None))

@@ -5,6 +5,7 @@ use crate::limits::LOG_LINES;
 use crate::{Problem, lock};
 use axum::http::{Method, Uri};
 use axum::response::Response;
+use paxos_broadcast::program_log as log;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};

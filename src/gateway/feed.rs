@@ -6,6 +6,8 @@ use crate::life_cycle::{Component, LifeCycle, ServingPhase};
 use crate::limits::{FAILOVER, HISTORY_LEARNERS, JOINS, PROBE_PERIOD, START, TIMEOUT};
 use crate::recent::RecentValues;
 use crate::{Problem, backfill, lock};
+use paxos_broadcast::ProgramMask;
+use paxos_broadcast::program_log as log;
 use paxos_broadcast::{Config, Error, Learner, LearnerOptions, Position};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -124,7 +126,12 @@ impl Feed {
         self.restart(Some(end));
         thread::scope(|scope| {
             let thread = thread::Builder::new().name("paxos backfill".into());
-            let outcome = match thread.spawn_scoped(scope, || backfill::run(self, end)) {
+            let mask = ProgramMask::for_new_thread();
+            let fill = move || {
+                mask.adopt();
+                backfill::run(self, end)
+            };
+            let outcome = match thread.spawn_scoped(scope, fill) {
                 Ok(_) => self.follow(learner, end.log_id),
                 Err(error) => Err(Error::Ended(format!("cannot start a thread: {error}"))),
             };

@@ -63,6 +63,8 @@ use cors::AllowedOrigins;
 use feed::Feed;
 use follow::{ReaderPlaces, Readers};
 use life_cycle::{Component, LifeCycle, ServingPhase};
+use paxos_broadcast::ProgramMask;
+use paxos_broadcast::program_log as log;
 use paxos_broadcast::{Config, StateMachine};
 use reports::Reporter;
 use routes::Parts;
@@ -250,7 +252,8 @@ impl Server {
         let (report, started) = std::sync::mpsc::channel();
         // The caller may be within another runtime, where this one could be neither run nor dropped.
         let thread = spawn("paxos http", move || {
-            let runtime = match runtime::Builder::new_current_thread().enable_all().build() {
+            let (mut builder, mask) = (runtime::Builder::new_current_thread(), ProgramMask::for_new_thread());
+            let runtime = match builder.enable_all().on_thread_start(move || mask.adopt()).build() {
                 Ok(runtime) => runtime,
                 Err(error) => return drop(report.send(Err(refused(error)))),
             };

@@ -12,6 +12,7 @@ use hyper::server::conn::http1;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use paxos_broadcast::program_log as log;
 use rustix::process::{Resource, getrlimit};
 use std::collections::VecDeque;
 use std::future::poll_fn;

@@ -3,6 +3,7 @@
 use crate::reports::{self, Reporter};
 use crate::{Report, ReportRequests, StartError, refused, spawn};
 use paxos_broadcast::Config;
+use paxos_broadcast::program_log as log;
 use paxos_core::health::cluster::ClusterView;
 use paxos_core::health::judge::judge;
 use paxos_core::health::readiness::{Demand, readiness};

@@ -15,6 +15,7 @@ use paxos_core::health::cluster::{ClusterView, HeardPacket, LocalFacts, ViewConf
 use paxos_core::protocol::{Nanos, Outbox, To};
 use paxos_engine::clock::{self, Clock, nanos};
 use paxos_engine::conf::Conf;
+use paxos_engine::logging as log;
 use paxos_engine::net::batch::BatchReceiver;
 use paxos_engine::net::endpoints::Endpoints;
 use paxos_engine::net::sockets;

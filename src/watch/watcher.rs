@@ -6,8 +6,10 @@ use paxos_core::health::cluster::ClusterView;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use paxos_engine::conf::Conf;
+use paxos_engine::logging as log;
+use paxos_engine::signals::spawn_thread;
 use std::os::fd::BorrowedFd;
-use std::thread::{self, JoinHandle};
+use std::thread::JoinHandle;
 use std::time::Duration;
 use wire::Keys;
 
@@ -80,7 +82,7 @@ impl Watcher {
         }
         if has_moved && self.search.is_none() {
             let conf = self.conf.clone();
-            let search = thread::Builder::new().spawn(move || successor::find(&conf));
+            let search = spawn_thread("paxos search", move || successor::find(&conf));
             self.search = Some(search.map_err(|error| format!("cannot start a thread: {error}"))?);
         }
         Ok(())

@@ -110,6 +110,8 @@ impl Reactor {
         Ok(self.cluster.is_due(&GUESTS))
     }
 
+    pub fn limit_waits(&mut self, _: Option<Nanos>) {}
+
     pub fn wake_after(&mut self, time: Option<Nanos>) {
         self.wake = time.map(|time| NOW.get() + time);
     }

@@ -19,6 +19,7 @@ use super::sync::thread::{self, JoinHandle};
 use super::sync::{Condvar, Mutex, MutexGuard};
 use super::{Error, Failure, FailureKind, lock, spawn};
 use lease::Lease;
+use paxos_engine::logging as log;
 use paxos_engine::poller::{Events, Poller};
 use paxos_engine::reactor::Reactor;
 use std::cell::Cell;

@@ -2,6 +2,7 @@
 
 use super::{Config, Error, lock};
 use paxos_engine::conf::Conf;
+use paxos_engine::logging as log;
 use paxos_engine::members::{self, JoinRequest, MemberChange, MemberError};
 use std::path::Path;
 use std::sync::Mutex;

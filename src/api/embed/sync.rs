@@ -8,7 +8,7 @@ pub use std::thread;
 pub use std::time::Instant;
 
 use super::{Failure, FailureKind};
-use paxos_engine::signals::hold_during;
+use paxos_engine::signals::spawn_with;
 use rustix::process::{Resource, getrlimit};
 use std::sync::PoisonError;
 use std::thread::JoinHandle;
@@ -16,7 +16,7 @@ use std::thread::JoinHandle;
 /// Starts a thread that may run the program's callbacks. Its name begins with that of this crate.
 pub fn spawn(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, Failure> {
     let thread = thread::Builder::new().name(format!("paxos {name}")).stack_size(stack_size());
-    hold_during(|| thread.spawn(work))
+    spawn_with(thread, work)
         .map_err(|error| Failure::new(FailureKind::System, format!("cannot start a thread: {error}")))
 }
 

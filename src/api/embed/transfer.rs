@@ -19,7 +19,8 @@ use paxos_core::replica::SILENCE_MAX;
 use paxos_core::replica::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use paxos_engine::clock;
 use paxos_engine::conf::Conf;
-use paxos_engine::signals::spawn_thread;
+use paxos_engine::logging as log;
+use paxos_engine::signals::{ProgramStream, spawn_thread};
 use paxos_engine::system::tcp;
 use rustix::net::sockopt;
 use rustix::net::{Shutdown, shutdown};
@@ -206,7 +207,7 @@ fn answer(
     allow_silence(stream, CHECK_EVERY)?;
     let (head, state) = snapshot().ok_or_else(|| refused("this replica has no snapshot"))?;
     let mut writer = SnapshotWriter::new(Records::new(Upload(stream), cipher), head)?;
-    state(&mut writer)?;
+    state(&mut ProgramStream::enter(&mut writer))?;
     writer.finish().map(|_| ())
 }
 

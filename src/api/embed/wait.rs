@@ -2,11 +2,13 @@
 
 use super::sync::thread::{self, Thread};
 use super::sync::{AtomicBool, Instant, Mutex, lock};
+use paxos_engine::signals::{self, ProgramCode};
 use std::collections::BTreeMap;
 use std::future;
+use std::ptr;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
+use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::task::{Poll, Wake, Waker};
 use std::time::Duration;
 
@@ -25,6 +27,26 @@ pub fn sleep<T>(timeout: Duration, poll: impl Fn(&Waker) -> Poll<T>) -> Option<T
     };
     // The destructor of another thread-local may call the library after this one is gone.
     WAKER.try_with(park).unwrap_or_else(|_| park(&Unparker::waker()))
+}
+
+/// Runs wakers, and [settles](signals::settle) this thread's signal mask.
+///
+/// A waker is the program's code, unless it ends a [`sleep`]. The thread that slept may block a
+/// signal next, and this thread must not take that signal. So it blocks its own first.
+#[inline]
+pub fn wake_all(wakers: impl IntoIterator<Item = Waker>) {
+    let mut code = None;
+    for waker in wakers {
+        if Unparker::is_behind(&waker) {
+            code = None;
+            signals::settle();
+        } else if code.is_none() {
+            code = Some(ProgramCode::enter_batch());
+        }
+        waker.wake();
+    }
+    drop(code);
+    signals::settle();
 }
 
 /// Wakes all who wait for a condition. Raising a signal that nobody awaits costs one load.
@@ -85,9 +107,22 @@ impl Drop for Listener<'_> {
 
 struct Unparker(Thread);
 
+/// The address of the vtable that the clones of an [`Unparker`]'s waker have.
+static UNPARKER_VTABLE: AtomicUsize = AtomicUsize::new(0);
+
 impl Unparker {
+    #[inline(never)] // each copy of this code could get a vtable of its own
     fn waker() -> Waker {
-        Arc::new(Unparker(thread::current())).into()
+        let waker = Waker::from(Arc::new(Unparker(thread::current())));
+        let clone = waker.clone();
+        UNPARKER_VTABLE.store(ptr::from_ref(clone.vtable()).addr(), Relaxed);
+        waker
+    }
+
+    /// Like [`Waker::will_wake`], this may miss one, which only costs a switch of the mask.
+    #[inline]
+    fn is_behind(waker: &Waker) -> bool {
+        ptr::from_ref(waker.vtable()).addr() == UNPARKER_VTABLE.load(Relaxed)
     }
 }
 

@@ -8,6 +8,7 @@ use super::volume::{DataVolume, PendingStamp};
 use super::{contradicted, history, long_wait, markers, recoveries};
 use crate::conf::{Conf, DATA_DEFAULT, data_directory, size_text};
 use crate::heap;
+use crate::logging as log;
 use paxos_core::journal::{Journal, Owner};
 use paxos_core::procedures::start::{Clearance, is_empty};
 use paxos_core::protocol::Setup;

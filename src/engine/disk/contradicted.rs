@@ -7,6 +7,7 @@ use super::files::{Files, sync_directory};
 use super::markers::USED;
 use super::segment_allocator::path;
 use crate::clock::random;
+use crate::logging as log;
 use paxos_core::journal::{Journal, Owner, SegmentSource};
 use paxos_core::limits::SEGMENT;
 use paxos_core::protocol::safety::memory::Memory;

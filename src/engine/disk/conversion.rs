@@ -12,6 +12,7 @@ use super::files::{Files, Segments, sync_directory};
 use super::markers;
 use super::segment_allocator::path;
 use crate::clock::random;
+use crate::logging as log;
 use paxos_core::journal::format2::{self, ConversionPass};
 use paxos_core::journal::{Features, LogPosition, Medium, OpenError, Owner, SegmentSource};
 use std::fs;

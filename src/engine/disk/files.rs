@@ -14,6 +14,7 @@ use super::markers::{self, GUARD_SEGMENT};
 use super::path_watch::{FileIdentity, PathWatch};
 use super::segment_allocator::{SegmentAllocator, path};
 use super::segment_deleter::SegmentDeleter;
+use crate::logging as log;
 use paxos_core::journal::{
     Features, Medium, OpenError, Owner, SECTOR, SegmentSource, Trim, format_of, is_readable, owner_of,
 };

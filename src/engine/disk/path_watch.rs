@@ -4,6 +4,7 @@
 //! start would not find what they have stored.
 
 use super::files::create_private;
+use crate::logging as log;
 use crate::stdio::output_file::sync_parent;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};

@@ -5,6 +5,7 @@
 //! Backups do not carry them.
 
 use super::files::sync_directory;
+use crate::logging as log;
 use paxos_core::protocol::acceptor::Supersession;
 use std::fs::{self, File};
 use std::io;

@@ -8,6 +8,7 @@
 
 use super::direct_file::DirectFile;
 use super::files::{create_private, sync_directory};
+use crate::logging as log;
 use crate::signals::spawn_thread;
 use paxos_core::journal::aligned::Aligned;
 use rustix::fs::{FallocateFlags, fallocate};

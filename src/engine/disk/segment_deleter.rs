@@ -3,6 +3,7 @@
 use super::direct_file::DirectFile;
 use super::files::{Segments, sync_directory, writable};
 use super::segment_allocator::{path, write_zeros};
+use crate::logging as log;
 use crate::signals::spawn_thread;
 use paxos_core::journal::{SegmentSource, Trim};
 use std::os::unix::fs::MetadataExt;

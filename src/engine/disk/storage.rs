@@ -3,6 +3,7 @@
 use super::files::{Files, Segments};
 use super::{contradicted, conversion, markers};
 use crate::clock::{Clock, random};
+use crate::logging as log;
 use crate::system::disk;
 use crate::text::grouped;
 use paxos_core::journal::{Journal, LogFault, OpenError, Owner, ScanReport};

@@ -6,6 +6,7 @@ use super::stamps::{VolumeMarker, read_stamp, write_stamp};
 use super::storage::Unopened;
 use crate::clock::random;
 use crate::conf::Conf;
+use crate::logging as log;
 use paxos_core::procedures::start::{Clearance, DirectoryStamp, LastStart, StartFacts};
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -7,6 +7,7 @@ use crate::conf::members::{JOINING_NOTE, read_host};
 use crate::conf::{BUFFER_DEFAULT, Conf, duration_text};
 use crate::disk::markers;
 use crate::disk::volume::DataVolume;
+use crate::logging as log;
 use crate::net::interface::{self, IpVersion};
 use crate::net::key_file::KeyFile;
 use crate::net::{placement, sockets};

@@ -17,6 +17,7 @@ use super::sockets::{self, Port};
 use super::{NetError, igmp};
 use crate::clock::{Clock, nanos};
 use crate::conf::{Conf, Group, Member};
+use crate::logging as log;
 use crate::system::udp;
 use paxos_core::driver::roster::{PROPOSALS, Roster, is_proposal};
 use paxos_core::limits::MS;

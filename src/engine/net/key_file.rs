@@ -1,5 +1,6 @@
 //! The file with the keys of a cluster. SIGHUP makes a process read it again.
 
+use crate::logging as log;
 use paxos_core::protocol::{Outbox, To};
 use std::io::{self, Read};
 use std::os::unix::net::UnixStream;

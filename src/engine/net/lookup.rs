@@ -6,6 +6,7 @@
 use super::NetError;
 use crate::clock::nanos;
 use crate::conf::{Conf, Member};
+use crate::logging as log;
 use crate::signals;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;

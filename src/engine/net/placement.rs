@@ -8,6 +8,7 @@ use super::interface::{self, Interface, InterfaceAddress, IpVersion};
 use super::lookup::Lookup;
 use super::sockets::Result;
 use crate::conf::Conf;
+use crate::logging as log;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::time::Duration;
 use wire::Role;

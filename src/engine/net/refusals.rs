@@ -1,5 +1,6 @@
 //! Logs refused packets: now and then the last one of each reason, never every packet.
 
+use crate::logging as log;
 use crate::stats::Stats;
 use paxos_core::protocol::Nanos;
 use std::net::SocketAddr;

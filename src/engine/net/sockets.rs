@@ -11,6 +11,7 @@
 
 use super::NetError;
 use super::interface::Interface;
+use crate::logging as log;
 use crate::system::udp;
 use paxos_core::limits::PORT_SPACE;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};

@@ -6,6 +6,7 @@ use crate::conf::Conf;
 use crate::disk::acceptor_start::log_directory;
 use crate::disk::founded::FoundingMarkers;
 use crate::disk::history;
+use crate::logging as log;
 use crate::net::placement::is_here;
 use crate::signals::spawn_thread;
 use paxos_core::limits::MS;

@@ -12,6 +12,7 @@ use crate::disk::acceptor_start::{AcceptorStart, check_data_line, log_directory}
 use crate::disk::storage::Unopened;
 use crate::disk::volume::DataVolume;
 use crate::disk::{history, markers};
+use crate::logging as log;
 use crate::signals::spawn_thread;
 use paxos_core::limits::MS;
 use paxos_core::node::HostedRole;

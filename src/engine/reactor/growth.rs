@@ -9,6 +9,7 @@ use super::{Reactor, StartError, successor_of};
 use crate::conf::Conf;
 use crate::disk::acceptor_start::{AcceptorStart, log_directory};
 use crate::disk::markers;
+use crate::logging as log;
 use crate::net::placement;
 use crate::signals::spawn_thread;
 use paxos_core::limits::MS;

@@ -4,6 +4,7 @@
 use super::cluster::index;
 use super::{End, Reactor, ReactorError, StartError, successor_of};
 use crate::conf::Conf;
+use crate::logging as log;
 use crate::stats::Stats;
 use crate::status::pulse::SharedPulse;
 use paxos_core::node::HostedRole;

@@ -7,6 +7,7 @@ use crate::clock::Clock;
 use crate::disk::files::Files;
 use crate::disk::long_wait;
 use crate::disk::path_watch::PathWatch;
+use crate::logging as log;
 use crate::poller::Poller;
 use crate::signals::spawn_thread;
 use paxos_core::node::DiskJob;

@@ -4,6 +4,7 @@ use super::{CHANGES, HANGUPS, RoleSockets, space};
 use crate::clock;
 use crate::conf::Conf;
 use crate::event_loop::{EventLoop, ReactorOwner, watch};
+use crate::logging as log;
 use crate::net::batch::BatchSender;
 use crate::net::endpoints::Endpoints;
 use crate::net::key_file::KeyFile;

@@ -2,6 +2,7 @@
 
 use super::RoleSockets;
 use crate::event_loop::EventLoop;
+use crate::logging as log;
 use crate::net::batch::{BatchReceiver, DATAGRAM_MAX, PacketRun, ReadLimit};
 use paxos_core::driver::Receipt;
 use paxos_core::driver::roster::Roster;

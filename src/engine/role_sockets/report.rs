@@ -1,6 +1,7 @@
 //! What a role says about itself, while it runs and when it ends.
 
 use super::RoleSockets;
+use crate::logging as log;
 use crate::net::batch::SendMode;
 use crate::net::sockets;
 use crate::stats::Stats;

@@ -1,6 +1,7 @@
 //! Doing what the role left in its outbox.
 
 use super::RoleSockets;
+use crate::logging as log;
 use crate::net::batch::PacketRun;
 use crate::trace::PacketTrace;
 use paxos_core::driver::Transmit;

@@ -10,6 +10,7 @@ use super::TraceOptions;
 use super::block::{TraceBlock, complete_sector, gap};
 use crate::disk::direct_file::DirectFile;
 use crate::disk::files::create_private;
+use crate::logging as log;
 use crate::signals::spawn_thread;
 use paxos_core::limits::{TRACE_BLOCK, TRACE_BLOCK_MIN, TRACE_MEMORY};
 use rustix::fs::{FlockOperation, flock};

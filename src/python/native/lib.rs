@@ -26,6 +26,7 @@ mod process;
 mod replay;
 mod replica;
 mod shape;
+mod signals;
 mod state;
 mod statics;
 mod stream;
@@ -60,6 +61,7 @@ mod native {
         replay::replay_archive,
         replica::Replica,
         run_command,
+        signals::SignalMask,
         state::{Pieces, StateCopy, read_state},
         stream::Stream,
         testing::simulate,

@@ -23,6 +23,7 @@ pub fn parse((text, judge, only_respells): (String, Bound<'_, PyAny>, bool)) -> 
         if only_respells && !command.windows(3).any(is_loose) {
             return Judgement::default();
         }
+        let _code = paxos::ProgramCode::enter(); // for a call over HTTP, this is the gateway's thread
         gate::attach(|py| {
             let answer = judge.bind(py).call1((PyBytes::new(py, command),));
             answer.and_then(|answer| judgement(&answer)).unwrap_or_else(|error| {

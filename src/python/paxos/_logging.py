@@ -32,7 +32,8 @@ def start() -> None:
                 writer.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _LONGEST_MESSAGE)
                 reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * _LONGEST_MESSAGE)
             _ends = reader.detach(), writer.detach()
-            thread = threading.Thread(target=_forward, args=_ends[:1], name="paxos log", daemon=True)
+            arguments = _ends[0], _native.SignalMask()
+            thread = threading.Thread(target=_forward, args=arguments, name="paxos log", daemon=True)
             with contextlib.suppress(RuntimeError):  # during exit, which then flushes
                 thread.start()
         _native.log_to(_ends[1], logger.isEnabledFor(logging.DEBUG))
@@ -50,11 +51,12 @@ def stop() -> None:
     _drain()
 
 
-def _forward(reader: int) -> None:
+def _forward(reader: int, mask: _native.SignalMask) -> None:
+    mask.adopt()
     poll = select.poll()
     poll.register(reader, select.POLLIN)
     while poll.poll() == [(reader, select.POLLIN)]:
-        with _lock:
+        with _lock, mask:
             _drain()
 
 

@@ -25,6 +25,7 @@ __all__ = [
     "Pieces",
     "Replica",
     "Server",
+    "SignalMask",
     "StateCopy",
     "Stream",
     "is_in_callback",
@@ -55,6 +56,13 @@ class Config:
     @staticmethod
     def single_node() -> Config: ...
     def text(self) -> str: ...
+
+@final
+class SignalMask:
+    def __new__(cls) -> Self: ...
+    def adopt(self) -> None: ...
+    def __enter__(self) -> None: ...
+    def __exit__(self, *_exception: object) -> None: ...
 
 @final
 class Inbox:

@@ -6,10 +6,12 @@
 use super::group;
 use crate::embed::hub::{self, Hub};
 use crate::embed::sync::{Mutex, MutexGuard, lock};
+use crate::embed::wait::wake_all;
 use crate::embed::{CallError, Error};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::client::Client;
 use paxos_core::replica::calls::{Answer, CallId, Calls, Command, ReplySlice};
+use paxos_engine::signals::ProgramCode;
 use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
@@ -162,12 +164,13 @@ impl Callers {
         state.calls.clear();
         let _looks = (mem::take(&mut state.looks), mem::take(&mut state.due_looks));
         drop(state);
-        wakers.into_iter().for_each(Waker::wake);
+        wake_all(wakers);
     }
 
     /// Runs the closures of the reads that are complete, and then answers those reads.
     pub fn run_looks(&self, machine: &dyn Any, wakers: &mut Vec<Waker>) {
         let due = mem::take(&mut self.lock().due_looks);
+        let _code = (!due.is_empty()).then(ProgramCode::enter_batch);
         for (id, look) in due {
             look(machine);
             let mut state = self.lock();

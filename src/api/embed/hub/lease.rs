@@ -10,6 +10,7 @@ use super::Hub;
 use crate::embed::sync::thread::{self, ThreadId};
 use crate::embed::sync::{AtomicBool, Condvar, Instant, Mutex, lock};
 use paxos_engine::poller::{Events, Poller};
+use paxos_engine::signals;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, PoisonError};
 use std::task::{Poll, Wake, Waker};
@@ -75,6 +76,7 @@ impl Lease {
         if !self.is_granted.load(Relaxed) {
             return false;
         }
+        signals::block();
         let _ = poller.notify(); // this thread may have taken a notification that the caller needs
         let mut state = lock(&self.state);
         self.is_standing_by.store(true, Relaxed);

@@ -2,8 +2,9 @@
 
 use super::{Hub, HubGuard};
 use crate::embed::Failure;
+use crate::embed::wait::wake_all;
 use paxos_engine::poller::Events;
-use std::task::Waker;
+use paxos_engine::signals;
 use std::time::Duration;
 
 impl Hub {
@@ -28,11 +29,9 @@ impl Hub {
         let last = state.wakers.pop();
         let others = (!state.wakers.is_empty()).then(|| state.wakers.split_off(0));
         drop(state);
-        if let Some(others) = others {
-            others.into_iter().for_each(Waker::wake);
-        }
-        if let Some(last) = last {
-            last.wake();
+        match others {
+            Some(others) => wake_all(others.into_iter().chain(last)),
+            None => wake_all(last),
         }
     }
 
@@ -40,7 +39,11 @@ impl Hub {
     pub(super) fn run(&self) {
         let mut events = Events::new();
         loop {
+            let wait_max = signals::tick();
             let mut state = self.lock();
+            if let Ok(reactor) = &mut state.reactor {
+                reactor.limit_waits(wait_max);
+            }
             let is_due = self.take_turn(&mut state, &events);
             let has_ended = state.reactor.is_err();
             Hub::release(state);

@@ -2,6 +2,7 @@
 
 use crate::embed::{Failure, lock, spawn};
 use paxos_engine::poller::Poller;
+use paxos_engine::signals::ProgramCode;
 use polling::{Event, Events};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -47,6 +48,7 @@ impl Watch {
             events.clear();
             let _ = self.poller.wait(&mut events, None); // after an error the task looks for itself
             let waker = lock(&self.waker).take();
+            let _code = ProgramCode::enter();
             waker.into_iter().for_each(Waker::wake);
         }
     }

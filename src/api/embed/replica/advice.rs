@@ -5,6 +5,7 @@ use crate::embed::Failure;
 use paxos_core::protocol::Stop;
 use paxos_core::protocol::safety::lineage::Place;
 use paxos_core::replica::Status;
+use paxos_engine::logging as log;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -2,6 +2,7 @@
 
 use crate::embed::Error;
 use crate::embed::sync::{Mutex, lock};
+use crate::embed::wait::wake_all;
 use paxos_core::replica::events::{EventBoard, EventId, EventTail};
 use std::mem;
 use std::sync::OnceLock;
@@ -26,7 +27,7 @@ impl SharedBoard {
     }
 
     pub fn wake(&self) {
-        self.take_wakers().into_iter().for_each(Waker::wake);
+        wake_all(self.take_wakers());
     }
 
     pub fn fail(&self, error: Error) {

@@ -6,6 +6,7 @@ use paxos_core::protocol::Nanos;
 use paxos_core::replica::Service;
 use paxos_core::replica::service::Machine;
 use paxos_core::replica::snapshot::SnapshotHead;
+use paxos_engine::signals::ProgramCode;
 use std::ops::{Deref, DerefMut};
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -34,6 +35,12 @@ pub struct MachineGuard<'a> {
 impl MachineState {
     pub fn machine(&self) -> &dyn AnyMachine {
         &*self.service.machine.inner
+    }
+
+    /// Gives this thread the program's signal mask for `snapshot`, `position`, `digest` or
+    /// `on_batch_end`.
+    pub fn enter_inspection(&self) -> Option<ProgramCode> {
+        (!self.machine().masks_inspections()).then(ProgramCode::enter)
     }
 
     /// The rest of a snapshot that is taken now, after the command at this position.

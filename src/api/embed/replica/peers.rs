@@ -6,6 +6,8 @@ use crate::embed::learner::Subscription;
 use crate::embed::machine::callback;
 use crate::embed::transfer::{self, Download, Secrets, Server, SharedSecrets, Uploads};
 use crate::embed::{Config, Failure, FailureKind, lock, spawn};
+use paxos_engine::logging as log;
+use paxos_engine::signals::{ProgramCode, ProgramStream};
 use paxos_engine::status::pulse::SharedPulse;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -170,8 +172,10 @@ impl Drop for Peers {
 fn restore(mut download: Download, shared: &Shared) -> Result<io::Result<()>, Failure> {
     let (mut state, position) = (shared.machine.lock(), download.position);
     state.is_whole = false;
+    let _code = ProgramCode::enter();
     let loaded = callback::run("restore", || {
-        state.service.restore(&std::mem::take(&mut download.bookkeeping), &mut download)?;
+        let bookkeeping = std::mem::take(&mut download.bookkeeping);
+        state.service.restore(&bookkeeping, &mut ProgramStream::enter(&mut download))?;
         download.finish()?;
         state.service.restored(position);
         Ok(())

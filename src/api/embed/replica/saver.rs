@@ -7,6 +7,8 @@ use crate::embed::{DigestJob, Failure, FailureKind, Hosted, Position, Snapshot, 
 use paxos_core::replica::Service;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::store::{AHEAD, Displaced, SnapshotStore, StoredState};
+use paxos_engine::logging as log;
+use paxos_engine::signals::{ProgramCode, ProgramStream};
 use std::io::{self, Write};
 use std::panic::{self, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
@@ -59,6 +61,7 @@ impl Saver {
                         mailbox.send(Message::Written(written))
                     }
                     Job::Digest(job) => {
+                        let _code = ProgramCode::enter();
                         let digest = panic::catch_unwind(AssertUnwindSafe(job));
                         mailbox.send(Message::Digested(digest.ok().and_then(Result::ok)));
                     }
@@ -116,6 +119,6 @@ impl Drop for Saver {
 }
 
 fn write(snapshot: Snapshot, to: &mut dyn Write) -> io::Result<()> {
-    let written = panic::catch_unwind(AssertUnwindSafe(|| snapshot(to)));
+    let written = panic::catch_unwind(AssertUnwindSafe(|| snapshot(&mut ProgramStream::enter(to))));
     written.unwrap_or_else(|_| Err(io::Error::other("the snapshot's closure panicked")))
 }

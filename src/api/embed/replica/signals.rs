@@ -1,6 +1,6 @@
 //! The changes of a replica that a program can wait for.
 
-use crate::embed::wait::Signal;
+use crate::embed::wait::{Signal, wake_all};
 use paxos_core::replica::Status;
 use std::task::Waker;
 
@@ -25,6 +25,6 @@ impl ReplicaSignals {
     pub fn ended(&self) {
         let mut wakers = Vec::new();
         [&self.ready, &self.progress, &self.end].into_iter().for_each(|signal| signal.raise(&mut wakers));
-        wakers.into_iter().for_each(Waker::wake);
+        wake_all(wakers);
     }
 }

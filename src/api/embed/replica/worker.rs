@@ -23,6 +23,8 @@ use paxos_core::replica::service::Unsupported;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Action, Capture, NoSave, Replica, Service};
 use paxos_engine::clock::{self, Clock};
+use paxos_engine::logging as log;
+use paxos_engine::signals::{self, ProgramCode};
 use paxos_engine::status::pulse::SharedPulse;
 use std::io::{self, ErrorKind};
 use std::panic::{self, AssertUnwindSafe};
@@ -140,12 +142,21 @@ impl Worker {
         if let Err(failure) = result.unwrap_or_else(panicked) {
             self.fail(&mut lock(&self.applier).core, failure);
         }
+        signals::block();
+        let shared = Arc::clone(&self.shared);
+        drop(self);
+        // If a callback has dropped the replica, the state machine's destructor runs here.
+        if let Some(shared) = Arc::into_inner(shared) {
+            let _code = ProgramCode::enter();
+            drop(shared);
+        }
     }
 
     fn take_turns(&mut self, mut learner: Subscription) -> Result<(), Failure> {
         let (shared, applier) = (Arc::clone(&self.shared), Arc::clone(&self.applier));
         let (mut timeout, mut may_rest) = (Duration::ZERO, false);
         loop {
+            signals::tick(); // no wait here is longer than a `TICK`
             if may_rest {
                 shared.callers.rest(|| learner.rest(timeout.min(REST)));
             }
@@ -383,6 +394,7 @@ impl Worker {
     fn load_older(&self, core: &mut Replica) -> Result<(), Failure> {
         let mut state = self.shared.machine.lock();
         state.is_whole = false;
+        let _code = ProgramCode::enter();
         if let Some(position) = callback::run("restore", || self.saver.load_older(&mut state.service))? {
             callback::end_batch(&mut state.service)?;
             self.shared.events.publish(state.service.events());
@@ -452,7 +464,11 @@ impl Worker {
         name: &str,
         look: impl FnOnce(&mut MachineState) -> T,
     ) -> Option<T> {
-        let result = callback::run(name, || look(&mut self.shared.machine.lock()));
+        let result = callback::run(name, || {
+            let mut state = self.shared.machine.lock();
+            let _code = state.enter_inspection();
+            look(&mut state)
+        });
         result.map_err(|failure| self.abandon(core, failure)).ok()
     }
 

@@ -1,6 +1,7 @@
 //! Sending many packets with one system call.
 
 use super::{MESSAGES, RUN_BYTES_MAX, SEGMENTS_MAX};
+use crate::logging as log;
 use crate::system::datagrams::{Writer, check_segmentation};
 use paxos_core::driver::Transmit;
 use std::io;
