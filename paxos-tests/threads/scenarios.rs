@@ -1,7 +1,7 @@
 //! What callers do. Each scenario returns the outcomes of its calls.
 
 use crate::embed::CallError;
-use crate::service::{COMMITTED, Call, IS_BLOCKED, KIND, Kind, REPLICA_THREAD, SLOW, Service};
+use crate::service::{COMMITTED, Call, IS_BLOCKED, KIND, Kind, Machine, REPLICA_THREAD, SLOW, Service};
 use crate::sync;
 use shuttle::sync::mpsc::{self, Sender};
 use shuttle::thread;
@@ -130,7 +130,7 @@ pub fn a_waker_calls_again(service: &Arc<Service>) -> Vec<Outcome> {
 pub fn reads_meet_calls(service: &Arc<Service>) -> Vec<Outcome> {
     let reader: Scenario = |service| {
         for look in [None, Some(Box::new(|_: &dyn std::any::Any| ()) as _), None] {
-            service.replica.start(None, look).wait(Duration::MAX).expect("the replica runs");
+            service.replica.start::<Machine>(None, look).wait(Duration::MAX).expect("the replica runs");
             drop(service.replica.shared.machine.lock());
         }
         Vec::new()
@@ -153,7 +153,8 @@ pub fn a_reply_passes_a_slow_command(service: &Arc<Service>) -> Vec<Outcome> {
     }
     let mut outcomes = calls(service, LOOP, Duration::MAX);
     IS_BLOCKED.set(true);
-    let (first, mut quick, slow) = (service.call(), service.call(), service.replica.call(None, SLOW));
+    let (first, mut quick, slow) =
+        (service.call(), service.call(), service.replica.call::<Machine>(None, SLOW));
     let polled = Pin::new(&mut quick).poll(&mut Context::from_waker(&Arc::new(Callback).into()));
     IS_BLOCKED.set(IS_BLOCKED.get() && polled.is_pending());
     outcomes.extend([slow.wait(Duration::MAX), first.wait(Duration::MAX)]);
