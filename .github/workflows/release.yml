@@ -53,7 +53,7 @@ jobs:
         with:
           persist-credentials: false
       - name: Build each crate from its package
-        run: cargo package --locked --workspace --exclude paxos-tests
+        run: cargo package --locked --workspace --exclude paxos-tests --exclude paxos-units
       - name: Pack the chart with the name of this release's image
         run: |
           sed -i "s|^image: .*|image: ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME|" docs/containers/chart/values.yaml

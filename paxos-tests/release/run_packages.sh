@@ -90,7 +90,7 @@ cargo_dependencies() {
 crates() {
     local crate name licence patches=('[patch.crates-io]')
     rm -f -- "$CARGO_TARGET_DIR"/package/*.crate
-    cargo package -q --workspace --locked --manifest-path "$work/paxos/Cargo.toml"
+    cargo package -q --workspace --exclude paxos-units --locked --manifest-path "$work/paxos/Cargo.toml"
     mkdir -p "$work/crates/.cargo"
     cd "$work/crates"
     for crate in "$CARGO_TARGET_DIR"/package/*.crate; do
