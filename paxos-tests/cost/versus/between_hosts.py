@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from lab import Host, Lab, Process, values, wait_for
+from lab import TIMEOUT, Host, Lab, Process, values, wait_for
 
 from .builds import Build, Failure
 from .schedule import Round, blaming, in_turn
@@ -17,6 +17,7 @@ from .schedule import Round, blaming, in_turn
 ROLES = [("acceptor", 1), ("acceptor", 2), ("acceptor", 3), ("proposer", 1), ("proposer", 2)]
 ROLES += [("learner", 1), ("learner", 2), ("client", 1), ("client", 2)]
 LOSS_TIMEOUT, IDLE_SECONDS = 60, 2
+MEMORY, PACKETS_SENT = r"VmRSS:\s*(\d+)", r"eth0:(?:\s*\d+\s){9}\s*(\d+)"
 
 
 def loss(lab: Lab, transport: str, percent: str) -> Round:
@@ -52,7 +53,11 @@ def loss(lab: Lab, transport: str, percent: str) -> Round:
             check_running(started)
             return all(output.stat().st_size >= len(expected) for output in outputs)
 
-        wait_for("both learners have all values", is_complete, LOSS_TIMEOUT)
+        wait_for("both learners have printed as much as the clients sent", is_complete, LOSS_TIMEOUT)
+        # The cluster would finish without one of its servers.
+        for (_, process), (role, _) in zip(started, ROLES, strict=True):
+            if role in ("acceptor", "proposer"):
+                process.logs(f"started {role}")
         ended: float = max(output.stat().st_mtime for output in outputs)
         first, second = (output.read_text() for output in outputs)
         by_client = sorted(first.splitlines(keepends=True), key=lambda line: line[:2])
@@ -93,23 +98,33 @@ def idle(lab: Lab) -> Round:
                         hosts[0].submit(conf, text, build.programs / "paxos")
                 time.sleep(IDLE_SECONDS)
 
-            def note_memory() -> None:
-                for (build, hosts), found in zip(sides, figures, strict=True):
+            def means(file: str, pattern: str) -> list[float]:
+                found = []
+                for build, hosts in sides:
                     with blaming(build):
                         check_running(processes_of(hosts))
-                        found.append(mean_of_nodes(hosts, "status", r"VmRSS:\s*(\d+)"))
+                        found.append(mean_of_nodes(hosts, file, pattern))
+                return found
+
+            def note_memory() -> None:
+                for found, memory in zip(figures, means("status", MEMORY), strict=True):
+                    found.append(memory)
 
             for (build, hosts), conf in zip(sides, confs, strict=True):
                 with blaming(build):
                     start_nodes(build, hosts, conf)
             submit_and_rest("first\n")
-            begun, before = time.monotonic(), [packets_sent(hosts) for hosts in clusters]
+            begun, before = time.monotonic(), means("net/dev", PACKETS_SENT)
             time.sleep(IDLE_SECONDS)
-            for hosts, earlier, found in zip(clusters, before, figures, strict=True):
-                found.append((packets_sent(hosts) - earlier) / (time.monotonic() - begun))
+            for sent, earlier, found in zip(means("net/dev", PACKETS_SENT), before, figures, strict=True):
+                found.append((sent - earlier) / (time.monotonic() - begun))
             note_memory()
             submit_and_rest(values("burst", 10_000, 1024))
             note_memory()
+            # A node that hangs would look thrifty.
+            for (build, hosts), conf in zip(sides, confs, strict=True):
+                with blaming(build):
+                    check_ready(build, hosts, conf)
             clear(processes_of(all_hosts))
         return figures
 
@@ -120,13 +135,16 @@ def start_nodes(build: Build, hosts: list[Host], conf: Path) -> None:
     program = build.programs / "paxos"
     conf.parent.mkdir()
     command = [str(program), "init", *(host.v4 for host in hosts)]
-    subprocess.run(command, cwd=conf.parent, stdout=subprocess.DEVNULL, check=True)
+    subprocess.run(command, cwd=conf.parent, stdout=subprocess.DEVNULL, check=True, timeout=TIMEOUT)
     for id, host in enumerate(hosts, 1):
         host.start("node", id, conf, program=program)
 
 
-def packets_sent(hosts: list[Host]) -> float:
-    return mean_of_nodes(hosts, "net/dev", r"eth0:(?:\s*\d+\s){9}\s*(\d+)")
+def check_ready(build: Build, hosts: list[Host], conf: Path) -> None:
+    for id, host in enumerate(hosts, 1):
+        command = [*host.enter, str(build.programs / "paxos"), "ready", str(id), str(conf)]
+        if subprocess.run(command, capture_output=True, timeout=TIMEOUT).returncode:
+            raise Failure(f"node {id} is not ready")
 
 
 def mean_of_nodes(hosts: list[Host], file: str, pattern: str) -> float:

@@ -77,8 +77,10 @@ def build(source: Source, needs: Collection[str]) -> Build:
     if source.directory:
         for name in needs:
             if not (source.directory / name).exists():
-                raise Failure(f"{source.name} lacks '{name}'; name a commit, or choose other loads")
-        return Build(source.name, source.directory, ROOT)
+                raise Failure(f"{source.name} lacks '{name}'; name a commit, or choose loads with --only")
+        # The Python module fits only the package of its own source.
+        trees = (tree for tree in source.directory.parents if (tree / "src/python/paxos").is_dir())
+        return Build(source.name, source.directory, next(trees, ROOT))
     print(f"versus.sh: building {source.name}", file=sys.stderr)
     tree = export(source.commit) if source.commit else ROOT
     programs = (tree if source.commit else CACHE / "working-tree") / "programs"

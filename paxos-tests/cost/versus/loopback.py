@@ -74,7 +74,9 @@ def python_calls(_: Build, measure: str) -> Round:
             job = [next(ports), stack.enter_context(tempfile.TemporaryDirectory())]
             command = ["env", f"PYTHONPATH={package(build)}", sys.executable, SUITE / "python/compare.py"]
             command = [*placement(measure == "latency"), *command]
-            ask, *_ = [stack.enter_context(server([*command, "--serve", id, *job])) for id in (1, 2, 3)]
+            ask, *followers = [
+                stack.enter_context(server([*command, "--serve", id, *job])) for id in (1, 2, 3)
+            ]
 
             def at_the_leader() -> float:
                 deadline = time.monotonic() + TIMEOUT
@@ -82,7 +84,10 @@ def python_calls(_: Build, measure: str) -> Round:
                     if time.monotonic() > deadline:
                         raise Failure(f"node 1 did not lead within {TIMEOUT} s")
                     time.sleep(0.01)
-                return ask(f"{measure} 0.04")
+                figure = ask(f"{measure} 0.04")
+                for ask_follower in followers:
+                    ask_follower("leads")  # The leader would go on without a follower that has died.
+                return figure
 
             yield at_the_leader
 
