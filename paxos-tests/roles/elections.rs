@@ -188,6 +188,18 @@ fn with_the_default_timing_a_crashed_leader_is_not_blamed_for_its_silence_and_le
 }
 
 #[test]
+fn the_last_reports_of_the_acceptors_do_not_extend_the_term_of_a_dead_leader() {
+    sweep(12, |seed| {
+        format!(
+            "3 acceptors; 2 proposers; 1 learner; expect proposer 1 leads within 15s; \
+             client 9 submits 500 values at 50/s; pass {}ms; crash proposer 1; \
+             expect proposer 2 leads within 5700ms",
+            1000 + seed * 170
+        )
+    });
+}
+
+#[test]
 fn the_lead_goes_straight_to_the_best_proposer() {
     sweep(3, |_| {
         format!(

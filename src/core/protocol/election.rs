@@ -118,6 +118,15 @@ impl Election {
         }
     }
 
+    /// An acceptor reports that it has heard the owner of this ballot at some time after `since`.
+    ///
+    /// If this process has heard the owner in that span too, the report may tell of the same packet.
+    /// Dating it to now would add up to a heartbeat to the term of a dead leader.
+    pub fn renew_by_report(&mut self, now: Nanos, ballot: Ballot, since: Nanos) {
+        let owner = self.owner().filter(|owner| owner.owns(ballot) && owner.heard > since);
+        self.renew(owner.map_or(now, |owner| owner.heard.max(self.renewed)), ballot);
+    }
+
     /// An acceptor has promised this ballot, whose owner gets one turn to show itself. A process that
     /// knows of no earlier term cannot tell how old the promise is.
     pub fn promised(&mut self, now: Nanos, ballot: Ballot) {

@@ -384,11 +384,11 @@ impl Proposer {
     /// An acceptor was heard. One that hears more and more of a leader proves that the leader
     /// lives, also to a proposer that does not hear that leader.
     fn hears_acceptor(&mut self, acceptor: usize, said: HeardAcceptor) {
-        if let Some(ballot) = self.acceptors.hears(acceptor, said)
+        if let Some((ballot, since)) = self.acceptors.hears(acceptor, said)
             && ballot.proposer() != self.setup.me.id
             && self.stage() == Stage::Following
         {
-            self.election.renew(said.at, ballot);
+            self.election.renew_by_report(said.at, ballot, since);
         }
     }
 }

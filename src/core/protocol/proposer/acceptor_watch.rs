@@ -50,12 +50,12 @@ impl AcceptorWatch {
     }
 
     /// An acceptor was heard. If it has heard more of the leader of its ballot than before, returns
-    /// that ballot.
-    pub fn hears(&mut self, acceptor: usize, mut said: HeardAcceptor) -> Option<Ballot> {
+    /// that ballot and the time of the acceptor's previous report.
+    pub fn hears(&mut self, acceptor: usize, mut said: HeardAcceptor) -> Option<(Ballot, Nanos)> {
         let mut leader = None;
         if let Some(before) = self.heard[acceptor] {
             let more = said.leader_heard_until > before.leader_heard_until;
-            leader = (said.promised == before.promised && more).then_some(said.promised);
+            leader = (said.promised == before.promised && more).then_some((said.promised, before.at));
             if before.promised > said.promised || before.promised == said.promised && !more {
                 (said.promised, said.leader_heard_until) = (before.promised, before.leader_heard_until);
             }
