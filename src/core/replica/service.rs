@@ -227,7 +227,7 @@ impl<M: Machine> Service<M> {
     ///
     /// # Errors
     /// When the replica must end. The state is of no more use then.
-    #[inline]
+    #[inline(always)] // so that a batch's loop keeps its state in registers
     pub fn apply(
         &mut self,
         origin: &ValueOrigin,
