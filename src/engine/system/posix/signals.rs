@@ -3,6 +3,7 @@
 pub struct MaskSample {
     pub blocked: u64,
     pub is_spawning: bool,
+    pub may_lack_signals: bool,
 }
 
 pub struct ThreadWatch;
