@@ -5,8 +5,8 @@
 #   --long          the default level, --system, and then longer faults and earlier releases, all with fixed seeds
 #   --search [MIN]  planted bugs, the large models, the peers and new seeds, for this many minutes (default: 30)
 #   --release       packages, other platforms, Docker and Kubernetes
-#   --quick         only what everyday work needs: format, Rust tests without real processes, two plain runs
-#   --shell         the default level and --system without the Rust tests, on the release program
+#   --quick         only what everyday work needs: rustfmt, Rust tests without real processes, two plain runs
+#   --shell         the default level and --system without the steps that need Cargo, on the release program
 #   --scale N       multiply the counts of --long and --search by N
 #   --list          print the steps, and run nothing
 #   --only PATTERN  run only the steps whose name or command matches this extended regular expression
