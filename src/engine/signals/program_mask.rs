@@ -107,9 +107,7 @@ struct MaskHistory {
 
 impl MaskHistory {
     /// Returns the signals that the thread keeps blocked.
-    fn add(&mut self, MaskSample { blocked, is_spawning, may_lack_signals }: MaskSample) -> SignalBits {
-        // A signal that the library takes by mistake may end the process, so a doubtful one stays blocked.
-        let blocked = if may_lack_signals { blocked | self.kept | self.previous } else { blocked };
+    fn add(&mut self, MaskSample { blocked, is_spawning }: MaskSample) -> SignalBits {
         let is_full = blocked & super::FULL_MASK == super::FULL_MASK;
         self.full = if is_full && !is_spawning { self.full.saturating_add(1) } else { 0 };
         if is_full && self.full < FULL_SAMPLES {
@@ -130,19 +128,12 @@ mod tests {
 
     fn kept_after_each<const N: usize>(samples: [SignalBits; N], is_spawning: bool) -> [SignalBits; N] {
         let mut history = MaskHistory::default();
-        samples.map(|blocked| history.add(MaskSample { blocked, is_spawning, may_lack_signals: false }))
+        samples.map(|blocked| history.add(MaskSample { blocked, is_spawning }))
     }
 
     #[test]
     fn a_change_counts_once_two_samples_in_a_row_show_it() {
         assert_eq!(kept_after_each([1, 0, 1, 3, 0, 1, 0, 0], false), [0, 0, 0, 1, 1, 1, 1, 0]);
-    }
-
-    #[test]
-    fn a_signal_that_was_seen_once_stays_blocked_if_sigwait_may_hide_it() {
-        let mut history = MaskHistory::default();
-        let add = |blocked| history.add(MaskSample { blocked, is_spawning: false, may_lack_signals: true });
-        assert_eq!([0, 1, 0, 0, ALL, 0].map(add), [0, 0, 1, 1, 1, 1]);
     }
 
     #[test]

@@ -16,8 +16,6 @@ pub struct MaskSample {
     pub blocked: u64,
     /// The thread seems to be starting a thread or a process.
     pub is_spawning: bool,
-    /// The signals of a `sigwait` may be missing, because the system hides that call.
-    pub may_lack_signals: bool,
 }
 
 pub struct ThreadWatch {
@@ -59,7 +57,6 @@ impl ThreadWatch {
         };
         let mut buffer = [0; 8192];
         let call = call.as_ref().and_then(|call| text_of(call, &mut buffer).ok());
-        let may_lack_signals = call.is_none();
         // A thread that runs may be between two waits, or about to return from one.
         if let Some(call) = call.filter(|call| !call.starts_with("running")) {
             self.awaited = awaited_by(&call).unwrap_or(0);
@@ -71,7 +68,6 @@ impl ThreadWatch {
         Ok(field("SigBlk:").and_then(|mask| u64::from_str_radix(mask, 16).ok()).map(|blocked| MaskSample {
             blocked: blocked | self.awaited,
             is_spawning: is_in_vfork || blocked & RESERVED != 0,
-            may_lack_signals,
         }))
     }
 }

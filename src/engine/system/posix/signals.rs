@@ -3,7 +3,6 @@
 pub struct MaskSample {
     pub blocked: u64,
     pub is_spawning: bool,
-    pub may_lack_signals: bool,
 }
 
 pub struct ThreadWatch;
