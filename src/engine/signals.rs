@@ -95,6 +95,12 @@ fn held() -> SigSet {
     held
 }
 
+/// The same as bits.
+#[cfg(linux_layer)]
+pub(crate) fn asynchronous() -> SignalBits {
+    bits_of(held().as_ref())
+}
+
 const fn bit(signal: c_int) -> SignalBits {
     1 << (signal - 1)
 }
