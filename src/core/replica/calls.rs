@@ -191,6 +191,7 @@ impl Calls {
         let tick = tick.filter(|_| number <= latest.values - latest.former);
         let tick = tick.map(|(due, seen)| (due.max(submitted + TICK_PAUSE), seen));
         self.briefing = briefing;
+        self.queued.release_spare(now);
         self.due_tick = tick.filter(|(due, _)| now >= *due).map(|(_, seen)| seen);
         tick.map(|(due, _)| due).filter(|due| now < *due)
     }

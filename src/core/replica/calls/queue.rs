@@ -2,10 +2,16 @@
 
 use super::wait_list::WaitList;
 use super::{CallId, Command, KEPT_BYTES};
+use crate::limits::MS;
+use crate::protocol::Nanos;
 use crate::replica::door::Ruling;
 use crate::replica::replies::RequestId;
 use alloc::vec::Vec;
 use core::ops::Range;
+
+/// The buffer keeps the memory that it has needed within about this time. Growing it again in each round would
+/// copy it, and touch new pages.
+const SPARE_TIME: Nanos = 500 * MS;
 
 #[derive(Default)]
 pub(super) struct CommandQueue {
@@ -14,6 +20,9 @@ pub(super) struct CommandQueue {
     buffer: Vec<u8>,
     /// The length of all commands that wait.
     bytes: usize,
+    /// The buffer's greatest length since [`CommandQueue::release_spare`] has last looked, and when that was.
+    peak: usize,
+    peak_since: Nanos,
 }
 
 struct QueuedCommand {
@@ -82,9 +91,20 @@ impl CommandQueue {
         count
     }
 
+    /// Frees the memory that no recent round of calls has needed.
+    #[inline]
+    pub fn release_spare(&mut self, now: Nanos) {
+        if now >= self.peak_since + SPARE_TIME {
+            self.buffer.shrink_to(2 * self.peak.max(self.buffer.len()) + KEPT_BYTES);
+            (self.peak, self.peak_since) = (0, now);
+        }
+    }
+
     /// Compacts the buffer once half of it is unused, so each byte moves once on average.
     fn reclaim(&mut self) {
-        if !self.is_empty() && self.buffer.len() < 2 * self.bytes + KEPT_BYTES {
+        self.peak = self.peak.max(self.buffer.len());
+        let slack = KEPT_BYTES.max(self.buffer.capacity() / 2);
+        if !self.is_empty() && self.buffer.len() < 2 * self.bytes + slack {
             return;
         }
         let mut end = 0;
@@ -94,7 +114,6 @@ impl CommandQueue {
             end = place.end;
         }
         self.buffer.truncate(end);
-        self.buffer.shrink_to(2 * end + KEPT_BYTES);
     }
 }
 
@@ -102,6 +121,23 @@ impl CommandQueue {
 mod tests {
     use super::*;
     use alloc::vec;
+
+    #[test]
+    fn the_buffer_keeps_its_memory_between_rounds_and_frees_it_after_the_last() {
+        let (mut queue, mut call) = (CommandQueue::default(), 0);
+        let mut capacity_after = |commands: usize, now: Nanos| {
+            for _ in 0..commands {
+                queue.push(call, [0; 1024][..].into());
+                call += 1;
+            }
+            queue.take_while(|_, _| true);
+            queue.release_spare(now);
+            queue.buffer.capacity()
+        };
+        assert!((0..8).all(|round| capacity_after(4096, round * SPARE_TIME / 2) >= 4096 * 1024));
+        capacity_after(1, 5 * SPARE_TIME);
+        assert!(capacity_after(1, 6 * SPARE_TIME) <= KEPT_BYTES + 2048);
+    }
 
     #[test]
     fn commands_that_stay_survive_while_the_buffer_forgets_all_others() {
