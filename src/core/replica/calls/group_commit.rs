@@ -25,6 +25,8 @@ const PAUSE: Range<Nanos> = 16 * MS..512 * MS;
 /// With fewer bytes in a round, or fewer slow callers, the second sync costs more than the halves gain.
 const HALVED_BYTES: usize = 128 << 10;
 const HALVED_CALLERS: usize = 128;
+/// Each call counts as this many more bytes, because it takes processor time however short it is.
+const CALL_BYTES: usize = 192;
 /// Callers count as slow after this many slow rounds in a row. A busy host causes single ones.
 const SLOW_ROUNDS: u8 = 8;
 /// After this long, one whole round shows whether they are still slow.
@@ -115,7 +117,7 @@ impl GroupCommit {
     fn holds_several(&mut self, backlog: Backlog, now: Nanos) -> bool {
         if let Some(length) = backlog.queued_bytes.checked_div(backlog.queued) {
             let callers = backlog.queued + backlog.unapplied + self.returning;
-            self.is_halved = callers * length >= HALVED_BYTES || now < self.slow_until;
+            self.is_halved = callers * (length + CALL_BYTES) >= HALVED_BYTES || now < self.slow_until;
         }
         let missing = self.missing(backlog.unapplied, backlog.queued);
         if missing > 0 && now >= self.paused_until && !self.is_deserted {
@@ -223,6 +225,25 @@ mod tests {
     fn many_callers_that_take_as_long_as_a_sync_to_return_leave_no_disk_idle() {
         let time = relative_time(256, 1_800 * US, 0);
         assert!(time < 1.05, "{time}");
+    }
+
+    #[test]
+    fn a_thousand_short_calls_go_in_halves_and_a_few_hundred_together() {
+        let is_held_at_half = |callers: usize| {
+            let mut commit = GroupCommit::default();
+            commit.note_replies(callers / 2);
+            let queued = callers / 2;
+            let backlog = Backlog {
+                queued,
+                queued_bytes: 64 * queued,
+                unapplied: 0,
+                is_decided: true,
+                has_reader: false,
+            };
+            commit.round = Some(Round { begun: None, deadline: MS, slow_from: MS });
+            commit.holds(backlog, &|| 0)
+        };
+        assert_eq!([256, 1024].map(is_held_at_half), [true, false]);
     }
 
     #[test]
