@@ -70,19 +70,23 @@ impl Reactor {
         self.remove(Role::Learner);
     }
 
+    #[inline]
     pub fn take_departure(&mut self) -> Option<Departure> {
         self.departures.pop()
     }
 
+    #[inline]
     pub fn client(&self) -> Option<&Client> {
         self.clusters.iter().find_map(|cluster| cluster.node.client())
     }
 
     /// Follow it with [`Reactor::request_turn`] if there is something to send.
+    #[inline]
     pub fn client_mut(&mut self) -> Option<&mut Client> {
         self.clusters.iter_mut().find_map(|cluster| cluster.node.client_mut())
     }
 
+    #[inline]
     pub fn request_turn(&mut self, role: Role) {
         self.clusters.iter_mut().for_each(|cluster| cluster.node.request_turn(role));
     }
@@ -93,21 +97,25 @@ impl Reactor {
         if let HostedRole::Learner(learner) = role { learner.as_deref() } else { None }
     }
 
+    #[inline]
     pub fn learner_mut(&mut self) -> Option<&mut Learner> {
         self.learner_place()?.as_deref_mut()
     }
 
     /// A learner at the end of its log waits for [`Reactor::resume_learner`].
+    #[inline]
     pub fn has_learner_stopped(&self) -> bool {
         self.stop_of(Role::Learner).is_some()
     }
 
     /// The learner takes no turn until [`Reactor::return_learner`].
+    #[inline]
     pub fn take_learner(&mut self) -> Option<Box<Learner>> {
         self.learner_place()?.take()
     }
 
     /// The application has consumed and cleared the learner's values.
+    #[inline]
     pub fn return_learner(&mut self, learner: Box<Learner>) {
         if let Some(place) = self.learner_place() {
             *place = Some(learner);

@@ -1,16 +1,16 @@
-//! The work that a busy node does twice a millisecond, and not in every turn.
+//! The work that a busy node does every few milliseconds, and not in every turn.
 //!
 //! Chores follow changes of the host, note which statuses are due, and log. A solo role and an idle node do
 //! them in every turn.
 
 use super::ClusterRuntime;
-use paxos_core::limits::{MS, US};
+use paxos_core::limits::MS;
 use paxos_core::protocol::{Nanos, Process};
 
 /// A node counts as busy for this long after a decision.
 const ACTIVE_FOR: Nanos = 10 * MS;
 /// A turn does the chores if this time has passed since the last ones.
-const APART: Nanos = 500 * US;
+const APART: Nanos = 4 * MS;
 
 #[derive(Default)]
 pub struct Chores {
