@@ -25,14 +25,14 @@ use embed::CallError;
 use engine::{clock, poller, reactor, signals, status};
 use library::embed;
 use log as logging;
-use scenarios::{Outcome, STRAY_WAKERS, Scenario};
+use scenarios::{HELPED_WAKERS, Outcome, STRAY_WAKERS, Scenario};
 use service::{Kind, Service};
 use shuttle::scheduler::RandomScheduler;
 use std::time::Duration;
 
 const ALL: &[Kind] = &[Kind::Plain, Kind::Nonblocking, Kind::Callbacks, Kind::Database];
 
-const SCENARIOS: [(&str, Scenario, &[Kind]); 7] = [
+const SCENARIOS: [(&str, Scenario, &[Kind]); 9] = [
     ("a loop gets company", scenarios::a_loop_gets_company, ALL),
     ("a pipeline and a batch overlap", scenarios::a_pipeline_and_a_batch_overlap, ALL),
     ("a loop ends with a call that nobody waits for", scenarios::a_loop_ends_without_waiting, ALL),
@@ -44,6 +44,8 @@ const SCENARIOS: [(&str, Scenario, &[Kind]); 7] = [
         scenarios::a_reply_passes_a_slow_command,
         &[Kind::Plain, Kind::Callbacks],
     ),
+    ("a late reply passes a slow command", scenarios::a_late_reply_passes_a_slow_command, &[Kind::Plain]),
+    ("tasks wake each other", scenarios::tasks_wake_each_other, ALL),
 ];
 
 fn main() {
@@ -65,6 +67,8 @@ fn main() {
     // Without `has_callbacks`, each of these would be a callback of C that races with the replica's thread.
     println!("{} wakers of a plain state machine have run beside its slow command", STRAY_WAKERS.get());
     assert!(STRAY_WAKERS.get() > 0 || !filter.is_empty(), "no schedule reaches the race between callbacks");
+    println!("{} tasks were woken by another task", HELPED_WAKERS.get());
+    assert!(HELPED_WAKERS.get() > 0 || !filter.is_empty(), "no schedule lets a task wake another");
 }
 
 /// Each submitted command belongs to exactly one caller, who has its reply or its ticket.

@@ -20,6 +20,8 @@ const LOOP: usize = 12;
 std::thread_local! {
     /// How often the waker before a slow command has run outside the replica's thread.
     pub static STRAY_WAKERS: Cell<usize> = const { Cell::new(0) };
+    /// How often a task has woken another.
+    pub static HELPED_WAKERS: Cell<usize> = const { Cell::new(0) };
 }
 
 pub fn number(reply: &[u8]) -> u64 {
@@ -141,6 +143,16 @@ pub fn reads_meet_calls(service: &Arc<Service>) -> Vec<Outcome> {
 /// A command blocks until the caller before it has its reply. If the replica's thread has the lease, the hub's
 /// thread takes over meanwhile.
 pub fn a_reply_passes_a_slow_command(service: &Arc<Service>) -> Vec<Outcome> {
+    pass_a_slow_command(service, LOOP, 1)
+}
+
+/// Without the lease, only the first replies of a batch leave one by one. The hub must watch for the others.
+pub fn a_late_reply_passes_a_slow_command(service: &Arc<Service>) -> Vec<Outcome> {
+    pass_a_slow_command(service, 0, 2 * LOOP)
+}
+
+/// Makes `earlier` calls one after the other. Then `ahead` calls begin together with the quick and the slow one.
+fn pass_a_slow_command(service: &Arc<Service>, earlier: usize, ahead: usize) -> Vec<Outcome> {
     struct Callback;
     impl Wake for Callback {
         fn wake(self: Arc<Self>) {
@@ -151,13 +163,56 @@ pub fn a_reply_passes_a_slow_command(service: &Arc<Service>) -> Vec<Outcome> {
             IS_BLOCKED.set(false);
         }
     }
-    let mut outcomes = calls(service, LOOP, Duration::MAX);
+    let mut outcomes = calls(service, earlier, Duration::MAX);
     IS_BLOCKED.set(true);
-    let (first, mut quick, slow) =
-        (service.call(), service.call(), service.replica.call::<Machine>(None, SLOW));
+    let ahead: Vec<_> = (0..ahead).map(|_| service.call()).collect();
+    let (mut quick, slow) = (service.call(), service.replica.call::<Machine>(None, SLOW));
     let polled = Pin::new(&mut quick).poll(&mut Context::from_waker(&Arc::new(Callback).into()));
     IS_BLOCKED.set(IS_BLOCKED.get() && polled.is_pending());
-    outcomes.extend([slow.wait(Duration::MAX), first.wait(Duration::MAX)]);
+    outcomes.extend([slow].into_iter().chain(ahead).map(|call| call.wait(Duration::MAX)));
     outcomes.push(if let Poll::Ready(outcome) = polled { outcome } else { quick.wait(Duration::MAX) });
     outcomes
+}
+
+/// The first task that returns may wake the others. It leaves a waker of another kind alone, whose lock it holds.
+pub fn tasks_wake_each_other(service: &Arc<Service>) -> Vec<Outcome> {
+    thread_local!(static IS_POLLING: Cell<bool> = Cell::new(false));
+    struct Task(Sender<()>);
+    impl Wake for Task {
+        fn wake(self: Arc<Self>) {
+            HELPED_WAKERS.set(HELPED_WAKERS.get() + usize::from(IS_POLLING.with(Cell::get)));
+            let _ = self.0.send(()); // A task may find its answer before it is woken.
+        }
+    }
+    struct Stranger;
+    impl Wake for Stranger {
+        fn wake(self: Arc<Self>) {
+            assert!(!IS_POLLING.with(Cell::get), "a task runs a waker of another kind");
+        }
+    }
+    let task: Scenario = |service| {
+        let (sender, wakes) = mpsc::channel();
+        let (waker, stranger) = (Waker::from(Arc::new(Task(sender))), Waker::from(Arc::new(Stranger)));
+        let mut outcomes = Vec::new();
+        for _ in 0..2 {
+            let (mut own, mut other) = (service.call(), service.call());
+            let polled = Pin::new(&mut other).poll(&mut Context::from_waker(&stranger));
+            outcomes.push(loop {
+                IS_POLLING.with(|is_polling| is_polling.set(true));
+                let polled = Pin::new(&mut own).poll(&mut Context::from_waker(&waker));
+                IS_POLLING.with(|is_polling| is_polling.set(false));
+                match polled {
+                    Poll::Ready(outcome) => break outcome,
+                    Poll::Pending => wakes.recv().expect("the waker has the sender"),
+                }
+            });
+            outcomes.push(if let Poll::Ready(outcome) = polled {
+                outcome
+            } else {
+                other.wait(Duration::MAX)
+            });
+        }
+        outcomes
+    };
+    together(service, &[task; 4])
 }

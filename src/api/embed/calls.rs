@@ -3,6 +3,7 @@
 mod callers;
 mod group;
 mod pending;
+mod wake_list;
 
 pub use callers::{Admitted, CallerState, Callers, Look};
 pub use group::Replies;

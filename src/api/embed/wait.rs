@@ -3,6 +3,7 @@
 use super::sync::thread::{self, Thread};
 use super::sync::{AtomicBool, Instant, Mutex, lock};
 use paxos_engine::signals::{self, ProgramCode};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::future;
 use std::ptr;
@@ -11,6 +12,11 @@ use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::task::{Poll, Wake, Waker};
 use std::time::Duration;
+
+thread_local! {
+    /// This thread is within [`wake_all`].
+    static IS_WAKING: Cell<bool> = const { Cell::new(false) };
+}
 
 /// Parks this thread until `poll` is ready, or for `timeout`.
 pub fn sleep<T>(timeout: Duration, poll: impl Fn(&Waker) -> Poll<T>) -> Option<T> {
@@ -35,8 +41,9 @@ pub fn sleep<T>(timeout: Duration, poll: impl Fn(&Waker) -> Poll<T>) -> Option<T
 /// signal next, and this thread must not take that signal. So it blocks its own first.
 #[inline]
 pub fn wake_all(wakers: impl IntoIterator<Item = Waker>) {
-    let mut code = None;
+    let (mut code, mut was_waking) = (None, None);
     for waker in wakers {
+        was_waking.get_or_insert_with(|| IS_WAKING.with(|is_waking| is_waking.replace(true)));
         if Unparker::is_behind(&waker) {
             code = None;
             signals::settle();
@@ -45,8 +52,16 @@ pub fn wake_all(wakers: impl IntoIterator<Item = Waker>) {
         }
         waker.wake();
     }
+    if let Some(was_waking) = was_waking {
+        IS_WAKING.with(|is_waking| is_waking.set(was_waking));
+    }
     drop(code);
     signals::settle();
+}
+
+/// Whether the caller runs within a waker that the library has called.
+pub fn is_waking() -> bool {
+    IS_WAKING.with(Cell::get)
 }
 
 /// Wakes all who wait for a condition. Raising a signal that nobody awaits costs one load.

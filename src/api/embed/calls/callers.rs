@@ -4,6 +4,7 @@
 //! states for whoever holds it, and a timeout never races with a reply.
 
 use super::group;
+use super::wake_list::WakeList;
 use crate::embed::hub::{self, Hub};
 use crate::embed::sync::{Mutex, MutexGuard, lock};
 use crate::embed::wait::wake_all;
@@ -33,6 +34,7 @@ pub type Group = group::Group<Callers>;
 pub struct Callers {
     /// The node whose reactor applies the commands, if one does. A waiting caller may run it.
     pub hub: Weak<Hub>,
+    pub wake_list: Arc<WakeList>,
     state: Mutex<CallerState>,
 }
 
@@ -57,7 +59,8 @@ pub struct CallerState {
     lone: Option<CallId>,
     /// That caller has left. Its command may be in flight, but the next caller is alone too.
     is_deserted: bool,
-    /// A call was queued since the replica's thread last wanted to rest.
+    /// A call was queued or answered since the replica's thread last wanted to rest. A rest ends that thread's
+    /// lease, so it must not fall between two calls of a loop.
     has_callers: bool,
     /// That thread rests, so a caller must wake it.
     is_resting: bool,
@@ -95,7 +98,7 @@ struct OpenGroup {
 
 impl Callers {
     pub fn new(hub: Weak<Hub>) -> Arc<Callers> {
-        Arc::new(Callers { hub, state: Mutex::default() })
+        Arc::new(Callers { hub, wake_list: Arc::default(), state: Mutex::default() })
     }
 
     #[inline]
@@ -223,6 +226,7 @@ impl CallerState {
     pub fn answer(&mut self, wakers: &mut Vec<Waker>) {
         let next = self.calls.next_id();
         while let Some(answer) = self.calls.next_answer() {
+            self.has_callers = true;
             match self.looks.remove(&answer.calls.start) {
                 Some(look) => self.due_looks.push((answer.calls.start, look)),
                 None => self.groups.answer(answer, next, wakers),
@@ -273,7 +277,11 @@ impl Groups {
     #[inline(never)]
     fn open(&mut self, callers: &Arc<Callers>, calls: Range<CallId>) -> Arc<Group> {
         self.close_newest(calls.start);
-        let group = Arc::new(Group::new(Arc::downgrade(callers), calls.clone()));
+        let group = Arc::new(Group::new(
+            Arc::downgrade(callers),
+            Some(Arc::clone(&callers.wake_list)),
+            calls.clone(),
+        ));
         let unsettled = (calls.end - calls.start) as usize;
         self.0.push_back(OpenGroup { group: Arc::clone(&group), end: calls.end, unsettled });
         group

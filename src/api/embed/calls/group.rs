@@ -3,12 +3,13 @@
 //! A group costs four allocations, however many calls it has. A waker may call the library, and so may
 //! its destructor. So nothing here runs or drops one under the lock.
 
+use super::wake_list::WakeList;
 use crate::embed::CallError;
 use crate::embed::fork::Origin;
 use crate::embed::sync::{Mutex, lock};
 use paxos_core::replica::calls::{CallId, ReplySlice};
 use std::ops::Range;
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::task::{Poll, Waker};
 use std::{fmt, mem};
 
@@ -18,6 +19,8 @@ pub struct Group<Q> {
     pub first: CallId,
     /// Weak, so that a forgotten future keeps no queue alive.
     pub callers: Weak<Q>,
+    /// `None`: the calls have failed before they were queued.
+    pub wake_list: Option<Arc<WakeList>>,
     pub origin: Origin,
     replies: Mutex<Replies>,
 }
@@ -104,16 +107,16 @@ impl fmt::Debug for Replies {
 }
 
 impl<Q> Group<Q> {
-    pub fn new(callers: Weak<Q>, calls: Range<CallId>) -> Group<Q> {
+    pub fn new(callers: Weak<Q>, wake_list: Option<Arc<WakeList>>, calls: Range<CallId>) -> Group<Q> {
         let slots = vec![Slot::Waiting; (calls.end - calls.start) as usize];
         let replies = Mutex::new(Replies { slots, ..Replies::default() });
-        Group { first: calls.start, callers, origin: Origin::here(), replies }
+        Group { first: calls.start, callers, wake_list, origin: Origin::here(), replies }
     }
 
     /// A group of calls that have failed before they were queued.
     #[cold]
     pub fn failed(count: usize, error: &CallError) -> Group<Q> {
-        let group = Group::new(Weak::new(), 0..count as CallId);
+        let group = Group::new(Weak::new(), None, 0..count as CallId);
         group.fail(0..count as CallId, |_| error.clone(), &mut Vec::new());
         group
     }

@@ -9,13 +9,18 @@ use super::shared::Shared;
 use crate::embed::calls::CallerState;
 use crate::embed::hub::{LearnerSlot, TurnHook};
 use crate::embed::sync::Mutex;
+use paxos_core::limits::MS;
+use paxos_core::protocol::Nanos;
 use paxos_engine::reactor::Reactor;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::Waker;
 use wire::Role;
 
 /// After applying this many bytes a turn lets the replica's thread see whether a save is due.
 const UNWATCHED_MAX: usize = 4 << 20;
+/// How long a reply waits at most behind a command that blocks.
+const WATCH_PERIOD: Nanos = MS;
 
 pub struct ReplicaHook {
     pub shared: Arc<Shared>,
@@ -40,7 +45,9 @@ impl TurnHook for ReplicaHook {
         }
         let Some(client) = reactor.client_mut() else { return };
         let has_offered = callers.submit(client, &|| shared.clock.now());
-        reactor.wake_after(callers.calls.held_until().map(|until| until.saturating_sub(shared.clock.now())));
+        let hold = callers.calls.held_until().map(|until| until.saturating_sub(shared.clock.now()));
+        let watch = shared.replies.is_watched.load(Relaxed).then_some(WATCH_PERIOD);
+        reactor.wake_after(hold.into_iter().chain(watch).min());
         if std::mem::take(&mut callers.has_news) && callers.calls.needs_host() {
             shared.mailbox.wake();
         }

@@ -166,7 +166,11 @@ impl Worker {
             if turned.is_ok() && !learner.is_empty() && applier.core.takes_values(learner.role()) {
                 let mut state = shared.machine.lock();
                 applier.apply_batch(&shared, &mut state, learner.role(), Some(self.client.hub()));
-                applier.wake(); // Under the lock, a callback that waits for the replica gets an error.
+                // Under the lock, a callback that waits for the replica gets an error.
+                match state.service.machine.binding.has_callbacks {
+                    true => applier.wake(),
+                    false => shared.callers.wake_list.wake(&mut applier.wakers),
+                }
             }
             let core = &mut applier.core;
             if let Some(failure) = applier.failure.take() {
