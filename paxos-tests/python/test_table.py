@@ -1,7 +1,8 @@
-"""docs/examples/table.py."""
+"""docs/examples/table.py, and the recipe for SQLite in docs/program/c.md."""
 
 import contextlib
 import json
+import re
 import runpy
 import signal
 import sqlite3
@@ -136,6 +137,36 @@ def test_text_that_is_no_utf_8_has_a_digest():
     first = database.digest()
     database.run(b"UPDATE t SET x = cast(x'fe' AS TEXT)")
     assert database.digest() != first
+
+
+@pytest.mark.parametrize("has_savepoint", [False, True])
+@pytest.mark.parametrize("statement", ["INSERT", "UPDATE", "COMMIT"])
+def test_the_recipe_of_the_manual_applies_each_command_once(config, statement, has_savepoint):
+    """The first run dies just before this statement of its second command."""
+    page = (TABLE.parents[1] / "program/c.md").read_text()
+    recipe = re.search(r"^class Notes.*?(?=^```)", page, re.M | re.S)[0]
+    if has_savepoint:
+        guarded = r'\1self.db.execute("SAVEPOINT note")\n\g<0>\1self.db.execute("RELEASE note")\n'
+        recipe, count = re.subn(r"^( +).*INSERT INTO.*\n", guarded, recipe, flags=re.M)
+        assert count == 1
+    code = f"""if True:
+        import os, sqlite3, paxos
+        exec({recipe!r})
+        notes = Notes("notes.db")
+        replica = paxos.Replica("paxos.conf", 2, "notes", notes)
+        replica.call(b"first", {LONG})
+        def trace(sql):
+            if sql.startswith({statement!r}):
+                os.kill(os.getpid(), 9)
+        replica.read(lambda notes: notes.db.set_trace_callback(trace), {LONG})
+        replica.call(b"second", {LONG})
+    """
+    run = subprocess.run([sys.executable, "-c", code], capture_output=True, timeout=LONG, check=False)
+    assert run.returncode == -signal.SIGKILL, run.stderr
+    exec(recipe, names := {"paxos": paxos, "sqlite3": sqlite3})
+    with paxos.Replica(config, 2, "notes", names["Notes"]("notes.db")) as replica:
+        rows = replica.read(lambda notes: notes.db.execute("SELECT text FROM notes").fetchall(), LONG)
+    assert rows == [(b"first",), (b"second",)]
 
 
 def test_on_batch_end_without_a_position_gets_a_warning_and_no_call(node, caplog):
