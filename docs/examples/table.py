@@ -29,6 +29,7 @@ WRONG_STATEMENT = {
 UNSTEADY = "SELECT DISTINCT name FROM pragma_function_list WHERE builtin AND type = 's' AND NOT flags & 2048"
 # These are deterministic unless they are asked for the present, or for the host's time zone.
 DATE_FUNCTIONS = ("date", "time", "datetime", "julianday", "unixepoch", "strftime", "timediff")
+LARGEST_ROWID = 2**63 - 1
 
 
 def authorize(action: int, first: str | None, second: str | None, database: str | None, _: str | None) -> int:
@@ -40,6 +41,11 @@ def authorize(action: int, first: str | None, second: str | None, database: str 
     is_column = action in (sqlite3.SQLITE_READ, sqlite3.SQLITE_UPDATE)
     is_position = first == "position" or (second == "position" and not is_column)
     return sqlite3.SQLITE_DENY if is_control or is_local or is_position else sqlite3.SQLITE_OK
+
+
+def code_of(error: Exception) -> int:
+    """Errors without a code come from Python's own checks of the text, or from this program's."""
+    return getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF
 
 
 class Database(paxos.StateMachine):
@@ -77,7 +83,8 @@ class Database(paxos.StateMachine):
     def restore(self, state: bytes) -> None:
         """The copy has its own position and records, so it is safe that backup() commits."""
         with contextlib.closing(sqlite3.connect(":memory:")) as copy:
-            copy.deserialize(state)
+            # These two bytes mark the WAL mode, in which SQLite cannot open a database in memory.
+            copy.deserialize(state[:18] + b"\1\1" + state[20:])
             copy.backup(self.sqlite)
 
     def digest(self) -> bytes:
@@ -117,8 +124,8 @@ class Database(paxos.StateMachine):
             result: object = self.run(command.bytes)
             self.statements.append(command.bytes)
         except (sqlite3.Error, ValueError) as error:
-            # Errors without a code come from Python's own checks of the text.
-            if getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR) & 0xFF not in WRONG_STATEMENT:
+            is_full = code_of(error) == sqlite3.SQLITE_FULL
+            if not (code_of(error) in WRONG_STATEMENT or (is_full and self.exhausts_rowids(command.bytes))):
                 self.sqlite.rollback()
                 raise
             if self.sqlite.in_transaction:
@@ -136,11 +143,55 @@ class Database(paxos.StateMachine):
                 self.run(statement)
 
     def run(self, statement: bytes) -> list[object]:
-        self.sqlite.set_authorizer(authorize)
+        """Refuses to leave the largest rowid in a table. That misses a statement that adds such a row,
+        then another, and removes the first again."""
+        writes: list[tuple[int, str]] = []
+
+        def note_and_authorize(action: int, table: Any, column: Any, database: Any, trigger: Any) -> int:
+            if action in (sqlite3.SQLITE_INSERT, sqlite3.SQLITE_UPDATE):
+                writes.append((action, table))
+            return authorize(action, table, column, database, trigger)
+
+        self.sqlite.set_authorizer(note_and_authorize)
         try:
-            return self.sqlite.execute(statement.decode()).fetchall()
+            cursor = self.sqlite.execute(statement.decode())
+            rows = cursor.fetchall()
         finally:
             self.sqlite.set_authorizer(None)
+        is_one_insert = len(writes) == cursor.rowcount == 1 and writes[0][0] == sqlite3.SQLITE_INSERT
+        if is_one_insert and cursor.lastrowid != LARGEST_ROWID:  # This spares the usual statement a query.
+            return rows
+        if any(map(self.has_largest_rowid, {table for _, table in writes})):
+            raise ValueError(f"the rowid {LARGEST_ROWID} is refused, because SQLite would draw the next ones")
+        return rows
+
+    def has_largest_rowid(self, table: str) -> bool:
+        quoted = table.replace('"', '""')
+        try:
+            found = self.sqlite.execute(f'SELECT 1 FROM "{quoted}" WHERE _rowid_ = {LARGEST_ROWID}')
+            return bool(found.fetchall())
+        except sqlite3.Error as error:
+            if code_of(error) != sqlite3.SQLITE_ERROR:
+                raise
+            return False  # It has no rowids, or the statement has dropped it.
+
+    def exhausts_rowids(self, statement: bytes) -> bool:
+        """AUTOINCREMENT reports its end like a full disk. A trial in memory tells the two apart."""
+        self.sqlite.rollback()
+        statements = [*self.statements, statement]
+        schema = self.sqlite.execute("SELECT sql FROM sqlite_schema").fetchall()
+        if "AUTOINCREMENT" not in repr([schema, statements]).upper():
+            return False
+        trial = Database(":memory:")
+        with contextlib.closing(trial.sqlite), contextlib.closing(trial.calendar):
+            self.sqlite.backup(trial.sqlite)
+            trial.sqlite.executescript("PRAGMA temp_store = MEMORY; PRAGMA max_page_count = 2147483646")
+            try:
+                for one in statements:
+                    trial.run(one)
+            except (sqlite3.Error, ValueError) as error:
+                return code_of(error) == sqlite3.SQLITE_FULL
+        return False
 
 
 if __name__ == "__main__":

@@ -32,9 +32,10 @@ def table(id, *statements, pragma=None):
     return subprocess.run(command, capture_output=True, text=True, timeout=LONG, check=False)
 
 
-def test_a_locked_or_full_database_skips_no_statement(config):
-    assert table(2, "CREATE TABLE t (x)").returncode == 0
-    assert table(3, "INSERT INTO t VALUES (zeroblob(100000))").returncode == 0
+@pytest.mark.parametrize("key", ["", "AUTOINCREMENT"])
+def test_a_locked_or_full_database_skips_no_statement(config, key):
+    assert table(2, f"CREATE TABLE t (x, id INTEGER PRIMARY KEY {key})").returncode == 0
+    assert table(3, "INSERT INTO t (x) VALUES (zeroblob(100000))").returncode == 0
     holder = sqlite3.connect("table-2.db")
     holder.execute("BEGIN IMMEDIATE")
     assert "database is locked" in table(2, "SELECT 1").stderr
@@ -72,6 +73,38 @@ def test_a_new_replica_gets_a_snapshot_and_a_changed_row_is_noticed(config, monk
     with paxos.Replica(config, 2, "table-2", first), paxos.Replica(config, 3, "table-3", second) as wrong:
         assert wrong.call(b"SELECT x FROM t", LONG) == b"[[2]]"
         until(lambda: wrong.status().agreement is paxos.Agreement.DISPUTED)
+
+
+@pytest.mark.parametrize("modes", [("WAL", "DELETE"), ("WAL", "WAL"), ("DELETE", "WAL")])
+def test_a_snapshot_fits_each_journal_mode(tmp_path, modes):
+    first, second = (runpy.run_path(str(TABLE))["Database"](tmp_path / name) for name in "ab")
+    for database, mode in zip((first, second), modes, strict=True):
+        database.sqlite.execute(f"PRAGMA journal_mode = {mode}")
+    first.run(b"CREATE TABLE t AS SELECT 1 AS x")
+    second.restore(first.snapshot())
+    assert second.digest() == first.digest()
+    assert second.sqlite.execute("PRAGMA journal_mode").fetchone() == (modes[1].lower(),)
+
+
+@pytest.mark.parametrize("key", ["", "AUTOINCREMENT"])
+def test_the_largest_rowid_is_refused_and_ends_no_replica(config, key):
+    largest = 2**63 - 1
+    right = [
+        f"CREATE TABLE t (x INTEGER PRIMARY KEY {key})",
+        "INSERT INTO t VALUES (NULL)",
+        "CREATE TABLE keyed (x PRIMARY KEY) WITHOUT ROWID",
+        f"INSERT INTO keyed VALUES ({largest})",
+        "CREATE VIEW v AS SELECT x FROM t",
+        "CREATE TRIGGER passes INSTEAD OF INSERT ON v BEGIN INSERT INTO t VALUES (new.x); END",
+        "INSERT INTO v VALUES (2)",
+    ]
+    wrong = [f"INSERT INTO {name} VALUES ({largest})" for name in "tv"]
+    wrong += [f"UPDATE t SET x = {largest} WHERE x = 1", f"INSERT INTO t VALUES ({largest}), (NULL)"]
+    last = [f"INSERT INTO t VALUES ({largest - 1})", "INSERT INTO t VALUES (NULL)"]
+    with paxos.Replica(config, 2, "table-2", runpy.run_path(str(TABLE))["Database"]("t.db")) as replica:
+        replies = replica.call_many([one.encode() for one in (*right, *wrong, *last)], LONG)
+    assert [reply == b"[]" for reply in replies] == [True] * len(right) + [False] * len(wrong) + [True, False]
+    assert committed("t.db") == [1, 2, largest - 1]
 
 
 def committed(path):
