@@ -12,6 +12,8 @@ import uuid
 import paxos
 import pytest
 from machines import LONG, configure, until
+from paxos._annotations import parse_type
+from paxos._messages import converter
 
 
 class Locks(paxos.Service):
@@ -288,7 +290,7 @@ def test_nested_unions_read_each_record_once():
     for _ in range(12):
         plain = {"inner": plain, "side": "right"}
     Right.made = 0
-    assert isinstance(paxos._messages.converter(Side, to_json=False)(plain), Right)
+    assert isinstance(converter(parse_type(Side), to_json=False)(plain), Right)
     assert Right.made == 12
 
 

@@ -1,12 +1,17 @@
-"""Reads annotations, with the same result on every version of Python."""
+"""Reads annotations, with the same result on every version of Python.
+
+parse_type() takes an annotation apart. Converters, shapes and the door all work on the tree that it returns.
+"""
 
 from __future__ import annotations
 
+import collections.abc
+import enum
 import inspect
 import sys
 import typing
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 if sys.version_info >= (3, 14):
     # An annotation may name a class that comes later, or that only a type checker imports.
@@ -27,12 +32,88 @@ else:
         return dict(vars(kind).get("__annotations__", {}))
 
 
+class Form(enum.Enum):
+    ANY = enum.auto()
+    LITERAL = enum.auto()
+    ENUM = enum.auto()
+    UNION = enum.auto()
+    ROW = enum.auto()  # a tuple of fixed length
+    ITEMS = enum.auto()
+    MAPPING = enum.auto()
+    NAMED = enum.auto()  # a scalar, a class with fields, or what JSON cannot hold
+
+
+class Type(NamedTuple):
+    """A node of the tree. The fields of a class are not among its parts, because it may contain itself."""
+
+    form: Form
+    declared: Any
+    hint: Any
+    """`declared` without what leaves its values alone, such as NewType, Annotated and aliases."""
+    origin: Any
+    """`hint` without its arguments."""
+    parts: tuple[Type, ...]
+    """The arguments."""
+    metadata: tuple[Any, ...]
+    """What `Annotated` says of this node."""
+
+    def contents(self) -> tuple[Type, ...]:
+        """Returns the parts, which a bare container leaves out."""
+        return self.parts or ((parse_type(str), ANY) if self.form is Form.MAPPING else (ANY,))
+
+    def members(self) -> tuple[Type, ...]:
+        """Returns those of a union, apart from None."""
+        return tuple(one for one in self.parts if one.declared is not type(None))
+
+    def values(self) -> tuple[Any, ...]:
+        """Returns those of a Literal."""
+        return tuple(one.declared for one in self.parts) if self.form is Form.LITERAL else ()
+
+    def walk(self) -> Iterator[Type]:
+        yield self
+        for part in () if self.form is Form.LITERAL else self.parts:
+            yield from part.walk()
+
+    def all_metadata(self) -> list[Any]:
+        return [one for node in self.walk() for one in node.metadata]
+
+
+ANY = Type(Form.ANY, Any, Any, Any, (), ())
+
+
+def parse_type(declared: Any, *extras: object) -> Type:
+    """`extras` are further metadata. A cache would be wrong, because Python takes unions in any order for
+    equal."""
+    hint, metadata = declared, []
+    while (inner := _wrapped(hint)) is not hint:
+        if typing.get_origin(hint) is typing.Annotated:
+            metadata += hint.__metadata__
+        hint = inner
+    origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
+    if origin in (Any, object):
+        form = Form.ANY
+    elif origin is typing.Literal:
+        form = Form.LITERAL
+    elif isinstance(origin, enum.EnumMeta):
+        form = Form.ENUM
+    elif origin is tuple and arguments and arguments[-1] is not ...:
+        form = Form.ROW
+    elif origin in (list, tuple, set, frozenset, collections.abc.Sequence):
+        form = Form.ITEMS
+    elif origin in (dict, collections.abc.Mapping):
+        form = Form.MAPPING
+    else:
+        form = Form.UNION if origin is not hint and _is_union(hint) else Form.NAMED
+    return Type(form, declared, hint, origin, tuple(map(parse_type, arguments)), (*metadata, *extras))
+
+
 def function_hints(function: Callable[..., Any]) -> dict[str, Any]:
     """A default of None makes a type optional, which Python itself did before 3.11."""
     hints = typing.get_type_hints(function)
     for name, parameter in signature(function).parameters.items():
-        if parameter.default is None and name in hints and not _takes_none(hints[name]):
-            hints[name] = typing.Optional[hints[name]]  # noqa: UP045 - Python 3.9 lacks the operator
+        hint = hints.get(name, Any)
+        if parameter.default is None and hint not in (Any, object) and not is_optional(hint):
+            hints[name] = typing.Optional[hint]  # noqa: UP045 - Python 3.9 lacks the operator
     return hints
 
 
@@ -41,50 +122,20 @@ def declared_hints(annotated: Any) -> dict[str, Any]:
     return typing.get_type_hints(annotated, include_extras=True)
 
 
-def unwrap(hint: Any) -> Any:
-    """Removes what does not change the values of a type, such as NewType, Annotated and aliases."""
-    while (inner := _wrapped(hint)) is not hint:
-        hint = inner
-    return hint
-
-
-def is_union(hint: Any) -> bool:
-    origin = typing.get_origin(hint)
-    return origin is typing.Union or getattr(origin, "__name__", None) == "UnionType"
-
-
-def parts_of(hint: Any) -> Iterator[Any]:
-    """Yields a type and all that it is made of, with their wrappers. It does not look into classes."""
-    yield hint
-    if (inner := _wrapped(hint)) is not hint:
-        yield from parts_of(inner)
-    elif typing.get_origin(hint) is not typing.Literal:
-        for argument in typing.get_args(hint):
-            yield from parts_of(argument)
-
-
-def metadata_of(hint: Any) -> list[Any]:
-    """Returns what `Annotated` says of a type, or of any of its parts."""
-    annotated = (part for part in parts_of(hint) if typing.get_origin(part) is typing.Annotated)
-    return [one for part in annotated for one in part.__metadata__]
-
-
-def outer_metadata(hint: Any) -> Iterator[Any]:
-    """Yields what `Annotated` says of the type itself."""
-    while (inner := _wrapped(hint)) is not hint:
-        yield from hint.__metadata__ if typing.get_origin(hint) is typing.Annotated else ()
-        hint = inner
+def is_optional(hint: Any) -> bool:
+    """Looks behind no wrapper."""
+    return _is_union(hint) and type(None) in typing.get_args(hint)
 
 
 def without_metadata(hint: Any, is_unwanted: Callable[[Any], bool]) -> Any:
     """Returns the type without some of what `Annotated` says of its parts."""
-    if not any(map(is_unwanted, metadata_of(hint))):
+    if not any(map(is_unwanted, parse_type(hint).all_metadata())):
         return hint
     if (inner := _wrapped(hint)) is not hint:
         inner = without_metadata(inner, is_unwanted)
         kept = [one for one in getattr(hint, "__metadata__", ()) if not is_unwanted(one)]
         return typing.Annotated[(inner, *kept)] if kept else inner
-    origin: Any = typing.Union if is_union(hint) else typing.get_origin(hint)
+    origin: Any = typing.Union if _is_union(hint) else typing.get_origin(hint)
     return origin[tuple(without_metadata(one, is_unwanted) for one in typing.get_args(hint))]
 
 
@@ -94,8 +145,9 @@ def qualifier(hint: object) -> str | None:
     return name if name in ("Required", "NotRequired", "ReadOnly") else None
 
 
-def _takes_none(hint: Any) -> bool:
-    return hint is Any or hint is object or (is_union(hint) and type(None) in typing.get_args(hint))
+def _is_union(hint: Any) -> bool:
+    origin = typing.get_origin(hint)
+    return origin is typing.Union or getattr(origin, "__name__", None) == "UnionType"
 
 
 def _wrapped(hint: Any) -> Any:

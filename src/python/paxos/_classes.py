@@ -12,43 +12,47 @@ import typing
 from collections.abc import Callable, Iterable
 from typing import Any, Optional
 
-from ._annotations import declared_hints, function_hints, metadata_of, qualifier, unwrap
+from ._annotations import Type, declared_hints, function_hints, own_annotations, parse_type, qualifier
 from ._code import is_constant
 from ._models import is_field, is_model, is_validated, model_fields
 
 Classes = dict[str, type]
 """The dataclasses, named tuples and enums that a state may hold."""
 Makers = dict[str, Optional[Callable[[], Any]]]  # noqa: UP045 - Python 3.9 evaluates it
+NO_DEFAULT = inspect.Parameter.empty
 
 
 def find_classes(candidates: Iterable[Any]) -> Classes:
     """Looks through classes and annotations, and through the fields of those that it finds."""
     found: Classes = {}
-    queue, typed_dicts = collections.deque(candidates), set()
+    queue = collections.deque(one if isinstance(one, Type) else parse_type(one) for one in candidates)
+    typed_dicts = set()
     while queue:
-        one = unwrap(queue.popleft())
-        if arguments := typing.get_args(one):
-            queue.extend((typing.get_origin(one), *arguments))
+        one = (node := queue.popleft()).hint
+        if node.parts:
+            queue.extend((parse_type(node.origin), *node.parts))
         elif isinstance(one, type) and one.__name__ not in found and (is_record(one) or is_enum(one)):
             found[one.__name__] = one
-            queue.extend(hints_of(one).values())
+            queue.extend(types_of(one).values())
         elif is_typed_dict(one) and one not in typed_dicts:
             typed_dicts.add(one)
-            queue.extend(hints_of(one).values())
+            queue.extend(types_of(one).values())
     return found
 
 
-def hints_of(annotated: Any) -> dict[str, Any]:
+def types_of(kind: type) -> dict[str, Type]:
     try:
-        return resolve_hints(annotated)
+        return resolve_types(kind)
     except (NameError, TypeError):  # a name that only a type checker imports
         return {}
 
 
-def resolve_hints(annotated: Any) -> dict[str, Any]:
-    if isinstance(annotated, type) and is_model(annotated):
-        return {name: field.annotation for name, field in model_fields(annotated).items()}
-    return typing.get_type_hints(annotated) if isinstance(annotated, type) else function_hints(annotated)
+def resolve_types(annotated: Any) -> dict[str, Type]:
+    """Takes a class or a function. The types lack `Annotated`, except within the fields of a model."""
+    if is_model(annotated):
+        return {name: parse_type(field.annotation) for name, field in model_fields(annotated).items()}
+    hints = typing.get_type_hints(annotated) if isinstance(annotated, type) else function_hints(annotated)
+    return {name: parse_type(hint) for name, hint in hints.items()}
 
 
 def is_record(kind: type) -> bool:
@@ -60,10 +64,17 @@ def is_typed_dict(kind: object) -> bool:
     return isinstance(kind, type) and hasattr(kind, "__required_keys__")
 
 
-def required_keys(kind: Any) -> set[str]:
-    """Python overlooks NotRequired in an annotation that is a string."""
+def derived_fields(kind: type) -> list[str]:
+    """Returns the fields that the constructor does not take."""
+    fields = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
+    return [one.name for one in fields if not one.init]
+
+
+def required_fields(kind: Any) -> set[str]:
+    if not is_typed_dict(kind):
+        return {name for name, make in fields_of(kind).items() if make is None} - {*derived_fields(kind)}
     required = set(kind.__required_keys__)
-    for name, hint in declared_hints(kind).items():
+    for name, hint in declared_hints(kind).items():  # Python overlooks NotRequired within a string.
         while typing.get_origin(hint) is typing.Annotated or qualifier(hint) == "ReadOnly":
             hint = typing.get_args(hint)[0]
         if need := qualifier(hint):
@@ -76,11 +87,8 @@ def is_enum(kind: type) -> bool:
 
 
 def has_fields(hint: Any) -> bool:
-    return (
-        typing.get_origin(hint) is None
-        and isinstance(hint, type)
-        and (is_record(hint) or is_typed_dict(hint))
-    )
+    is_class = typing.get_origin(hint) is None and isinstance(hint, type)
+    return is_class and (is_record(hint) or is_typed_dict(hint))
 
 
 def guesses_members(kind: type) -> bool:
@@ -113,7 +121,7 @@ def _file_of_constructor(kind: Any) -> str | None:
 
 
 def fields_of(kind: Any) -> Makers:
-    """Returns the fields of a record, each with the function that makes its default."""
+    """Returns the fields of a record or a TypedDict, each with the function that makes its default."""
     if not is_validated(kind):
         return plain_fields_of(kind)
     declared = {name: _model_default(field) for name, field in model_fields(kind).items()}
@@ -131,6 +139,8 @@ def plain_fields_of(kind: Any) -> Makers:
     """The same, but in a dataclass `Field()` is a default like any other, as it was to release 0.5."""
     if is_model(kind):
         return fields_of(kind)
+    if is_typed_dict(kind):
+        return dict.fromkeys(own_annotations(kind))
     if issubclass(kind, tuple) and hasattr(kind, "_fields"):
         defaults = getattr(kind, "_field_defaults", {})
         return {name: _Constant(defaults[name]) if name in defaults else None for name in kind._fields}
@@ -148,8 +158,15 @@ def fixed_defaults(makers: Makers) -> dict[str, Any]:
 
 def spelled_defaults(kind: Any) -> dict[str, Any]:
     """Returns what follows the equals sign of each field of a dataclass or a named tuple."""
-    makers = {} if is_typed_dict(kind) else plain_fields_of(kind)
-    return {name: make() for name, make in makers.items() if isinstance(make, _Constant)}
+    return {name: make() for name, make in plain_fields_of(kind).items() if isinstance(make, _Constant)}
+
+
+def declarations(kind: Any) -> dict[str, tuple[Any, ...]]:
+    """Returns the whole annotation of each field, and after it what else the class declares about that."""
+    if is_validated(kind):
+        return {name: (one.annotation, one, *one.metadata) for name, one in model_fields(kind).items()}
+    defaults = spelled_defaults(kind)
+    return {name: (hint, defaults.get(name, NO_DEFAULT)) for name, hint in declared_hints(kind).items()}
 
 
 @functools.cache
@@ -158,8 +175,8 @@ def hidden_fields(kind: type) -> dict[str, Callable[[Any], object]]:
     if is_validated(kind):
         declared = list(model_fields(kind).items())
     else:
-        hints = declared_hints(kind) if hints_of(kind) else {}
-        declared = [(name, one) for name, hint in hints.items() for one in metadata_of(hint)]
+        hints = declared_hints(kind) if types_of(kind) else {}
+        declared = [(name, one) for name, hint in hints.items() for one in parse_type(hint).all_metadata()]
         declared += spelled_defaults(kind).items()
     return {
         name: (lambda _: True) if field.exclude else field.exclude_if

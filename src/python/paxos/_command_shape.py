@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import collections.abc
 import contextlib
-import enum
 import hashlib
-import typing
 from collections.abc import Collection, Mapping
 from typing import Any, TypedDict
 
-from ._annotations import is_union, unwrap
-from ._classes import fixed_defaults, hints_of, is_record, is_typed_dict, plain_fields_of
+from ._annotations import ANY, Form, Type
+from ._classes import fixed_defaults, has_fields, is_typed_dict, plain_fields_of
 from ._commands import Command
 from ._messages import MISMATCH, Converter, Defaults, dump, record_fields, to_text
 from ._unions import sort_members
@@ -53,45 +50,40 @@ class _Describer:
         return {"type": shape, "retired": True} if path in self.retired else {"type": shape}
 
     def command(self, command: Command) -> object:
-        hints, fields = hints_of(command.function), {}
+        fields = {}
         for name, parameter in command.signature.parameters.items():
-            fields[name] = self.field(f"{command.name}.{name}", self.shape(hints.get(name, Any)))
+            fields[name] = self.field(f"{command.name}.{name}", self.shape(command.types.get(name, ANY)))
             if parameter.default is not parameter.empty:
-                fields[name].update(_optional(command.converters[True][0][name], parameter.default))
+                fields[name].update(_optional(command.writers.arguments[name], parameter.default))
         return {"record": {"fields": fields, "others": "refused"}}
 
-    def shape(self, hint: Any) -> object:
-        """Follows `_messages.converter`."""
-        hint = unwrap(hint)
-        origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
-        if hint is Any or hint is object:
+    def shape(self, node: Type) -> object:
+        form, origin = node.form, node.origin
+        if form is Form.ANY:
             return "any"
-        if origin is typing.Literal:
-            return self.choice({repr(value): value for value in arguments})
-        if is_union(hint):
-            members = tuple(one for one in arguments if one is not type(None))
-            shape = self.shape(members[0]) if len(members) == 1 else self.union(members)
-            return shape if members == arguments else {"option": shape}
-        if isinstance(origin, enum.EnumMeta):
-            named: Mapping[str, enum.Enum] = origin.__members__
+        if form is Form.LITERAL:
+            return self.choice({repr(value): value for value in node.values()})
+        if form is Form.ENUM:
             if "_missing_" in vars(origin):  # It takes more than its values.
                 return {"checked": "any"}
-            return self.choice({f"{origin.__name__}.{name}": one.value for name, one in named.items()})
-        if isinstance(origin, type) and (is_record(origin) or is_typed_dict(origin)):
-            if origin not in self.numbers:
-                self.numbers[origin] = len(self.types)
-                self.types.append("any")
-                with contextlib.suppress(TypeError):  # Then no such value can be decoded.
-                    self.types[self.numbers[origin]] = self.record(origin)
-            return {"ref": self.numbers[origin]}
-        if origin is tuple and arguments and arguments[-1] is not ...:
-            return {"tuple": [self.shape(one) for one in arguments]}
-        if origin in (list, tuple, set, frozenset, collections.abc.Sequence):
-            item = self.shape(arguments[0] if arguments else Any)
-            return {"set" if origin in (set, frozenset) else "list": item}
-        if origin in (dict, collections.abc.Mapping):
-            return {"map": [self.shape(one) for one in arguments or (str, Any)]}
-        return {"scalar": "NoneType" if hint is None else hint.__name__}
+            named = origin.__members__.items()
+            return self.choice({f"{origin.__name__}.{name}": one.value for name, one in named})
+        if form is Form.UNION:
+            members = node.members()
+            shape = self.shape(members[0]) if len(members) == 1 else self.union(members)
+            return shape if len(members) == len(node.parts) else {"option": shape}
+        if form is Form.ITEMS:
+            return {"set" if origin in (set, frozenset) else "list": self.shape(node.contents()[0])}
+        if form in (Form.ROW, Form.MAPPING):
+            return {"tuple" if form is Form.ROW else "map": [self.shape(one) for one in node.contents()]}
+        if not has_fields(origin):
+            return {"scalar": "NoneType" if origin is None else origin.__name__}
+        if origin not in self.numbers:
+            self.numbers[origin] = len(self.types)
+            self.types.append("any")
+            with contextlib.suppress(TypeError):  # Then no such value can be decoded.
+                self.types[self.numbers[origin]] = self.record(origin)
+        return {"ref": self.numbers[origin]}
 
     def choice(self, values: dict[str, Any]) -> object:
         if not all(type(value) is str for value in values.values()):
@@ -99,11 +91,11 @@ class _Describer:
             return {"scalar": f"one of {', '.join(sorted(map(repr, plain)))}"}
         return {"choice": {value: self.field(path, {"scalar": "unit"}) for path, value in values.items()}}
 
-    def union(self, members: tuple[object, ...]) -> object:
+    def union(self, members: tuple[Type, ...]) -> object:
         """JSON does not name the member, so any change could make a value pass for another one."""
-        if members in self.unions:
-            return {"scalar": f"union {self.unions.index(members)}"}
-        inner = _Describer((), self.notes, (*self.unions, members))
+        if (declared := [one.declared for one in members]) in self.unions:
+            return {"scalar": f"union {self.unions.index(declared)}"}
+        inner = _Describer((), self.notes, (*self.unions, declared))
         parts = [*map(inner.shape, members), *inner.types]
         text = "a union of " + to_text(parts).replace('"', "")
         if not self.unions:
@@ -111,10 +103,10 @@ class _Describer:
         return {"checked": {"scalar": text}}
 
     def record(self, kind: type) -> object:
-        hints, fields, plan = hints_of(kind), {}, record_fields(kind, True, False)
-        defaults = {} if is_typed_dict(kind) else fixed_defaults(plain_fields_of(kind))
+        fields, plan = {}, record_fields(kind, True, False)
+        defaults = fixed_defaults(plain_fields_of(kind))
         for name, convert in plan.converters.items():
-            fields[name] = self.field(f"{kind.__name__}.{name}", self.shape(hints.get(name, Any)))
+            fields[name] = self.field(f"{kind.__name__}.{name}", self.shape(plan.types[name]))
             is_optional_key = is_typed_dict(kind) and name not in plan.required
             if is_optional_key or (name in plan.derived and name not in plan.computed):
                 fields[name]["optional"] = True
@@ -129,12 +121,12 @@ class _Describer:
 class _TypeDescriber(_Describer):
     """Describes a union alike in all processes that read its values alike."""
 
-    def hash_union(self, members: tuple[object, ...]) -> str:
+    def hash_union(self, members: tuple[Type, ...]) -> str:
         parts = [self.union(members), *self.types]
         names = [kind.__name__ for kind in self.numbers]  # A replica finds the defaults by these.
         return _hash(to_text([names, _without_defaults(parts)]))
 
-    def union(self, members: tuple[object, ...]) -> object:
+    def union(self, members: tuple[Type, ...]) -> object:
         return {"union": [self.shape(one) for one in sort_members(members)]}
 
     def choice(self, values: dict[str, Any]) -> object:

@@ -18,6 +18,8 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar, cast
 
 from . import _annotations, _models, _unset
+from ._annotations import ANY, Type
+from ._classes import resolve_types
 from ._constraints import Constraints
 from ._declarations import Survey, has_constraints
 from ._defaults import MappingRestorer
@@ -86,6 +88,11 @@ def query(method: Callable[Concatenate[Any, P], R]) -> Replicated[P, R]:
     return cast("Replicated[P, R]", Query(method))
 
 
+class Converters(NamedTuple):
+    arguments: dict[str, Converter]
+    result: Converter
+
+
 class Method:
     """A decorated method as its class holds it."""
 
@@ -107,44 +114,50 @@ class Method:
         self.name = name
 
     @functools.cached_property
-    def hints(self) -> dict[str, Any]:
+    def types(self) -> dict[str, Type]:
         """Annotations may name classes that come later in the module, so this waits for the first use."""
-        return _annotations.function_hints(self.function)
+        return resolve_types(self.function)
+
+    @functools.cached_property
+    def _declarations(self) -> dict[str, tuple[Any, ...]]:
+        declared, parameters = _annotations.declared_hints(self.function), self.signature.parameters
+        return {name: (declared.get(name, Any), one.default) for name, one in parameters.items()}
 
     @functools.cached_property
     def constraints(self) -> Constraints:
-        parameters = self.signature.parameters
-        declared = _annotations.declared_hints(self.function)
-        hints = {name: declared.get(name, Any) for name in parameters}
-        return Constraints(hints, {name: one.default for name, one in parameters.items()})
+        return Constraints(self._declarations)
 
     @functools.cached_property
-    def converters(self) -> dict[bool, tuple[dict[str, Converter], Converter]]:
-        """Those of the arguments and of the result, by whether they make JSON."""
-        declared, names = _annotations.declared_hints(self.function), self.signature.parameters
+    def writers(self) -> Converters:
+        return self._converters(to_json=True)
 
-        def of(name: str, to_json: bool) -> Converter:
-            hint = self.hints.get(name, Any)
-            if name in names and not to_json:
-                hint = _models.with_discriminators(hint, declared.get(name, Any), [names[name].default])
+    @functools.cached_property
+    def readers(self) -> Converters:
+        return self._converters(to_json=False)
+
+    def _converters(self, *, to_json: bool) -> Converters:
+        def of(name: str) -> Converter:
+            node = self.types.get(name, ANY)
+            if name in self._declarations and not to_json:
+                node = _models.with_discriminators(node, *self._declarations[name])
             try:
-                return converter(hint, to_json=to_json, is_reply=name == "return")
+                return converter(node, to_json=to_json, is_reply=name == "return")
             except TypeError as error:
                 raise TypeError(f"{self.name}(): {name}: {error}") from None
 
-        return {way: ({name: of(name, way) for name in names}, of("return", way)) for way in (True, False)}
+        return Converters({name: of(name) for name in self._declarations}, of("return"))
 
     def decode_arguments(self, plain: object) -> dict[str, Any]:
         if not isinstance(plain, dict):
             raise TypeError("its arguments must be an object")
         if missing := self.required - plain.keys():
             raise TypeError(f"{min(missing)} is missing")
-        if not (checks := self.constraints.checks) or RULES.get() > Rules.DOOR:
-            return convert_fields(self.converters[False][0], plain)
+        if not (checks := self.constraints.checks) or not RULES.get().at_door:
+            return convert_fields(self.readers.arguments, plain)
         for name in checks.keys() - plain.keys():
             if _models.is_field(self.signature.parameters[name].default):
                 raise TypeError(f"{name} is missing")
-        return check_fields(self.converters[False][0], checks, plain)
+        return check_fields(self.readers.arguments, checks, plain)
 
     def run(self, service: Service, arguments: dict[str, Any], *, is_public: bool = False) -> bytes:
         try:
@@ -156,7 +169,7 @@ class Method:
             return dump({name: part for name, part in parts.items() if part is not None})
         refuse_deferred(result, self.name)
         try:
-            write = self.converters[True][1]
+            write = self.writers.result
             return dump({"ok": under(Rules.PUBLIC, write, result) if is_public else write(result)})
         except MISMATCH as error:
             return dump({"unencodable": str(error)})
@@ -170,14 +183,14 @@ class Query(Method):
     def validators(self) -> dict[str, Converter]:
         """Those for the arguments of a caller in the process that have constraints."""
         try:
-            hints, checks = self.hints, self.constraints.checks
+            types, checks = self.types, self.constraints.checks
         except (NameError, TypeError):  # A query that only the process calls may have any annotations.
             return {}
         return {
-            name: _query_validator(hints.get(name, Any), checks.get(name))
+            name: _query_validator(types.get(name, ANY), checks.get(name))
             for name, one in self.signature.parameters.items()
             if one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
-            and (name in checks or has_constraints(hints.get(name)))
+            and (name in checks or has_constraints(types.get(name, ANY)))
         }
 
     def answer(self, service: Service, arguments: tuple[object, ...], keywords: dict[str, object]) -> Any:
@@ -194,13 +207,13 @@ class Query(Method):
         return service._keeper_.querying(self.function, service, *arguments, **keywords)
 
 
-def _query_validator(hint: Any, check: Converter | None) -> Converter:
+def _query_validator(node: Type, check: Converter | None) -> Converter:
     """A query may also get a value that no command could take, such as None for a str. It stays as it is."""
     try:
-        write, read = (converter(hint, to_json=way) for way in (True, False))
+        write, read = (converter(node, to_json=way) for way in (True, False))
     except TypeError:
         return check or (lambda value: value)
-    needs_decoding = has_constraints(hint)  # Nothing else checks the constraints within a plain record.
+    needs_decoding = has_constraints(node)  # Nothing else checks the constraints within a plain record.
 
     def validate(value: object) -> Any:
         try:
@@ -256,7 +269,7 @@ class Command(Method):
         survey: Survey | None = None,
     ) -> bytes:
         """Leaves out the arguments in `new` that have their defaults. A call for the door has a survey."""
-        converters = self.converters[True][0]
+        converters = self.writers.arguments
         for name in new:
             value, default = named[name], self.signature.parameters[name].default
             if type(value) is type(default) and value == default:
@@ -296,7 +309,7 @@ class Command(Method):
         raise _failed(Malformed(content), Outcome.REFUSED)
 
     def _read_result(self, plain: object) -> Any:
-        read = self.converters[False][1]
+        read = self.readers.result
         try:
             return read(plain)
         except MISMATCH:  # The value may have passed the door of another release, or at another time.
@@ -304,8 +317,8 @@ class Command(Method):
 
     def redact(self, reply: bytes) -> bytes:
         """Returns the reply of a success without the fields that its classes exclude."""
-        result = under(Rules.JUDGED, self.converters[False][1], json.loads(reply)["ok"])
-        return dump({"ok": under(Rules.PUBLIC, self.converters[True][1], result)})
+        result = under(Rules.JUDGED, self.readers.result, json.loads(reply)["ok"])
+        return dump({"ok": under(Rules.PUBLIC, self.writers.result, result)})
 
 
 class UnboundCommand:
@@ -446,7 +459,7 @@ def split(plain: Any, address: str | None) -> tuple[str, Any]:
         plain = plain[1]
     if isinstance(plain, str):
         return plain, {}
-    if isinstance(plain, dict) and _unset.KEY in plain and RULES.get() is Rules.JUDGED:
+    if isinstance(plain, dict) and _unset.KEY in plain and RULES.get().is_normal:
         paths = plain.pop(_unset.KEY)
         for arguments in plain.values():
             _unset.mark(arguments, paths)

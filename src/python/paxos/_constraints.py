@@ -4,33 +4,32 @@ from __future__ import annotations
 
 import contextlib
 import importlib
-import inspect
 import typing
 from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import _models, _posts
-from ._annotations import metadata_of, qualifier, without_metadata
+from ._annotations import parse_type, qualifier, without_metadata
+from ._classes import NO_DEFAULT
 
 _ENFORCED = ("pydantic", "annotated_types")
 _FOREIGN = ("msgspec", "beartype")
-_NO_DEFAULT = inspect.Parameter.empty
 
 
 class Constraints:
     """The checks for some named values. Only the door runs them."""
 
-    def __init__(self, hints: dict[str, Any], defaults: dict[str, Any]) -> None:
+    def __init__(self, declarations: dict[str, tuple[Any, ...]]) -> None:
         self.checks: dict[str, Check] = {}
         self.unenforced: dict[str, str] = {}
         """Why a value has no check, or only a part of it."""
-        for name, hint in hints.items():
+        for name, (hint, default) in declarations.items():
             while qualifier(hint):
                 hint = typing.get_args(hint)[0]
-            if _models.is_field(default := defaults.get(name)):
+            if _models.is_field(default):
                 hint = typing.Annotated[hint, default]
-            if metadata := metadata_of(hint):
-                self._add(name, hint, metadata, defaults.get(name, _NO_DEFAULT))
+            if metadata := parse_type(hint).all_metadata():
+                self._add(name, hint, metadata, default)
 
     def _add(self, name: str, hint: Any, metadata: list[Any], default: object) -> None:
         if foreign := _of_packages(metadata, _FOREIGN):
@@ -79,7 +78,7 @@ class Check:
             return self._reader.read(plain, lambda one: self(convert(one)))
         except ValueError:
             with contextlib.suppress(ValueError, TypeError):
-                has_default = self._default is not _NO_DEFAULT and (self._default is None) == (plain is None)
+                has_default = self._default is not NO_DEFAULT and (self._default is None) == (plain is None)
                 if has_default and self._is_default(value := convert(plain)):
                     return value
             raise

@@ -6,13 +6,12 @@ import contextlib
 import datetime
 import enum
 import functools
-import typing
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from . import _models
-from ._annotations import parts_of
-from ._classes import guesses_members, has_fields, hidden_fields, hints_of, is_typed_dict
+from ._annotations import ANY, Form, Type, parse_type
+from ._classes import guesses_members, has_fields, hidden_fields, is_typed_dict, types_of
 from ._grammar import READERS
 from ._messages import record_fields
 
@@ -24,58 +23,57 @@ class Survey:
     """What the door must do for the arguments of a command."""
 
     def __init__(self, command: Method) -> None:
-        parts = _reachable(hint for name, hint in command.hints.items() if name != "return")
-        plans = []
-        for kind in filter(has_fields, parts):
+        types = [node for name, node in command.types.items() if name != "return"]
+        parts, classes, plans = _reachable(types), _classes_in(types), []
+        for kind in classes:
             with contextlib.suppress(TypeError):  # find_gaps() reports it.
                 plans.append(record_fields(kind, False, False))
-        literals = (typing.get_args(one) for one in parts if typing.get_origin(one) is typing.Literal)
-        self.has_members = any(isinstance(value, enum.Enum) for values in literals for value in values)
+        self.has_members = any(isinstance(value, enum.Enum) for one in parts for value in one.values())
         """A Literal names the member of an enum, which release 0.5 could not decode."""
         self.validates = bool(
             command.constraints.checks
             or self.has_members
             or any(plan.validates or plan.checks for plan in plans)
-            or any(isinstance(one, enum.EnumMeta) and guesses_members(one) for one in parts)
+            or any(one.form is Form.ENUM and guesses_members(one.origin) for one in parts)
         )
-        self.is_readable = len(plans) == len(list(filter(has_fields, parts)))
+        self.is_readable = len(plans) == len(classes)
         """JSON can hold the fields of all its classes."""
-        self.has_times = any(one is datetime.datetime for one in parts)
+        self.has_times = any(one.hint is datetime.datetime for one in parts)
         self.has_models = any(plan.is_model for plan in plans)
         self.has_mappings = any(plan.mappings for plan in plans)
         """A caller's Counter or the like may have to keep its class."""
         builds = self.validates or any(plan.computed for plan in plans)
         self.needs_door = builds or self.has_mappings
         """The shape alone does not settle what a command means."""
-        has_text = any(one is kind for one in parts for kind in READERS if kind is not int)
+        has_text = any(one.hint is kind for one in parts for kind in READERS if kind is not int)
         self.may_rewrite = builds or has_text
         self.may_differ = self.validates or self.has_mappings
         """The door may build other arguments than a replica would from the same bytes."""
 
 
-def has_constraints(hint: Any) -> bool:
+def has_constraints(node: Type) -> bool:
     """Whether a plain record within this type has constraints, which its constructor does not check."""
     with contextlib.suppress(TypeError):
-        return any(record_fields(kind, False, False).checks for kind in _classes_in([hint]))
+        return any(record_fields(kind, False, False).checks for kind in _classes_in([node]))
     return False
 
 
 @functools.cache
 def hides_fields(method: Method) -> bool:
     """Whether the result may have a field that only callers in the process may see."""
-    return any(map(hidden_fields, _classes_in([method.hints.get("return")])))
+    return any(map(hidden_fields, _classes_in([method.types.get("return", ANY)])))
 
 
 def find_gaps(commands: Iterable[Method], queries: Iterable[Method], used: Iterable[type]) -> Iterator[str]:
     """Describes each declaration that has no effect, and each class whose values cannot travel.
     `used` has the other classes that the service mentions, which it may emit."""
-    hints: list[Any] = []
+    types: list[Type] = []
     for command in commands:
-        hints += command.hints.values()
+        types += command.types.values()
         yield from (
             f"{command.name}(): {name}: {why}" for name, why in command.constraints.unenforced.items()
         )
-    for kind in _classes_in(hints):
+    for kind in _classes_in(types):
         try:
             unenforced = record_fields(kind, False, False).unenforced
         except TypeError as error:
@@ -84,28 +82,25 @@ def find_gaps(commands: Iterable[Method], queries: Iterable[Method], used: Itera
             yield from (f"{kind.__name__}.{name}: {why}" for name, why in unenforced.items())
     for query in queries:  # A query that only the process itself calls may have any annotations.
         with contextlib.suppress(NameError, TypeError):
-            hints += query.hints.values()
-    for kind in filter(_models.is_validated, _classes_in(hints)):
+            types += query.types.values()
+    for kind in filter(_models.is_validated, _classes_in(types)):
         yield from _models.find_argument_gaps(kind)
-    for kind in _classes_in([*hints, *used]):
+    for kind in _classes_in([*types, *map(parse_type, used)]):
         if _models.is_validated(kind):
             yield from _models.find_gaps(kind)
         elif is_typed_dict(kind) and hidden_fields(kind):
             yield f"an event shows the excluded keys of {kind.__name__}, because it gets a plain dict"
 
 
-def _classes_in(hints: Iterable[Any]) -> list[type]:
-    return [part for part in _reachable(hints) if has_fields(part)]
+def _classes_in(types: Iterable[Type]) -> list[type]:
+    return list(dict.fromkeys(part.origin for part in _reachable(types) if has_fields(part.origin)))
 
 
-def _reachable(hints: Iterable[Any]) -> list[Any]:
+def _reachable(types: Iterable[Type]) -> list[Type]:
     """Returns these types, their parts, and those of the fields of the classes among them."""
-    found = [part for hint in hints for part in parts_of(hint)]
-    seen = set()
+    found, seen = [part for node in types for part in node.walk()], set()
     for part in found:
-        if origin := typing.get_origin(part):
-            found.append(origin)
-        elif has_fields(part) and part not in seen:
-            seen.add(part)
-            found += [one for hint in hints_of(part).values() for one in parts_of(hint)]
-    return list({id(part): part for part in found}.values())
+        if has_fields(part.origin) and part.origin not in seen:
+            seen.add(part.origin)
+            found += [one for node in types_of(part.origin).values() for one in node.walk()]
+    return found

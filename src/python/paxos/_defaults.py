@@ -8,7 +8,7 @@ import functools
 from typing import Any
 
 from . import _models
-from ._classes import fields_of, fixed_defaults, is_record
+from ._classes import field_names, fields_of, fixed_defaults, is_record
 from ._code import functions_in, uses_of
 
 _MAPPINGS = (collections.Counter, collections.defaultdict, collections.OrderedDict)
@@ -59,7 +59,7 @@ class MappingRestorer:
                 one = self.restore(given[at], built[at], is_chosen and isinstance(built, list))
                 if isinstance(built, list):
                     built[at] = one
-        elif type(given) is type(built) and (names := _field_names(kind)):
+        elif type(given) is type(built) and (names := field_names(kind)):
             for name in dict.fromkeys((*names, *getattr(built, "__dict__", ()))):
                 one = getattr(built, name, None)
                 restored = self.restore(getattr(given, name, None), one, name in mapping_fields(kind))
@@ -74,13 +74,8 @@ def _parts(value: object) -> list[Any]:
         if id(part) not in seen:
             seen.add(id(part))
             kind: type = type(part)
-            if names := _field_names(kind):
+            if names := field_names(kind):
                 found += [getattr(part, name, None) for name in names]
             elif isinstance(part, (dict, list, tuple)):
                 found += part.values() if isinstance(part, dict) else part
     return found
-
-
-@functools.cache
-def _field_names(kind: type) -> tuple[str, ...]:
-    return tuple(fields_of(kind)) if is_record(kind) else ()

@@ -157,7 +157,7 @@ class Door:
             return command, under(Rules.PLAIN, command.decode_arguments, plain)
         exact = _exact.read(stored, self._classes, plain)
         others = {key: one for key, one in plain.items() if key not in exact}
-        return command, {**convert_fields(command.converters[False][0], others), **exact}
+        return command, {**convert_fields(command.readers.arguments, others), **exact}
 
     def note_applied(self, name: str, data: bytes, is_judged: bool) -> None:
         """The door does not know the protocol level, so it warns once it sees its fallback in the log."""
@@ -168,7 +168,7 @@ class Door:
     def _normalize(self, name: str, arguments: Arguments, data: bytes, is_own: bool) -> Judgement:
         command, survey = self._commands[name], self.surveys[name]
         try:
-            normal = dump(self._whole(name, convert_fields(command.converters[True][0], arguments)))
+            normal = dump(self._whole(name, convert_fields(command.writers.arguments, arguments)))
             if normal == data and not survey.may_differ:
                 return _ACCEPTED
             _, arrived = decode("command", self._commands, normal, self._address)
@@ -239,7 +239,7 @@ class Door:
         plain = {key: Unwritten(key) for key in arguments}
         for key, one in arguments.items():
             with contextlib.suppress(*_UNWRITABLE):
-                plain[key] = self._commands[name].converters[True][0][key](one)
+                plain[key] = self._commands[name].writers.arguments[key](one)
         if len(exact := dump(self._whole(name, plain, stored))) > _EXACT_MAX:
             raise ValueError("they would take more than 1 MiB")
         parse(exact)  # Every replica would stop at a command that it cannot read.

@@ -19,15 +19,15 @@ import itertools
 import json
 import math
 import re
-import typing
 import uuid
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NamedTuple, NoReturn, TypeVar
 
 from . import _grammar, _models, _posts, _unset
-from ._annotations import declared_hints, is_union, outer_metadata, parts_of, unwrap
+from ._annotations import ANY, Form, Type
 from ._classes import (
-    Makers,
+    declarations,
+    derived_fields,
     fields_of,
     find_classes,
     fixed_defaults,
@@ -36,9 +36,8 @@ from ._classes import (
     is_record,
     is_typed_dict,
     plain_fields_of,
-    required_keys,
-    resolve_hints,
-    spelled_defaults,
+    required_fields,
+    resolve_types,
 )
 from ._code import literal_defaults
 from ._constraints import Check, Constraints
@@ -67,7 +66,7 @@ def _write_datetime(value: datetime.datetime) -> str:
 
 def _read_datetime(text: str) -> datetime.datetime:
     value = datetime.datetime.fromisoformat(text)
-    has_fold = "t" in text and value.tzinfo is None and RULES.get() is not Rules.LEGACY
+    has_fold = "t" in text and value.tzinfo is None and not RULES.get().like_0_4
     return value.replace(fold=1) if has_fold else value
 
 
@@ -84,25 +83,35 @@ MISMATCH = (ValueError, TypeError, ArithmeticError, AssertionError)
 """What a converter raises for a wrong value, perhaps in the __post_init__ of a dataclass."""
 
 
-class Rules(enum.IntEnum):
-    """What is being converted. From PLAIN on it is a command without a ruling, for ever older peers."""
-
-    POST = 0
-    """The JSON of a call or a query from outside. Pydantic reads its own types, and the rest is as below."""
-    DOOR = 1
-    """A call from this process. All declarations count, and missing defaults are drawn."""
-    JUDGED = 2
-    """The normal form that the door writes. Reading it runs no validator."""
-    PUBLIC = 3
-    """A result for HTTP, which lacks the excluded fields."""
-    OWN = 4
-    """The arguments of a caller in this process, or a reply."""
-    PLAIN = 5
-    """Each replica runs the validators of records."""
-    FORMER = 6
+class _Traits(NamedTuple):
+    is_post: bool = False
+    """The JSON comes from outside the process, and Pydantic reads its own types."""
+    at_door: bool = False
+    """All declarations count, and missing defaults are drawn."""
+    is_normal: bool = False
+    """It is the normal form that the door writes. Reading it runs no validator."""
+    hides_excluded: bool = False
+    marks_tags: bool = False
+    """An omitted tag is marked as unset, so that the door takes it for the one that the caller has meant."""
+    is_unjudged: bool = False
+    """It is a command without a ruling, so each replica runs the validators of records."""
+    like_0_5: bool = False
     """Release 0.5 may decode it too, or has done so. The parsers of Python read its strings."""
-    LEGACY = 7
+    like_0_4: bool = False
     """The same holds for release 0.4."""
+
+
+class Rules(_Traits, enum.Enum):
+    """What is being converted."""
+
+    POST = _Traits(is_post=True, at_door=True)  # a call or a query from outside
+    DOOR = _Traits(at_door=True)  # a call from this process
+    JUDGED = _Traits(is_normal=True)
+    PUBLIC = _Traits(hides_excluded=True)  # a result for HTTP
+    OWN = _Traits(marks_tags=True)  # the arguments of a caller in this process, or a reply
+    PLAIN = _Traits(is_unjudged=True)
+    FORMER = _Traits(is_unjudged=True, like_0_5=True)
+    LEGACY = _Traits(is_unjudged=True, like_0_5=True, like_0_4=True)
 
 
 @dataclasses.dataclass
@@ -156,61 +165,58 @@ def parse(data: bytes) -> Any:
     return (_decode if len(text) > _DIGITS_MAX else _decode_short)(text)
 
 
-def converter(hint: Any, *, to_json: bool, is_reply: bool = False) -> Converter:
+def converter(node: Type, *, to_json: bool, is_reply: bool = False) -> Converter:
     """Returns a function that checks and converts a value. Raises TypeError if JSON cannot hold the type."""
-    tags = [tag for tag in map(_models.discriminator, outer_metadata(hint)) if isinstance(tag, str)]
-    hint = unwrap(hint)
-    if tags and not to_json:
-        read = converter(hint, to_json=False, is_reply=is_reply)
-        members = [converter(one, to_json=False, is_reply=is_reply) for one in typing.get_args(hint)]
-        return functools.partial(_read_tagged, hint, tags[0], read, members)
-    origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
     inner = functools.partial(converter, to_json=to_json, is_reply=is_reply)
-    if hint is Any or hint is object:
+    tags = [tag for tag in map(_models.discriminator, node.metadata) if isinstance(tag, str)]
+    if tags and not to_json:
+        read, members = inner(node._replace(metadata=())), [inner(one) for one in node.parts]
+        return functools.partial(_read_tagged, node, tags[0], read, members)
+    form, origin = node.form, node.origin
+    if form is Form.ANY:
         return _plain if to_json else lambda value: value
-    if hint is None:  # as in tuple[int, None]
-        return inner(type(None))
-    if hint in (type(None), bool, int, str):
-        return lambda value: value if type(value) is hint else _expect(hint, value)
-    if hint is float:
-        return _write_float if to_json else _read_float
-    if origin is typing.Literal:
-        return functools.partial(_write_literal if to_json else _read_literal, arguments)
-    if is_union(hint):
-        readers = [inner(one, to_json=False) for one in arguments]
-        if to_json:
-            convert = functools.partial(_write_union, hint, [inner(one) for one in arguments], readers)
-        else:
-            convert = functools.partial(_first_that_fits, hint, readers)
-        if int in arguments and float in arguments[: arguments.index(int)]:  # Release 0.4 makes 1.0 of 1.
-            return lambda value: (
-                value if type(value) is int and RULES.get() < Rules.LEGACY else convert(value)
-            )
-        return convert
-    if hint is datetime.date and to_json:
-        return _date
-    if hint is datetime.datetime and to_json:
-        return _datetime
-    if hint is datetime.timedelta:
-        return _write_duration if to_json else _read_duration
-    if isinstance(hint, type) and hint in TEXTS:
-        write, read = (str, _decimal) if hint is decimal.Decimal else TEXTS[hint]
-        return (lambda value: write(_expect(hint, value))) if to_json else _text_reader(hint, read)
-    if isinstance(origin, type) and issubclass(origin, enum.Enum):
+    if form is Form.LITERAL:
+        return functools.partial(_write_literal if to_json else _read_literal, node.values())
+    if form is Form.ENUM:
         return (lambda value: _plain(_expect(origin, value).value)) if to_json else origin
+    if form is Form.UNION:
+        readers = [inner(one, to_json=False) for one in node.parts]
+        convert = functools.partial(_first_that_fits, node.hint, readers)
+        if to_json:
+            convert = functools.partial(_write_union, node.hint, [inner(one) for one in node.parts], readers)
+        members = [one.declared for one in node.parts]
+        if int in members and float in members[: members.index(int)]:  # Release 0.4 makes 1.0 of 1.
+            return lambda value: value if type(value) is int and not RULES.get().like_0_4 else convert(value)
+        return convert
+    if form is Form.ROW:
+        return functools.partial(_row, [inner(one) for one in node.parts])
+    if form is Form.ITEMS:
+        return functools.partial(_items, origin, inner(node.contents()[0]), to_json)
+    if form is Form.MAPPING:
+        key, item = node.contents()
+        if (read_key := _key_reader(key)) is not None:
+            return functools.partial(_mapping, inner(key) if to_json else read_key, inner(item))
+    return _named_converter(node, to_json, is_reply)
+
+
+def _named_converter(node: Type, to_json: bool, is_reply: bool) -> Converter:
+    hint, origin = node.hint, type(None) if node.hint is None else node.origin  # as in tuple[int, None]
+    if origin in (type(None), bool, int, str):
+        return lambda value: value if type(value) is origin else _expect(origin, value)
+    if origin is float:
+        return _write_float if to_json else _read_float
+    if origin is datetime.timedelta:
+        return _write_duration if to_json else _read_duration
+    if origin in (datetime.date, datetime.datetime) and to_json:
+        return _date if origin is datetime.date else _datetime
+    if isinstance(origin, type) and origin in TEXTS:
+        write, read = (str, _decimal) if origin is decimal.Decimal else TEXTS[origin]
+        return (lambda value: write(_expect(origin, value))) if to_json else _text_reader(origin, read)
     if isinstance(origin, type) and is_record(origin):
         write_record = _write_model if _models.is_model(origin) else _write_record
         return functools.partial(write_record if to_json else _record, origin, is_reply)
     if is_typed_dict(origin):
         return functools.partial(_write_typed_dict if to_json else _record, origin, is_reply)
-    if origin is tuple and arguments and arguments[-1] is not ...:
-        return functools.partial(_row, [inner(one) for one in arguments])
-    if origin in (list, tuple, set, frozenset, collections.abc.Sequence):
-        return functools.partial(_items, origin, inner(arguments[0] if arguments else Any), to_json)
-    if origin in (dict, collections.abc.Mapping):
-        key, item = arguments or (str, Any)
-        if (read_key := _key_reader(unwrap(key))) is not None:
-            return functools.partial(_mapping, inner(key) if to_json else read_key, inner(item))
     if obstacle := _models.find_obstacle(origin):
         raise TypeError(obstacle)
     if hasattr(origin, _models.SCHEMA_HOOK):
@@ -238,7 +244,7 @@ def check_fields(
     converters: dict[str, Converter], checks: dict[str, Check], fields: dict[str, Any]
 ) -> dict[str, Any]:
     """Converts the fields at the door, and returns what their constraints make of them."""
-    if RULES.get() is Rules.POST:
+    if RULES.get().is_post:
         readers = converters.copy()
         for name, check in checks.items():
             readers[name] = functools.partial(
@@ -284,15 +290,19 @@ def _date(value: object) -> Any:
 
 def _datetime(value: object) -> str:
     time = _expect(datetime.datetime, value)
-    if RULES.get() is Rules.JUDGED and _models.has_zone_rules(time):
+    if RULES.get().is_normal and _models.has_zone_rules(time):
         raise TypeError("a datetime would lose its time zone; convert it to UTC")
     return _write_datetime(time)
 
 
 def _text_reader(kind: type, former: Converter) -> Converter:
     at_door, fixed = _grammar.DOOR_READERS[kind], _grammar.READERS[kind]
-    readers = [at_door if one <= Rules.DOOR else fixed if one < Rules.FORMER else former for one in Rules]
-    return lambda value: readers[RULES.get()](_expect(str, value))
+
+    def read(value: object) -> Any:
+        rules = RULES.get()
+        return (at_door if rules.at_door else former if rules.like_0_5 else fixed)(_expect(str, value))
+
+    return read
 
 
 def _write_literal(values: tuple[Any, ...], value: object) -> Any:
@@ -303,7 +313,7 @@ def _write_literal(values: tuple[Any, ...], value: object) -> Any:
 
 def _read_literal(values: tuple[Any, ...], value: object) -> Any:
     """Pydantic would turn the value into the one that the Literal names, and replicas may not run it."""
-    if RULES.get() < Rules.PLAIN:
+    if not RULES.get().is_unjudged:
         for one in values:
             if isinstance(one, enum.Enum) and one.value == value:
                 return one
@@ -323,17 +333,15 @@ def _read_duration(seconds: Any) -> datetime.timedelta:
     return datetime.timedelta(seconds=seconds)
 
 
-def _key_reader(kind: Any) -> Converter | None:
+def _key_reader(key: Type) -> Converter | None:
     """JSON makes a string of each key. Returns None if that cannot be undone for this type."""
-    read_integer = _text_reader(int, int)
+    kind, read_integer = key.hint, _text_reader(int, int)
     if kind is int:
         return read_integer
-    values = (
-        {type(member.value) for member in kind.__members__.values()} if hasattr(kind, "__members__") else None
-    )
+    values = {type(member.value) for member in getattr(kind, "__members__", {}).values()}
     if values == {int}:
         return lambda text: kind(read_integer(text))
-    return converter(kind, to_json=False) if values == {str} or kind in (str, uuid.UUID) else None
+    return converter(key, to_json=False) if values == {str} or kind in (str, uuid.UUID) else None
 
 
 def _decimal(text: str) -> decimal.Decimal:
@@ -366,15 +374,15 @@ def _first_that_fits(hint: object, converters: list[Converter], value: object) -
                 errors.append(error)
     finally:
         _TRIED.reset(outer)
-    if RULES.get() <= Rules.DOOR and isinstance(value, dict):  # The caller should see what a validator said.
+    if RULES.get().at_door and isinstance(value, dict):  # The caller should see what a validator said.
         raise TypeError(f"it fits no member of {hint}: " + "; ".join(str(error)[:300] for error in errors))
     _refuse(hint, value)
 
 
-def _read_tagged(union: object, tag: str, read: Converter, members: list[Converter], value: object) -> Any:
+def _read_tagged(union: Type, tag: str, read: Converter, members: list[Converter], value: object) -> Any:
     """Without its tag, an object would become the first member whose tag has a default."""
-    if RULES.get() <= Rules.DOOR and isinstance(value, dict) and tag not in (*value, *_unset.names_in(value)):
-        classes = filter(_models.is_validated, parts_of(union))
+    if RULES.get().at_door and isinstance(value, dict) and tag not in (*value, *_unset.names_in(value)):
+        classes = filter(_models.is_validated, (one.hint for one in union.walk()))
         if not any(_models.aliases(kind).get(key) == tag for kind in classes for key in value):
             fits, outer = [], _TRIED.set(_TRIED.get({}))
             try:
@@ -419,7 +427,7 @@ def _write_union(hint: object, writers: list[Converter], readers: list[Converter
             plain = write(value)
         except MISMATCH:
             continue
-        if at == 0 or plain is None or RULES.get() is Rules.PUBLIC:
+        if at == 0 or plain is None or RULES.get().hides_excluded:
             return plain
         try:
             mistaken = _first_that_fits(hint, readers[:at], json.loads(to_text(plain)))
@@ -434,54 +442,77 @@ def _write_union(hint: object, writers: list[Converter], readers: list[Converter
     _refuse(hint, value)
 
 
-@dataclasses.dataclass(frozen=True)
 class RecordFields:
-    """How the fields of a record travel."""
+    """How the fields of a record or a TypedDict travel."""
 
-    converters: dict[str, Converter]
-    construct: Callable[[dict[str, Any]], Any]
-    required: frozenset[str]
-    """The constructor would not notice that one of these is missing."""
-    checks: dict[str, Check]
-    unenforced: dict[str, str]
-    """See Constraints."""
-    makers: Makers = dataclasses.field(default_factory=dict)
-    derived: Sequence[str] = ()
-    """The constructor does not take these. Those that JSON cannot hold have no converter."""
-    computed: Sequence[str] = ()
-    """Each replica would make another default for these."""
-    formerly_drawn: Sequence[str] = ()
-    """Release 0.5 has let each replica do so."""
-    fixed: dict[str, Any] = dataclasses.field(default_factory=dict)
-    """The defaults that are the same on every replica."""
-    set_within: dict[str, list[set[str]]] = dataclasses.field(default_factory=dict)
-    """For each of those that holds models, the fields that are set in them."""
-    mappings: frozenset[str] = frozenset()
-    """See mapping_fields()."""
-    tags: Sequence[str] = ()
-    """The fields with a Literal, which may tell the members of a union apart."""
-    aliases: dict[str, str] = dataclasses.field(default_factory=dict)
-    runs_code: bool = False
-    """The constructor may change or refuse its arguments, and shapes say so."""
-    validates: bool = False
-    """The same, but also for Pydantic's dataclasses and others that release 0.5 has recorded as plain."""
-    is_model: bool = False
-    reader: _posts.Reader | None = None
-    """Only Pydantic's classes have one."""
+    def __init__(self, kind: Any, to_json: bool, is_reply: bool) -> None:
+        try:
+            types = resolve_types(kind)
+        except NameError as error:
+            raise TypeError(f"the annotations of {kind.__name__} cannot be resolved: {error}") from None
+        is_validated, is_dict = _models.is_validated(kind), is_typed_dict(kind)
+        self.is_model = _models.is_model(kind)
+        self.makers = fields_of(kind)
+        self.derived = derived_fields(kind)
+        """The constructor does not take these. Those that JSON cannot hold have no type and no converter."""
+        self.types: dict[str, Type] = {}
+        self.converters: dict[str, Converter] = {}
+        declared = {} if to_json or is_reply else declarations(kind)
+        for name in self.makers:
+            node = types.get(name, ANY)
+            tagged = _models.with_discriminators(node, *declared[name]) if name in declared else node
+            try:
+                self.converters[name] = converter(tagged, to_json=to_json, is_reply=is_reply)
+                self.types[name] = node
+            except TypeError as error:
+                if name not in self.derived:
+                    raise TypeError(f"{kind.__name__}.{name}: {error}") from None
+
+        own = {name: declared[name] for name in declared if name in self.types}
+        constraints = Constraints({} if is_validated else own)
+        self.checks, self.unenforced = constraints.checks, constraints.unenforced
+        self.required = required_fields(kind) if is_dict or self.is_model else set()
+        """The constructor would not notice that one of these is missing."""
+        self.tags = [name for name, node in self.types.items() if node.form is Form.LITERAL]
+        """These may tell the members of a union apart."""
+
+        self.fixed = fixed_defaults(self.makers)
+        """The defaults that are the same on every replica."""
+        self.set_within = {name: found for name, one in self.fixed.items() if (found := find_set_fields(one))}
+        """For each of those that holds models, the fields that are set in them."""
+        self.computed = [name for name in self.types if self.makers[name] and name not in self.fixed]
+        """Each replica would make another default for these."""
+        old = plain_fields_of(kind)
+        self.formerly_drawn = [name for name in self.computed if not old[name] or name in fixed_defaults(old)]
+        """Release 0.5 has let each replica do so."""
+        self.mappings = mapping_fields(kind)
+
+        has_code = "_fields" not in vars(kind) if issubclass(kind, tuple) else hasattr(kind, "__post_init__")
+        self.runs_code = (has_code and not is_dict) or self.is_model
+        """The constructor may change or refuse its arguments, and shapes say so."""
+        self.validates = self.runs_code or is_validated or intercepts_fields(kind)
+        """The same, but also for Pydantic's dataclasses and others that release 0.5 has recorded as plain."""
+        self.construct = _models.constructor(kind) if is_validated else lambda values: kind(**values)
+        self.aliases = _models.aliases(kind) if is_validated else {}
+        self.reader = _posts.Reader(kind, kind.__pydantic_validator__) if is_validated else None
+
+
+record_fields = functools.cache(RecordFields)
+"""Converters call this late, because a record may contain itself."""
 
 
 def _write_typed_dict(kind: type, is_reply: bool, value: Any) -> Any:
-    plain = _convert_complete(record_fields(kind, True, is_reply), value)
-    if RULES.get() is Rules.PUBLIC:
+    fields = record_fields(kind, True, is_reply)
+    plain = _complete(fields, convert_fields(fields.converters, _expect(dict, value)))
+    if RULES.get().hides_excluded:
         return {name: one for name, one in plain.items() if not is_hidden(kind, name, value[name])}
     return plain
 
 
-def _convert_complete(fields: RecordFields, value: object) -> dict[str, Any]:
-    converted = convert_fields(fields.converters, _expect(dict, value))
-    if fields.required and (missing := fields.required - converted.keys()):
+def _complete(fields: RecordFields, values: dict[str, Any]) -> dict[str, Any]:
+    if fields.required and (missing := fields.required - values.keys()):
         raise TypeError(f"{min(missing)} is missing")
-    return converted
+    return values
 
 
 def _write_model(kind: Any, is_reply: bool, model: Any) -> Any:
@@ -489,9 +520,9 @@ def _write_model(kind: Any, is_reply: bool, model: Any) -> Any:
     if is_reply or not isinstance(model, kind):
         return _write_record(kind, is_reply, model)
     fields, given = record_fields(kind, True, False), model.model_fields_set
-    kept = fields.tags if _WRITES_TAGS.get() else ()
+    kept: Sequence[str] = fields.tags if _WRITES_TAGS.get() else ()
     defaults = [name for name in _at_default(fields, model) if name not in given]
-    if defaults and RULES.get() is Rules.JUDGED:
+    if defaults and RULES.get().is_normal:
         kept = (*kept, *_varying_defaults(kind))
     for name, expected in fields.set_within.items():
         if name in defaults and find_set_fields(getattr(model, name)) != expected:
@@ -499,7 +530,7 @@ def _write_model(kind: Any, is_reply: bool, model: Any) -> Any:
     plain = _write_record(kind, False, model, [name for name in defaults if name not in kept])
     # A default that was changed in place counts as set.
     unset = [name for name in plain if name not in given and (name in defaults or name not in fields.fixed)]
-    if RULES.get() is Rules.OWN:  # The door takes an unset tag for the one that the caller has meant.
+    if RULES.get().marks_tags:
         unset += [name for name in fields.tags if name not in plain]
     return _unset.Fields(plain, unset) if unset else plain
 
@@ -528,7 +559,7 @@ def _write_record(kind: Any, is_reply: bool, value: object, omitted: Sequence[st
         raise TypeError(
             f"this {type(value).__name__} would arrive as {kind.__name__}; annotate its own class"
         )
-    if (rules := RULES.get()) is Rules.JUDGED:
+    if (rules := RULES.get()).is_normal:
         return _write_normal(kind, fields, value, omitted)
     skipped = (*fields.derived, *omitted)
     given = {name: getattr(value, name) for name in fields.converters if name not in skipped}
@@ -538,7 +569,7 @@ def _write_record(kind: Any, is_reply: bool, value: object, omitted: Sequence[st
         for name in fields.derived:
             with contextlib.suppress(*MISMATCH, KeyError, AttributeError):
                 plain[name] = fields.converters[name](getattr(value, name))
-        if rules is Rules.PUBLIC:
+        if rules.hides_excluded:
             return {name: plain[name] for name in plain if not is_hidden(kind, name, getattr(value, name))}
         if plain.keys() >= {*fields.derived, *others}:
             return plain
@@ -641,21 +672,30 @@ def _with_recorded_defaults(kind: type, value: object) -> object:
 
 def _read_record(kind: type, is_reply: bool, value: object) -> Any:
     fields, rules = record_fields(kind, False, is_reply), RULES.get()
-    if rules is Rules.POST and fields.reader:
+    if rules.is_post and fields.reader:
         return fields.reader.read(value, functools.partial(under, Rules.DOOR, _read_record, kind, is_reply))
-    values = _read_at_door(fields, value) if rules <= Rules.DOOR else _convert_complete(fields, value)
+    given = _expect(dict, value)
+    if rules.at_door and fields.aliases:
+        given = _resolve_aliases(fields, given)
+    if rules.at_door and fields.checks:
+        values = check_fields(fields.converters, fields.checks, given)
+    else:
+        values = convert_fields(fields.converters, given)
+    if not (rules.at_door and fields.is_model):  # Pydantic can compute a default from the other fields.
+        _complete(fields, values)
     for name in fields.computed:
-        if not (name in values or is_reply or _may_draw(fields, name, rules)):
+        may_draw = rules.at_door or rules.like_0_4 or (rules.like_0_5 and name in fields.formerly_drawn)
+        if not (name in values or is_reply or may_draw):
             raise TypeError(f"{name} is missing, and each replica would make another default for it")
     # A release whose class has gained a derived field gets commands without it, and needs the constructor.
-    if rules is Rules.JUDGED and fields.validates and all(name in values for name in fields.derived):
+    if rules.is_normal and fields.validates and all(name in values for name in fields.derived):
         return _assemble(kind, fields, values)
     if not (fields.derived or fields.validates):
         return _construct(kind, fields, values)
     derived = {name: values.pop(name) for name in fields.derived if name in values}
-    if derived and rules is Rules.LEGACY:
+    if derived and rules.like_0_4:
         raise TypeError(f"{min(derived)} has init=False, so it needs protocol level 4; run `paxos upgrade`")
-    if (is_reply or rules is Rules.JUDGED) and fields.validates and not issubclass(kind, tuple):
+    if (is_reply or rules.is_normal) and fields.validates and not issubclass(kind, tuple):
         derived.update(copy.deepcopy(values))  # The sender's constructor has made its changes already.
     elif fields.validates and (kept := _KEPT.get()) is not None and not issubclass(kind, tuple):
         encoded = _models.encode_fields(kind, values)
@@ -680,25 +720,6 @@ def _unsettled(
         return copy.deepcopy(sent)
     changed = (name for name in sent if find_difference(made[name], getattr(twice, name)))
     return copy.deepcopy({name: sent[name] for name in (*changed, *encoded)})
-
-
-def _may_draw(fields: RecordFields, name: str, rules: Rules) -> bool:
-    if rules is Rules.FORMER:
-        return name in fields.formerly_drawn
-    return rules <= Rules.DOOR or rules is Rules.LEGACY
-
-
-def _read_at_door(fields: RecordFields, value: object) -> dict[str, Any]:
-    if fields.aliases:
-        value = _resolve_aliases(fields, _expect(dict, value))
-    if fields.is_model:  # Pydantic can compute a default from the other fields.
-        return convert_fields(fields.converters, _expect(dict, value))
-    if not fields.checks:
-        return _convert_complete(fields, value)
-    values = check_fields(fields.converters, fields.checks, _expect(dict, value))
-    if missing := fields.required - values.keys():
-        raise TypeError(f"{min(missing)} is missing")
-    return values
 
 
 def _resolve_aliases(fields: RecordFields, value: dict[str, Any]) -> dict[str, Any]:
@@ -741,67 +762,6 @@ def _assemble(kind: Any, fields: RecordFields, values: dict[str, Any]) -> Any:
     for name, value in whole.items():
         object.__setattr__(record, name, value)
     return record
-
-
-@functools.cache  # and late, because a record may contain itself
-def record_fields(kind: Any, to_json: bool, is_reply: bool) -> RecordFields:
-    try:
-        hints = resolve_hints(kind)
-    except NameError as error:
-        raise TypeError(f"the annotations of {kind.__name__} cannot be resolved: {error}") from None
-    is_model, is_validated = _models.is_model(kind), _models.is_validated(kind)
-    makers = dict.fromkeys(hints) if is_typed_dict(kind) else fields_of(kind)
-    declared = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
-    derived, converters = [one.name for one in declared if not one.init], {}
-    readable = hints if to_json or is_reply else _hints_with_discriminators(kind, hints)
-    for name in makers:
-        try:
-            converters[name] = converter(readable.get(name, Any), to_json=to_json, is_reply=is_reply)
-        except TypeError as error:
-            if name not in derived:
-                raise TypeError(f"{kind.__name__}.{name}: {error}") from None
-    constraints = Constraints({}, {})
-    if not (is_validated or to_json or is_reply):
-        annotated = {name: hint for name, hint in declared_hints(kind).items() if name in converters}
-        constraints = Constraints(annotated, spelled_defaults(kind))
-    construct = _models.constructor(kind) if is_validated else lambda values: kind(**values)
-    plain = RecordFields(converters, construct, frozenset(), constraints.checks, constraints.unenforced)
-    if is_typed_dict(kind):
-        return dataclasses.replace(plain, required=frozenset(required_keys(kind)))
-
-    fixed, former = fixed_defaults(makers), plain_fields_of(kind)
-    computed = [name for name in converters if makers[name] and name not in fixed]
-    has_code = "_fields" not in vars(kind) if issubclass(kind, tuple) else hasattr(kind, "__post_init__")
-    return dataclasses.replace(
-        plain,
-        required=frozenset(name for name in makers if is_model and makers[name] is None),
-        makers=makers,
-        derived=derived,
-        computed=computed,
-        formerly_drawn=[name for name in computed if not former[name] or name in fixed_defaults(former)],
-        fixed=fixed,
-        set_within={name: found for name, one in fixed.items() if (found := find_set_fields(one))},
-        mappings=mapping_fields(kind),
-        tags=[name for name in makers if typing.get_origin(unwrap(hints.get(name))) is typing.Literal],
-        aliases=_models.aliases(kind) if is_validated else {},
-        runs_code=has_code or is_model,
-        validates=has_code or is_validated or intercepts_fields(kind),
-        is_model=is_model,
-        reader=_posts.Reader(kind, kind.__pydantic_validator__) if is_validated else None,
-    )
-
-
-def _hints_with_discriminators(kind: Any, hints: dict[str, Any]) -> dict[str, Any]:
-    if _models.is_validated(kind):
-        fields = _models.model_fields(kind)
-        declared = {name: one.annotation for name, one in fields.items()}
-        extras = {name: [one, *one.metadata] for name, one in fields.items()}
-    else:
-        declared, extras = declared_hints(kind), {name: [one] for name, one in spelled_defaults(kind).items()}
-    return {
-        name: _models.with_discriminators(hint, declared.get(name, hint), extras.get(name, ()))
-        for name, hint in hints.items()
-    }
 
 
 def _row(converters: list[Converter], value: Any) -> tuple[Any, ...]:

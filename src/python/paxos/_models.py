@@ -10,7 +10,7 @@ import typing
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from ._annotations import is_union, metadata_of, parts_of
+from ._annotations import Type, is_optional, parse_type
 
 FIELDS_SET = "__pydantic_fields_set__"
 """The attribute that `exclude_unset` looks at."""
@@ -94,15 +94,15 @@ def discriminator(metadata: Any) -> Any:
     return getattr(found, "discriminator", found)
 
 
-def with_discriminators(hint: Any, declared: Any, extras: Iterable[object]) -> Any:
-    """Returns the declared type if it has a tagged union, and otherwise the hint, which lacks `Annotated`.
+def with_discriminators(plain: Type, declared: Any, *extras: object) -> Type:
+    """Returns the declared type if it has a tagged union, and otherwise `plain`, which lacks `Annotated`.
     `extras` has what else may name the tag, such as a `Field()` after the equals sign."""
     for extra in filter(discriminator, extras):
         declared = typing.Annotated[declared, extra]
-    if not any(map(discriminator, metadata_of(declared))):
-        return hint
-    is_optional = is_union(hint) and type(None) in typing.get_args(hint)  # A default of None may imply it.
-    return typing.Optional[declared] if is_optional else declared  # noqa: UP045 - for Python 3.9
+    if not any(map(discriminator, parse_type(declared).all_metadata())):
+        return plain
+    # A default of None may have made it optional.
+    return parse_type(typing.Optional[declared] if is_optional(plain.declared) else declared)  # noqa: UP045
 
 
 def is_validation_error(error: BaseException) -> bool:
@@ -163,7 +163,7 @@ def find_gaps(kind: Any) -> Iterator[str]:
     if any(field.serialization_alias not in (None, key) for key, field in fields.items()):
         yield f"results and events use the names of the fields of {name}, and not their aliases"
     plain = (field for field in fields.values() if not _has_decoder(field))
-    has_bytes = any(part is bytes for field in plain for part in parts_of(field.annotation))
+    has_bytes = any(part.hint is bytes for field in plain for part in parse_type(field.annotation).walk())
     if has_bytes and config(kind).get("ser_json_bytes") != "base64":
         yield f'callers must send the bytes in {name} as base64, so give it ser_json_bytes="base64"'
 
@@ -204,7 +204,7 @@ def aliases_of(field: Any) -> list[Any]:
     return _choices(field.validation_alias)
 
 
-def inherited_aliases(name: str, metadata: list[Any], outer: Mapping[str, Any]) -> list[Any]:
+def inherited_aliases(name: str, metadata: Iterable[Any], outer: Mapping[str, Any]) -> list[Any]:
     """The same for a field of a plain record, within a class that has the configuration `outer`."""
     own = [alias for one in metadata if is_field(one) for alias in aliases_of(one)]
     if own or (generate := outer.get("alias_generator")) is None:
@@ -214,7 +214,7 @@ def inherited_aliases(name: str, metadata: list[Any], outer: Mapping[str, Any]) 
 
 
 def _has_decoder(field: Any) -> bool:
-    return any(map(is_decoder, (*field.metadata, *metadata_of(field.annotation))))
+    return any(map(is_decoder, (*field.metadata, *parse_type(field.annotation).all_metadata())))
 
 
 def _choices(alias: Any) -> list[Any]:

@@ -6,22 +6,19 @@ for bytes, the compact forms of a time, and the name of a field that has an alia
 
 from __future__ import annotations
 
-import collections.abc
 import contextlib
-import dataclasses
 import datetime
 import decimal
 import functools
 import json
 import math
 import re
-import typing
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
 from . import _grammar, _models
-from ._annotations import declared_hints, is_union, outer_metadata, unwrap
-from ._classes import fields_of, intercepts_fields, is_record, is_typed_dict, required_keys, spelled_defaults
+from ._annotations import ANY, Form, Type, parse_type
+from ._classes import declarations, derived_fields, fields_of, has_fields, intercepts_fields, required_fields
 
 _COMMON_TIME = re.compile(r"\d{4}-\d\d-\d\d([T ]([01]\d|2[0-3]):\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?")
 """Pydantic and `_grammar` agree on these."""
@@ -37,7 +34,7 @@ class Reader:
     """Reads one annotated type. `validator` is its SchemaValidator."""
 
     def __init__(self, hint: Any, validator: Any) -> None:
-        self._validator, self._respell = validator, _speller(hint, _Context())
+        self._validator, self._respell = validator, _speller(parse_type(hint), _Context())
 
     def read(self, plain: object, convert: Callable[[object], Any]) -> Any:
         """`convert` makes Python objects of the JSON first, and then validates each class. It reads the forms
@@ -97,24 +94,23 @@ class _Context(NamedTuple):
 _Speller = Callable[[Any, _Post], Any]
 
 
-def _speller(hint: Any, context: _Context) -> _Speller:
-    """Follows `_messages.converter`. A speller leaves a value of an unexpected form to Pydantic."""
-    metadata, hint = list(outer_metadata(hint)), unwrap(hint)
-    if any(map(_models.is_decoder, metadata)):
+def _speller(node: Type, context: _Context) -> _Speller:
+    """A speller leaves a value of an unexpected form to Pydantic."""
+    hint = node.hint
+    if any(map(_models.is_decoder, node.metadata)):
         return _keep
-    if any(map(_models.is_parser, metadata)):
+    if any(map(_models.is_parser, node.metadata)):
         context = context._replace(is_parsed=True)
-    origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
-    if origin is typing.Literal:
-        return functools.partial(_literal, [getattr(one, "value", one) for one in arguments])
-    if isinstance(origin, type) and (is_record(origin) or is_typed_dict(origin)):
-        return functools.partial(_record, origin, context)
-    if is_union(hint):
-        members = [_speller(one, context) for one in arguments if one is not type(None)]
+    if node.form is Form.LITERAL:
+        return functools.partial(_literal, [getattr(one, "value", one) for one in node.values()])
+    if has_fields(node.origin):
+        return functools.partial(_record, node.origin, context)
+    if node.form is Form.UNION:
+        members = [_speller(one, context) for one in node.members()]
         spell = members[0] if len(members) == 1 else functools.partial(_union, members)
         return lambda value, post: None if value is None else spell(value, post)
-    inner = [_speller(one, context) for one in arguments if one is not ...]
-    if inner and origin in (dict, collections.abc.Mapping):
+    inner = [_speller(one, context) for one in node.parts if one.declared is not ...]
+    if inner and node.form is Form.MAPPING:
         return functools.partial(_mapping, inner[-1])
     if inner:
         return functools.partial(_items, inner)
@@ -220,19 +216,6 @@ def _union(members: list[_Speller], value: Any, post: _Post) -> Any:
     return respelled
 
 
-class _Plan(NamedTuple):
-    spellers: dict[str, _Speller]
-    names: dict[str, str]
-    """The field for each alias."""
-    keys: dict[str, list[str]]
-    """The keys that Pydantic takes for each field."""
-    required: set[str]
-    derived: set[str]
-    has_constructor: bool
-    takes_others: bool
-    """An unknown key may be a field of a later release, so the class must ask for it to be ignored."""
-
-
 def _record(kind: type, context: _Context, value: Any, post: _Post) -> Any:
     plan = _plan(kind, context)
     if isinstance(value, list) and issubclass(kind, tuple) and plan.spellers:
@@ -265,40 +248,37 @@ def _record(kind: type, context: _Context, value: Any, post: _Post) -> Any:
     return respelled
 
 
-@functools.cache  # and late, because a record may contain itself
-def _plan(kind: Any, context: _Context) -> _Plan:
-    is_validated = _models.is_validated(kind)
-    if is_validated or _models.config(kind):
-        context = context._replace(owner=kind)
-    config, parsed = context.config, _models.parsed_fields(kind)
-    if is_typed_dict(kind):
-        declared, required = list(declared_hints(kind)), required_keys(kind)
-    else:
-        makers = fields_of(kind)
-        declared, required = list(makers), {name for name in makers if makers[name] is None}
-    if is_validated:
-        fields = _models.model_fields(kind).items()
-        hints = {name: typing.Annotated[(one.annotation, one, *one.metadata)] for name, one in fields}
-        aliases = {name: _models.aliases_of(one) for name, one in fields}
-        required &= {name for name, one in fields if one.is_required()}
-    else:
-        hints, defaults = declared_hints(kind), spelled_defaults(kind)
-        aliases = {
-            name: _models.inherited_aliases(name, [*outer_metadata(hint), defaults.get(name)], config)
-            for name, hint in hints.items()
-        }
-    names = {alias: name for name in aliases for alias in aliases[name] if isinstance(alias, str)}
-    has_paths = any(not isinstance(alias, str) for each in aliases.values() for alias in each)
-    is_parsed = context.is_parsed or _models.WHOLE in parsed
-    spellers, keys = {}, {}
-    for name in declared:
-        inner = context._replace(is_parsed=is_parsed or not parsed.isdisjoint((name, "*")))
-        spellers[name] = _speller(hints.get(name, Any), inner)
-        own = aliases.get(name, []) if config.get("validate_by_alias", True) else []
-        takes_name = not own or config.get("populate_by_name") or config.get("validate_by_name")
-        keys[name] = [one for one in own if isinstance(one, str)] + ([name] if takes_name else [])
-    members = dataclasses.fields(kind) if dataclasses.is_dataclass(kind) else ()
-    derived = {one.name for one in members if not one.init}
-    takes_others = is_parsed or has_paths or config.get("extra") == "ignore"
-    has_constructor = not is_validated and intercepts_fields(kind)
-    return _Plan(spellers, names, keys, required - derived, derived, has_constructor, takes_others)
+class _Plan:
+    def __init__(self, kind: Any, context: _Context) -> None:
+        is_validated = _models.is_validated(kind)
+        if is_validated or _models.config(kind):
+            context = context._replace(owner=kind)
+        config, parsed = context.config, _models.parsed_fields(kind)
+        self.required, self.derived = required_fields(kind), derived_fields(kind)
+        types = {name: parse_type(*declared) for name, declared in declarations(kind).items()}
+        if is_validated:
+            fields = _models.model_fields(kind).items()
+            aliases = {name: _models.aliases_of(one) for name, one in fields}
+            self.required &= {name for name, one in fields if one.is_required()}
+        else:
+            aliases = {name: _models.inherited_aliases(name, types[name].metadata, config) for name in types}
+        self.names = {alias: name for name in aliases for alias in aliases[name] if isinstance(alias, str)}
+        """The field for each alias."""
+        self.keys: dict[str, list[str]] = {}
+        """The keys that Pydantic takes for each field."""
+        self.spellers: dict[str, _Speller] = {}
+        is_parsed = context.is_parsed or _models.WHOLE in parsed
+        for name in fields_of(kind):
+            inner = context._replace(is_parsed=is_parsed or not parsed.isdisjoint((name, "*")))
+            self.spellers[name] = _speller(types.get(name, ANY), inner)
+            own = aliases.get(name, []) if config.get("validate_by_alias", True) else []
+            takes_name = not own or config.get("populate_by_name") or config.get("validate_by_name")
+            self.keys[name] = [one for one in own if isinstance(one, str)] + ([name] if takes_name else [])
+        has_paths = any(not isinstance(alias, str) for each in aliases.values() for alias in each)
+        self.takes_others = is_parsed or has_paths or config.get("extra") == "ignore"
+        """An unknown key may be a field of a later release, so the class must ask for it to be ignored."""
+        self.has_constructor = not is_validated and intercepts_fields(kind)
+
+
+_plan = functools.cache(_Plan)
+"""Spellers call this late, because a record may contain itself."""

@@ -55,7 +55,7 @@ class QueryCheck:
 
     def _guess(self, query: Query, service: object) -> None:
         try:
-            converters = query.converters[False][0] if query.required else {}
+            converters = query.readers.arguments if query.required else {}
             query.function(service, **{name: self._draw(converters[name]) for name in sorted(query.required)})
         except _reads.StateChanged:
             raise

@@ -9,8 +9,8 @@ import typing
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from ._annotations import own_annotations
-from ._classes import cached_properties, find_classes, hints_of
+from ._annotations import own_annotations, parse_type
+from ._classes import cached_properties, find_classes
 from ._code import functions_in, helpers_of, method_annotations, uses_of
 from ._command_shape import describe_commands
 from ._state_shape import (
@@ -44,7 +44,7 @@ class Release:
         self.upgrade = uses_of(functions_in(vars(one).get("on_upgrade") for one in bases))
         self._hints = {name: hint for one in reversed(bases) for name, hint in _own_hints(one).items()}
 
-        signatures = [hints_of(method.function) for method in kind._commands.values()]
+        signatures = [method.types for method in kind._commands.values()]
         candidates = [*service.state_types, *(hint for one in signatures for hint in one.values())]
         for one in bases:
             module = getattr(sys.modules.get(one.__module__), "__dict__", {})
@@ -119,7 +119,7 @@ class Release:
                 if name in defaults
                 else initial.get(name, Entry()).copy()
             )
-            state[name]["type"] = describe_type(self._hints.get(name, Any))
+            state[name]["type"] = describe_type(parse_type(self._hints.get(name, Any)))
             state[name]["initial"] = name in initial
         for path, entry in state.items():
             if path in self.retired:

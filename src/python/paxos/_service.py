@@ -188,7 +188,7 @@ class Service(StateMachine):
         if isinstance(self.service_retired, str):
             raise TypeError(f'service_retired must be a tuple of names, such as ("{self.service_retired}",)')
         for method in self._commands.values():
-            _ = method.converters
+            _ = method.writers, method.readers
         release = Release(self, Service)
         if type(self) not in _surveyed:
             _surveyed.add(type(self))
@@ -222,7 +222,7 @@ class Service(StateMachine):
         outer, defaults = RULES.set(rules), self._keeper_ and self._keeper_.door.recorded_defaults
         outer_defaults = RECORDED_DEFAULTS.set(defaults) if defaults else None
         try:
-            if rules is Rules.JUDGED:
+            if rules.is_normal:
                 command, arguments = self._keeper_.door.decode_judged(data)
             else:
                 command, arguments = decode("command", self._commands, data, self.service_name)
@@ -232,10 +232,10 @@ class Service(StateMachine):
             RULES.reset(outer)
             if outer_defaults:
                 RECORDED_DEFAULTS.reset(outer_defaults)
-        if rules is Rules.LEGACY:
+        if rules.like_0_4:
             self._keeper_.seen_arguments.note(command, arguments)
         elif self._keeper_ and self._keeper_.door.fallbacks:
-            self._keeper_.door.note_applied(command.name, data, rules is Rules.JUDGED)
+            self._keeper_.door.note_applied(command.name, data, rules.is_normal)
         return command.run(self, arguments)
 
 

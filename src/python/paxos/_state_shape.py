@@ -15,8 +15,8 @@ from collections.abc import Collection
 from typing import Any, TypedDict
 
 from . import _state
-from ._annotations import is_union, unwrap
-from ._classes import Classes, fields_of, fixed_defaults, hints_of, plain_fields_of
+from ._annotations import ANY, Form, Type
+from ._classes import Classes, fields_of, fixed_defaults, is_typed_dict, plain_fields_of, types_of
 from ._code import literal_defaults
 from ._logging import logger
 from ._models import is_model
@@ -40,25 +40,24 @@ class Entry(TypedDict, total=False):
 Description = dict[str, Entry]
 
 
-def describe_type(hint: Any, within: tuple[type, ...] = ()) -> list[Any]:
-    hint = unwrap(hint)
-    origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
-    if origin is typing.ClassVar and arguments:
-        return describe_type(arguments[0])
-    if origin is typing.Literal:
-        return ["|", *([name] for name in sorted({type(one).__name__ for one in arguments}))]
-    if is_union(hint):
-        return ["|", *(describe_type(one, within) for one in arguments)]
-    if hint is ...:
+def describe_type(node: Type, within: tuple[type, ...] = ()) -> list[Any]:
+    origin, parts = node.origin, (describe_type(one, within) for one in node.parts)
+    if origin is typing.ClassVar and node.parts:
+        return describe_type(node.parts[0])
+    if node.form is Form.LITERAL:
+        return ["|", *([name] for name in sorted({type(one).__name__ for one in node.values()}))]
+    if node.form is Form.UNION:
+        return ["|", *parts]
+    if origin is ...:
         return ["..."]
-    if origin in (Any, object) or not isinstance(origin, type) or origin.__module__ == "collections.abc":
+    if node.form is Form.ANY or not isinstance(origin, type) or origin.__module__ == "collections.abc":
         return []
-    if hasattr(origin, "__required_keys__") and origin not in within:
-        keys = sorted(hints_of(origin).items())
+    if is_typed_dict(origin) and origin not in within:
+        keys = sorted(types_of(origin).items())
         return ["TypedDict", *([name, describe_type(one, (*within, origin))] for name, one in keys)]
-    if not arguments and issubclass(origin, dict):
+    if not node.parts and issubclass(origin, dict):
         return [origin.__name__ if origin.__module__ == "collections" else "dict"]
-    return [origin.__name__, *(describe_type(one, within) for one in arguments)]
+    return [origin.__name__, *parts]
 
 
 def describe_value(value: object, classes: Classes) -> Entry:
@@ -141,7 +140,7 @@ def describe_classes(classes: Classes, named: Collection[str]) -> Description:
             continue
         family = "named tuple" if issubclass(kind, tuple) else "model" if is_model(kind) else "dataclass"
         entries[name] = {"type": [family]}
-        hints, defaults = hints_of(kind), fixed_defaults(fields_of(kind))
+        types, defaults = types_of(kind), fixed_defaults(fields_of(kind))
         is_literal = literal_defaults(kind, classes)
         for field in fields_of(kind):
             entry = Entry() if field in defaults else Entry(required=True)
@@ -149,7 +148,7 @@ def describe_classes(classes: Classes, named: Collection[str]) -> Description:
                 entry = describe_constant(defaults[field], classes)
                 if field not in is_literal:
                     entry["may_vary"] = True
-            entry["type"] = describe_type(hints.get(field, Any))
+            entry["type"] = describe_type(types.get(field, ANY))
             entries[f"{name}.{field}"] = entry
     return entries
 

@@ -9,12 +9,10 @@ from __future__ import annotations
 import collections.abc
 import datetime
 import enum
-import itertools
-import typing
 from typing import Any
 
-from ._annotations import is_union, unwrap
-from ._classes import guesses_members, has_fields, hints_of, intercepts_fields
+from ._annotations import Form, Type
+from ._classes import guesses_members, has_fields, intercepts_fields, required_fields
 from ._messages import TEXTS, record_fields
 
 _JSON_KINDS: dict[object, str] = {
@@ -26,7 +24,7 @@ _JSON_KINDS: dict[object, str] = {
 }
 
 
-def sort_members(members: tuple[Any, ...]) -> list[Any]:
+def sort_members(members: tuple[Type, ...]) -> list[Type]:
     """Returns the same list for all orders that read each value alike."""
     rest, ordered = list(members), []
     while rest:
@@ -35,50 +33,42 @@ def sort_members(members: tuple[Any, ...]) -> list[Any]:
     return ordered
 
 
-def _sort_key(hint: Any) -> str:
-    hint = unwrap(hint)
-    origin, parts = typing.get_origin(hint) or hint, sorted(map(_sort_key, typing.get_args(hint)))
-    return f"{'' if is_union(hint) else getattr(origin, '__name__', None) or repr(origin)}{parts}"
+def _sort_key(node: Type) -> str:
+    name = "" if node.form is Form.UNION else getattr(node.origin, "__name__", None) or repr(node.origin)
+    return f"{name}{sorted(map(_sort_key, node.parts))}"
 
 
-def _competes(first: Any, second: Any) -> bool:
+def _competes(first: Type, second: Type) -> bool:
     """Each plain number arrives as its own type, wherever that stands."""
-    return not all(one in (bool, int, float) for one in (first, second)) and _overlaps(first, second, ())
+    are_numbers = all(one.declared in (bool, int, float) for one in (first, second))
+    return not are_numbers and _overlaps(first, second, ())
 
 
-def _overlaps(first: Any, second: Any, within: tuple[object, ...]) -> bool:
+def _overlaps(first: Type, second: Type, within: tuple[object, ...]) -> bool:
     """Whether some JSON may fit both types. In doubt it does."""
-    pair = first, second = unwrap(first), unwrap(second)
     if (values := _values(first)) and (others := _values(second)):
         return any(one in others for one in values)
-    if has_fields(first) and has_fields(second) and pair not in within:
+    if all(map(has_fields, pair := (first.hint, second.hint))) and pair not in within:
         try:
-            required = _required(first) | _required(second)
+            left, right = (record_fields(one, False, False).types for one in pair)
         except TypeError:  # JSON cannot hold one of them.
             return True
-        names = [record_fields(one, False, False).converters for one in pair]
-        return all(name in known for name, known in itertools.product(required, names)) and all(
-            _overlaps(hints_of(first).get(name, Any), hints_of(second).get(name, Any), (*within, pair))
-            for name in required
+        required = {name for one in pair if not intercepts_fields(one) for name in required_fields(one)}
+        return required <= left.keys() & right.keys() and all(
+            _overlaps(left[name], right[name], (*within, pair)) for name in required
         )
     return not _json_kinds(first).isdisjoint(_json_kinds(second))
 
 
-def _values(hint: Any) -> list[Any]:
+def _values(node: Type) -> list[Any]:
     """Returns all the values of a Literal or an enum, unless code may accept others."""
-    values = typing.get_args(hint) if typing.get_origin(hint) is typing.Literal else ()
-    if isinstance(hint, enum.EnumMeta) and not guesses_members(hint):
-        values = tuple(hint)
+    values = node.values()
+    if isinstance(node.hint, enum.EnumMeta) and not guesses_members(node.hint):
+        values = tuple(node.hint)
     return [one.value if isinstance(one, enum.Enum) else one for one in values]
 
 
-def _json_kinds(hint: Any) -> set[str]:
-    origins = [type(one) for one in _values(hint)] or [typing.get_origin(hint) or hint]
+def _json_kinds(node: Type) -> set[str]:
+    origins = [type(one) for one in _values(node)] or [node.origin]
     kinds = {"object" if has_fields(one) else _JSON_KINDS.get(one, "") for one in origins}
     return set(_JSON_KINDS.values()) if "" in kinds else kinds
-
-
-def _required(kind: type) -> set[str]:
-    fields = record_fields(kind, False, False)
-    bare = () if intercepts_fields(kind) else (name for name, make in fields.makers.items() if make is None)
-    return {*fields.required, *bare} - {*fields.derived}

@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import collections
 import enum
+import functools
+from collections.abc import Callable
 from typing import Any
 
+from ._annotations import parse_type
 from ._classes import fields_of, is_hidden, is_record
 from ._logging import logger
-from ._messages import DEPTH_MAX, MISMATCH, converter, to_text
+from ._messages import DEPTH_MAX, MISMATCH, Converter, converter, to_text
 
 _BITS_MAX = 1990
 """About 600 digits. Python's limit for printing a number may differ between replicas."""
+_writer: Callable[[type], Converter] = functools.cache(lambda kind: converter(parse_type(kind), to_json=True))
 
 
 def plain_or_explanation(value: object) -> Any:
@@ -43,4 +47,4 @@ def _to_plain(value: object, levels: int) -> Any:
         return [_to_plain(item, levels - 1) for item in value]
     if isinstance(value, (set, frozenset)):
         return sorted((_to_plain(item, levels - 1) for item in value), key=to_text)
-    return converter(type(value), to_json=True)(value)
+    return _writer(type(value))(value)
