@@ -127,6 +127,7 @@ class Adapter:
         self.service_versions = _checked_versions(getattr(machine, "service_versions", None))
         self.type_name = type(machine).__qualname__
         self.lock = threading.RLock()
+        self.is_held_here: Callable[[], bool] = self.lock._is_owned  # type: ignore[attr-defined]
         self.is_whole = True
         """False after a failed apply() or restore(). Nobody may see half a state."""
         self.fatal_error: BaseException | None = None
@@ -164,9 +165,6 @@ class Adapter:
 
     def note(self, error: BaseException) -> None:
         """Sees every exception of the state machine. The test kit overrides this."""
-
-    def is_held_here(self) -> bool:
-        return self.lock._is_owned()  # type: ignore[attr-defined, no-any-return]  # as Condition does
 
     def read(self, machine: Any, look: Callable[[Any], T]) -> T:
         """Returns look(machine). The caller holds the lock."""

@@ -76,34 +76,38 @@ class Replica(_lifetime.Handle, Generic[M]):
     ) -> bytes:
         """Submits a command, and returns the reply of this replica's apply(). An error's `outcome` tells
         whether it is safe to retry. With a request id, every try gets the first reply."""
-        deadline = deadline_after(timeout)
-        self._refuse_reentry(Outcome.NOT_SUBMITTED)
+        deadline = math.inf if timeout is None else deadline_after(timeout)
+        if self._adapter.is_held_here():
+            raise reentrant(Outcome.NOT_SUBMITTED)
         if request_id is not None:
             _check_id(request_id)
-        pending = self._inner.call(to_bytes(command), request_id, False)
+        data = command if type(command) is bytes else to_bytes(command)
+        pending = self._inner.call(data, request_id, False)
         try:
             wait(pending, deadline)
         except BaseException:
             pending.withdraw()
             raise
-        return self._explained(pending.result)
+        return self._explained(pending.result) if (reply := pending.reply()) is None else reply
 
     async def acall(
         self, command: Buffer, timeout: float | None = None, *, request_id: RequestId | None = None
     ) -> bytes:
         """The same for asyncio. Cancelling it withdraws a command that is still queued. A submitted one is
         applied regardless."""
-        deadline = deadline_after(timeout)
-        self._refuse_reentry(Outcome.NOT_SUBMITTED)
+        deadline = math.inf if timeout is None else deadline_after(timeout)
+        if self._adapter.is_held_here():
+            raise reentrant(Outcome.NOT_SUBMITTED)
         if request_id is not None:
             _check_id(request_id)
-        pending = self._inner.call(to_bytes(command), request_id, False)
+        data = command if type(command) is bytes else to_bytes(command)
+        pending = self._inner.call(data, request_id, False)
         try:
             await wait_async(pending, deadline)
         except BaseException:
             pending.withdraw()
             raise
-        return self._explained(pending.result)
+        return self._explained(pending.result) if (reply := pending.reply()) is None else reply
 
     def call_many(self, commands: Iterable[Buffer], timeout: float | None = None) -> list[bytes]:
         """Submits the commands in this order, and returns their replies. It is no transaction. If one fails,

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
+import functools
 import math
 import time
 import weakref
@@ -53,25 +55,34 @@ def wait(pending: Pending, deadline: float) -> bool:
 async def wait_async(pending: Pending, deadline: float) -> bool:
     """The same for asyncio. Cancelling it changes nothing about the operation."""
     loop = asyncio.get_running_loop()
-    waker = _wakers.get(id(loop)) or _Waker(loop)
+    waker = ((known := _wakers.get(id(loop))) and known()) or _Waker(loop)
+    is_first = True
     while True:
-        woken = loop.create_future()
+        woken: asyncio.Future[None] = asyncio.Future(loop=loop)
         token = id(woken)
         if pending.watch(waker.inbox, token):
             return True
-        timer = None
+        waiting, timer = waker.waiting, None
         if deadline != math.inf:
             left = deadline - time.monotonic()
             if left <= 0:
                 return False
-            timer = loop.call_later(left, _wake, woken)
-        waker.waiting[token] = woken
+            if not is_first:
+                timer = loop.call_later(left, _wake, woken)
+            else:
+                waiting = waker.sharing
+                if deadline < waker.alarm:
+                    waker.set_alarm(deadline)
+        waiting[token] = woken
         try:
             await woken
         finally:
-            del waker.waiting[token]
+            del waiting[token]
             if timer is not None:
                 timer.cancel()
+        if pending.wait(0):
+            return True
+        is_first = False
 
 
 async def readable(descriptor: int, seconds: float) -> None:
@@ -89,23 +100,45 @@ async def readable(descriptor: int, seconds: float) -> None:
 
 
 class _Waker:
-    """Wakes the tasks of one event loop. The loop keeps it alive until it closes."""
+    """Wakes the tasks of one event loop. The loop keeps it alive until it closes.
+
+    A timer would double the cost of a wait, and most waits end long before their deadlines. So new waits
+    share one timer, the alarm, for the earliest deadline. It wakes them all, and each then sets its own.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop  # so that no other loop gets this one's id
         self.inbox = Inbox()
+        self.sharing: dict[int, asyncio.Future[None]] = {}
+        """The waits that rely on the alarm, by their tokens."""
         self.waiting: dict[int, asyncio.Future[None]] = {}
+        """All others."""
+        self.alarm = math.inf
+        self._timer: asyncio.TimerHandle | None = None
         loop.add_reader(self.inbox.fileno(), self._wake_due)
-        _wakers[id(loop)] = self
+        _wakers[id(loop)] = weakref.ref(self, functools.partial(_wakers.pop, id(loop)))
+
+    def set_alarm(self, deadline: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        # The timer outlives the wait, so it must not keep the context variables of that task.
+        left, context = deadline - time.monotonic(), contextvars.Context()
+        self.alarm, self._timer = deadline, self.loop.call_later(left, self._ring, context=context)
+
+    def _ring(self) -> None:
+        self.alarm, self._timer = math.inf, None
+        for woken in list(self.sharing.values()):
+            _wake(woken)
 
     def _wake_due(self) -> None:
         for token in self.inbox.take():
-            woken = self.waiting.get(token)
+            woken = self.waiting.get(token) or self.sharing.get(token)
             if woken is not None and not woken.done():
                 woken.set_result(None)
 
 
-_wakers: weakref.WeakValueDictionary[int, _Waker] = weakref.WeakValueDictionary()
+_wakers: dict[int, weakref.ref[_Waker]] = {}
+"""By the ids of their loops. A WeakValueDictionary would cost each wait another call."""
 
 
 def _wake(woken: asyncio.Future[None]) -> None:
