@@ -467,7 +467,7 @@ class Call:
         """Cancelling the task that waits does not cancel the call."""
         if not self._pending.wait(0):
             self._replica._refuse_reentry(Outcome.UNKNOWN)
-            yield from wait_async(self._pending, math.inf).__await__()
+            yield from wait_async(self._pending, math.inf)
         return self._conclude()
 
     def _conclude(self) -> bytes:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import asyncio
+import collections
 import contextlib
 import contextvars
 import functools
 import math
 import time
+import types
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Generator, Iterator
 
 from ._errors import timed_out
 from ._native import Inbox, Pending
@@ -52,30 +54,32 @@ def wait(pending: Pending, deadline: float) -> bool:
             return False
 
 
-async def wait_async(pending: Pending, deadline: float) -> bool:
+@types.coroutine
+def wait_async(pending: Pending, deadline: float) -> Generator[object, None, bool]:
     """The same for asyncio. Cancelling it changes nothing about the operation."""
     loop = asyncio.get_running_loop()
     waker = ((known := _wakers.get(id(loop))) and known()) or _Waker(loop)
     is_first = True
     while True:
-        woken: asyncio.Future[None] = asyncio.Future(loop=loop)
-        token = id(woken)
+        sleep = _Sleep()
+        token = id(sleep)
         if pending.watch(waker.inbox, token):
             return True
+        sleep.loop, sleep.resume, sleep._asyncio_future_blocking = loop, None, True
         waiting, timer = waker.waiting, None
         if deadline != math.inf:
             left = deadline - time.monotonic()
             if left <= 0:
                 return False
-            if not is_first:
-                timer = loop.call_later(left, _wake, woken)
-            else:
+            if is_first:
                 waiting = waker.sharing
                 if deadline < waker.alarm:
                     waker.set_alarm(deadline)
-        waiting[token] = woken
+            else:
+                timer = loop.call_later(left, sleep.wake)
+        waiting[token] = sleep
         try:
-            await woken
+            yield sleep
         finally:
             del waiting[token]
             if timer is not None:
@@ -99,6 +103,45 @@ async def readable(descriptor: int, seconds: float) -> None:
             loop.remove_reader(descriptor)
 
 
+class _Sleep:
+    """What a task waits for. It is a future in the sense of asyncio.isfuture(), for that one task.
+
+    A real future resumes its task through call_soon(), which costs as much as the rest of a call.
+    """
+
+    __slots__ = ("_asyncio_future_blocking", "context", "loop", "resume")
+    _asyncio_future_blocking: bool
+    context: contextvars.Context
+    loop: asyncio.AbstractEventLoop
+    resume: Callable[[_Sleep], object] | None
+    """Runs the task's next step. None once that step is scheduled."""
+
+    def wake(self) -> None:
+        if (resume := self.resume) is not None:
+            self.resume = None
+            self.loop.call_soon(resume, self, context=self.context)
+
+    def add_done_callback(self, resume: Callable[[_Sleep], object], *, context: contextvars.Context) -> None:
+        self.resume, self.context = resume, context
+
+    def cancel(self, msg: object = None) -> bool:
+        """After False, the task itself raises CancelledError in its next step."""
+        self.wake()
+        return False
+
+    def cancelled(self) -> bool:
+        return False
+
+    def done(self) -> bool:
+        return self.resume is None
+
+    def get_loop(self) -> asyncio.AbstractEventLoop:
+        return self.loop
+
+    def result(self) -> None:
+        pass
+
+
 class _Waker:
     """Wakes the tasks of one event loop. The loop keeps it alive until it closes.
 
@@ -109,13 +152,14 @@ class _Waker:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop  # so that no other loop gets this one's id
         self.inbox = Inbox()
-        self.sharing: dict[int, asyncio.Future[None]] = {}
+        self.sharing: dict[int, _Sleep] = {}
         """The waits that rely on the alarm, by their tokens."""
-        self.waiting: dict[int, asyncio.Future[None]] = {}
+        self.waiting: dict[int, _Sleep] = {}
         """All others."""
         self.alarm = math.inf
         self._timer: asyncio.TimerHandle | None = None
-        loop.add_reader(self.inbox.fileno(), self._wake_due)
+        self._due: collections.deque[int] = collections.deque()
+        loop.add_reader(self.inbox.fileno(), self._read_inbox)
         _wakers[id(loop)] = weakref.ref(self, functools.partial(_wakers.pop, id(loop)))
 
     def set_alarm(self, deadline: float) -> None:
@@ -127,14 +171,27 @@ class _Waker:
 
     def _ring(self) -> None:
         self.alarm, self._timer = math.inf, None
-        for woken in list(self.sharing.values()):
-            _wake(woken)
+        for sleep in list(self.sharing.values()):
+            sleep.wake()
 
-    def _wake_due(self) -> None:
-        for token in self.inbox.take():
-            woken = self.waiting.get(token) or self.sharing.get(token)
-            if woken is not None and not woken.done():
-                woken.set_result(None)
+    def _read_inbox(self) -> None:
+        self._due += self.inbox.take()
+        self._resume_due()
+
+    def _resume_due(self) -> None:
+        due, is_debugging = self._due, self.loop.get_debug()
+        if len(due) > 1:  # One task may raise SystemExit or run the loop again, and the others must go on.
+            self.loop.call_soon(self._resume_due)
+        while due:
+            token = due.popleft()
+            sleep = self.waiting.get(token) or self.sharing.get(token)
+            if sleep is None or (resume := sleep.resume) is None:
+                continue
+            if is_debugging:  # The loop then names the task that is slow.
+                sleep.wake()
+            else:
+                sleep.resume = None
+                sleep.context.run(resume, sleep)
 
 
 _wakers: dict[int, weakref.ref[_Waker]] = {}
