@@ -138,7 +138,7 @@ class Replica(_lifetime.Handle, Generic[M]):
         if request_id is not None:
             _check_id(request_id)
         # Two more Python frames would add a third to the cost of this.
-        call = object.__new__(Call)
+        call = Call()
         data = command if type(command) is bytes else to_bytes(command)
         call._replica, call._pending = self, self._inner.call(data, request_id, True)
         return call
