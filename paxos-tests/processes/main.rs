@@ -13,6 +13,7 @@ mod clients;
 mod cluster;
 mod crashes;
 mod data;
+mod deploys;
 mod directories;
 mod disk_faults;
 mod embedded;

@@ -11,6 +11,7 @@ mod clients;
 mod congestion;
 mod copies;
 mod crowds;
+mod deploys;
 mod disk_faults;
 mod elections;
 mod flow;

@@ -37,7 +37,7 @@ pub mod embed {
     pub use client::Client;
     pub use error::{CallError, Error, Failure, FailureKind};
     pub use machine::hosted::{AnyMachine, Hosted};
-    pub use machine::{DigestJob, Snapshot, StateMachine};
+    pub use machine::{ComparisonJob, DigestJob, Snapshot, StateMachine};
     pub use value::{Ticket, Value};
 
     use crate::stand_ins::typed::{self, Judgement, Recorded, Shape};

@@ -93,7 +93,7 @@ pub mod peers {
 }
 
 pub mod saver {
-    use crate::embed::{DigestJob, Failure, Snapshot};
+    use crate::embed::{ComparisonJob, Failure, Snapshot};
     use paxos_core::protocol::safety::value_list::Position;
     use paxos_core::replica::snapshot::SnapshotHead;
     use paxos_core::replica::store::{Displaced, StoredState};
@@ -118,7 +118,7 @@ pub mod saver {
             unreachable!("there is no snapshot")
         }
 
-        pub fn digest(&self, _: DigestJob) {
+        pub fn digest(&self, _: ComparisonJob) {
             unreachable!("there is no digest")
         }
 

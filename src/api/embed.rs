@@ -51,6 +51,7 @@ pub use error::{CallError, Error, Failure, FailureKind};
 #[doc(hidden)]
 pub use fork::Origin;
 pub use learner::{Learner, LearnerOptions};
+pub(crate) use machine::ComparisonJob;
 #[doc(hidden)]
 pub use machine::DigestJob;
 pub(crate) use machine::hosted::{AnyMachine, Hosted};

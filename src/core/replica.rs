@@ -17,11 +17,14 @@ mod clock;
 mod comparison;
 mod digests;
 pub mod door;
+mod early_saves;
 pub mod envelope;
 pub mod events;
+mod first_comparison;
 mod first_record;
 mod late_start;
 mod naming;
+mod new_fields;
 mod newcomer;
 mod replies;
 mod rollout;
@@ -35,6 +38,8 @@ mod timeline;
 mod timers;
 
 pub use applied_ids::{REMEMBERED, WINDOW};
+pub use comparison::StateDigests;
+pub use new_fields::whole_digest;
 pub use replies::{ParseRequestIdError, RequestId, Scope};
 pub use rollout::UpgradeRefusal;
 pub use saving::{Capture, NoSave};
@@ -54,9 +59,12 @@ use clock::ClusterClock;
 use comparison::Comparison;
 use core::net::SocketAddr;
 use digests::Digests;
+use early_saves::EarlySaves;
+use first_comparison::FirstComparison;
 use first_record::FirstRecord;
 use late_start::History;
 use naming::Naming;
+use new_fields::NewFields;
 use newcomer::Newcomer;
 use rollout::Rollout;
 use saving::{Persistence, SaveSchedule};
@@ -77,6 +85,10 @@ pub enum Action {
     Turn,
     /// Ask the state machine for its position, and perhaps a snapshot. Tell [`Replica::captured`] at once.
     Capture { with_snapshot: bool },
+    /// Ask the state machine for a snapshot. Tell [`Replica::captured_early`] at once.
+    CaptureEarly,
+    /// Tell the operator of the [`Replica::differing_fields`].
+    WarnOfNewFields,
     /// Call [`Replica::begin_digest`] at once.
     Digest,
     /// A majority has another state. Fail all callers, and set the state aside, which ends with the
@@ -126,6 +138,7 @@ pub struct Replica {
     phase: Phase,
     prefix: Prefix,
     saves: SaveSchedule,
+    early: EarlySaves,
     /// Lasts until the log has confirmed a peer's state, so that stale peers cause no busy loop.
     search: Option<PeerSearch>,
     /// The last command of the state at the start.
@@ -151,6 +164,8 @@ pub struct Replica {
     clock: ClusterClock,
     digests: Digests,
     comparison: Comparison,
+    first_comparison: FirstComparison,
+    new_fields: NewFields,
     naming: Naming,
     rollout: Rollout,
     newcomer: Newcomer,
@@ -169,6 +184,7 @@ impl Replica {
             phase: Phase::Following,
             prefix: Prefix { last: stored.last, until: None },
             saves: SaveSchedule::new(stored, keep),
+            early: EarlySaves::new(stored, needs.version),
             search: None,
             stored: stored.last,
             has_fetched: false,
@@ -191,6 +207,8 @@ impl Replica {
             clock: ClusterClock::default(),
             digests: Digests::default(),
             comparison: Comparison::default(),
+            first_comparison: FirstComparison::default(),
+            new_fields: NewFields::default(),
             rollout: Rollout::default(),
             newcomer: if stored.last.is_none() && knows_its_peers {
                 Newcomer::Undecided
@@ -301,9 +319,15 @@ impl Replica {
         }
         let is_wanted = self.is_following() && learner.is_save_wanted();
         // A digest has a copy of the state already, and memory must suffice for only one.
-        let waits = self.comparison.is_running() || self.naming.is_open() && self.prefix.until.is_some();
+        let waits = self.comparison.is_running()
+            || self.early.is_writing()
+            || self.naming.is_open() && self.prefix.until.is_some();
         if !waits && self.saves.is_due(now, self.prefix, is_wanted) {
+            self.early.begin_capture(now, self.needs.version);
             return Some(Action::Capture { with_snapshot: self.saves.wants_snapshot(self.prefix) });
+        }
+        if let Some(action) = self.save_early(now) {
+            return Some(action);
         }
         self.awaits_save &= self.prefix.until.is_none() || self.is_saving();
         match &mut self.phase {
@@ -315,7 +339,7 @@ impl Replica {
                     false => self.ask_peer(now, learner.peers()),
                 },
             },
-            Phase::Closing { linger_until } if !self.saves.is_busy() => {
+            Phase::Closing { linger_until } if !self.saves.is_busy() && !self.early.is_writing() => {
                 let lingers = self.reported.is_some() && !is_recorded && self.stop.is_none();
                 (!lingers || now >= *linger_until.get_or_insert(now + LINGER)).then_some(Action::Exit)
             }
@@ -330,13 +354,19 @@ impl Replica {
         now: Nanos,
         capture: Capture,
     ) -> Result<Option<(Position, Displaced)>, NoSave> {
+        if capture.has_snapshot {
+            self.early.end_capture(now);
+        }
         let position = self.saves.captured(now, self.prefix, capture)?;
         Ok(position.map(|position| (position, self.saves.displaced)))
     }
 
     /// The snapshot is durable and has this length. `None`: it failed, and will be retried.
     pub fn snapshot_written(&mut self, now: Nanos, bytes: Option<u64>) {
-        self.saves.written(now, bytes);
+        match self.early.end_save(now, bytes) {
+            Some(last) => self.saves.durable = bytes.map(|_| last).or(self.saves.durable),
+            None => self.saves.written(now, bytes),
+        }
     }
 
     /// Saves as soon as possible.
@@ -346,7 +376,12 @@ impl Replica {
 
     /// Whether a requested or running save has no result yet.
     pub fn is_saving(&self) -> bool {
-        self.saves.is_busy()
+        self.has_copy() || self.early.is_requested()
+    }
+
+    /// Whether a save holds a copy of the state, or is about to take one.
+    fn has_copy(&self) -> bool {
+        self.saves.is_busy() || self.early.is_writing()
     }
 
     /// A peer offers the state after this command. Returns whether the host should restore it, and
@@ -388,7 +423,7 @@ impl Replica {
         (self.phase, self.reopen) = (Phase::Restoring(position), Some(position.next()));
         // Half a state, or one that the log refuses, must never replace the snapshot.
         (self.prefix.until, self.has_fetched, self.awaits_save) = (None, true, true);
-        self.saves.saved = None;
+        self.saves.replace_state();
         self.forget_digests();
         self.comparison.outcomes.forget();
     }
@@ -452,9 +487,11 @@ impl Replica {
                 self.saves.grow(until.instance - before.instance)
             }
             None if !self.has_fetched => {
-                // The learner has just shown that the stored state can resume from its checkpoint.
-                let own = self.stored.filter(|stored| stored.log_id == until.log_id);
-                self.saves.saved = Some(at(own.map_or(0, |own| own.instance).max(learner.begins())));
+                // The learner has just shown that the stored state can resume from its checkpoint. That
+                // says nothing about the regular snapshot if the state comes from an early one.
+                let own = self.saves.loaded.filter(|own| own.log_id == until.log_id);
+                let begins = if self.saves.loaded == self.stored { learner.begins() } else { 0 };
+                self.saves.saved = Some(at(own.map_or(0, |own| own.instance).max(begins)));
                 if own.is_none() {
                     self.saves.request();
                 }

@@ -90,6 +90,8 @@
 //! the second service arrives
 //! clocks are 60s fast           clocks are 3s slow           clocks are right         (all of them, from now on)
 //! state machines have version 2   (and all below, from their next start on)           replica 1 upgrades
+//! state machines change without a version                    (from their next start on)
+//! state machines behave as before                            new fields change before the upgrade
 //! expect replicas answer within 9s                           expect replicas rest within 9s
 //! judge the verdicts            follow the advice            (of `status` and `ready`; both end all but the lasting faults)
 //! expect status finds no-leader                              expect status finds no problem
@@ -272,6 +274,10 @@ pub enum Evolve {
     ClocksStep(i64),
     /// State machines that start from now on have this highest version.
     Deploy(u32),
+    /// State machines that start from now on compute something else, without a version.
+    BehaviourChanges,
+    BehaviourReturns,
+    FieldsChangeEarly,
     /// These replicas try to switch their service to their highest version.
     Upgrade(Who),
 }

@@ -4,6 +4,7 @@ pub(crate) mod archive;
 mod backup;
 mod carry;
 mod crowds;
+mod deploys;
 mod environment;
 mod evolution;
 mod habits;

@@ -41,7 +41,7 @@ pub use black_holes::BlackHoles;
 pub use bundle::{Bundle, BundledPacket};
 pub use catch_up::{CatchUp, Fetch};
 pub use checkpoint::Checkpoint;
-pub use comparison::{ComparisonReport, RecentDigests};
+pub use comparison::{ComparisonReport, RecentDigests, WholeDigest};
 pub use fragment::{
     FRAGMENTS_MAX, Fragment, Phase2aFragment, Piece, RepairFragment, SPAN_MAX, Spanning, SubmitFragment,
     TailName,

@@ -2,7 +2,7 @@
 
 use paxos_core::replica::store::Directory;
 use paxos_engine::disk::files::{FileLock, create_private, open_lock};
-use rustix::fs::{FlockOperation, flock};
+use rustix::fs::{FlockOperation, flock, statvfs};
 use rustix::io::Errno;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -61,6 +61,12 @@ impl Directory for SnapshotDirectory {
 
     fn sync(&mut self) -> io::Result<()> {
         File::open(&self.path)?.sync_all()
+    }
+
+    fn room(&mut self) -> io::Result<u64> {
+        let system = statvfs(&self.path)?;
+        // Some file systems report no size at all.
+        Ok(if system.f_blocks == 0 { u64::MAX } else { system.f_bavail.saturating_mul(system.f_frsize) })
     }
 }
 
@@ -132,6 +138,64 @@ mod tests {
             store.save(POSITION, Displaced::Previous, |_| Err(ErrorKind::StorageFull.into())).unwrap_err();
         }
         assert!(path.path().join("snapshot.damaged").exists());
+    }
+
+    fn save_at(path: &Path, displaced: Displaced, (log_id, instance): (u32, u64), state: &str) {
+        let position = Position { log_id, instance, index: 0 };
+        load(path).unwrap().0.save(position, displaced, |to| to.write_all(state.as_bytes())).unwrap();
+    }
+
+    #[test]
+    fn early_saves_displace_no_snapshot_that_a_recovery_needs() {
+        let path = tempfile::tempdir().unwrap();
+        save_at(path.path(), Displaced::Previous, (7, 1), "previous");
+        save_at(path.path(), Displaced::Previous, (7, 2), "current");
+        (3..6).for_each(|instance| save_at(path.path(), Displaced::Early, (7, instance), "early"));
+        let (mut store, mut states) = load(path.path()).unwrap();
+        while store.load_older(|_, from| from.read_to_string(&mut states).map(drop)).unwrap().is_some() {}
+        assert_eq!(states, "earlycurrentprevious");
+        store.save(POSITION, Displaced::Previous, |_| Ok(())).unwrap();
+        assert!(path.path().join("snapshot.ahead-00000007.5.0").exists());
+    }
+
+    /// Release 0.7 saves without removing the early snapshot.
+    #[test]
+    fn an_early_snapshot_counts_only_if_it_is_later_in_the_same_log() {
+        for (early, expected) in
+            [((7, 3), "early"), ((7, 2), "current"), ((7, 1), "current"), ((9, 3), "current")]
+        {
+            let path = tempfile::tempdir().unwrap();
+            save_at(path.path(), Displaced::Previous, (7, 2), "current");
+            save_at(path.path(), Displaced::Early, early, "early");
+            assert_eq!(load(path.path()).unwrap().1, expected);
+        }
+    }
+
+    #[test]
+    fn a_release_that_cannot_read_the_early_snapshot_starts_from_the_regular_one() {
+        let path = tempfile::tempdir().unwrap();
+        save_at(path.path(), Displaced::Previous, (7, 2), "1");
+        save_at(path.path(), Displaced::Early, (7, 3), "another format");
+        let mut store = Store::new(SnapshotDirectory::lock(path.path()).unwrap());
+        let parse = |_: &[u8], from: &mut dyn io::Read| {
+            io::read_to_string(from)?.parse::<u8>().map(drop).map_err(io::Error::other)
+        };
+        assert_eq!(store.load(None, parse).unwrap().last.unwrap().instance, 2);
+        assert!(store.damage().next().unwrap().contains("snapshot.early"));
+    }
+
+    #[test]
+    fn a_full_disk_costs_the_early_snapshot_first_and_only_for_a_regular_save() {
+        let path = tempfile::tempdir().unwrap();
+        for (instance, displaced) in (1..).zip([Displaced::Previous, Displaced::Previous, Displaced::Early]) {
+            save_at(path.path(), displaced, (7, instance), "state");
+        }
+        let (mut store, _) = load(path.path()).unwrap();
+        let left = [Displaced::Early, Displaced::Previous, Displaced::Previous].map(|displaced| {
+            store.save(POSITION, displaced, |_| Err(ErrorKind::StorageFull.into())).unwrap_err();
+            ["snapshot.early", "snapshot.old"].map(|name| path.path().join(name).exists())
+        });
+        assert_eq!(left, [[true, true], [false, true], [false, false]]);
     }
 
     #[test]

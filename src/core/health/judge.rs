@@ -91,6 +91,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("no-cluster-time", Warning),
     ("state-not-compared", Warning),
     ("deploy-unfinished", Warning),
+    ("new-fields-differ", Warning),
     ("no-learner", Warning),
     ("no-standby", Warning),
     ("unanswered", Warning),

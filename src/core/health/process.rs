@@ -152,6 +152,10 @@ impl ObservedReplica {
         self.comparison.is_some_and(|report| report.is_uncompared == 1)
     }
 
+    pub fn has_differing_fields(&self) -> bool {
+        self.comparison.and_then(|report| report.whole_digest()).is_some_and(|whole| whole.differs)
+    }
+
     pub fn differs(&self) -> bool {
         matches!(self.agreement(), Agreement::Disputed | Agreement::Diverged)
     }

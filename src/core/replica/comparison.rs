@@ -5,6 +5,7 @@
 //! compares a running hash of which commands took effect. That costs the same for a state of any size.
 
 use super::digests::Digests;
+use super::new_fields::NewFields;
 use super::service::{Needs, ShapeId};
 use super::{Action, Phase, Replica};
 use crate::limits::MS;
@@ -25,6 +26,15 @@ const REPEAT: Nanos = 10_000 * MS;
 /// Watchers hear of a state that was not compared for this long, plus a few intervals.
 const PATIENCE: Nanos = 60_000 * MS;
 
+/// What another thread computes from a copy of the state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StateDigests {
+    /// The digest that all releases share.
+    pub common: u64,
+    /// The [`super::whole_digest`], if the release has new fields.
+    pub whole: Option<u64>,
+}
+
 #[derive(Default)]
 pub(super) struct Comparison {
     pub outcomes: Digests,
@@ -33,7 +43,9 @@ pub(super) struct Comparison {
     /// The last command of that thread's copy, unless its digest has become useless.
     awaited: Option<Position>,
     /// How long the last such digest took. `None`: there was none.
-    duration: Option<Nanos>,
+    pub duration: Option<Nanos>,
+    /// The state machine had no digest when it was last asked.
+    pub lacks_digests: bool,
     not_before: Nanos,
     /// When the state was last compared, or needed no comparison.
     checked_at: Option<Nanos>,
@@ -42,6 +54,11 @@ pub(super) struct Comparison {
 impl Comparison {
     pub fn is_running(&self) -> bool {
         self.running_since.is_some()
+    }
+
+    /// How long the last digest took, or the present one if that is longer.
+    pub fn longest_duration(&self, now: Nanos) -> Nanos {
+        self.duration.max(self.running_since.map(|since| now.saturating_sub(since))).unwrap_or(0)
     }
 }
 
@@ -75,24 +92,32 @@ impl Replica {
     }
 
     pub fn digested(&mut self, digest: Option<u64>) {
+        self.comparison.lacks_digests = digest.is_none();
         self.digests.taken(self.prefix.last.expect("the empty state needs no digest"), digest);
     }
 
     /// Another thread computes the digest, whose copy was begun at this time. [`Replica::digest_finished`] follows.
     pub fn digest_deferred(&mut self, begun: Nanos) {
         self.digested(None);
+        (self.comparison.lacks_digests, self.new_fields.awaits_trial) =
+            (false, self.trial_version().is_some());
         (self.comparison.running_since, self.comparison.awaited) = (Some(begun), self.prefix.last);
     }
 
     /// `None`: the state cannot be encoded. A save follows, so that the reason is reported at once.
-    pub fn digest_finished(&mut self, now: Nanos, digest: Option<u64>) {
+    pub fn digest_finished(&mut self, now: Nanos, digests: Option<StateDigests>) {
         let comparison = &mut self.comparison;
         let took = now.saturating_sub(comparison.running_since.take().expect("a digest was deferred"));
         (comparison.duration, comparison.not_before) =
             (Some(took), now + (PAUSE_FACTOR * took).min(PAUSE_MAX));
         self.digests.interval = INTERVAL_FACTOR * took;
-        match (comparison.awaited.take(), digest) {
-            (Some(last), Some(digest)) => self.digests.add(last, digest),
+        match (comparison.awaited.take(), digests) {
+            (Some(last), Some(StateDigests { common, whole })) => {
+                self.digests.add(last, common);
+                if let Some(whole) = whole {
+                    self.new_fields.add(last, whole);
+                }
+            }
             (Some(_), None) if self.save_problem.is_empty() => self.saves.request(),
             _ => {}
         }
@@ -101,7 +126,7 @@ impl Replica {
     /// The state or the meaning of its digests has changed.
     pub(super) fn forget_digests(&mut self) {
         self.digests.forget();
-        self.comparison.awaited = None;
+        (self.comparison.awaited, self.new_fields) = (None, NewFields::default());
     }
 
     /// Equal outcomes do not prove equal states, so only their differences count.
@@ -114,6 +139,7 @@ impl Replica {
 
     pub(super) fn hears_comparison(&mut self, now: Nanos, peer: u16, report: &ComparisonReport) {
         self.rollout.hears_shape(now, peer, ShapeId(report.shape.get()));
+        self.hears_whole_digest(now, peer, report);
         let Some(active) = self.needs.active_shape() else { return };
         for (digests, scheme, heard) in [
             (&mut self.digests, active.rules.digest_scheme(), &report.states),
@@ -132,6 +158,10 @@ impl Replica {
             (self.phase, self.prefix.until) = (Phase::Diverged, None);
             let last = self.prefix.last.expect("it has a digest");
             return Some(Action::Quarantine { last, differs_after: digests.compared });
+        }
+        self.first_comparison.is_confirmed |= self.digests.agreement == Agreement::Agreed;
+        if let Some(warning) = self.watch_new_fields(now) {
+            return Some(warning);
         }
         let is_old = now >= self.comparison.not_before + REPEAT + INTERVAL_FACTOR * self.digests.interval;
         if is_old
@@ -163,13 +193,14 @@ impl Replica {
             RecentDigests { scheme: scheme.unwrap_or(0).into(), newest, second, third }
         };
         let unchecked = now.saturating_sub(self.comparison.checked_at.unwrap_or(now));
-        Some(ComparisonReport {
+        let report = ComparisonReport {
             service: self.needs.identity.name,
             shape: contract.own_id.0.into(),
             is_uncompared: (unchecked > PATIENCE + 4 * self.digests.interval).into(),
             states: recent(&self.digests, active.map(|active| active.rules.digest_scheme())),
             outcomes: recent(&self.comparison.outcomes, active.map(|active| active.origin)),
-        })
+        };
+        Some(self.new_fields.report(now).map_or(report, |digest| report.with_whole_digest(digest)))
     }
 
     fn may_digest(&self, now: Nanos) -> bool {
@@ -178,6 +209,6 @@ impl Replica {
         // Without a recorded shape, a peer's release may have other fields until the upgrade.
         let is_comparable = contract.active.is_some() || self.needs.version == self.needs.identity.highest;
         // A save has a copy of the state already, and memory must suffice for only one.
-        is_free && is_comparable && !self.saves.is_busy()
+        is_free && is_comparable && !self.has_copy()
     }
 }

@@ -16,6 +16,8 @@ use zerocopy::FromZeros;
 const PERIOD: Nanos = 1000 * MS;
 /// A replica that was silent for this long no longer counts towards a majority.
 const PEER_LIFE: Nanos = 10 * PERIOD;
+/// For a peer that waits for a comparison, the stride is halved this many times.
+const SHORTENING: u32 = 3;
 /// How many of its own digests a replica keeps for peers that lag.
 const KEPT: usize = 32;
 
@@ -37,6 +39,8 @@ pub(super) struct Digests {
     asked: Option<Position>,
     resting: Option<Position>,
     period_ends: Nanos,
+    /// The last command needs a digest, even if the state is not at rest.
+    is_hurried: bool,
     /// The peers have not heard the newest digest, or not in this period.
     is_news: bool,
     /// Periods for which the state has been beyond the latest comparison.
@@ -63,7 +67,7 @@ impl Digests {
                 (self.halves_at, self.shift) = (now + self.interval, self.shift.saturating_sub(1));
             }
             self.is_due = core::mem::replace(&mut self.resting, last) == last && last != self.asked;
-            self.is_news = !self.own.is_empty();
+            self.is_news |= !self.own.is_empty();
             self.peers.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
             let is_alone = self.peers.values().all(|(_, digests)| digests.is_empty());
             if is_alone && self.agreement == Agreement::Disputed {
@@ -72,6 +76,10 @@ impl Digests {
             if self.agreement == Agreement::Agreed && last.is_some_and(|last| last != self.compared) {
                 self.age_agreement();
             }
+        }
+        if self.is_hurried {
+            self.is_hurried = last != self.asked;
+            self.is_due |= self.is_hurried;
         }
         self.is_due &= last.is_some();
     }
@@ -97,7 +105,35 @@ impl Digests {
 
     /// Passes over a digest that is due. The stride grows all the same, as it does at the peers.
     pub fn skip(&mut self) {
-        (self.is_due, self.shift) = (false, (self.shift + 1).min(u64::BITS - 1));
+        (self.is_due, self.is_hurried) = (false, false);
+        self.shift = (self.shift + 1).min(u64::BITS - 1);
+    }
+
+    /// Makes the present state due, unless it has a digest.
+    pub fn hurry(&mut self) {
+        self.is_hurried = true;
+    }
+
+    /// Whether a few further digests cost little.
+    pub fn is_quick(&self) -> bool {
+        self.interval <= PERIOD
+    }
+
+    /// Brings the next digests under load forward, if they are quick.
+    pub fn shorten_stride(&mut self) {
+        if self.is_quick() {
+            self.shift = self.shift.saturating_sub(SHORTENING);
+        }
+    }
+
+    /// Catching up leaves a stride that is much longer than those of the peers.
+    pub fn reset_stride(&mut self) {
+        self.shift = 0;
+    }
+
+    /// Has the peers get a report now.
+    pub fn announce(&mut self) {
+        self.is_news = true;
     }
 
     /// Makes a state at rest due once more.
@@ -175,7 +211,7 @@ impl Digests {
     }
 }
 
-fn position(field: wire::PositionField) -> Position {
+pub(super) fn position(field: wire::PositionField) -> Position {
     Position { log_id: field.log.get(), instance: field.instance.get(), index: field.index.get() }
 }
 

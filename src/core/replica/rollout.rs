@@ -6,11 +6,13 @@
 
 use super::Replica;
 use super::envelope::Declaration;
+use super::new_fields::FieldVerdict;
 use super::service::{ActiveShape, Identity, Needs, ShapeId};
 use crate::limits::{MS, REPLICAS};
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use core::fmt;
 use core::ops::RangeInclusive;
 use wire::{ServiceName, level};
@@ -18,7 +20,7 @@ use wire::{ServiceName, level};
 const REPORT_INTERVAL: Nanos = 1000 * MS;
 /// How long a replica listens before it knows its peers, and how long a silent one still counts.
 pub(super) const LISTENING_TIME: Nanos = 5 * REPORT_INTERVAL / 2;
-const PEER_LIFE: Nanos = 5 * REPORT_INTERVAL;
+pub(super) const PEER_LIFE: Nanos = 5 * REPORT_INTERVAL;
 /// How long a request holds. So no switch begins long after its caller has given up.
 const REQUEST_LIFE: Nanos = 500 * MS;
 
@@ -50,7 +52,7 @@ pub(super) enum ShapeNeed {
 }
 
 /// Why a service does not switch to a version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UpgradeRefusal {
     Level,
     /// It has this later one.
@@ -62,6 +64,11 @@ pub enum UpgradeRefusal {
     /// That of this peer does.
     Peer {
         id: u16,
+    },
+    /// The state of this peer would differ afterwards, in these new fields.
+    Fields {
+        id: u16,
+        names: String,
     },
 }
 
@@ -85,6 +92,10 @@ impl Rollout {
 
     pub fn has_peers(&self) -> bool {
         !self.peers.is_empty()
+    }
+
+    pub fn highest_of(&self, peer: u16) -> Option<u32> {
+        self.peers.get(&peer).map(|(_, versions)| *versions.end())
     }
 
     pub fn hears_shape(&mut self, now: Nanos, peer: u16, shape: ShapeId) {
@@ -128,8 +139,17 @@ impl Replica {
         if let Some((&id, _)) = peers.iter().find(|(_, (_, versions))| !versions.contains(&version)) {
             return Err(UpgradeRefusal::Peer { id });
         }
-        if self.rollout.knows_peers(now) {
-            self.rollout.request = Some((version, now + REQUEST_LIFE));
+        // The types of a release describe its highest version.
+        let is_highest = version == self.needs.identity.highest;
+        match if is_highest { self.field_verdict(now) } else { FieldVerdict::Equal } {
+            FieldVerdict::Differ { peer: id, bits } => {
+                return Err(UpgradeRefusal::Fields { id, names: self.name_fields(bits) });
+            }
+            FieldVerdict::NeedsTrial => self.new_fields.ask_for_trial(now),
+            FieldVerdict::Equal if self.rollout.knows_peers(now) => {
+                self.rollout.request = Some((version, now + REQUEST_LIFE));
+            }
+            FieldVerdict::Equal | FieldVerdict::Pending => {}
         }
         Ok(false)
     }
@@ -155,6 +175,9 @@ impl Replica {
             }
             Some(active) if active.shape.is_empty() => true,
             Some(active) if shapes.values().any(|(_, peer)| objects(active, *peer)) => {
+                return ShapeNeed::Settled;
+            }
+            Some(_) if self.rollout.knows_peers(now) && self.field_verdict(now) != FieldVerdict::Equal => {
                 return ShapeNeed::Settled;
             }
             Some(_) => {
@@ -189,6 +212,12 @@ impl fmt::Display for UpgradeRefusal {
                 f,
                 "replica {id} cannot apply it; restart that one with the new release, or stop it and wait {} s",
                 PEER_LIFE / (1000 * MS) + 1
+            ),
+            UpgradeRefusal::Fields { id, names } => write!(
+                f,
+                "this replica and replica {id} would differ in the state's new {names}. Roll the release back, or \
+                 deploy one whose `on_upgrade` sets each new field. Until the upgrade, `apply` must leave new fields \
+                 alone"
             ),
         }
     }

@@ -51,8 +51,10 @@ pub(super) struct SaveSchedule {
     pub saved: Option<Position>,
     /// The last command that a restart would find.
     pub durable: Option<Position>,
+    /// See [`StoredState::regular`].
+    pub loaded: Option<Position>,
     keep: u64,
-    /// The last command in the newest snapshot, and the length of that snapshot.
+    /// The last command in the newest regular snapshot, and the length of that snapshot.
     snapshot: Option<(Position, u64)>,
     /// Roughly how many bytes the log has grown since the last capture.
     growth: u64,
@@ -77,7 +79,9 @@ pub(super) struct SaveSchedule {
 
 impl SaveSchedule {
     pub fn new(stored: StoredState, keep: u64) -> SaveSchedule {
-        let StoredState { last, snapshot_bytes } = stored;
+        let StoredState { last, regular, snapshot_bytes } = stored;
+        // The replica does not replay what an early snapshot holds, but the log has grown by it.
+        let skipped = last.zip(regular).map_or(0, |(last, regular)| last.instance - regular.instance);
         SaveSchedule {
             persistence: match (last, snapshot_bytes) {
                 (None, _) => Persistence::Unknown,
@@ -86,9 +90,10 @@ impl SaveSchedule {
             },
             saved: None,
             durable: last,
+            loaded: regular,
             keep,
-            snapshot: last.zip(snapshot_bytes),
-            growth: 0,
+            snapshot: regular.zip(snapshot_bytes),
+            growth: skipped * INSTANCE_BYTES,
             has_new_values: false,
             is_requested: false,
             is_closing: false,
@@ -125,6 +130,24 @@ impl SaveSchedule {
     /// Whether a requested or running attempt has no result yet.
     pub fn is_busy(&self) -> bool {
         self.is_requested || self.writing.is_some()
+    }
+
+    pub fn is_failing(&self) -> bool {
+        self.failures > 0
+    }
+
+    /// The last command in the newest regular snapshot.
+    pub fn regular(&self) -> Option<Position> {
+        self.snapshot.map(|(last, _)| last)
+    }
+
+    /// The state gives way to another one. Even if the regular snapshot holds that, a save must follow, which
+    /// sets a refused early snapshot aside.
+    pub fn replace_state(&mut self) {
+        self.saved = None;
+        if self.persistence == Persistence::Snapshots && self.durable != self.regular() {
+            self.snapshot = None;
+        }
     }
 
     /// Whether to capture the state now. `is_wanted`: the acceptors wait for a save.
@@ -197,7 +220,12 @@ impl SaveSchedule {
     pub fn written(&mut self, now: Nanos, bytes: Option<u64>) {
         let (last, saved) = self.writing.take().expect("a write was begun");
         self.snapshot_retry = bytes.is_none().then_some(now + PAUSE_MAX);
-        let Some(bytes) = bytes else { return self.failed(now) };
+        let Some(bytes) = bytes else {
+            if self.persistence == Persistence::Snapshots {
+                self.durable = self.regular(); // the store may have removed the early snapshot to make room
+            }
+            return self.failed(now);
+        };
         self.spare = self.snapshot.and(self.saved).filter(|_| self.failures == 0);
         self.snapshot = Some((last, bytes));
         if self.persistence == Persistence::Snapshots {
@@ -217,7 +245,7 @@ impl SaveSchedule {
 
     /// The empty state needs no snapshot.
     fn has_snapshot_of(&self, prefix: Prefix) -> bool {
-        self.snapshot.map(|(last, _)| last) == prefix.last
+        self.regular() == prefix.last
     }
 
     /// Half of `keep` leaves time to write before the acceptors want to trim.
@@ -240,7 +268,7 @@ mod tests {
     }
 
     fn resumed(snapshot_bytes: Option<u64>) -> SaveSchedule {
-        SaveSchedule::new(StoredState { last: at(1), snapshot_bytes }, 1 << 30)
+        SaveSchedule::new(StoredState { last: at(1), regular: at(1), snapshot_bytes }, 1 << 30)
     }
 
     #[test]
@@ -305,7 +333,7 @@ mod tests {
 
     #[test]
     fn the_entries_that_record_saves_cause_no_further_save() {
-        let mut saves = SaveSchedule::new(StoredState { last: at(1), snapshot_bytes: Some(5) }, 0);
+        let mut saves = SaveSchedule { keep: 0, ..resumed(Some(5)) };
         saves.grow(REPLICAS as u64);
         assert!(!saves.is_due(0, Prefix { last: at(1), until: at(70) }, false));
         saves.applied(0);

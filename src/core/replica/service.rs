@@ -11,7 +11,7 @@ mod late_start;
 mod standalone;
 
 pub use contract::{ActiveShape, CommandOutcome, CommandRules, Contract, ShapeId, Translation};
-pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of};
+pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of, version_of};
 pub use standalone::Standalone;
 
 use super::calls::Refusal;
@@ -177,6 +177,10 @@ pub struct Needs {
 impl Needs {
     pub(super) fn active_shape(&self) -> Option<&ActiveShape> {
         self.contract.as_ref()?.active.as_ref()
+    }
+
+    pub(super) fn new_fields(&self) -> &[String] {
+        self.active_shape().map_or(&[], |active| active.rules.new_fields())
     }
 }
 

@@ -159,22 +159,25 @@ impl Replica {
             self.clock.hears(now, index, link.acceptors(), reading);
         }
         link.reports.iter().for_each(|(_, news)| self.naming.hears(now, news.service));
-        for (peer, news) in
-            link.reports.drain(..).filter(|(_, news)| news.service == self.needs.identity.name)
-        {
+        let name = self.needs.identity.name;
+        for (peer, news) in link.reports.drain(..).filter(|(_, news)| news.service == name) {
             self.rollout.hears(now, peer, news.versions());
+            self.hears_readiness(now, peer, &news.replica);
             self.history = History::Present;
             if news.replica.digests().next().is_some() && self.needs.active_shape().is_none() {
                 self.digests.hears(now, peer, &news.replica);
             }
         }
-        let name = self.needs.identity.name;
         for (peer, report) in link.comparisons.drain(..).filter(|(_, report)| report.service == name) {
             self.hears_comparison(now, peer, &report);
+        }
+        if self.awaits_comparison() {
+            self.advance_first_comparison(now, learner);
         }
         if let Some(action) = self.compare(now) {
             return Some(action);
         }
+        let link = learner.link();
         // These parts of the report change rarely, so they are not renewed for every call.
         let report = &mut link.report.replica;
         [report.newest, report.second, report.third] =
@@ -200,13 +203,16 @@ impl Replica {
         let has_caught_up = self.may_answer() && self.is_current(learner) && learner.has_read_to_end();
         let has_begun = !self.needs.awaits_begin;
         let is_protected = !self.needs.identity.name.is_named() || !(1..level::MEMBERS).contains(&self.level);
+        let link = learner.link();
+        let is_ready = has_caught_up
+            && has_begun
+            && is_protected
+            && link.leader.is_some()
+            && link.hears_majority
+            && (self.first_comparison.is_over() || self.begin_first_comparison(now, learner));
         let (lag, link) = (learner.lag(), learner.link());
         let status = Status {
-            is_ready: has_caught_up
-                && has_begun
-                && is_protected
-                && link.leader.is_some()
-                && link.hears_majority,
+            is_ready,
             applied: self.prefix.last,
             saved: self.saves.durable,
             lag,

@@ -1,4 +1,4 @@
-//! A replica's two snapshots, and the order of writes that makes them survive a power cut.
+//! A replica's snapshots, and the order of writes that makes them survive a power cut.
 
 use super::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use crate::protocol::safety::value_list::Position;
@@ -9,11 +9,18 @@ use alloc::vec::Vec;
 
 pub const CURRENT: &str = "snapshot";
 pub const PREVIOUS: &str = "snapshot.old";
+/// The last [early save](super::early_saves). Releases before 0.8 ignore it, so it counts only if it
+/// is later than the regular snapshot, in the same log.
+pub const EARLY: &str = "snapshot.early";
 const UNFINISHED: &str = "snapshot.new";
 const DAMAGED: &str = "snapshot.damaged";
 pub const DIVERGED: &str = "snapshot.diverged";
 /// A position follows. Such a file may be the last copy of its commands, so nothing removes it.
 pub const AHEAD: &str = "snapshot.ahead-";
+
+/// An early save needs free space for this many snapshots, and some more bytes. It must take nothing
+/// that a regular save or the log needs.
+const EARLY_ROOM: (u64, u64) = (3, 1 << 20);
 
 /// A directory of a real or simulated file system. A missing file is [`ErrorKind::NotFound`].
 pub trait Directory {
@@ -28,13 +35,16 @@ pub trait Directory {
     fn remove(&mut self, name: &str) -> io::Result<()>;
     /// Makes the names durable.
     fn sync(&mut self) -> io::Result<()>;
+    /// The free bytes of the file system.
+    fn room(&mut self) -> io::Result<u64>;
 }
 
-/// Which of the two snapshots a new one displaces.
+/// Which snapshot a new one displaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Displaced {
     Previous,
     Current,
+    Early,
 }
 
 /// What a replica has saved.
@@ -46,6 +56,8 @@ pub struct SnapshotStore<D> {
     ahead: Vec<(&'static str, Position)>,
     /// The file that was restored last.
     loaded: Option<(&'static str, Position)>,
+    /// The length of the snapshot that was loaded or written last.
+    bytes: u64,
 }
 
 /// The state with which a replica starts.
@@ -53,6 +65,8 @@ pub struct SnapshotStore<D> {
 pub struct StoredState {
     /// Its last command.
     pub last: Option<Position>,
+    /// The last command that a restart would find without the early snapshot. The log is kept from there on.
+    pub regular: Option<Position>,
     /// The length of its snapshot. `None`: the state is empty, or the state machine stores it.
     pub snapshot_bytes: Option<u64>,
 }
@@ -65,7 +79,7 @@ impl StoredState {
 
 impl<D: Directory> SnapshotStore<D> {
     pub fn new(directory: D) -> SnapshotStore<D> {
-        SnapshotStore { directory, damage: Vec::new(), ahead: Vec::new(), loaded: None }
+        SnapshotStore { directory, damage: Vec::new(), ahead: Vec::new(), loaded: None, bytes: 0 }
     }
 
     /// Restores the newest intact snapshot, unless the state machine has `committed` a position
@@ -77,7 +91,7 @@ impl<D: Directory> SnapshotStore<D> {
     pub fn load(
         &mut self,
         committed: Option<Position>,
-        restore: impl FnOnce(&[u8], &mut dyn Read) -> io::Result<()>,
+        mut restore: impl FnMut(&[u8], &mut dyn Read) -> io::Result<()>,
     ) -> io::Result<StoredState> {
         // The previous run may have died between a rename and its sync.
         self.directory.sync()?;
@@ -96,11 +110,33 @@ impl<D: Directory> SnapshotStore<D> {
                 intact = self.read(name, |reader| Ok((name, reader.position, reader.finish()?)))?;
             }
         }
-        let last = committed.or(intact.map(|(_, position, _)| position));
-        if let Some((name, ..)) = intact {
-            self.restore(name, restore)?;
+        let regular = committed.or(intact.map(|(_, position, _)| position));
+        let (mut stored, mut refusal) = (StoredState { last: regular, regular, snapshot_bytes: None }, None);
+        let early = if committed.is_none() { self.find_early(regular)? } else { None };
+        // A canary may have written the early snapshot in a form that the former release cannot read.
+        for (name, position, bytes) in early.into_iter().chain(intact) {
+            match self.restore(name, &mut restore) {
+                Ok(_) => {
+                    self.damage.extend(refusal.take().map(|error| (EARLY, error)));
+                    (stored.last, stored.snapshot_bytes, self.bytes) = (Some(position), Some(bytes), bytes);
+                    break;
+                }
+                Err(error) => _ = refusal.get_or_insert(error),
+            }
         }
-        Ok(StoredState { last, snapshot_bytes: intact.map(|(.., bytes)| bytes) })
+        refusal.map_or(Ok(stored), Err)
+    }
+
+    /// Verifies the early snapshot, unless it is outdated. `regular` is the last command of the newest intact
+    /// one beside it.
+    fn find_early(&mut self, regular: Option<Position>) -> io::Result<Option<(&'static str, Position, u64)>> {
+        let has_damage = !self.damage.is_empty();
+        let is_newer =
+            |early: Position| regular.map_or(has_damage, |last| last.log_id == early.log_id && last < early);
+        let verify = |reader: SnapshotReader<D::File>| {
+            is_newer(reader.position).then(|| Ok((EARLY, reader.position, reader.finish()?))).transpose()
+        };
+        self.read(EARLY, verify).map(Option::flatten)
     }
 
     /// The log does not continue the snapshot that was loaded. Restores the one before it, and returns
@@ -114,10 +150,13 @@ impl<D: Directory> SnapshotStore<D> {
     ) -> io::Result<Option<Position>> {
         let refused = self.loaded.take();
         self.ahead.extend(refused);
-        if !matches!(refused, Some((CURRENT, _))) || self.read(PREVIOUS, SnapshotReader::finish)?.is_none() {
-            return Ok(None);
+        let is_refused = |name: &&str| refused.is_some_and(|(refused, _)| refused == *name);
+        for name in [EARLY, CURRENT, PREVIOUS].into_iter().skip_while(|name| !is_refused(name)).skip(1) {
+            if self.read(name, SnapshotReader::finish)?.is_some() {
+                return self.restore(name, restore).map(Some);
+            }
         }
-        self.restore(PREVIOUS, restore).map(Some)
+        Ok(None)
     }
 
     /// Describes each damaged file that [`SnapshotStore::load`] passed over.
@@ -132,12 +171,22 @@ impl<D: Directory> SnapshotStore<D> {
         displaced: Displaced,
         state: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<u64> {
+        let is_early = displaced == Displaced::Early;
+        if is_early && self.directory.room().is_ok_and(|room| room < EARLY_ROOM.0 * self.bytes + EARLY_ROOM.1)
+        {
+            return Err(io::Error::new(ErrorKind::StorageFull, "the disk is nearly full"));
+        }
         let bytes = self.write(UNFINISHED, head.into(), state).inspect_err(|error| {
             let _ = self.directory.remove(UNFINISHED); // otherwise the next attempt truncates it
-            if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
-                let _ = self.remove_previous(); // a disk with room for two snapshots must suffice
+            if !is_early && matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) {
+                let _ = self.make_room(); // a disk with room for two snapshots must suffice
             }
         })?;
+        self.bytes = bytes;
+        if is_early {
+            self.directory.rename(UNFINISHED, EARLY)?;
+            return self.directory.sync().map(|()| bytes);
+        }
         for (name, position) in &self.ahead {
             if_present(self.directory.rename(name, &format!("{AHEAD}{position}")))?;
         }
@@ -148,6 +197,7 @@ impl<D: Directory> SnapshotStore<D> {
         }
         self.damage.clear();
         self.directory.rename(UNFINISHED, CURRENT)?;
+        let _ = self.directory.remove(EARLY); // it is outdated, so it only takes space
         self.directory.sync()?;
         Ok(bytes)
     }
@@ -226,15 +276,17 @@ impl<D: Directory> SnapshotStore<D> {
         self.directory.sync_file(writer.finish()?)
     }
 
-    /// Fails unless the current snapshot is intact, durable and of use.
-    fn remove_previous(&mut self) -> io::Result<()> {
+    /// Removes the early snapshot, or else the previous one. Fails unless the current snapshot is intact,
+    /// durable and of use.
+    fn make_room(&mut self) -> io::Result<()> {
         if !self.ahead.is_empty() {
             return Err(ErrorKind::InvalidInput.into()); // the log does not continue the current one
         }
-        self.directory.open(PREVIOUS)?;
+        let spare = if self.directory.open(EARLY).is_ok() { EARLY } else { PREVIOUS };
+        self.directory.open(spare)?;
         SnapshotReader::new(self.directory.open(CURRENT)?)?.finish()?;
         self.directory.sync()?;
-        self.directory.remove(PREVIOUS)
+        self.directory.remove(spare)
     }
 }
 

@@ -88,6 +88,8 @@ enum Episode {
     Migration,
     /// A replica of a healthy service loses its snapshot.
     Replacement,
+    /// Code that behaves differently is deployed without a version.
+    CarelessDeploy,
     /// A last power cut, after which the service comes back and rests.
     LastPowerCut,
 }
@@ -198,6 +200,9 @@ impl Adversary {
                 episodes.push(Episode::Split);
             }
             episodes.push(Episode::LastPowerCut);
+            if chance.percent(30) {
+                episodes.push(Episode::CarelessDeploy);
+            }
             match chance.below(8) {
                 0 => episodes.extend([after, Episode::Disaster]),
                 1 => episodes.extend(
@@ -321,6 +326,7 @@ impl Adversary {
                 Episode::TimeJump => self.let_time_pass(),
                 Episode::Migration => self.cluster_moves(world),
                 Episode::Replacement => self.snapshot_is_lost(world),
+                Episode::CarelessDeploy => self.deploy_without_version(world),
                 Episode::LastPowerCut => self.close_service(world),
             }
         }

@@ -152,6 +152,13 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         ["services", "are", "typed"] => Sentence::Evolve(Evolve::TypedServices),
         ["the", "second", "service", "comes", "late"] => Sentence::Evolve(Evolve::LateService),
         ["the", "second", "service", "arrives"] => Sentence::Evolve(Evolve::ServiceArrives),
+        ["state", "machines", "change", "without", "a", "version"] => {
+            Sentence::Evolve(Evolve::BehaviourChanges)
+        }
+        ["state", "machines", "behave", "as", "before"] => Sentence::Evolve(Evolve::BehaviourReturns),
+        ["new", "fields", "change", "before", "the", "upgrade"] => {
+            Sentence::Evolve(Evolve::FieldsChangeEarly)
+        }
         ["clocks", "may", "step"] => Sentence::Evolve(Evolve::ClocksMayStep),
         ["clocks", "are", "right"] => Sentence::Evolve(Evolve::ClocksStep(0)),
         ["clocks", "are", time, "fast"] => Sentence::Evolve(Evolve::ClocksStep(duration(time)? as i64)),

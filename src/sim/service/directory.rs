@@ -167,6 +167,11 @@ impl Directory for SimulatedDirectory {
     fn sync(&mut self) -> io::Result<()> {
         self.change(|system| system.unsynced.clear())
     }
+
+    /// A full disk shows only in a write, as one that fills up meanwhile would.
+    fn room(&mut self) -> io::Result<u64> {
+        Ok(u64::MAX)
+    }
 }
 
 impl Read for SimulatedFile {

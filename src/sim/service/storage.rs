@@ -4,7 +4,7 @@ use super::directory::SimulatedDirectory;
 use super::model::State;
 use super::subject::Image;
 use paxos_core::protocol::safety::value_list::Position;
-use paxos_core::replica::store::{SnapshotStore, StoredState};
+use paxos_core::replica::store::{Directory, EARLY, SnapshotStore, StoredState};
 
 pub struct ReplicaDisk {
     pub directory: SimulatedDirectory,
@@ -14,6 +14,8 @@ pub struct ReplicaDisk {
     pub has_records: bool,
     /// The replica has relied on this many commands being durable.
     pub promised: usize,
+    /// A save has failed in the replica's last run.
+    pub has_failed: bool,
 }
 
 impl ReplicaDisk {
@@ -24,6 +26,7 @@ impl ReplicaDisk {
             database,
             has_records: is_database && has_records,
             promised: 0,
+            has_failed: false,
         }
     }
 
@@ -41,15 +44,27 @@ impl ReplicaDisk {
         self.load(&mut SnapshotStore::new(self.directory.copy())).1.state
     }
 
+    /// The same for release 0.7, which ignores early saves. So the log must be kept for that state.
+    pub fn regular_state(&self) -> State {
+        let mut directory = self.directory.copy();
+        let _ = directory.remove(EARLY); // there may be none
+        self.load(&mut SnapshotStore::new(directory)).1.state
+    }
+
+    /// See [`Image::rewritten`].
+    pub fn rewritten(&self) -> u64 {
+        self.load(&mut SnapshotStore::new(self.directory.copy())).1.rewritten
+    }
+
     /// The states from which a replica could continue, the newest first.
     pub fn states(&self) -> Vec<State> {
-        let (mut store, mut older) = (SnapshotStore::new(self.directory.copy()), None);
-        let newest = self.load(&mut store).1.state;
-        let loaded = store.load_older(|bookkeeping, from| {
-            Image::read(bookkeeping, from).map(|read| older = Some(read.state))
-        });
-        loaded.expect("the directory is readable");
-        [newest].into_iter().chain(older).collect()
+        let mut store = SnapshotStore::new(self.directory.copy());
+        let mut states = vec![self.load(&mut store).1.state];
+        let mut read = |bookkeeping: &[u8], from: &mut dyn std::io::Read| {
+            Image::read(bookkeeping, from).map(|read| states.push(read.state))
+        };
+        while store.load_older(&mut read).expect("the directory is readable").is_some() {}
+        states
     }
 
     pub fn load(&self, store: &mut SnapshotStore<SimulatedDirectory>) -> (StoredState, Image) {

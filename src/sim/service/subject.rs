@@ -83,6 +83,8 @@ pub struct Translator {
     pub has_long_batches: bool,
     /// It has changed since `on_batch_end`.
     is_dirty: bool,
+    /// How many commands in the state were applied by code that should not have. Only digests show that.
+    pub rewritten: u64,
 }
 
 /// What a value has done. It must be the same wherever the value is applied.
@@ -110,6 +112,8 @@ pub struct Image {
     pub machine: Vec<u8>,
     /// Only in a database: what it has stored in place of the bookkeeping.
     pub records: Vec<u8>,
+    /// See [`Translator::rewritten`].
+    pub rewritten: u64,
 }
 
 impl Live {
@@ -139,6 +143,7 @@ impl Live {
             records,
             has_long_batches: false,
             is_dirty: false,
+            rewritten: image.rewritten,
         };
         let mut live = Live(Service::new(translator).map_err(|error| error.to_string())?);
         live.end_batch();
@@ -226,6 +231,7 @@ impl Live {
             bookkeeping: self.0.bookkeeping(),
             machine: written(self.snapshot()),
             records: Vec::new(),
+            rewritten: self.0.machine.rewritten,
         }
     }
 
@@ -243,6 +249,7 @@ impl Live {
 
     fn try_restore(&mut self, image: &Image) -> io::Result<()> {
         self.0.restore(&image.bookkeeping, &mut &image.machine[..])?;
+        self.0.machine.rewritten = image.rewritten;
         self.0.restored(image.state.last.unwrap_or_default());
         self.0.end_batch()
     }
@@ -254,15 +261,17 @@ impl Image {
     }
 
     pub fn write(&self, to: &mut dyn Write) -> io::Result<()> {
-        writeln!(to, "{}", self.state.to_text()).and_then(|()| to.write_all(&self.machine))
+        writeln!(to, "{} {}", self.rewritten, self.state.to_text()).and_then(|()| to.write_all(&self.machine))
     }
 
     pub fn read(bookkeeping: &[u8], from: &mut dyn Read) -> io::Result<Image> {
         let mut machine = Vec::new();
         from.read_to_end(&mut machine)?;
         let end = machine.iter().position(|byte| *byte == b'\n').expect("the store passes on no damage");
-        let state = State::from_text(&machine.drain(..=end).take(end).map(char::from).collect::<String>());
-        Ok(Image { state, bookkeeping: bookkeeping.into(), machine, records: Vec::new() })
+        let line: String = machine.drain(..=end).take(end).map(char::from).collect();
+        let (rewritten, state) = line.split_once(' ').expect("the store passes on no damage");
+        let (rewritten, state) = (rewritten.parse().map_err(io::Error::other)?, State::from_text(state));
+        Ok(Image { state, bookkeeping: bookkeeping.into(), machine, records: Vec::new(), rewritten })
     }
 }
 
@@ -360,7 +369,10 @@ impl Machine for Translator {
 
     fn adopt_shape(&mut self, recorded: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
         self.has_shape = recorded.is_some();
-        Ok(Some(Box::new(OpaqueRules { service: self.service })))
+        let is_former = recorded
+            .is_some_and(|shape| !shape.is_empty() && shape < &self.release.highest.to_be_bytes()[..]);
+        let new_fields = Vec::from_iter(is_former.then(|| "commands".into()));
+        Ok(Some(Box::new(OpaqueRules { service: self.service, new_fields })))
     }
 }
 

@@ -49,6 +49,8 @@ pub const ADDRESSED: [usize; 2] = [16, 24];
 
 pub struct OpaqueRules {
     pub service: usize,
+    /// A release has one until its own shape is recorded.
+    pub new_fields: Vec<String>,
 }
 
 impl CommandRules for OpaqueRules {
@@ -78,6 +80,10 @@ impl CommandRules for OpaqueRules {
 
     fn is_for_another_service(&self, command: &[u8]) -> bool {
         command.len() == ADDRESSED[1 - self.service]
+    }
+
+    fn new_fields(&self) -> &[String] {
+        &self.new_fields
     }
 
     fn digest_scheme(&self) -> u64 {

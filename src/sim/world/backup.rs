@@ -23,7 +23,7 @@ use paxos_core::procedures::stopped::{StoppedLog, StoredSnapshot};
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::{Nanos, Stop};
 use paxos_core::replica::snapshot::{SnapshotReader, SnapshotWriter};
-use paxos_core::replica::store::{CURRENT, Directory, PREVIOUS};
+use paxos_core::replica::store::{CURRENT, Directory, EARLY, PREVIOUS};
 use std::io::{self, Read, Write};
 use wire::Role;
 
@@ -140,7 +140,7 @@ impl World {
                 let reader = directory.open(name).and_then(SnapshotReader::new).ok()?;
                 Some(StoredSnapshot { path: name.into(), reader })
             };
-            snapshots.extend([CURRENT, PREVIOUS].into_iter().filter_map(open));
+            snapshots.extend([CURRENT, PREVIOUS, EARLY].into_iter().filter_map(open));
         }
         let options = self.backup_options();
         let backup = StoppedLog::open(Inspected(self.storage.shelved(id)?), owner).and_then(|mut log| {

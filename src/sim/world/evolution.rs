@@ -35,6 +35,11 @@ pub(crate) struct Evolution {
     /// The highest version of the state machines that start now, and of all that ever started.
     pub deployed: u32,
     pub newest: u32,
+    /// `Some`: state machines that start now behave differently, without a version. This many values belong
+    /// to the former behaviour.
+    pub former_until: Option<usize>,
+    /// Releases with a new version change their new field before the upgrade.
+    pub changes_fields_early: bool,
     /// See [`crate::service::typed`].
     pub is_typed: bool,
     pub arrival: Arrival,
@@ -51,6 +56,8 @@ impl Default for Evolution {
             names: vec![ServiceName::NONE],
             deployed: 1,
             newest: 1,
+            former_until: None,
+            changes_fields_early: false,
             is_typed: false,
             arrival: Arrival::Punctual,
             may_step: false,
@@ -97,6 +104,9 @@ impl World {
             Evolve::Deploy(version) => {
                 (evolution.deployed, evolution.newest) = (version, evolution.newest.max(version));
             }
+            Evolve::BehaviourChanges => evolution.former_until = Some(self.service.model.len()),
+            Evolve::BehaviourReturns => self.end_changed_behaviour(),
+            Evolve::FieldsChangeEarly => evolution.changes_fields_early = true,
             Evolve::Upgrade(who) => {
                 for start in self.replica_hosts(who) {
                     let replica = self.replica_mut(start).expect("it hosts one");

@@ -1,6 +1,7 @@
 //! One run of a replica. It does for the core what the library's threads do.
 
 use super::World;
+use super::deploys::DeployRecord;
 use super::evolution::Arrival;
 use super::lives::Farewell;
 use super::programs::{cluster_of, values};
@@ -22,7 +23,7 @@ use paxos_core::replica::door::Ruling;
 use paxos_core::replica::envelope::{Change, Envelope};
 use paxos_core::replica::service::{Machine, Unsupported};
 use paxos_core::replica::store::{Displaced, SnapshotStore};
-use paxos_core::replica::{Action, Capture, Replica};
+use paxos_core::replica::{Action, Capture, Replica, StateDigests, whole_digest};
 use std::collections::BTreeMap;
 use wire::{ProcessId, Role, level};
 
@@ -46,6 +47,7 @@ pub struct ReplicaHost {
     pub(super) upgrade: Option<u32>,
     /// Somebody waits for it to close, and starts it again.
     pub(super) restarts: bool,
+    pub(super) deploy: DeployRecord,
     /// Where its state came from, for messages.
     who: &'static str,
     store: SnapshotStore<SimulatedDirectory>,
@@ -60,7 +62,7 @@ pub struct ReplicaHost {
     closes_with: Option<usize>,
     failure: Option<Stop>,
     /// Its operator empties its directory when it has closed.
-    is_discarded: bool,
+    pub(super) is_discarded: bool,
     has_exited: bool,
 }
 
@@ -68,7 +70,7 @@ enum Job {
     Write(Position, Displaced, Image),
     Fetch(Option<(Position, Image)>),
     Restore(Image),
-    Digest(Option<u64>),
+    Digest(Option<StateDigests>),
     TimeOut(CallId),
 }
 
@@ -110,8 +112,8 @@ impl World {
         let mut store = SnapshotStore::new(disk.directory.clone());
         let (stored, image) = disk.load(&mut store);
         let (state, mut live) = (image.state, self.start_machine(id, &image, RESTARTED));
-        let disk = self.service.disk(id);
-        disk.promised = state.count;
+        let (deploy, disk) = (self.deploy_record(id), self.service.disk(id));
+        (disk.promised, disk.has_failed) = (disk.regular_state().count, false);
         live.0.machine.has_long_batches = disk.is_database() && id % 2 == 1;
         disk.commit(|| live.committed(state));
         let event =
@@ -135,6 +137,7 @@ impl World {
             read_at: None,
             upgrade: None,
             restarts: false,
+            deploy,
             who: if state.count > 0 { RESTARTED } else { "another replica" },
             store,
             jobs: Vec::new(),
@@ -150,6 +153,7 @@ impl World {
 
     /// A snapshot that is being written gets as far as the directory lets it.
     pub(super) fn crash_replica(&mut self, mut replica: ReplicaHost, power: bool) {
+        self.check_early_save(&replica);
         let directory = &self.service.disks[&replica.id].directory;
         directory.fail_after(Some(self.chance.below(9)));
         for (_, job) in replica.jobs {
@@ -289,7 +293,7 @@ impl World {
         let mut replies = ReplyBatch::default();
         replica.live.0.tags_keys_from = learner.sessions().level_begins(level::SERVICES);
         for (origin, value) in values(learner).filter(|_| is_following) {
-            let (version, mut is_upgrade) = (replica.live.version(), false);
+            let (version, mut is_upgrade, mut is_tick) = (replica.live.version(), false, false);
             if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
                 assert!(learner.sessions().level >= level::CONTROLS, "an envelope in a log of level 1");
                 if self.service.model.is_exact(&envelope) {
@@ -300,6 +304,7 @@ impl World {
                     self.note("exact form applied", replica.id);
                 }
                 self.check_stamp(&envelope);
+                is_tick = envelope.tick.is_some();
                 let change = envelope.context.and_then(|context| context.change);
                 is_upgrade =
                     matches!(change, Some(Change::Upgrade { service, .. }) if service == replica.name());
@@ -323,6 +328,9 @@ impl World {
                 is_upgrade || replica.live.version() == version,
                 "a version without an upgrade of its service"
             );
+            if !is_tick {
+                self.apply_behaviour(replica);
+            }
             if !replica.live.0.awaits_commit() {
                 self.commit(replica);
             }
@@ -372,10 +380,19 @@ impl World {
         if replica.live.0.awaits_commit() {
             self.commit(replica);
         }
-        let digest = replica.live.0.machine.subject.digest();
+        let machine = &replica.live.0.machine;
+        let digest = machine.subject.digest().map(|digest| digest ^ machine.rewritten);
         if self.service.evolution.is_typed {
+            let active = replica.live.0.contract().and_then(|contract| contract.active.as_ref());
+            let field = active
+                .filter(|active| !active.rules.new_fields().is_empty())
+                .map(|_| replica.deploy.commands * u64::from(self.service.evolution.changes_fields_early));
+            let whole = |common| field.map(|field| whole_digest(common ^ field, &[field]));
             replica.core.digest_deferred(local);
-            self.schedule(replica, Job::Digest(digest));
+            self.schedule(
+                replica,
+                Job::Digest(digest.map(|common| StateDigests { common, whole: whole(common) })),
+            );
         } else {
             replica.core.digested(digest);
         }
@@ -411,7 +428,7 @@ impl World {
             && let result @ (Ok(true) | Err(_)) = replica.core.upgrade(local, version)
         {
             replica.upgrade = None;
-            self.note(if result.is_ok() { "upgrade done" } else { "upgrade refused" }, (replica.id, result));
+            self.note(if result.is_ok() { "upgrade done" } else { "upgrade refused" }, (replica.id, &result));
         }
         while let Some(at) = replica.jobs.iter().position(|(end, _)| *end <= self.now) {
             let (_, job) = replica.jobs.remove(at);
@@ -446,6 +463,7 @@ impl World {
     fn answer(&mut self, process: &mut Process, replica: &mut ReplicaHost) {
         let (local, learner) = (process.clock.local(self.now), learner_of(&mut process.node));
         let briefing = replica.core.brief(local, learner);
+        self.watch_deploy(replica, briefing.status);
         let (session, is_current) = (*learner.session(replica.id), replica.core.is_current(learner));
         let tick = replica.calls.brief(local, briefing, &session).map(|due| process.clock.world(due));
         if is_current {
@@ -486,7 +504,8 @@ impl World {
         }
         let jobs = replica.jobs.iter().map(|(end, _)| *end);
         let hold = replica.calls.held_until().map(|until| process.clock.world(until));
-        replica.due = jobs.chain(tick).chain(hold).fold(self.now + POLL_INTERVAL, Nanos::min);
+        let interval = if replica.core.awaits_comparison() { Replica::QUICK_POLL } else { POLL_INTERVAL };
+        replica.due = jobs.chain(tick).chain(hold).fold(self.now + interval, Nanos::min);
     }
 
     fn submit_calls(&mut self, process: &mut Process, replica: &mut ReplicaHost) {
@@ -504,7 +523,18 @@ impl World {
             Action::LoadOlder => self.load_older(replica),
             Action::Digest => self.take_digest(replica, local),
             Action::RefuseName { .. } => panic!("replica {} is said to have another name", replica.id),
-            Action::Quarantine { .. } => panic!("replica {} is said to have diverged", replica.id),
+            Action::Quarantine { .. } => self.quarantine(replica),
+            Action::WarnOfNewFields => {
+                assert!(self.service.evolution.changes_fields_early, "equal new fields are said to differ");
+                self.note("new fields differ", (replica.id, replica.core.differing_fields()));
+            }
+            Action::CaptureEarly => {
+                self.service.model.check(&replica.state);
+                assert!(!self.service.disk(replica.id).has_records, "a database saves early");
+                let position = replica.core.captured_early(local, true).expect("it has a snapshot");
+                let image = replica.live.image(replica.state);
+                self.schedule(replica, Job::Write(position, Displaced::Early, image));
+            }
             Action::Capture { with_snapshot } => {
                 self.service.model.check(&replica.state);
                 replica.live.check_committed("a save");
@@ -591,9 +621,18 @@ impl World {
                 replica
                     .core
                     .snapshot_written(local, replica.store.save(image.head(position), displaced, write).ok());
-                replica.has_failed_to_save = true;
+                replica.has_failed_to_save |= displaced != Displaced::Early;
+                self.service.disk(replica.id).has_failed = true;
                 assert_eq!(self.service.disk(replica.id).state(), before, "an unreadable snapshot counts");
                 self.note("unreadable snapshot", replica.id);
+            }
+            Job::Write(position, Displaced::Early, image) => {
+                let bytes =
+                    replica.store.save(image.head(position), Displaced::Early, |to| image.write(to)).ok();
+                replica.core.snapshot_written(local, bytes);
+                self.service.disk(replica.id).has_failed |= bytes.is_none();
+                let event = if bytes.is_some() { "saved early" } else { "early save failed" };
+                self.note(event, (replica.id, image.state.count, position));
             }
             Job::Write(position, displaced, image) => {
                 let bytes = replica.store.save(image.head(position), displaced, |to| image.write(to)).ok();
@@ -601,6 +640,7 @@ impl World {
                 replica.has_failed_to_save |= bytes.is_none();
                 replica.core.save_problem = if bytes.is_some() { "" } else { "the disk is full" }.into();
                 let disk = self.service.disk(replica.id);
+                disk.has_failed |= bytes.is_none();
                 disk.promised = disk.promised.max(bytes.map_or(0, |_| image.state.count));
                 let event = if bytes.is_some() { "saved" } else { "save failed" };
                 self.note(event, (replica.id, image.state.count, position));

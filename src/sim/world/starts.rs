@@ -16,7 +16,7 @@ use crate::stream::{Feed, Stream};
 use core::net::SocketAddr;
 use paxos_core::driver::roster::Roster;
 use paxos_core::driver::{Directory, Driver, DriverOptions, ListedMember, ReceiveBuffers};
-use paxos_core::limits::{PACKET_COST, TURN_ENOUGH, TURN_PACKETS};
+use paxos_core::limits::{MS, PACKET_COST, TURN_ENOUGH, TURN_PACKETS};
 use paxos_core::node::{HostedRole, Node, NodeTag};
 use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::client::Client;
@@ -358,7 +358,8 @@ impl World {
     /// unless clocks are set back.
     fn incarnation(&self) -> u64 {
         let count = self.homes.len() as u64;
-        let time = if self.conditions.set_back { 1_000_000 - count } else { 1_000_000 + count };
+        let time =
+            if self.conditions.set_back { 1_000_000 - count } else { 1_000_000 + count + self.now / MS };
         time << RANDOM_BITS | Chance::new(1_000 + count).below(1 << RANDOM_BITS)
     }
 

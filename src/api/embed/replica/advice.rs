@@ -36,6 +36,15 @@ pub fn log_changes(id: u16, before: Status, now: Status) {
     }
 }
 
+pub fn warn_of_new_fields(id: u16, names: &str) {
+    log::warn!(
+        target: "paxos",
+        "replica {id} differs from a peer of the same release in the state's new {names}. A new field needs a \
+         fixed default, and `apply` must leave it alone until the upgrade. Unless the release has a new version \
+         whose `on_upgrade` sets it, the deploy cannot finish, so roll it back"
+    );
+}
+
 /// A learner's own sentences advise command-line flags, and know nothing of snapshots or peers.
 pub fn explain(stop: Stop, is_new: bool, saver: &Saver, refusals: &BTreeMap<SocketAddr, String>) -> Failure {
     let refusals: Vec<String> = refusals.iter().map(|(peer, reason)| format!("{peer}: {reason}")).collect();

@@ -3,9 +3,9 @@
 use crate::embed::sync::mpsc::{self, Receiver, Sender};
 use crate::embed::sync::{Mutex, lock};
 use crate::embed::transfer::Download;
-use crate::embed::{DigestJob, Error, Failure, Snapshot};
-use paxos_core::replica::UpgradeRefusal;
+use crate::embed::{ComparisonJob, Error, Failure, Snapshot};
 use paxos_core::replica::snapshot::SnapshotHead;
+use paxos_core::replica::{StateDigests, UpgradeRefusal};
 use std::io;
 use std::net::TcpStream;
 use std::sync::Arc;
@@ -15,13 +15,15 @@ use std::task::Waker;
 pub enum Message {
     Close,
     Save(Sender<Result<(), Error>>),
+    /// See [`paxos_core::replica::Replica::request_early_save`].
+    SaveEarly(Sender<Result<(), Error>>),
     /// See [`paxos_core::replica::Replica::upgrade`].
     Upgrade(u32, Sender<Result<bool, UpgradeRefusal>>),
     ReloadKeys(Sender<Result<(), Error>>),
     Written(io::Result<u64>),
     /// The state was copied for a digest, which the saver should compute.
-    Copied(DigestJob),
-    Digested(Option<u64>),
+    Copied(ComparisonJob),
+    Digested(Option<StateDigests>),
     /// A peer wants the state.
     Asked(Sender<(SnapshotHead, Snapshot)>),
     Connected(TcpStream),

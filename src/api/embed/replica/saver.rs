@@ -3,7 +3,7 @@
 use super::mailbox::{Mailbox, Message};
 use crate::embed::directory::SnapshotDirectory;
 use crate::embed::machine::callback;
-use crate::embed::{DigestJob, Failure, FailureKind, Hosted, Position, Snapshot, lock, spawn};
+use crate::embed::{ComparisonJob, Failure, FailureKind, Hosted, Position, Snapshot, lock, spawn};
 use paxos_core::replica::Service;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::store::{AHEAD, Displaced, SnapshotStore, StoredState};
@@ -29,7 +29,7 @@ pub struct Saver {
 enum Job {
     Save(SnapshotHead, Displaced, Snapshot),
     SetAside(SnapshotHead, Snapshot),
-    Digest(DigestJob),
+    Digest(ComparisonJob),
 }
 
 impl Saver {
@@ -98,7 +98,7 @@ impl Saver {
     }
 
     /// [`Message::Digested`] follows.
-    pub fn digest(&self, job: DigestJob) {
+    pub fn digest(&self, job: ComparisonJob) {
         self.jobs.send(Some(Job::Digest(job))).expect("the thread runs until this is dropped");
     }
 

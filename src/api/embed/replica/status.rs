@@ -10,7 +10,8 @@ use wire::{Agreement, ReplicaCondition};
 #[non_exhaustive]
 pub struct ReplicaStatus {
     /// It has caught up since its start, answers calls, and hears a leader and a majority of the
-    /// acceptors. Use this for a load balancer's health check.
+    /// acceptors. If it has started beside running peers, they have confirmed its state, or it has waited for
+    /// that in vain. Use this for a load balancer's health check.
     pub is_ready: bool,
     /// Its state machine has not returned for 5 s. It is not ready then, and the fields below are as old.
     pub is_stuck: bool,

@@ -21,6 +21,7 @@ use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::replica::service::Unsupported;
 use paxos_core::replica::snapshot::SnapshotHead;
+use paxos_core::replica::store::Displaced;
 use paxos_core::replica::{Action, Capture, NoSave, Replica, Service};
 use paxos_engine::clock::{self, Clock};
 use paxos_engine::logging as log;
@@ -59,6 +60,8 @@ pub struct Worker {
     save_waiters: Vec<Sender<Result<(), Error>>>,
     /// The last capture found no way to save.
     is_volatile: bool,
+    /// The last early save has failed.
+    lacks_early_saves: bool,
 }
 
 impl Worker {
@@ -125,6 +128,7 @@ impl Worker {
             saver,
             save_waiters: Vec::new(),
             is_volatile: false,
+            lacks_early_saves: false,
         };
         if config.0.data_of_node(id).is_none() {
             worker.shared.callers.lock().calls.disable_group_commit();
@@ -195,6 +199,8 @@ impl Worker {
                         learner = self.reopen_learner(&config, from)?;
                     }
                     Action::Capture { with_snapshot } => self.capture(core, with_snapshot),
+                    Action::CaptureEarly => self.capture_early(core),
+                    Action::WarnOfNewFields => advice::warn_of_new_fields(self.id, &core.differing_fields()),
                     Action::LoadOlder => {
                         self.load_older(core).unwrap_or_else(|failure| self.abandon(core, failure))
                     }
@@ -221,6 +227,9 @@ impl Worker {
                 }
             }
             timeout = timeout.min(self.serve_callers(applier, &mut learner));
+            if applier.core.awaits_comparison() {
+                timeout = timeout.min(Duration::from_nanos(Replica::QUICK_POLL));
+            }
             may_rest = !learner.is_empty() && applier.unwatched < REST_BYTES && !self.is_nonblocking;
             (applier.wakes_at, applier.unwatched) = (shared.clock.now() + clock::nanos(timeout), 0);
         }
@@ -339,6 +348,10 @@ impl Worker {
                 core.request_save();
                 self.save_waiters.push(waiter);
             }
+            Message::SaveEarly(waiter) if core.request_early_save(self.shared.clock.now()) => {
+                self.save_waiters.push(waiter)
+            }
+            Message::SaveEarly(waiter) => _ = waiter.send(Ok(())), // it may have timed out
             Message::Upgrade(version, done) => {
                 let _ = done.send(core.upgrade(self.shared.clock.now(), version)); // it may have timed out
             }
@@ -346,8 +359,13 @@ impl Worker {
                 let _ = done.send(learner.reload_keys()); // its caller waits for nothing else
             }
             Message::Written(result) => {
+                let is_early = core.is_saving_early();
                 core.snapshot_written(self.shared.clock.now(), result.as_ref().ok().copied());
-                self.note_save(core, result.err().map(|error| error.to_string()));
+                if is_early {
+                    self.note_early_save(result.err());
+                } else {
+                    self.note_save(core, result.err().map(|error| error.to_string()));
+                }
             }
             Message::Copied(job) => self.saver.digest(job),
             Message::Digested(digest) => core.digest_finished(self.shared.clock.now(), digest),
@@ -446,6 +464,28 @@ impl Worker {
                 "{VOLATILE}, so replica {} cannot restart once the log is trimmed or migrated",
                 self.id
             ),
+        }
+    }
+
+    fn capture_early(&self, core: &mut Replica) {
+        let Some(snapshot) = self.inspect(core, "snapshot", |state| state.machine().snapshot()) else {
+            return;
+        };
+        let position = core.captured_early(self.shared.clock.now(), snapshot.is_some());
+        if let Some((position, snapshot)) = position.zip(snapshot) {
+            self.saver.write(self.shared.machine.lock().head(position), Displaced::Early, snapshot);
+        }
+    }
+
+    /// Nothing relies on an early save, so its failure is no error of the replica.
+    fn note_early_save(&mut self, error: Option<io::Error>) {
+        let has_failed_before = std::mem::replace(&mut self.lacks_early_saves, error.is_some());
+        if let Some(error) = error.filter(|_| !has_failed_before) {
+            log::warn!(
+                target: "paxos",
+                "{}: an early save failed: {error}. After a crash the replica applies more commands again",
+                self.saver.path.display()
+            );
         }
     }
 

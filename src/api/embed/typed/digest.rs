@@ -7,18 +7,55 @@
 //! as it does a vector, so order counts only in a sequence that is known to have one.
 
 use super::json::{self, DEPTH_MAX, Form, chain};
-use super::schema::{Field, Schema, Type, UnknownFields};
+use super::schema::{Field, Schema, Type, UnknownFields, hash_types};
 use super::type_names::bare;
 use super::{additions, retirement};
+use paxos_core::replica::whole_digest;
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Result};
 use sha2::{Digest, Sha256};
 use std::any::type_name;
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
 use twox_hash::XxHash3_64;
 
 /// Change this with the algorithm. Releases 0.5 and 0.6 compute the same digest of a plain state.
 pub fn scheme(schema: &Schema) -> u64 {
     u64::from_be_bytes(if schema.has_plain_state() { *b"rust-xx1" } else { *b"rust-xx2" })
+}
+
+/// Differs between releases whose states may have other fields. `text` is the shape with this schema.
+pub fn release_hash(text: &str, schema: &Schema, version: u32) -> u64 {
+    let initial = schema.initial.as_deref().unwrap_or_default();
+    chain(chain(hash_types(text), json::hash_content(initial.as_bytes())), version.into())
+}
+
+/// The hash of the recorded release, if its state has the same hidden types as that of this release. Their
+/// digests are then comparable, whatever commands they have.
+pub fn recorded_release_hash(text: &str, recorded: &Schema, own: &Schema) -> Option<u64> {
+    let (before, now) = (recorded.hidden.as_ref()?, own.hidden.as_ref()?);
+    // Only the version and the initial state hint at a new field within a part that has no outline.
+    let is_alike = !now.has_state_gaps || (before.version, &recorded.initial) == (now.version, &own.initial);
+    (before.state == now.state && is_alike).then(|| release_hash(text, recorded, before.version))
+}
+
+/// The names that this release gives to more fields of the state than the recorded one does.
+pub fn new_fields(recorded: &Schema, own: &Schema) -> Vec<String> {
+    let mut gains = BTreeMap::<String, isize>::new();
+    for (schema, step) in [(recorded, -1), (own, 1)] {
+        schema.contains(&schema.state, |part| {
+            if let Type::Record(record) = part {
+                for (name, _) in record.fields.iter().filter(|(_, field)| !field.retired) {
+                    *gains.entry(name.clone()).or_default() += step;
+                }
+            }
+            false
+        });
+    }
+    let hidden =
+        own.changed_outlines(Some(recorded)).into_iter().flat_map(additions::names).map(String::from);
+    let plain = gains.into_iter().filter(|(_, gain)| *gain > 0).map(|(name, _)| name);
+    BTreeSet::from_iter(plain.chain(hidden)).into_iter().collect()
 }
 
 /// The digest that replicas compare. It leaves out the fields that the schema lacks or has retired.
@@ -29,10 +66,32 @@ pub fn of_shape<S: Serialize>(state: &S, schema: &Schema) -> Result<u64> {
 /// Like [`of_shape`], but it also leaves out the hidden fields with the name of a new or a retired one. A new
 /// field may have another default on each host, and a rollback resets a retired one.
 pub fn of_recorded_shape<S: Serialize>(state: &S, recorded: &Schema, own: &Schema) -> Result<u64> {
+    let ignored_names = &ignored_names(recorded, own);
+    StateHasher { ignored_names, ..StateHasher::new(recorded, Purpose::Compare) }.hash(&recorded.state, state)
+}
+
+/// Covers what replicas will compare once this release's shape is recorded, and tells the new fields apart.
+pub fn of_whole<S: Serialize>(state: &S, own: &Schema, new_fields: &[String]) -> Result<u64> {
+    let (ignored_names, watched) = (&ignored_names(own, own), &watch(new_fields));
+    let hasher = StateHasher { ignored_names, watched, ..StateHasher::new(own, Purpose::Compare) };
+    let hash = hasher.hash(&own.state, state)?;
+    Ok(whole_digest(hash, &Vec::from_iter(watched.iter().map(|field| field.sum.get()))))
+}
+
+fn ignored_names(recorded: &Schema, own: &Schema) -> Vec<u64> {
     let retired = recorded.hidden.iter().flat_map(|hidden| retirement::names_in(&hidden.state_outline));
     let new = own.changed_outlines(Some(recorded)).into_iter().flat_map(additions::names);
-    let ignored_names = &Vec::from_iter(new.chain(retired).map(|name| of_bytes(name.as_bytes())));
-    StateHasher { ignored_names, ..StateHasher::new(recorded, Purpose::Compare) }.hash(&recorded.state, state)
+    new.chain(retired).map(|name| of_bytes(name.as_bytes())).collect()
+}
+
+fn watch(names: &[String]) -> Vec<WatchedField> {
+    names.iter().map(|name| WatchedField { key: of_bytes(name.as_bytes()), sum: Cell::new(0) }).collect()
+}
+
+/// Sums the hashes of all fields with one name.
+struct WatchedField {
+    key: u64,
+    sum: Cell<u64>,
 }
 
 /// A hash of all fields of any value. Only hashes from the same release can be compared.
@@ -63,6 +122,7 @@ struct StateHasher<'a> {
     schema: &'a Schema,
     /// The hashes of the names that do not count where the schema is opaque.
     ignored_names: &'a [u64],
+    watched: &'a [WatchedField],
     purpose: Purpose,
     part: &'a Type,
     /// The name of the part's type in this release.
@@ -97,6 +157,7 @@ impl<'a> StateHasher<'a> {
         StateHasher {
             schema,
             ignored_names: &[],
+            watched: &[],
             purpose,
             part: &Type::Any,
             kind: "",
@@ -196,6 +257,9 @@ impl<'a> ItemHasher<'a> {
     }
 
     fn add_member(&mut self, key: u64, value: u64) {
+        if let Some(field) = self.parent.watched.iter().find(|field| field.key == key) {
+            field.sum.set(field.sum.get().wrapping_add(chain(key, value)));
+        }
         if !(self.parent.ignored_names.contains(&key) && self.parent.part.is_opaque()) {
             self.add(key, value);
         }

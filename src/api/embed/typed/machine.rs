@@ -8,7 +8,8 @@ use super::schema::{Schema, hash_types};
 use super::service::{Context, Service, SideEffects, decode_command};
 use super::shape::{Recorded, Shape};
 use super::{digest, door, snapshot};
-use crate::embed::{DigestJob, Emission, Position, Snapshot, StateMachine, Timers, Value};
+use crate::embed::{ComparisonJob, DigestJob, Emission, Position, Snapshot, StateMachine, Timers, Value};
+use paxos_core::replica::StateDigests;
 use std::io::{self, Read};
 use std::marker::PhantomData;
 use std::mem;
@@ -26,6 +27,10 @@ pub struct Typed<S> {
     active: ActiveSchema,
     /// The recorded shape is that of another release, which may lack some fields.
     has_other_types: bool,
+    /// See [`digest::new_fields`].
+    new_fields: Vec<String>,
+    /// See [`digest::recorded_release_hash`].
+    recorded_release: Option<u64>,
 }
 
 /// What [`Recorded`] has said.
@@ -54,6 +59,8 @@ impl<S: Service> Typed<S> {
             shape,
             active: ActiveSchema::Nothing,
             has_other_types: false,
+            new_fields: Vec::new(),
+            recorded_release: None,
         }
     }
 
@@ -189,9 +196,31 @@ impl<S: Service> StateMachine for Typed<S> {
         Some(Box::new(move || digester(&state)))
     }
 
+    fn comparison_job(&self, trial: Option<u32>) -> Option<ComparisonJob> {
+        let (mut state, digester) = (S::HAS_DIGEST.then(|| self.state.clone())?, self.digester());
+        let (shape, new_fields, active) = (Arc::clone(&self.shape), self.new_fields.clone(), self.version);
+        let trial = trial.map(|version| (version, self.effects.timers.clone()));
+        Some(Box::new(move || {
+            let common = digester(&state)?;
+            if let Some((version, timers)) = trial {
+                let effects = &mut SideEffects { timers, emitted: None };
+                let mut context = Context { effects, position: None, version: active, service: PhantomData };
+                state.on_upgrade(version, &mut context);
+            }
+            let whole =
+                (!new_fields.is_empty()).then(|| digest::of_whole(&state, &shape.schema, &new_fields));
+            Ok(StateDigests { common, whole: whole.transpose()? })
+        }))
+    }
+
+    fn new_state_fields(&self) -> Vec<String> {
+        self.new_fields.clone()
+    }
+
     fn digest_scheme(&self) -> u64 {
-        // Where no shape describes the fields, only equal releases are sure to have the same.
-        let release = json::chain(self.shape.release_hash(), (*S::VERSIONS.end()).into());
+        // Where no shape describes the fields, only releases with the same hidden types are sure to have the same.
+        let own = || digest::release_hash(&self.shape.text, &self.shape.schema, *S::VERSIONS.end());
+        let release = self.recorded_release.unwrap_or_else(own);
         let (schema, scope) = match &self.active {
             ActiveSchema::Known(schema, hash) if schema.has_opaque_part(&schema.state) => {
                 (&**schema, json::chain(*hash, release))
@@ -215,6 +244,13 @@ impl<S: Service> StateMachine for Typed<S> {
             Recorded::Shape(text) => {
                 ActiveSchema::Known(Schema::parse(text)?.into(), XxHash3_64::oneshot(text.as_bytes()))
             }
+        };
+        (self.new_fields, self.recorded_release) = match (recorded, self.active.schema()) {
+            (Recorded::Shape(text), Some(schema)) if S::HAS_DIGEST => (
+                digest::new_fields(schema, &self.shape.schema),
+                digest::recorded_release_hash(text, schema, &self.shape.schema),
+            ),
+            _ => Default::default(),
         };
         Ok(())
     }

@@ -52,6 +52,9 @@ pub struct HiddenParts {
     pub state: u64,
     #[serde(default)]
     pub state_outline: Box<Schema>,
+    /// In the running release, a part of the state may have fields that the outline lacks.
+    #[serde(skip)]
+    pub has_state_gaps: bool,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -208,7 +211,7 @@ impl Schema {
         !self.contains(&self.state, |part| part.is_opaque() || self.is_custom(part))
     }
 
-    pub fn contains(&self, root: &Type, holds: impl Fn(&Type) -> bool) -> bool {
+    pub fn contains(&self, root: &Type, mut holds: impl FnMut(&Type) -> bool) -> bool {
         let (mut open, mut seen) = (vec![root], BTreeSet::new());
         while let Some(part) = open.pop() {
             match part {

@@ -3,7 +3,6 @@
 //! The log records the active version's shape as JSON. Python derives a shape from annotations,
 //! and [`trace`](super::trace) derives one from `Deserialize`.
 
-use super::json;
 use super::judgement::Judgement;
 use super::schema::{Schema, TEXT_MAX, Type, hash_types};
 use std::fmt;
@@ -75,12 +74,6 @@ impl Shape {
 
     pub(crate) fn types_hash(&self) -> u64 {
         hash_types(&self.text)
-    }
-
-    /// Differs between releases whose states may have other fields, as far as a shape can tell.
-    pub(super) fn release_hash(&self) -> u64 {
-        let initial = self.schema.initial.as_deref().unwrap_or_default();
-        json::chain(self.types_hash(), json::hash_content(initial.as_bytes()))
     }
 
     /// This runs the program's validators, so no lock may be held.

@@ -8,7 +8,7 @@ use paxos_core::procedures::stopped::{StoppedLog, StoredSnapshot};
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::recovery::{Founding, NoRecovery};
 use paxos_core::replica::snapshot::SnapshotReader;
-use paxos_core::replica::store::{CURRENT, DIVERGED, PREVIOUS};
+use paxos_core::replica::store::{CURRENT, DIVERGED, EARLY, PREVIOUS};
 use paxos_engine::clock::random;
 use paxos_engine::conf::Conf;
 use paxos_engine::disk::acceptor_start::log_directory;
@@ -130,7 +130,8 @@ impl<'a> StoppedAcceptor<'a> {
         }
         let (own, mut snapshots) = (self.data.join("replica"), Vec::new());
         let trusted = more.iter().chain([&own]).filter(|directory| !directory.join(DIVERGED).exists());
-        for path in trusted.flat_map(|directory| [CURRENT, PREVIOUS].map(|name| directory.join(name))) {
+        for path in trusted.flat_map(|directory| [CURRENT, PREVIOUS, EARLY].map(|name| directory.join(name)))
+        {
             let (opened, path) =
                 (File::open(&path).and_then(SnapshotReader::new), path.display().to_string());
             match opened {

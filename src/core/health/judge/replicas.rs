@@ -58,6 +58,15 @@ impl ClusterJudge<'_> {
                 "run a second replica with the same release and language, and check that both keep up with the log",
             );
         }
+        let early = those(ObservedReplica::has_differing_fields);
+        if !early.is_empty() {
+            self.findings.warning(
+                "new-fields-differ",
+                format!("the new fields of the state differ between {}", self.labels(early)),
+                "their logs name the fields. Unless the release has a new version whose `on_upgrade` sets them, the \
+                 deploy cannot finish, so roll it back",
+            );
+        }
         let timeless = those(|replica| replica.report.lacks_time == 1);
         if !timeless.is_empty() {
             self.findings.warning(
@@ -130,6 +139,19 @@ mod tests {
         scene.packet(ProcessId { role, id, incarnation }, ID, LOG, &report);
         scene.replica(1, |_| ());
         assert_eq!(scene.warnings(), ["state-not-compared"]);
+    }
+
+    #[test]
+    fn new_fields_that_differ_get_a_warning() {
+        for (differs, warnings) in [(false, &[][..]), (true, &["new-fields-differ"])] {
+            let mut scene = Scene::healthy();
+            scene.replica(1, |_| ());
+            let ((role, id, incarnation), after) = (scene.key(Role::Learner, 1), FromZeros::new_zeroed());
+            let whole = wire::WholeDigest { after, digest: 1, is_trial: false, wants_trial: false, differs };
+            let report = ComparisonReport::new_zeroed().with_whole_digest(whole);
+            scene.packet(ProcessId { role, id, incarnation }, ID, LOG, &report);
+            assert_eq!(scene.warnings(), warnings);
+        }
     }
 
     #[test]

@@ -6,11 +6,14 @@ use super::super::{Nanos, Setup};
 use crate::limits::REPLICAS;
 use alloc::string::String;
 use alloc::vec::Vec;
-use wire::{Body, ClockReading, ComparisonReport, LIVES_MAX, Packet, Role, ServiceReport};
+use wire::{Body, ClockReading, ComparisonReport, LIVES_MAX, Packet, ProcessId, Role, ServiceReport};
 use zerocopy::FromZeros;
 
 /// A report carries no more bytes of the reason why saves fail, so that it fits the shortest packet.
 const PROBLEM_MAX: usize = 256;
+
+/// A second, as a difference between two incarnations.
+const INCARNATION_SECOND: u64 = 1000 << 22;
 
 pub struct ReplicaLink {
     /// What watchers get with the next status.
@@ -36,6 +39,9 @@ pub struct ReplicaLink {
     pub leader: Option<u16>,
     /// Whether a majority of the acceptors was heard lately.
     pub hears_majority: bool,
+    /// The acceptor of another node has started over a second before this learner, by their hosts' clocks.
+    pub hears_older_acceptor: bool,
+    me: ProcessId,
     suspect: Nanos,
     leader_heard: Option<(u16, Nanos)>,
     acceptors: Vec<(u16, Option<Nanos>)>,
@@ -56,6 +62,8 @@ impl ReplicaLink {
             comparisons: heapless::Vec::new(),
             leader: None,
             hears_majority: false,
+            hears_older_acceptor: false,
+            me: setup.me,
             suspect: setup.suspect,
             leader_heard: None,
             acceptors: voters.ids().iter().map(|id| (*id, None)).collect(),
@@ -82,7 +90,10 @@ impl ReplicaLink {
         match (packet.sender.role, packet.body) {
             (Role::Acceptor, body) => {
                 let Some(at) = self.acceptors.iter().position(|(known, _)| *known == id) else { return };
-                self.acceptors[at].1 = Some(now);
+                if self.acceptors[at].1.replace(now).is_none() && id != self.me.id {
+                    self.hears_older_acceptor |=
+                        self.me.incarnation.saturating_sub(packet.sender.incarnation) > INCARNATION_SECOND;
+                }
                 if let Body::ClockReading(reading) = body {
                     let _ = self.readings.push((at, *reading));
                 }

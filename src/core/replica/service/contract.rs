@@ -62,6 +62,10 @@ pub trait CommandRules: Send + Sync {
     fn has_recorded_types(&self) -> bool {
         false
     }
+    /// The names of the fields in this release's state that the recorded shape lacks, if a digest covers them.
+    fn new_fields(&self) -> &[String] {
+        &[]
+    }
     /// Only digests of the same scheme can be compared.
     fn digest_scheme(&self) -> u64;
 }

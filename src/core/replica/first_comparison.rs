@@ -1,0 +1,182 @@
+//! A replica that starts beside running peers is ready only once they have confirmed its state.
+//!
+//! It may have applied commands with other code than they did, and a deploy that waits for readiness then
+//! stops at the first replica. No packet asks for that comparison. A report says enough if its sender has
+//! caught up and is not ready.
+
+use super::rollout::{LISTENING_TIME, PEER_LIFE};
+use super::{Replica, digests};
+use crate::limits::{MS, REPLICAS};
+use crate::protocol::Nanos;
+use crate::protocol::learner::Learner;
+use crate::protocol::safety::value_list::Position;
+use alloc::collections::BTreeMap;
+use wire::{Agreement, ReplicaReport};
+
+/// How long a replica waits for the comparison. Peers of release 0.7 only report once a second.
+const WAIT: Nanos = 950 * MS;
+/// With slow digests it waits for this many times their duration, up to a limit.
+const WAIT_FACTOR: u64 = 5;
+const WAIT_MAX: Nanos = 10_000 * MS;
+/// A state that has not changed for this long gets a digest meanwhile.
+const REST: Nanos = 20 * MS;
+
+#[derive(Default)]
+pub(super) struct FirstComparison {
+    stage: Stage,
+    /// Some comparison in this run has found the state equal to that of a peer.
+    pub is_confirmed: bool,
+    /// The other replicas of the service, and when each was heard.
+    peers: BTreeMap<u16, (Nanos, PeerStage)>,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Stage {
+    #[default]
+    CatchingUp,
+    Waiting(Wait),
+    Over,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Wait {
+    since: Nanos,
+    /// The comparison must cover this command.
+    target: Position,
+    /// The last command at the previous turn, and since when it has been that.
+    seen: Position,
+    seen_since: Nanos,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum PeerStage {
+    Ready,
+    CatchingUp,
+    Waiting,
+}
+
+impl FirstComparison {
+    #[inline]
+    pub fn is_over(&self) -> bool {
+        matches!(self.stage, Stage::Over)
+    }
+
+    pub fn has_caught_up(&self) -> bool {
+        self.stage != Stage::CatchingUp
+    }
+
+    pub fn hears_peers(&self, now: Nanos) -> bool {
+        self.running_peers(now).next().is_some()
+    }
+
+    fn running_peers(&self, now: Nanos) -> impl Iterator<Item = PeerStage> {
+        self.peers.values().filter(move |(heard, _)| now - heard < PEER_LIFE).map(|(_, stage)| *stage)
+    }
+}
+
+impl Replica {
+    /// How often the host should call [`Replica::poll`] while [`Replica::awaits_comparison`].
+    pub const QUICK_POLL: Nanos = 5 * MS;
+
+    /// Whether only a comparison keeps the replica from being ready.
+    #[inline]
+    pub fn awaits_comparison(&self) -> bool {
+        matches!(self.first_comparison.stage, Stage::Waiting(_))
+    }
+
+    /// Whether every running peer would have been heard by now.
+    pub(super) fn has_listened(&self, now: Nanos) -> bool {
+        self.level_since.is_some_and(|since| now - since >= LISTENING_TIME)
+    }
+
+    /// Nothing else keeps the replica from being ready. Returns whether it is.
+    #[cold]
+    pub(super) fn begin_first_comparison(&mut self, now: Nanos, learner: &mut Learner) -> bool {
+        if self.first_comparison.stage == Stage::CatchingUp {
+            self.first_comparison.stage = Stage::Over;
+            if self.expects_ready_peer(now, learner) {
+                self.await_comparison(now);
+            }
+        }
+        self.first_comparison.is_over()
+    }
+
+    /// Has the latest commands compared, if that is quick. The replica is not ready meanwhile.
+    pub(super) fn compare_again(&mut self, now: Nanos) {
+        if matches!(self.agreement(), Agreement::Agreed | Agreement::Unchecked) && self.digests.is_quick() {
+            self.await_comparison(now);
+        }
+    }
+
+    #[cold]
+    pub(super) fn advance_first_comparison(&mut self, now: Nanos, learner: &mut Learner) {
+        let Stage::Waiting(mut wait) = self.first_comparison.stage else { return };
+        let (compared, log_id) = (self.digests.compared, learner.log_id());
+        let is_covered = compared == wait.target
+            || compared.log_id == log_id && (wait.target.log_id != log_id || compared > wait.target);
+        let patience = (WAIT_FACTOR * self.comparison.longest_duration(now)).clamp(WAIT, WAIT_MAX);
+        let is_over = match self.agreement() {
+            // The quarantine keeps it from being ready.
+            Agreement::Diverged => !self.is_following(),
+            // The report of a further peer may decide the dispute.
+            Agreement::Disputed => now - wait.since >= patience.max(LISTENING_TIME),
+            Agreement::Agreed if is_covered => true,
+            _ if self.comparison.lacks_digests => true,
+            _ => now - wait.since >= patience || !self.expects_ready_peer(now, learner),
+        };
+        let last = self.prefix.last.unwrap_or_default();
+        if core::mem::replace(&mut wait.seen, last) != last {
+            wait.seen_since = now;
+        } else if now - wait.seen_since >= REST {
+            self.digests.hurry();
+        }
+        self.first_comparison.stage = if is_over { Stage::Over } else { Stage::Waiting(wait) };
+    }
+
+    /// Answers a peer that has started, and takes digests for one that waits for them.
+    pub(super) fn hears_readiness(&mut self, now: Nanos, peer: u16, report: &ReplicaReport) {
+        let peers = &mut self.first_comparison.peers;
+        peers.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
+        let before = peers.remove(&peer).map_or(PeerStage::Ready, |(_, stage)| stage);
+        if report.agreement() == Agreement::Diverged || peers.len() == REPLICAS {
+            return;
+        }
+        let stage = match (report.is_ready, report.lag.get()) {
+            (1, _) => PeerStage::Ready,
+            (_, 0) => PeerStage::Waiting,
+            _ => PeerStage::CatchingUp.max(before),
+        };
+        peers.insert(peer, (now, stage));
+        if stage > before {
+            self.digests.announce();
+            self.new_fields.forget_peer(peer);
+        }
+        if stage == PeerStage::Waiting && before != stage {
+            self.digests.shorten_stride();
+        }
+        if stage == PeerStage::Waiting && self.prefix.last == Some(digests::position(report.applied)) {
+            self.digests.hurry();
+        }
+    }
+
+    fn await_comparison(&mut self, now: Nanos) {
+        let Some(last) = self.prefix.last.filter(|_| !self.comparison.lacks_digests) else { return };
+        let wait = Wait { since: now, target: last, seen: last, seen_since: now };
+        self.first_comparison.stage = Stage::Waiting(wait);
+        self.digests.reset_stride();
+        self.digests.hurry();
+        self.digests.announce();
+    }
+
+    /// A peer that is not ready has just started as well, so it is no witness. Before the first report, a
+    /// replica expects a peer if the log knows of one and the cluster was running before.
+    fn expects_ready_peer(&self, now: Nanos, learner: &mut Learner) -> bool {
+        if self.first_comparison.hears_peers(now) {
+            return self.first_comparison.running_peers(now).any(|stage| stage == PeerStage::Ready);
+        }
+        learner.link().hears_older_acceptor
+            && !learner.is_only_replica()
+            && !self.has_listened(now)
+            && learner.sessions().saved.of(self.needs.identity.name).any(|(id, _)| id != learner.id())
+    }
+}
