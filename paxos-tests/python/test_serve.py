@@ -112,6 +112,30 @@ def test_sighup_reloads_a_served_replica_and_sigterm_drains_it(program):
     assert process.wait(LONG) == -signal.SIGTERM
 
 
+@pytest.mark.parametrize("waiting", ["wait_failure()", "read_local(lambda _: time.sleep(1))"])
+def test_sigterm_saves_so_that_the_next_release_applies_no_answered_command_again(node, program, waiting):
+    source = """
+        class Till(paxos.Service):
+            total = 0
+
+            @paxos.command
+            def bill(self, net: int) -> int:
+                self.total += net * (100 + {tax}) // 100
+                return self.total
+
+        replica = paxos.Replica(conf, 2, "replica", till := Till())
+        paxos.serve(till, "127.0.0.1:0")
+        print([till.bill(100) for _ in range(10)][-1])
+        while True:
+            replica.{waiting}
+    """
+    for tax, total in (19, 1190), (21, 1190 + 1210):
+        process = program(source.format(tax=tax, waiting=waiting))
+        assert process.stdout.readline() == f"{total}\n", process.communicate()
+        process.terminate()
+        assert process.wait(LONG) == -signal.SIGTERM
+
+
 def test_a_refused_retry_leaves_the_first_try_in_doubt():
     unknown = (504, "outcome-unknown")
     problems = [unknown, (401, "unauthorized"), unknown, (410, "key-too-old"), unknown, (422, "rejected")]

@@ -147,6 +147,13 @@ impl Replica {
         Ok(Pending::in_thread("save", save))
     }
 
+    fn save_early(&self) -> Result<Pending, Fault> {
+        let replica = self.share()?;
+        let save =
+            move || replica.save_early(Duration::MAX).map_err(|error| Fault::of(error, || replica.failure()));
+        Ok(Pending::in_thread("save", save))
+    }
+
     fn upgrade(&self, version: u32, seconds: f64) -> Result<Pending, Fault> {
         let (replica, timeout) =
             (self.share()?, Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX));

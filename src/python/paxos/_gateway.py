@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import functools
 import math
 import os
@@ -11,7 +12,7 @@ import threading
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from . import _native
+from . import _lifetime, _native
 from ._commands import Command, split
 from ._declarations import hides_fields
 from ._errors import Error
@@ -21,10 +22,13 @@ from ._messages import parse
 from ._replica import Replica
 from ._service import Service
 from ._values import Path
-from ._waiting import wait
+from ._waiting import deadline_after, wait
 
 if TYPE_CHECKING:
     from typing_extensions import Self
+
+SAVE_TIME = 10.0
+"""After SIGTERM, the process waits for so many seconds at most until its replicas have saved."""
 
 _running: set[Server] = set()
 """Keeps a server alive whose caller does not keep it."""
@@ -44,8 +48,9 @@ def serve(
     A Service gets its commands and queries as JSON, and any other state machine its commands as bytes. An
     address beyond loopback needs a file of `tokens`. `tls` names the files of the certificates and the key.
 
-    SIGTERM first closes the server, and with `tokens` or `tls` SIGHUP reloads it. That needs a call from the
-    main thread. A program that has its own handlers keeps them, and calls close() and reload() itself.
+    SIGTERM first closes the server and saves the state. With `tokens` or `tls`, SIGHUP reloads the server.
+    That needs a call from the main thread. A program that has its own handlers keeps them, and calls close()
+    and reload() itself.
     """
     replica = service.replica if isinstance(service, Service) else service
     if not isinstance(replica, Replica):
@@ -136,6 +141,22 @@ def _handle_signal(number: int, _: object) -> None:
         return
     signal.signal(number, signal.SIG_DFL)  # A second signal ends the process at once.
     _close_all()
+    _save_and_end(number)
+
+
+def _save_and_end(number: int) -> None:
+    """Saves early, so that the next release applies no answered command again."""
+    replicas = [handle for handle in _lifetime.handles() if isinstance(handle, Replica)]
+    for replica in replicas:
+        if replica._adapter.is_held_here():  # The signal has interrupted a read, whose lock a snapshot needs.
+            replica._deferred.append(functools.partial(_save_and_end, number))
+            return
+    deadline, saves = deadline_after(SAVE_TIME), []
+    for replica in replicas:
+        with contextlib.suppress(Error):  # It has ended.
+            saves.append(replica._inner.save_early())
+    for save in saves:
+        wait(save, deadline)
     signal.raise_signal(number)
     os._exit(128 + number)  # The first process of a container ignores a signal that has no handler.
 

@@ -96,6 +96,10 @@ def register(handle: Handle) -> None:
     _handles[id(handle)] = handle
 
 
+def handles() -> list[Handle]:
+    return [handle for reference in _handles.valuerefs() if (handle := reference()) is not None]
+
+
 def closes(pending: _native.Pending, id: int) -> None:
     """Notes that a handle closes in the background."""
     for earlier in _closing.copy():
@@ -117,9 +121,9 @@ def _exit() -> None:
     _has_exited = True
     deadline = deadline_after(STUCK)
     try:
-        handles = [handle for reference in _handles.valuerefs() if (handle := reference()) is not None]
+        remaining = handles()
         for order in range(2):
-            for handle in handles:
+            for handle in remaining:
                 if handle._exit_order == order:
                     handle._start_closing()
             _await_closing(None)
