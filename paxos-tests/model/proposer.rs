@@ -3,8 +3,8 @@
 //!
 //! It has no state: the packets that were sent determine what it may do. It may have read any of
 //! them, in any order, and no timer holds it back. So the model tries every way to read a set of
-//! 1b. Packets of other ballots could only tell the proposer that more lives are over, which leaves
-//! it fewer quorums.
+//! 1b, and to leave some of them out afterwards. Packets of other ballots could only tell the proposer
+//! that more lives are over, which leaves it fewer quorums.
 
 use crate::learner::orders;
 use crate::packets::{NOOP, PacketId, Packets, own};
@@ -161,8 +161,27 @@ impl Proposers {
             outcomes.blind |= seeing.quorum(tally.lives());
             return;
         }
+        let lives = if self.shape.plant == Plant::PromisesOfAnyLife { &unaware } else { tally.lives() };
+        // It may leave out any acceptors. Leaving out all of them makes all count again.
+        for left_out in 0..1_u16 << self.acceptors.len() {
+            if self.acceptors.len() - left_out.count_ones() as usize >= self.acceptors.majority() {
+                phase1.leave_out(u16::MAX, lives);
+                phase1.leave_out(left_out, lives);
+                outcomes.quorums.extend(self.conclude(&phase1, last, promises.clone()));
+            }
+        }
+    }
+
+    /// What a proposer with a quorum proposes. `last` is what the last of the 1b has reported.
+    fn conclude<'a>(
+        &self,
+        phase1: &Phase1,
+        last: [Ballot; INSTANCES],
+        promises: impl Iterator<Item = wire::Packet<'a>> + Clone,
+    ) -> Option<Quorum> {
+        let from = phase1.from() as usize;
         if phase1.complete_until().is_some_and(|(until, _)| until > from as u64) {
-            return; // it first learns those instances, and begins phase 1 after them
+            return None; // it first learns those instances, and begins phase 1 after them
         }
         let mut quorum =
             Quorum { from, end: phase1.end() as usize, best: [Ballot::ZERO; INSTANCES], permitted: true };
@@ -175,7 +194,7 @@ impl Proposers {
             };
         }
         quorum.permitted = self.permits(&quorum, promises);
-        outcomes.quorums.insert(quorum);
+        Some(quorum)
     }
 
     /// A second, plain statement of the rule. A majority has promised. For each instance at least

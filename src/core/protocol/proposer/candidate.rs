@@ -23,6 +23,8 @@ const STALE: Nanos = 300 * MS;
 /// It also waits for this many timeouts. On an overloaded host a single turn may take that long, and
 /// the proposer needs several to ask for the log and get it.
 const STALE_TIMEOUTS: u32 = 6;
+/// After this many timeouts without progress it tries another quorum. The first may follow a request at once.
+const STALLED_TIMEOUTS: u32 = 2;
 /// A new proposer listens no longer than this for a distant leader.
 const LISTEN_MAX: Nanos = 500 * MS;
 /// Time in which acceptors can take what is proposed to them again.
@@ -37,6 +39,8 @@ pub(super) struct CampaignState {
     asks: u32,
     /// Batches of instances below were asked for in this span.
     fetched_until: u64,
+    /// The bit of the acceptor that was asked for the first of them.
+    awaited: u16,
     /// When the span was asked for, or something of it came.
     pub progress: Nanos,
     /// How many timeouts have followed that time.
@@ -103,7 +107,7 @@ impl Proposer {
     }
 
     fn ask_for_span(&mut self, now: Nanos, out: &mut Outbox) {
-        self.candidate.fetched_until = 0;
+        (self.candidate.fetched_until, self.candidate.awaited) = (0, 0);
         self.candidate.progress = now;
         self.ask_promises(out);
         out.arm(RETRANSMIT, now + self.leader.rto.timeout());
@@ -147,10 +151,20 @@ impl Proposer {
         }
         if has_quorum {
             self.candidate.fetched_until = 0;
-        } else {
+        }
+        if !has_quorum || self.candidate.timeouts.1 >= STALLED_TIMEOUTS {
+            self.try_another_quorum();
             self.ask_promises(out);
         }
         out.arm(RETRANSMIT, now + self.leader.rto.timeout());
+    }
+
+    /// Leaves out the acceptors whose batches do not arrive. A path may carry a promise and yet lose every
+    /// long packet, and that must not stop a majority without such a path (invariant 39).
+    fn try_another_quorum(&mut self) {
+        let ahead = self.proposals.phase1().ahead_of(self.frontier());
+        let awaited = core::mem::take(&mut self.candidate.awaited);
+        self.proposals.leave_out(if ahead == 0 { awaited } else { ahead });
     }
 
     /// An acceptor has promised.
@@ -211,6 +225,8 @@ impl Proposer {
         let most = RANGES_MAX.min(self.catch_up.limit() as usize);
         let wanted = || missing.iter().flat_map(|range| range.first..range.until).take(most);
         self.candidate.fetched_until = wanted().last().map_or(0, |last| last + 1);
+        let first_holder = self.proposals.phase1().holder(missing[0].first, turn);
+        self.candidate.awaited = first_holder.map_or(0, |(holder, _)| 1 << holder);
         for acceptor in 0..self.acceptors.set.len() {
             let mut from_this = RangeSet::default();
             let mut address = None;

@@ -1,8 +1,8 @@
 //! Phase 1 at the proposer: which value it must propose for each instance [Lamport01 §2.2, phase 2
 //! (a)].
 //!
-//! The proposer reads a *span* of instances at a time. For each instance it remembers the highest
-//! ballot in which any acceptor that answered has accepted something. It must propose the batch of
+//! The proposer reads a *span* of instances at a time. For each instance it finds the highest
+//! ballot in which any acceptor that counts has accepted something. It must propose the batch of
 //! that ballot, or a no-op where nothing was accepted.
 //!
 //! A majority must promise, and those of them that tell what they accepted must share an acceptor
@@ -10,14 +10,17 @@
 //! over has forgotten its promise, and counts for neither. A blind acceptor has forgotten what it
 //! accepted in the span, so it only promises. But if either tells of an accepted batch, that is true,
 //! and the proposer uses it.
+//!
+//! Any such quorum will do, so the proposer may *leave out* an acceptor whose batches do not arrive. It
+//! then uses nothing of that acceptor's answer, exactly as if the answer had been lost.
 
 use alloc::boxed::Box;
-use alloc::vec;
 
 use super::quorum::{Acceptors, Lives};
 use crate::limits::ACCEPTORS_MAX;
 use core::net::SocketAddr;
 use wire::{Ballot, Phase1b, Run};
+use zerocopy::FromZeros;
 
 /// What one acceptor has promised and told.
 #[derive(Clone, Copy, Debug)]
@@ -38,10 +41,15 @@ pub struct Phase1 {
     tellers: usize,
     ballot: Ballot,
     from: u64,
+    span: u64,
+    acceptors: usize,
     answers: [Option<HeardPromise>; ACCEPTORS_MAX],
-    /// By instance of the span: the highest ballot in which it was accepted, and by which acceptors
-    /// (bits).
-    best: Box<[(Ballot, u16)]>,
+    /// A bit for each acceptor whose answer does not count.
+    left_out: u16,
+    /// A row for each instance of the span, with the ballot in which each acceptor has accepted it.
+    accepted: Box<[Ballot]>,
+    /// The entries of `accepted` are zero from here on.
+    used: usize,
 }
 
 impl Phase1 {
@@ -52,8 +60,13 @@ impl Phase1 {
             tellers: acceptors.len() - acceptors.majority() + 1,
             ballot: Ballot::ZERO,
             from: 0,
+            span,
+            acceptors: acceptors.len(),
             answers: [None; ACCEPTORS_MAX],
-            best: vec![(Ballot::ZERO, 0); span as usize].into_boxed_slice(),
+            left_out: 0,
+            accepted: <[Ballot]>::new_box_zeroed_with_elems(span as usize * acceptors.len())
+                .expect("memory for phase 1"),
+            used: 0,
         }
     }
 
@@ -61,12 +74,13 @@ impl Phase1 {
     pub fn begin(&mut self, ballot: Ballot, from: u64) {
         (self.ballot, self.from) = (ballot, from);
         self.answers = [None; ACCEPTORS_MAX];
-        self.best.fill((Ballot::ZERO, 0));
+        self.left_out = 0;
+        self.accepted[..core::mem::take(&mut self.used)].fill(Ballot::ZERO);
     }
 
     /// One past the last instance of the span.
     fn span_end(&self) -> u64 {
-        self.from + self.best.len() as u64
+        self.from + self.span
     }
 
     pub fn ballot(&self) -> Ballot {
@@ -112,12 +126,9 @@ impl Phase1 {
         for run in runs {
             let (range, ballot) = (run.range(), run.ballot.get());
             for instance in range.first.max(self.from)..range.until.min(end) {
-                let best = &mut self.best[(instance - self.from) as usize];
-                if ballot > best.0 {
-                    *best = (ballot, 1 << acceptor);
-                } else if ballot == best.0 {
-                    best.1 |= 1 << acceptor;
-                }
+                let at = (instance - self.from) as usize * self.acceptors + acceptor;
+                self.accepted[at] = self.accepted[at].max(ballot);
+                self.used = self.used.max(at + 1);
             }
         }
         (!answer.told(end)).then_some(answer.until)
@@ -126,29 +137,47 @@ impl Phase1 {
     /// Whether a majority has promised, and enough of it has told all of the span, in lives that go on.
     pub fn quorum(&self, lives: &Lives) -> bool {
         let end = self.span_end();
-        let counts = |(at, answer): (usize, &Option<HeardPromise>)| {
-            answer.is_some_and(|answer| {
-                answer.told(end) && answer.blind_until <= self.from && !lives.over(at, answer.life)
-            })
-        };
-        let known = self.answers.iter().enumerate().take(lives.all().len());
-        let promises = |(at, answer): &(usize, &Option<HeardPromise>)| {
-            answer.is_some_and(|answer| answer.told(end) && !lives.over(*at, answer.life))
-        };
-        known.clone().filter(promises).count() >= self.majority
-            && known.filter(|answer| counts(*answer)).count() >= self.tellers
+        let promises =
+            || self.counted().filter(|(at, answer)| answer.told(end) && !lives.over(*at, answer.life));
+        promises().count() >= self.majority
+            && promises().filter(|(_, answer)| answer.blind_until <= self.from).count() >= self.tellers
+    }
+
+    /// Also leaves out these acceptors, of which each has a bit. If no quorum remains, all count again.
+    pub fn leave_out(&mut self, acceptors: u16, lives: &Lives) {
+        self.left_out |= acceptors;
+        if !self.quorum(lives) {
+            self.left_out = 0;
+        }
+    }
+
+    /// The answers that are not left out, each with its acceptor.
+    fn counted(&self) -> impl Iterator<Item = (usize, &HeardPromise)> {
+        let counted = (0..self.acceptors).filter(|at| self.left_out & 1 << at == 0);
+        counted.filter_map(|at| Some((at, self.answers[at].as_ref()?)))
+    }
+
+    /// What an acceptor has accepted for an instance of the span.
+    fn accepted(&self, instance: u64, acceptor: usize) -> Ballot {
+        self.accepted[(instance - self.from) as usize * self.acceptors + acceptor]
     }
 
     /// Whether a blind acceptor has answered. Its promise does not count yet.
     pub fn has_blind(&self) -> bool {
-        self.answers.iter().flatten().any(|answer| answer.blind_until > self.from)
+        self.counted().any(|(_, answer)| answer.blind_until > self.from)
     }
 
     /// How far the log is stored and known decided by the acceptor that knows most, and where that
     /// one is.
     pub fn complete_until(&self) -> Option<(u64, SocketAddr)> {
-        let answers = self.answers.iter().flatten();
-        answers.map(|answer| (answer.complete_until, answer.address)).max_by_key(|(until, _)| *until)
+        self.counted()
+            .map(|(_, answer)| (answer.complete_until, answer.address))
+            .max_by_key(|(until, _)| *until)
+    }
+
+    /// A bit for each acceptor that counts, and knows more than `frontier` decided.
+    pub fn ahead_of(&self, frontier: u64) -> u16 {
+        self.counted().filter(|(_, answer)| answer.complete_until > frontier).map(|(at, _)| 1 << at).sum()
     }
 
     /// An acceptor that knows more than `frontier` decided: another one with every `turn`. `among` has a bit
@@ -166,24 +195,22 @@ impl Phase1 {
         self.top().clamp(self.from, self.span_end())
     }
 
-    /// One past the highest instance that any acceptor that answered may have accepted.
+    /// One past the highest instance that any acceptor that counts may have accepted.
     pub fn top(&self) -> u64 {
-        self.answers.iter().flatten().map(|answer| answer.top).max().unwrap_or(0)
+        self.counted().map(|(_, answer)| answer.top).max().unwrap_or(0)
     }
 
     /// The highest ballot in which this instance of the span was accepted; zero if it was not.
     pub fn best(&self, instance: u64) -> Ballot {
-        self.best[(instance - self.from) as usize].0
+        self.counted().map(|(at, _)| self.accepted(instance, at)).max().unwrap_or(Ballot::ZERO)
     }
 
     /// Where to fetch the batch of [`Phase1::best`]: from one of the acceptors that told of it,
     /// another one with every `turn`.
     pub fn holder(&self, instance: u64, turn: usize) -> Option<(usize, SocketAddr)> {
-        let bits = self.best[(instance - self.from) as usize].1;
-        let holders = (0..ACCEPTORS_MAX).filter(|at| bits & 1 << at != 0);
-        let count = holders.clone().count().max(1);
-        let at = holders.clone().nth(turn % count)?;
-        self.answers[at].map(|answer| (at, answer.address))
+        let best = Some(self.best(instance)).filter(|best| !best.is_zero())?;
+        let holders = || self.counted().filter(|(at, _)| self.accepted(instance, *at) == best);
+        holders().nth(turn % holders().count()).map(|(at, answer)| (at, answer.address))
     }
 
     /// Acceptors whose promises do not count yet: where they are, and from which instance on to ask

@@ -371,6 +371,11 @@ impl Proposals {
         self.phase1.quorum(self.lives())
     }
 
+    /// See [`Phase1::leave_out`].
+    pub fn leave_out(&mut self, acceptors: u16) {
+        self.phase1.leave_out(acceptors, self.window.tally.lives());
+    }
+
     /// Whether this proposer should ask acceptors for decided instances: when a majority has
     /// promised, or when a blind acceptor has answered. Its promise counts once the frontier is
     /// past everything that it may have forgotten.

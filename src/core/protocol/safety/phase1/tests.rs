@@ -173,6 +173,23 @@ fn a_new_span_begins_with_nothing_known() {
     assert_eq!((phase1.ballot(), phase1.from()), (OWN, 1));
 }
 
+#[test]
+fn an_acceptor_that_is_left_out_counts_for_nothing_while_the_others_are_a_quorum() {
+    let (mut phase1, lives) = (phase1(3, 0), lives(3));
+    let found = |phase1: &Phase1| (phase1.best(0), phase1.holder(0, 0), phase1.top(), phase1.ahead_of(0));
+    answer(&mut phase1, 0, Told(0..3, 1, 3, &[(0..3, B2)]));
+    answer(&mut phase1, 1, Told(0..1, 0, 1, &[(0..1, B1)]));
+    let with_all = (B2, Some((0, address(0))), 3, 0b001);
+    phase1.leave_out(0b001, &lives);
+    assert_eq!(found(&phase1), with_all, "one acceptor is no quorum");
+    answer(&mut phase1, 2, Told(0..0, 0, 0, &[]));
+    phase1.leave_out(0b001, &lives);
+    assert_eq!(found(&phase1), (B1, Some((1, address(1))), 1, 0));
+    assert!(phase1.quorum(&lives) && phase1.complete_until().is_some_and(|(until, _)| until == 0));
+    phase1.leave_out(0b010, &lives);
+    assert_eq!(found(&phase1), with_all);
+}
+
 /// Answers of one life, blind below an instance.
 fn answer_of(phase1: &mut Phase1, acceptor: usize, life: u64, blind_until: u64, told: Told<'_>) {
     let Told(page, complete_until, top, runs) = told;
