@@ -60,6 +60,15 @@ class Values(unittest.TestCase):
             [(one.position, one.bytes) for one in read], list(zip(positions, values, strict=True))
         )
 
+    def test_a_gateway_reads_from_its_node_under_an_id_of_its_own(self):
+        def learner_ids():
+            request(near, "/v1/values", b"any")
+            processes = request(near, "/v1/status").json()["processes"]
+            tags = {one["incarnation"][-5:] for one in processes if one["role"] == "acceptor"}
+            return {p["id"] for p in processes if p["role"] == "learner" and p["incarnation"][-5:] in tags}
+
+        self.assertNotIn(1, until("the node has a learner", learner_ids))
+
     def test_events_resume_at_another_gateway(self):
         first, second, third = request(near, "/v1/values", lines("a", "b", "c"), MANY).json()["positions"]
         text = request(

@@ -58,6 +58,8 @@ pub(crate) use machine::hosted::{AnyMachine, Hosted};
 pub use machine::{Snapshot, StateMachine};
 pub use members::{Member, MemberList, Members};
 pub use node::Node;
+#[doc(hidden)]
+pub use node::SharedNode;
 pub use paxos_core::protocol::safety::value_list::{NoPosition, Position};
 #[doc(hidden)]
 pub use paxos_core::replica::events::Emission;

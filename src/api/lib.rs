@@ -67,6 +67,9 @@ pub use embed::{
 // For the Python binding.
 #[doc(hidden)]
 pub use embed::{DigestJob, Emission, Judgement, Origin, Recorded, Ruling, Shape};
+// For `paxos node --http`.
+#[doc(hidden)]
+pub use embed::SharedNode;
 // For the bindings and the gateway.
 #[doc(hidden)]
 pub use paxos_engine::{

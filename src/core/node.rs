@@ -25,7 +25,7 @@ mod seat;
 mod slot;
 
 pub use disk::DiskJob;
-pub use kinship::{NodeTag, are_siblings, is_hosted, sharing_role};
+pub use kinship::{NodeTag, are_siblings, is_hosted, shares_process, sharing_role};
 pub use slot::HostedRole;
 
 use crate::driver::roster::is_from;

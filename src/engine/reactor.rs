@@ -55,6 +55,8 @@ pub struct Reactor {
     clusters: Vec<ClusterRuntime>,
     event_loop: EventLoop,
     id: u16,
+    /// The id of the next client or learner. It differs from `id` once it was drawn.
+    guest_id: u16,
     data: DataDirectory,
     preparation: Option<growth::Preparation>,
     /// When the node tries again to join a cluster.
@@ -88,6 +90,7 @@ impl Reactor {
             clusters: Vec::new(),
             event_loop,
             id,
+            guest_id: id,
             data: Box::new(|_| None),
             preparation: None,
             next_attempt: None,
@@ -289,7 +292,7 @@ impl Reactor {
 
     fn new_proposer(&self, conf: &Conf) -> Result<ClusterRuntime, StartError> {
         let mut cluster = self.new_cluster(conf)?;
-        cluster.add(&self.event_loop, Role::Proposer, |setup| {
+        cluster.add(&self.event_loop, (Role::Proposer, self.id), |setup| {
             HostedRole::Proposer(Box::new(Proposer::new(setup)))
         })?;
         Ok(cluster)

@@ -1,4 +1,6 @@
 //! The gateway's own learner. It fills the recent values, and tells each submitter its positions.
+//!
+//! It never waits for a reader. In the gateway of a node it is a role of that node.
 
 use crate::backlog::BacklogGauge;
 use crate::event::{Decision, Event, Origin};
@@ -8,7 +10,7 @@ use crate::recent::RecentValues;
 use crate::{Problem, backfill, lock};
 use paxos_broadcast::ProgramMask;
 use paxos_broadcast::program_log as log;
-use paxos_broadcast::{Config, Error, Learner, LearnerOptions, Position};
+use paxos_broadcast::{Config, Error, Learner, LearnerOptions, Position, SharedNode};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -98,11 +100,14 @@ impl Feed {
     }
 
     /// Follows the order until the gateway stops. A learner that ends, as after a restore, is replaced.
-    pub fn run(&self) {
+    pub fn run(&self, node: Option<&SharedNode>) {
         let (mut reported, mut started) = (None, Instant::now());
         while !self.must_stop.load(Ordering::Relaxed) {
             let outcome = Learner::find_end(&self.config(), 10 * TICK).and_then(|end| {
-                let learner = open_learner(&self.config(), Some(end))?;
+                let learner = match node {
+                    Some(node) => node.learner(&self.config(), end)?,
+                    None => open_learner(&self.config(), Some(end))?,
+                };
                 let served = self.serve(learner, end);
                 started = Instant::now();
                 served

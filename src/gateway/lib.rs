@@ -65,7 +65,7 @@ use follow::{ReaderPlaces, Readers};
 use life_cycle::{Component, LifeCycle, ServingPhase};
 use paxos_broadcast::ProgramMask;
 use paxos_broadcast::program_log as log;
-use paxos_broadcast::{Config, StateMachine};
+use paxos_broadcast::{Config, SharedNode, StateMachine};
 use reports::Reporter;
 use routes::Parts;
 use serde::de::DeserializeOwned;
@@ -89,6 +89,7 @@ use watching::WatchThread;
 #[must_use]
 pub struct Gateway {
     config: Option<Config>,
+    node: Option<SharedNode>,
     service: Option<Service>,
     reporter: Option<Reporter>,
     tokens: Option<PathBuf>,
@@ -132,6 +133,12 @@ impl Gateway {
     /// Offers `/v1/values` for this cluster.
     pub fn values(self, config: &Config) -> Gateway {
         Gateway { config: Some(config.clone()), ..self }
+    }
+
+    /// Reads new values from this node instead of the network.
+    #[doc(hidden)] // For `paxos node --http`.
+    pub fn beside(self, node: SharedNode) -> Gateway {
+        Gateway { node: Some(node), ..self }
     }
 
     /// Offers `/v1/commands` and `/v1/queries` for a replica.
@@ -230,7 +237,8 @@ impl Gateway {
         server.order = feed.zip(submitters);
         if let Some((feed, submitters)) = server.order.clone() {
             server.runtime.spawn(submitters.release_idle());
-            server.feed_thread = Some(spawn("paxos feed", move || feed.run())?);
+            let node = self.node;
+            server.feed_thread = Some(spawn("paxos feed", move || feed.run(node.as_ref()))?);
         }
         Ok(server)
     }

@@ -4,7 +4,8 @@
 //! due. A program that submits a value while little is in flight does so itself, which saves the value
 //! a wake-up. Wakers run only after the lock is released, because they may call the library.
 //!
-//! The hub of a separate learner has no thread. Its only handle takes all turns, in [`Hub::poll`].
+//! The hub of a separate learner has no thread. Its only handle takes all turns, in [`Hub::poll`]. In the
+//! hub of a command the command takes all turns, because it must see how the node ends.
 
 mod guests;
 mod lease;
@@ -43,6 +44,8 @@ pub struct Hub {
     pub poller: Arc<Poller>,
     state: Mutex<HubState>,
     lease: Lease,
+    /// Handles take no turns here.
+    is_of_command: bool,
     /// More of the client's values are decided, or the client has ended.
     pub decided: Condvar,
     /// The client has much room, or has ended. Whoever was woken for each packet that is decided
@@ -101,6 +104,15 @@ impl HubOwner {
     }
 
     pub fn without_thread(reactor: Reactor) -> HubOwner {
+        HubOwner::new(reactor, None)
+    }
+
+    /// A hub whose turns the calling thread takes, with [`Hub::turn_in_command`].
+    pub fn of_command(reactor: Reactor) -> HubOwner {
+        HubOwner::new(reactor, Some(thread::current().id()))
+    }
+
+    fn new(reactor: Reactor, command: Option<thread::ThreadId>) -> HubOwner {
         let poller = reactor.poller();
         let state =
             HubState { reactor: Ok(Box::new(reactor)), client: None, learner: None, wakers: Vec::new() };
@@ -108,11 +120,12 @@ impl HubOwner {
             poller,
             state: Mutex::new(state),
             lease: Lease::default(),
+            is_of_command: command.is_some(),
             decided: Condvar::new(),
             has_room: Condvar::new(),
             signals: NodeSignals::default(),
         });
-        HubOwner { hub, thread_id: None, thread: Mutex::default() }
+        HubOwner { hub, thread_id: command, thread: Mutex::default() }
     }
 
     pub fn has_thread(&self) -> bool {

@@ -1,6 +1,9 @@
 //! A member of the cluster inside a program.
 
+mod shared;
 mod waits;
+
+pub use shared::SharedNode;
 
 use super::fork::ProcessBound;
 use super::hub::HubOwner;

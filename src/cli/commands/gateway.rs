@@ -5,10 +5,10 @@ use super::load;
 use crate::interrupt::{self, is_interrupted};
 use crate::watch::watcher::Watcher;
 use clap::Args;
-use paxos_broadcast::Config;
+use paxos_broadcast::{Config, SharedNode};
 use paxos_engine::conf::Conf;
 use paxos_engine::poller::Events;
-use paxos_engine::reactor::{End, NextTurn, Reactor, ReactorError};
+use paxos_engine::reactor::{End, Reactor, ReactorError};
 use paxos_engine::supervisor::Supervisor;
 use paxos_gateway::{Gateway, ReportRequests, Server, StartError};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -63,6 +63,7 @@ struct WatchedGateway {
 
 /// The gateway of a node. Dropping it ends its thread.
 pub struct NodeGateway {
+    node: SharedNode,
     must_stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
@@ -74,7 +75,7 @@ pub fn run(args: &GatewayArgs) -> Result<ExitCode, CommandError> {
     if supervisor.is_some() {
         catch_hangups(&Arc::default())?; // A reload must not end a gateway that has nothing to reload.
     }
-    let mut gateway = WatchedGateway::start(conf, args.http, &args.guards)?;
+    let mut gateway = WatchedGateway::start(conf, args.http, &args.guards, None)?;
     supervisor.iter_mut().for_each(|supervisor| supervisor.ready(0));
     while !is_interrupted() {
         gateway.turn(None)?;
@@ -120,7 +121,8 @@ impl GuardArgs {
                 "--tokens, --tls-cert, --allow-host and --allow-origin belong to a gateway; add --http ADDR";
             return if is_set { Err(CommandError::configuration(sentence.into())) } else { Ok(None) };
         };
-        let mut gateway = WatchedGateway::start(conf.clone(), address, self)?;
+        let shared = SharedNode::default();
+        let mut gateway = WatchedGateway::start(conf.clone(), address, self, Some(shared.clone()))?;
         let must_stop = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&must_stop);
         let thread = thread::Builder::new().name("paxos reports".into()).spawn(move || {
@@ -131,12 +133,17 @@ impl GuardArgs {
             }
         });
         let thread = thread.map_err(|error| format!("cannot start a thread: {error}"))?;
-        Ok(Some(NodeGateway { must_stop, thread: Some(thread) }))
+        Ok(Some(NodeGateway { node: shared, must_stop, thread: Some(thread) }))
     }
 }
 
 impl WatchedGateway {
-    fn start(conf: Conf, address: SocketAddr, guards: &GuardArgs) -> Result<WatchedGateway, CommandError> {
+    fn start(
+        conf: Conf,
+        address: SocketAddr,
+        guards: &GuardArgs,
+        node: Option<SharedNode>,
+    ) -> Result<WatchedGateway, CommandError> {
         // The usual soft limit of 1,024 descriptors leaves room for few readers. The gateway adapts if this fails.
         let most = getrlimit(Resource::Nofile).maximum;
         let _ = setrlimit(Resource::Nofile, Rlimit { current: most.or(Some(10_240)), maximum: most });
@@ -149,6 +156,7 @@ impl WatchedGateway {
         }
         let (mut gateway, requests) =
             Gateway::new().values(&Config::of(conf.clone())).reports().map_err(explain)?;
+        gateway = node.into_iter().fold(gateway, Gateway::beside);
         gateway = guards.allow_host.iter().fold(gateway, Gateway::allow_host);
         gateway = guards.allow_origin.iter().fold(gateway, Gateway::allow_origin);
         gateway = guards.tokens.iter().fold(gateway, Gateway::tokens);
@@ -173,13 +181,26 @@ impl WatchedGateway {
 }
 
 impl NodeGateway {
-    /// Keeps the node running after a signal, until the requests in flight are answered. They may need its vote.
-    pub fn drain(&self, node: &mut Reactor) -> Result<End, ReactorError> {
-        self.must_stop.store(true, Ordering::Relaxed);
-        node.defer_signal()?;
+    /// Runs the node until it must end. Returns it, and why it ends.
+    pub fn run(&self, node: Reactor) -> Result<(Reactor, Result<End, ReactorError>), CommandError> {
+        self.node.share(node);
         let mut events = Events::new();
+        let end = loop {
+            match self.node.step(&mut events, None).transpose() {
+                None => {}
+                Some(Ok(End::Signal)) => break self.drain(&mut events),
+                Some(end) => break end,
+            }
+        };
+        Ok((self.node.take_back().map_err(|error| format!("the node has stopped: {error}"))?, end))
+    }
+
+    /// Keeps the node running after a signal, until the requests in flight are answered. They may need its vote.
+    fn drain(&self, events: &mut Events) -> Result<End, ReactorError> {
+        self.must_stop.store(true, Ordering::Relaxed);
+        self.node.with(Reactor::defer_signal)?;
         while self.thread.as_ref().is_some_and(|thread| !thread.is_finished()) {
-            if let Some(end) = node.step(&mut events, Duration::from_millis(10), |_, _| NextTurn::Whenever)? {
+            if let Some(end) = self.node.step(events, Some(Duration::from_millis(10)))? {
                 return Ok(end);
             }
         }

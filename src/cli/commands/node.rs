@@ -9,7 +9,7 @@ use clap::Args;
 use paxos_engine::conf::{Conf, DATA_DEFAULT, data_directory, description};
 use paxos_engine::disk::volume::DataVolume;
 use paxos_engine::members::{JoinRequest, MemberError, join};
-use paxos_engine::reactor::{End, NextTurn, Reactor, ReactorOwner};
+use paxos_engine::reactor::{NextTurn, Reactor, ReactorOwner};
 use paxos_engine::signals::hold_during;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::net::SocketAddr;
@@ -88,10 +88,11 @@ pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
     let gateway = args.guards.start_beside(id, &start.conf, args.http)?;
     node.start_members(start)?;
     args.records.start_trace(&mut node)?;
-    let end = match (node.run(|_, _| NextTurn::Whenever), &gateway) {
-        (Ok(End::Signal), Some(gateway)) => gateway.drain(&mut node),
-        (end, _) => end,
-    };
+    let end;
+    match &gateway {
+        Some(gateway) => (node, end) = gateway.run(node)?,
+        None => end = node.run(|_, _| NextTurn::Whenever),
+    }
     let [acceptor, proposer] = [Role::Acceptor, Role::Proposer].map(|role| node.stats(role));
     node.finish();
     drop(gateway);

@@ -138,6 +138,10 @@ impl Roster {
         roster
     }
 
+    pub fn me(&self) -> ProcessId {
+        self.me
+    }
+
     /// See [`crate::node`].
     pub fn join_node(&mut self) {
         self.is_hosted = true;

@@ -3,6 +3,7 @@
 //! The proposer listens to every group of the acceptor and the learner, so with multicast its sockets
 //! serve all three. Without multicast, see [`sharing_role`].
 
+use super::kinship::has_drawn_id;
 use super::slot::RoleSlot;
 use super::{Environment, Node, index, sharing_role};
 use crate::driver::roster::{Roster, shared_group};
@@ -82,7 +83,8 @@ impl<M> Node<M> {
         env: &mut impl Environment<M>,
     ) {
         let (out, held) = outgoing.outbox();
-        if self.bundles.are_open() && !out.is_empty() {
+        // A peer takes from a bundle only the packets with the id of its carrier.
+        if self.bundles.are_open() && !out.is_empty() && !has_drawn_id(outgoing.roster().me()) {
             self.bundles.send(sender, outgoing, env);
         } else if !out.is_empty() {
             env.send(sender, outgoing.transmits());

@@ -14,6 +14,11 @@ pub fn auto_id() -> u16 {
 }
 
 impl Reactor {
+    /// The next client or learner gets a drawn id, whichever id the other roles have.
+    pub fn draw_guest_id(&mut self) {
+        self.guest_id = auto_id();
+    }
+
     /// Lets a client or learner whose drawn id is taken go on under another one.
     pub(super) fn review_ids(&mut self) {
         for role in [Role::Client, Role::Learner] {
@@ -28,11 +33,11 @@ impl Reactor {
         }
     }
 
-    /// Starts the only role of this reactor again under another id, with all that it holds.
+    /// Starts the client or the learner again under another id, with all that it holds.
     fn change_id(&mut self, name: Role) {
         let Some(conf) = self.cluster_of(name).map(|at| self.clusters[at].conf.clone()) else { return };
         let mut stopped = self.remove(name);
-        self.id = auto_id();
+        self.draw_guest_id();
         let added = self.add(&conf, name, |setup| {
             let mut role = stopped.take().expect("it was running");
             role.process_mut().expect("it is here").change_id(setup);

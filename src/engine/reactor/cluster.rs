@@ -106,7 +106,7 @@ impl ClusterRuntime {
     ) -> Result<(), StartError> {
         self.directory = start.directory().map(PathBuf::from);
         let journal = start.journal.take();
-        self.add(event_loop, Role::Acceptor, |setup| {
+        self.add(event_loop, (Role::Acceptor, self.id), |setup| {
             HostedRole::Acceptor(Box::new(start.into_acceptor(setup)))
         })?;
         let Some(journal) = journal else { return Ok(()) };
@@ -135,11 +135,11 @@ impl ClusterRuntime {
     pub fn add(
         &mut self,
         event_loop: &EventLoop,
-        role: Role,
+        (role, id): (Role, u16),
         make: impl FnOnce(Setup) -> HostedRole,
     ) -> Result<(), StartError> {
         let plan = SocketPlan {
-            me: ProcessId { role, id: self.id, incarnation: self.tag.stamp(clock::incarnation()) },
+            me: ProcessId { role, id, incarnation: self.tag.stamp(clock::incarnation()) },
             conf: &self.conf,
             data: self.directory.as_deref().filter(|_| role == Role::Acceptor),
             shares_groups: role != Role::Client && self.node.has(Role::Proposer),

@@ -33,11 +33,7 @@ impl Reactor {
         most: Duration,
         command: impl FnOnce(Nanos, &mut Reactor) -> NextTurn,
     ) -> Result<Option<End>, ReactorError> {
-        if !mem::replace(&mut self.is_ready, true)
-            && let Some(supervisor) = &mut self.event_loop.supervisor
-        {
-            supervisor.ready(self.event_loop.clock.now());
-        }
+        self.tell_ready();
         self.resume_learner();
         if let Some(outcome) = self.take_outcome() {
             return outcome.map(Some);
@@ -54,6 +50,15 @@ impl Reactor {
         self.wake = if let NextTurn::Until(until) = next { Some(until) } else { None };
         let is_done = next == NextTurn::End && !self.has_learner_stopped();
         Ok(end.or(self.take_outcome().transpose()?).or(is_done.then_some(End::Command)))
+    }
+
+    /// Tells the service manager that the process is ready, unless it knows.
+    pub fn tell_ready(&mut self) {
+        if !mem::replace(&mut self.is_ready, true)
+            && let Some(supervisor) = &mut self.event_loop.supervisor
+        {
+            supervisor.ready(self.event_loop.clock.now());
+        }
     }
 
     /// Lets the roles take further turns after [`End::Signal`]. A second signal still ends the process at once.

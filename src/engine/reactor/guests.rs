@@ -44,10 +44,10 @@ impl Reactor {
     ) -> Result<(), StartError> {
         assert!(self.cluster_of(role).is_none(), "a node has each role once");
         if let Some(cluster) = self.clusters.iter_mut().rfind(|cluster| cluster.is_of(conf)) {
-            return cluster.add(&self.event_loop, role, make);
+            return cluster.add(&self.event_loop, (role, self.guest_id), make);
         }
         let mut cluster = self.new_cluster(conf)?;
-        cluster.add(&self.event_loop, role, make)?;
+        cluster.add(&self.event_loop, (role, self.guest_id), make)?;
         self.clusters.push(cluster);
         Ok(())
     }

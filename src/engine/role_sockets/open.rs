@@ -58,7 +58,7 @@ impl RoleSockets {
         }
         // Gateways and commands read the log through learners that the user has not asked for.
         let is_helper = role == Role::Learner
-            && event_loop.owner != ReactorOwner::Program
+            && (event_loop.owner != ReactorOwner::Program || shares_groups)
             && (AUTO_IDS.contains(&id) || id == MIGRATION);
         let level = |is_quiet| if is_quiet { log::Level::Debug } else { log::Level::Info };
         let mut sockets = RoleSockets {

@@ -4,16 +4,26 @@ use super::{Hub, HubGuard};
 use crate::embed::Failure;
 use crate::embed::wait::wake_all;
 use paxos_engine::poller::Events;
+use paxos_engine::reactor::{End, ReactorError};
 use paxos_engine::signals;
 use std::time::Duration;
 
 impl Hub {
     /// Takes a turn in a thread of the program, and releases the lock.
     pub fn turn(&self, mut state: HubGuard<'_>) {
-        if self.take_turn(&mut state, &Events::new()) {
+        if self.is_of_command || self.take_turn(&mut state, &Events::new()) {
             self.wake();
         }
         Hub::release(state);
+    }
+
+    /// Takes a turn, and leaves it to the caller to end the node if it must end.
+    pub fn turn_in_command(&self, events: &Events) -> Result<Option<End>, ReactorError> {
+        let mut state = self.lock();
+        let end = state.turn(events);
+        self.tell_guests(&mut state);
+        Hub::release(state);
+        end
     }
 
     /// Makes the thread that polls take a turn.

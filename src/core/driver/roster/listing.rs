@@ -3,7 +3,7 @@
 use super::{Roster, RosterEntry, listens, of_role};
 use crate::driver::ListedMember;
 use crate::driver::relay::CHAIN_MAX;
-use crate::node::{are_siblings, sharing_role};
+use crate::node::{shares_process, sharing_role};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use wire::{Listener, Role, traits};
@@ -41,6 +41,7 @@ impl Roster {
     pub(super) fn list(&mut self) {
         let (me, heard) = (self.me, &self.heard[..]);
         let own = self.is_hosted.then_some(me);
+        let is_own = |own, other| shares_process(own, other) || shares_process(other, own);
         let is_silent = |member: &&ListedMember| self.replacements.is_unheard(member, me, heard);
         for (group, [full, attentive]) in Role::GROUPS.into_iter().zip(&mut self.lists) {
             if self.multicast[group as usize - 1].is_some() {
@@ -48,7 +49,7 @@ impl Roster {
             }
             let roles = ORDER.into_iter().filter(move |role| listens(*role, group));
             let remote = roles.clone().flat_map(|role| of_role(heard, role));
-            let remote = remote.filter(move |known| !own.is_some_and(|own| are_siblings(own, known.sender)));
+            let remote = remote.filter(move |known| !own.is_some_and(|own| is_own(own, known.sender)));
             let hosts = sharing_role(group).map_or(&[][..], |role| of_role(heard, role));
             let spared = if group == Role::Acceptor { &self.spared[..] } else { &[] };
             let shares = move |known: &&RosterEntry| {
@@ -88,7 +89,7 @@ impl Roster {
 
 /// Whether `host` is another role of the same node.
 fn shares_with(known: &RosterEntry, host: &RosterEntry) -> bool {
-    are_siblings(host.sender, known.sender)
+    shares_process(host.sender, known.sender)
         && host.sender.role != known.sender.role
         && host.address.ip() == known.address.ip()
 }

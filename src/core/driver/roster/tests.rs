@@ -338,3 +338,22 @@ fn under_load_a_dead_host_soon_gets_only_a_trickle_and_a_quiet_one_everything() 
     }
     assert!((6..25).contains(&queued), "{queued} packets in three seconds");
 }
+
+#[test]
+fn the_gateway_of_a_node_gets_its_proposals_through_the_acceptor() {
+    let mut leader = roster(Role::Proposer, 1);
+    let incarnation = crate::node::NodeTag::new(77).stamp(0);
+    let gateway = ProcessId { role: Role::Learner, id: crate::limits::AUTO_IDS.start, incarnation };
+    leader.hears_of(0, "10.0.0.3:7000", ProcessId { role: Role::Acceptor, id: 3, incarnation });
+    leader.hears_of(0, "10.0.0.3:50", gateway);
+    leader.hears_of(
+        0,
+        "10.0.0.3:51",
+        ProcessId { id: gateway.id + 1, incarnation: incarnation + 1, ..gateway },
+    );
+    let mut proposal = [0; wire::HEADER_LEN];
+    proposal[KIND_AT] = Kind::Phase2a as u8;
+    let (_, copies) = leader.recipients(To::Group(Role::Acceptor), &proposal, 1);
+    let gets = |at| copies.contains(&address(at));
+    assert_eq!(["10.0.0.3:7000", "10.0.0.3:50", "10.0.0.3:51"].map(gets), [true, false, true]);
+}
