@@ -15,7 +15,7 @@ mod source;
 
 use super::flow::{cost, share};
 use super::random::Random;
-use super::rto::PROBE_PACKETS;
+use super::sending::rto::PROBE_PACKETS;
 use super::{Nanos, Notice, Outbox, Setup, To};
 use crate::limits::{CATCH_UP_MAX, MS, US};
 use patience::Patience;

@@ -25,11 +25,12 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::attendance::Attendance;
-use super::congestion::Controller;
 use super::notice::Stop;
 use super::outbox::{Outbox, To};
-use super::rto::Rto;
 use super::safety::identity::IdentityCheck;
+use super::sending::Sender;
+use super::sending::congestion::Controller;
+use super::sending::rto::Rto;
 use super::{Nanos, Process, Setup};
 use crate::limits::{ACCEPTORS_MAX, CLIENT_BYTES, FIRST_WINDOW, LEADER_BACKLOG, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
@@ -75,10 +76,6 @@ struct SentEntry {
     ends: u16,
     /// Values that end in it.
     values: u64,
-    sent: Nanos,
-    sends: u16,
-    /// The sequence number of the packet in which it was sent last.
-    sequence: u64,
 }
 
 impl SentEntry {
@@ -171,8 +168,7 @@ pub struct Client {
     /// How often it has gone over to another cluster.
     moves: u32,
     progress: ClientProgress,
-    path: Controller,
-    rto: Rto,
+    sender: Sender,
     /// Something got through since the retransmission timer was set.
     progressed: bool,
     timer_set: bool,
@@ -226,9 +222,12 @@ impl Client {
             successor: None,
             moves: 0,
             progress: ClientProgress::default(),
-            path: Controller::new(setup.layout.packet, FIRST_WINDOW, window.min(wire::BEYOND_BITS))
-                .one_of_many(),
-            rto: Rto::new(2 * MS, 100 * MS),
+            sender: Sender::new(
+                Controller::new(setup.layout.packet, FIRST_WINDOW, window.min(wire::BEYOND_BITS))
+                    .one_of_many(),
+                Rto::new(2 * MS, 100 * MS),
+                window,
+            ),
             progressed: false,
             timer_set: false,
             held_at: None,
@@ -331,7 +330,7 @@ impl Client {
             return Some(self.closed_until);
         }
         let last = self.closed_until.checked_sub(1).filter(|last| *last >= self.decided_until);
-        let unsent = last.filter(|last| self.slots[self.slot(*last)].sends == 0);
+        let unsent = last.filter(|last| self.sender.sending(*last).times == 0);
         if unsent.is_none() && !self.is_full() {
             self.lists = true;
             self.close_entry();
@@ -530,10 +529,10 @@ impl Process for Client {
             _ => {
                 self.timer_set = false;
                 if !self.knows_latest {
-                    return self.rto.expired();
+                    return self.sender.rto.expired();
                 }
                 if core::mem::take(&mut self.progressed) {
-                    return self.rto.progress();
+                    return self.sender.rto.progress();
                 }
                 self.probe(now, out);
             }
@@ -562,8 +561,8 @@ impl Process for Client {
 
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
         self.attendance.turn(0, out);
-        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.path.queued_round_trip() };
-        self.rto.set_path(out.host().round_trips.through_leader().max(queued));
+        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.sender.path.queued_round_trip() };
+        self.sender.rto.set_path(out.host().round_trips.through_leader().max(queued));
         if self.ended || self.sends_at_once() {
             self.flush();
         }
@@ -573,7 +572,7 @@ impl Process for Client {
             if !core::mem::replace(&mut self.timer_set, true) {
                 let body = Submit::new(self.session, 0);
                 out.send(To::Group(Role::Proposer), &body, &[]);
-                out.arm(RETRANSMIT, now + self.rto.timeout());
+                out.arm(RETRANSMIT, now + self.sender.rto.timeout());
             }
         } else if self.settled {
             self.timer_set &= self.sent_until > self.decided_until; // the next entry gets the whole timeout
@@ -593,7 +592,7 @@ impl Process for Client {
             self.timer_set = false;
         } else if !self.timer_set {
             self.timer_set = true;
-            out.arm(RETRANSMIT, now + self.rto.timeout());
+            out.arm(RETRANSMIT, now + self.sender.rto.timeout());
         }
     }
 
@@ -604,7 +603,7 @@ impl Process for Client {
         let in_flight = self.sent_until - self.decided_until;
         status.in_flight = u32::try_from(in_flight).expect("no more than the window has").into();
         status.credit = self.ack.credit;
-        status.set_path_rate(self.path.rate());
+        status.set_path_rate(self.sender.path.rate());
         status.values = self.progress.decided.into();
         // A client that has since been idle does not know whether the path is still blocked.
         let is_recent = now < self.detour_ends + DETOUR_TIME;

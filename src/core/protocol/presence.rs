@@ -24,8 +24,8 @@ mod crowd;
 
 use alloc::boxed::Box;
 
-use super::rto::NEAR;
 use super::senders::{places, table_len};
+use super::sending::rto::NEAR;
 use super::{Nanos, Outbox, TIMERS, To};
 use crate::limits::{GUEST_PERIOD, MS};
 use crate::pure_std::DefaultHasher;

@@ -38,7 +38,6 @@ mod path;
 mod repair;
 mod resend;
 mod retention;
-mod sendings;
 mod sibling;
 mod stragglers;
 mod survey;
@@ -328,7 +327,7 @@ impl Proposer {
         }
         if self.stage() == Stage::Leading {
             self.become_fit(out);
-            self.leader.rto.progress();
+            self.leader.sender.rto.progress();
         }
     }
 
@@ -560,7 +559,7 @@ impl Process for Proposer {
 
     /// The votes that this asks for show what is lost, without a timeout.
     fn relay_bypassed(&mut self, now: Nanos, out: &mut Outbox) {
-        let is_stalled = now >= self.fitness.progress + 2 * self.leader.rto.round_trip();
+        let is_stalled = now >= self.fitness.progress + 2 * self.leader.sender.rto.round_trip();
         if self.stage() == Stage::Leading && self.frontier() < self.leader.sent_until && is_stalled {
             self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
         }
@@ -610,7 +609,7 @@ impl Process for Proposer {
                 self.leader.blocked = false;
                 if self.stage() == Stage::Leading && self.leader.flow.asks_for_reports(now) {
                     // Counted as a repeat, a long stall makes the leader bypass a broken chain of relays.
-                    let last = self.leader.sendings.get(self.leader.sent_until.saturating_sub(1));
+                    let last = self.leader.sender.sending(self.leader.sent_until.saturating_sub(1));
                     out.count_repeats(u64::from(now.saturating_sub(last.at) >= STALL));
                     self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
                 }
@@ -672,7 +671,7 @@ impl Process for Proposer {
         if leads {
             let in_flight = self.leader.sent_until.saturating_sub(self.frontier());
             status.in_flight = u32::try_from(in_flight).unwrap_or(u32::MAX).into();
-            status.set_path_rate(self.leader.path.rate());
+            status.set_path_rate(self.leader.sender.path.rate());
             status.credit = u32::try_from(self.leader.flow.open()).unwrap_or(u32::MAX).into();
         }
     }

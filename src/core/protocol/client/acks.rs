@@ -55,8 +55,8 @@ impl Client {
             self.ack.credit = (FIRST_CREDIT as u32 * cost(self.setup.layout.packet) as u32).into();
             self.ack.received_until = self.decided_until.into();
             self.sent_until = self.decided_until;
-            self.rto.progress();
-            self.path.restart(FIRST_WINDOW);
+            self.sender.rto.progress();
+            self.sender.path.restart(FIRST_WINDOW);
             self.ack_sequence = (packet.sender.incarnation, 0);
             self.direct_failures = 0;
             self.timer_set &= self.knows_latest; // it can be asked at once
@@ -103,21 +103,19 @@ impl Client {
         let received = record.received_until.get().min(self.closed_until);
         if received > self.ack.received_until.get() || decided > self.decided_until {
             self.progressed = true;
-            self.rto.answered(now, record.heard_until());
+            self.sender.rto.answered(now, record.heard_until());
         }
         if received < self.ack.received_until.get() {
             self.sent_until = self.sent_until.min(received.max(decided)); // it forgot us: begin where it stands
         }
-        // Only an entry that was sent once, and came later than all before it, measures a round
-        // trip. An entry below waited for others.
+        // Only an entry that came later than all before it measures a round trip. An entry below waited for others.
         if let Some(last) = record.top().checked_sub(1)
             && record.top() > self.ack.top()
             && (self.decided_until..self.sent_until).contains(&last)
-            && self.slots[self.slot(last)].sends == 1
         {
-            self.rto.measured(now.saturating_sub(self.slots[self.slot(last)].sent));
+            self.sender.measure(now, last);
         }
-        self.path.confirm(now, record.heard_until(), false);
+        self.sender.path.confirm(now, record.heard_until(), false);
         if record.heard_until() > self.detoured_until {
             self.direct_failures = 0;
         }

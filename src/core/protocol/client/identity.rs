@@ -37,7 +37,7 @@ impl Client {
         self.session = setup.me.incarnation | AUTO_MARK;
         (self.knows_latest, self.timer_set, self.leader, self.log_id) = (false, false, None, 0);
         self.first_answer = None;
-        self.rto.progress();
+        self.sender.rto.progress();
         self.setup = setup;
     }
 

@@ -2,7 +2,8 @@
 
 use super::super::flow::cost;
 use super::super::outbox::{Outbox, To};
-use super::super::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
+use super::super::sending::Probes;
+use super::super::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
 use super::{Client, DETOUR_TIME, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos, PACE};
 use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
@@ -37,14 +38,10 @@ impl Client {
 
     #[inline]
     fn send_to(&mut self, now: Nanos, number: u64, to: To, out: &mut Outbox) {
-        let at = self.slot(number);
-        let slot = &mut self.slots[at];
-        let again = slot.sends > 0;
+        let slot = &self.slots[self.slot(number)];
+        let length = (!out.host().is_loopback && !out.is_sibling(to)).then_some(FRONT + slot.length);
+        let again = self.sender.sent(now, number, out.sequence(), length);
         out.count_repeats(u64::from(again));
-        (slot.sent, slot.sends, slot.sequence) = (now, slot.sends.saturating_add(1), out.sequence());
-        if !out.host().is_loopback && !out.is_sibling(to) {
-            self.path.sent(now, slot.sequence, FRONT + slot.length, again);
-        }
         let body = Submit { ends: slot.ends.into(), ..Submit::new(self.session, number) };
         let (place, end) = (slot.place as usize, FRONT + slot.length);
         let packet = &mut self.bytes[place..][..end + self.setup.layout.trailer];
@@ -68,7 +65,7 @@ impl Client {
         };
         let mut in_flight = self.in_flight();
         if in_flight == 0 {
-            self.path.forget_flight();
+            self.sender.path.forget_flight();
         }
         // An ack can tell of no entries beyond that.
         let reach = self.ack.received_until.get().max(self.decided_until) + BEYOND_BITS as u64;
@@ -76,7 +73,7 @@ impl Client {
             let price = cost(self.slots[self.slot(self.sent_until)].length + HEADER_LEN);
             if in_flight > 0 && in_flight + price > credit
                 || self.is_paused()
-                || !self.path.is_clear(now, PACE, out)
+                || !self.sender.path.is_clear(now, PACE, out)
             {
                 return;
             }
@@ -88,9 +85,9 @@ impl Client {
 
     /// Nothing has got through for a whole timeout, so the client repeats its oldest entries.
     pub(super) fn probe(&mut self, now: Nanos, out: &mut Outbox) {
-        self.rto.probes(now, out.sequence());
+        self.sender.rto.probes(now, out.sequence());
         let waiting = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
-        let mut probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
+        let mut probe: Probes = waiting.take(PROBE_PACKETS).collect();
         // If the leader has everything, its disks are slow or it is gone. The path is fine.
         let may_be_lost = !probe.is_empty();
         if probe.is_empty() && self.sent_until > self.decided_until {
@@ -101,53 +98,52 @@ impl Client {
         let was_answered = !core::mem::replace(&mut self.is_overdue, true);
         let (Some(&first), leader) = (probe.first(), self.direct.map(To::Peer)) else { return };
         if may_be_lost {
-            self.path.lost(now, self.slots[self.slot(first)].sent);
+            self.sender.lost(now, first);
         }
         // A leader in this node loses nothing, and answers at once unless it has stepped down.
-        let asks_sibling = was_answered && self.slots[self.slot(first)].sends < SIBLING_SENDS;
+        let asks_sibling = was_answered && self.sender.sending(first).times < SIBLING_SENDS;
         if let Some(sibling) = leader.filter(|leader| asks_sibling && out.is_sibling(*leader)) {
-            let probe = probe.iter().cycle().take(self.path.probes(0));
+            let probe = probe.iter().cycle().take(self.sender.path.probes(0));
             return probe.for_each(|number| self.send_to(now, *number, sibling, out));
         }
         let on_link = probe.iter().filter(|_| !out.host().is_loopback);
         let length = on_link.map(|number| FRONT + self.slots[self.slot(*number)].length).max().unwrap_or(0);
         // Several packets only help against loss. While the cluster stalls, all its clients ask at once.
-        let has_asked = was_answered && self.slots[self.slot(first)].sends > 1;
-        let is_stalled = !may_be_lost && (has_asked || self.rto.is_backed_off());
-        let count = if is_stalled { 1 } else { self.path.probes(length) };
-        for number in probe.iter().cycle().take(count) {
-            self.rto.count_probe(length * out.host().proposer_copies);
-            self.send(now, *number, out);
+        let has_asked = was_answered && self.sender.sending(first).times > 1;
+        let is_stalled = !may_be_lost && (has_asked || self.sender.rto.is_backed_off());
+        let count = if is_stalled { 1 } else { self.sender.path.probes(length) };
+        for number in self.sender.probes(&probe, count, length * out.host().proposer_copies) {
+            self.send(now, number, out);
         }
         self.direct_failures += u32::from(leader.is_some() && was_answered && may_be_lost);
         // A lone entry gets no ack before its decision, so a slow disk looks like a blocked path. The
         // answer to one last direct packet tells them apart.
         if let Some(leader) = leader.filter(|_| self.direct_failures >= DIRECT_FAILURES) {
             self.detour_ends = now + DETOUR_TIME;
-            self.rto.count_probe(length);
+            self.sender.rto.count_probe(length);
             self.send_to(now, first, leader, out);
         }
         // The arrival of a later entry ends the back-off, but not the stall.
-        if is_stalled && self.slots[self.slot(first)].sends >= RESEND_LIMIT {
-            self.rto.limit_probe_rate();
+        if is_stalled && self.sender.sending(first).times >= RESEND_LIMIT {
+            self.sender.rto.limit_probe_rate();
         }
     }
 
     /// Sends again at once what was lost on the way to the leader: it has not come, though packets
-    /// that left later were heard. The order of packets tells that, not the time that has passed.
+    /// that left later were heard.
     pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
         let first = self.decided_until.max(self.ack.received_until.get());
         for number in first..self.sent_until {
-            let slot = &self.slots[self.slot(number)];
-            let lost = slot.sequence + REORDER_THRESHOLD < self.ack.heard_until();
-            if !lost && slot.sends == 1 {
+            let sending = self.sender.sending(number);
+            let lost = sending.is_overtaken(self.ack.heard_until());
+            if !lost && sending.times == 1 {
                 break; // all that comes after it was sent later
             }
-            let doublings = slot.sends.saturating_sub(PROMPT_SENDS).min(10);
-            let waited = now.saturating_sub(slot.sent) > self.rto.round_trip() << doublings;
-            if lost && !self.ack.has(number) && (slot.sends < RESEND_LIMIT || waited) {
-                self.path.lost(now, slot.sent);
-                if !self.path.is_clear(now, PACE, out) {
+            let doublings = sending.times.saturating_sub(PROMPT_SENDS).min(10);
+            let waited = now.saturating_sub(sending.at) > self.sender.rto.round_trip() << doublings;
+            if lost && !self.ack.has(number) && (sending.times < RESEND_LIMIT || waited) {
+                self.sender.lost(now, number);
+                if !self.sender.path.is_clear(now, PACE, out) {
                     return;
                 }
                 self.send(now, number, out);

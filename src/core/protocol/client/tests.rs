@@ -8,7 +8,7 @@ mod values;
 use super::super::flow::cost;
 use super::*;
 use crate::limits::{PIPELINE, VALUE_MAX};
-use crate::protocol::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
+use crate::protocol::sending::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
 use crate::protocol::tests::{Driver, LAYOUT, LOG, setup};
 use wire::{Ack, BEYOND_BITS, Body, Entry, ProcessId};
 use zerocopy::IntoBytes;
@@ -428,8 +428,8 @@ fn a_mark_is_an_entry_that_has_not_left_yet() {
         bench.role.offer(&[b'v'; ROOM]);
     }
     bench.role.sent_until = bench.role.closed_until;
-    for slot in &mut bench.role.slots {
-        slot.sends = 1;
+    for number in 0..bench.role.closed_until {
+        bench.role.sender.sent(0, number, number, None);
     }
     assert_eq!(bench.role.mark(), None);
 }

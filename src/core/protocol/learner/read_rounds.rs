@@ -4,9 +4,9 @@
 //! learner, log or epoch simply begins new rounds.
 
 use super::super::outbox::{Outbox, To};
-use super::super::rto::Rto;
 use super::super::safety::epochs::epoch_of;
 use super::super::safety::read_quorum::ReadQuorum;
+use super::super::sending::rto::Rto;
 use super::{Learner, Nanos};
 use crate::limits::{ACCEPTORS_MAX, MS, READ_ROUNDS, READ_STALL};
 use alloc::collections::VecDeque;

@@ -7,7 +7,7 @@ use crate::limits::MS;
 use crate::members::Whereabouts;
 use crate::protocol::Nanos;
 use crate::protocol::acceptor::Supersession;
-use crate::protocol::rto::RoundTrips;
+use crate::protocol::sending::rto::RoundTrips;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;

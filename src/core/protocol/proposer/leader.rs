@@ -7,16 +7,16 @@
 //! 4. At the end of the turn the proposer learns that, and the submit queue acknowledges the
 //!    entries to their clients.
 
-use super::super::congestion::Controller;
 use super::super::flow::{FlowControl, cost};
 use super::super::outbox::{Outbox, To};
-use super::super::rto::Rto;
 use super::super::safety::ballots::Stage;
 use super::super::safety::quorum::Acceptors;
 use super::super::safety::window::VoteNews;
+use super::super::sending::Sender;
+use super::super::sending::congestion::Controller;
+use super::super::sending::rto::Rto;
 use super::super::submit_queue::SubmitQueue;
 use super::controls::ControlQueue;
-use super::sendings::Sendings;
 use super::stragglers::Stragglers;
 use super::{FLOW, HeardAcceptor, IDLE, Nanos, PACE, Proposer, RETRANSMIT, Setup};
 use crate::limits::{ACCEPTORS_MAX, FIRST_WINDOW, MS, NAGLE_INSTANCES};
@@ -41,10 +41,8 @@ pub(super) struct Leader {
     pub queue: SubmitQueue,
     pub controls: ControlQueue,
     pub flow: FlowControl,
-    pub path: Controller,
+    pub sender: Sender,
     pub stragglers: Stragglers,
-    pub rto: Rto,
-    pub sendings: Sendings,
     /// Instances below were sent in this ballot.
     pub sent_until: u64,
     /// Instances below were proposed by the end of the last turn.
@@ -89,10 +87,12 @@ impl Leader {
             queue: SubmitQueue::new(setup.layout.entry_room(), setup.sizes.pipeline as u16),
             controls: ControlQueue::default(),
             flow: FlowControl::new(8 * setup.sizes.pipeline as usize, setup.suspect, acceptors.majority()),
-            path: Controller::new(setup.layout.packet, FIRST_WINDOW, setup.sizes.pipeline as usize),
+            sender: Sender::new(
+                Controller::new(setup.layout.packet, FIRST_WINDOW, setup.sizes.pipeline as usize),
+                Rto::new(4 * MS, 50 * MS),
+                setup.sizes.proposer_window(),
+            ),
             stragglers: Stragglers::default(),
-            rto: Rto::new(4 * MS, 50 * MS),
-            sendings: Sendings::new(setup.sizes.proposer_window()),
             sent_until: 0,
             turned_until: 0,
             since: None,
@@ -121,7 +121,7 @@ impl Leader {
         self.heard_until.fill(0);
         self.confirmed_until.fill(0);
         self.judged_until.fill(first);
-        self.sendings.forget_from(first);
+        self.sender.sendings.forget_from(first);
         self.flow.begin(first);
     }
 
@@ -130,7 +130,7 @@ impl Leader {
         (self.announced, self.blocked) = (false, false);
         (self.since, self.waiting_since) = (None, None);
         self.queue.clear();
-        self.path.restart(FIRST_WINDOW);
+        self.sender.path.restart(FIRST_WINDOW);
         self.stragglers = Stragglers::default();
         self.controls = ControlQueue::default();
     }
@@ -244,9 +244,9 @@ impl Proposer {
         }
         self.leader.turned_until = self.proposals.proposed_until();
         if self.leader.sent_until == frontier {
-            self.leader.path.forget_flight();
+            self.leader.sender.path.forget_flight();
         }
-        self.leader.path.set_copies(out.host().copies);
+        self.leader.sender.path.set_copies(out.host().copies);
         self.review_stragglers(now, out);
         self.send_missed(now, out);
         self.send_new(now, out);
@@ -304,7 +304,7 @@ impl Proposer {
             self.unblock(out);
             return None;
         }
-        if !self.leader.path.is_clear(now, PACE, out) {
+        if !self.leader.sender.path.is_clear(now, PACE, out) {
             self.unblock(out);
             return None;
         }
@@ -339,11 +339,8 @@ impl Proposer {
     /// Notes that a proposal is about to leave, and returns whether it has left before.
     #[inline]
     fn count_2a(&mut self, now: Nanos, instance: u64, out: &Outbox) -> bool {
-        let again = self.leader.sendings.mark(instance, now, out.sequence());
-        if !out.host().is_loopback {
-            self.leader.path.sent(now, out.sequence(), self.packet_length(instance), again);
-        }
-        again
+        let length = (!out.host().is_loopback).then(|| self.packet_length(instance));
+        self.leader.sender.sent(now, instance, out.sequence(), length)
     }
 
     /// Proposes an instance that no majority has accepted in time.
@@ -358,7 +355,8 @@ impl Proposer {
     fn send_2a(&mut self, now: Nanos, instance: u64, again: bool, has_more: bool, out: &mut Outbox) {
         self.leader.told_watermark = (self.decided_until(), 0);
         // On a full path the next proposal follows soon, and votes for all would only take its room.
-        let is_queued = self.leader.path.is_limiting() && instance + 1 < self.proposals.proposed_until();
+        let is_queued =
+            self.leader.sender.path.is_limiting() && instance + 1 < self.proposals.proposed_until();
         // Nobody else waits for these votes, and the next proposal tells all what is decided.
         // The simulator, whose pipelines are short, gets here sooner.
         let streak = u64::from(STREAK).min(self.setup.sizes.pipeline.div_ceil(16));
@@ -380,7 +378,7 @@ impl Proposer {
 
     /// Whether a repeated proposal goes to all listeners, or only to the acceptors.
     pub(super) fn repeats_to_all(&self, out: &Outbox) -> bool {
-        !out.host().is_wide && !self.leader.path.has_many_copies()
+        !out.host().is_wide && !self.leader.sender.path.has_many_copies()
     }
 
     /// Sends a copy, because a turn may repeat a proposal more than once.
@@ -426,8 +424,8 @@ impl Proposer {
                 self.judge_path(now, acceptor, from, packet, out);
             }
             self.measure(now, from, body, out);
-            if self.leader.rto.is_watching() && self.proposals.can_advance() {
-                self.leader.rto.answered(now, body.heard_until());
+            if self.leader.sender.rto.is_watching() && self.proposals.can_advance() {
+                self.leader.sender.rto.answered(now, body.heard_until());
             }
         }
     }
@@ -441,7 +439,7 @@ impl Proposer {
             out.disarm(RETRANSMIT);
         } else if leader.waiting_since.is_none() {
             leader.waiting_since = Some(now);
-            out.arm(RETRANSMIT, now + leader.rto.timeout());
+            out.arm(RETRANSMIT, now + leader.sender.rto.timeout());
         }
         if leader.told_watermark.0 < decided_until {
             leader.told_watermark = (decided_until, 0);

@@ -4,10 +4,10 @@
 //! everybody waits for the leader, and a process that is far behind asks for much.
 
 use super::super::outbox::{Outbox, To};
-use super::super::rto::PROBE_PACKETS;
 use super::super::safety::ballots::Stage;
 use super::super::safety::batch_copy::BatchCopy;
 use super::super::safety::ranges::RangeSet;
+use super::super::sending::rto::PROBE_PACKETS;
 use super::{HeardAcceptor, NEARLY, Nanos, Proposer};
 use crate::limits::{ACCEPTORS_MAX, CATCH_UP_MAX, MS, REPAIR_BURST};
 use core::net::SocketAddr;
@@ -244,8 +244,8 @@ impl Proposer {
         let served_from =
             u64::from(first == 0 && asker.0 == Role::Learner && !(0..decided_until).all(is_held));
         // Proposals wait at the same link. A crowd also waits for processors, which only the votes show.
-        let busy = if is_crowded { self.leader.rto.round_trip().min(QUEUED_MAX) } else { 0 };
-        let queued_since = now.saturating_sub(self.leader.path.round_trip().max(busy));
+        let busy = if is_crowded { self.leader.sender.rto.round_trip().min(QUEUED_MAX) } else { 0 };
+        let queued_since = now.saturating_sub(self.leader.sender.path.round_trip().max(busy));
         // If each learner of a crowd needs its own copy, even the last instances would fill the leader's link.
         let serves_only_holes = self.is_of_crowd(asker) && !shares && !out.host().is_loopback;
         let (mut elsewhere, sent_before) = (RangeSet::default(), self.repairs.sent);
@@ -264,7 +264,7 @@ impl Proposer {
                 // Other learners may miss the same instance, and all of them listen to their group.
                 // A process that is far behind, or does not keep up, is served alone.
                 let shared = near && shares && (!is_crowded || self.repairs.is_missed_by_many(now, instance));
-                let recently = now.saturating_sub(self.leader.sendings.get(instance).at) < MS;
+                let recently = now.saturating_sub(self.leader.sender.sending(instance).at) < MS;
                 if self.repairs.sent >= REPAIR_BURST || out.room() < 128 || shared && recently {
                     continue;
                 }
@@ -273,7 +273,7 @@ impl Proposer {
                 // A learner of a crowd would take an answer without its end for a full queue, and back off.
                 let has_begun = self.repairs.sent > sent_before;
                 if self.repairs.is_queued((to, instance), queued_since, is_crowded && !has_begun)
-                    || !self.leader.path.try_send_extra(now, length, is_crowded && has_begun)
+                    || !self.leader.sender.path.try_send_extra(now, length, is_crowded && has_begun)
                 {
                     continue;
                 }
@@ -284,7 +284,7 @@ impl Proposer {
                 self.pause_long_entries(now);
                 out.count_repeats(1);
                 if shared || !is_crowded {
-                    self.leader.sendings.mark(instance, now, sequence);
+                    self.leader.sender.sendings.mark(instance, now, sequence);
                 }
             }
         }

@@ -1,7 +1,8 @@
 //! What the leader sends again, because it was lost or nobody answers.
 
 use super::super::outbox::{Outbox, To};
-use super::super::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
+use super::super::sending::Probes;
+use super::super::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
 use super::{Nanos, PACE, Proposer, RETRANSMIT};
 use core::net::SocketAddr;
 use wire::{Phase2b, Range, Role, flags};
@@ -11,10 +12,12 @@ const RESEND: usize = 128;
 
 impl Proposer {
     /// Sends again at once what was lost on the way to an acceptor: its vote leaves the instance
-    /// out, though it has heard packets that left later. The order of packets tells of a loss, not
-    /// the time that has passed, which a long queue stretches (RFC 9002 §6.1.1).
+    /// out, though it has heard packets that left later.
     pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
-        self.leader.rto.set_path(out.host().round_trips.quorum.max(self.leader.path.queued_round_trip()));
+        self.leader
+            .sender
+            .rto
+            .set_path(out.host().round_trips.quorum.max(self.leader.sender.path.queued_round_trip()));
         if !self.may_have_lost() {
             return;
         }
@@ -26,11 +29,11 @@ impl Proposer {
             // only when they have not.
             let id = self.acceptors.set.ids()[acceptor];
             let slow = self.leader.flow.has_left((Role::Acceptor, id));
-            let waited = if slow { 2 * self.leader.rto.round_trip() } else { 0 };
+            let waited = if slow { 2 * self.leader.sender.rto.round_trip() } else { 0 };
             let left_out = self.proposals.window().tally.left_out(acceptor, ballot, undecided);
             for instance in left_out.iter().flat_map(|range| range.first..range.until) {
-                let sending = self.leader.sendings.get(instance);
-                let lost = sending.sequence + REORDER_THRESHOLD < self.leader.heard_until[acceptor];
+                let sending = self.leader.sender.sending(instance);
+                let lost = sending.is_overtaken(self.leader.heard_until[acceptor]);
                 if !lost && sending.times == 1 {
                     break; // all that comes after it was sent later
                 }
@@ -40,12 +43,12 @@ impl Proposer {
                 if !lost || early || is_refused || self.has_majority(instance) {
                     continue;
                 }
-                self.leader.path.lost(now, sending.at);
+                self.leader.sender.lost(now, instance);
                 // Timeouts alone could mean a slow disk, and a loss alone could be random.
-                if self.leader.rto.is_backed_off() {
-                    self.leader.path.collapse();
+                if self.leader.sender.rto.is_backed_off() {
+                    self.leader.sender.path.collapse();
                 }
-                if left == 0 || out.room() == 0 || !self.leader.path.is_clear(now, PACE, out) {
+                if left == 0 || out.room() == 0 || !self.leader.sender.path.is_clear(now, PACE, out) {
                     return; // the next votes show the rest
                 }
                 left -= 1;
@@ -58,10 +61,10 @@ impl Proposer {
     /// Whether an acceptor has heard packets that left well after an undecided instance.
     pub(super) fn may_have_lost(&self) -> bool {
         // If the first one was sent only once, all others left later.
-        let first = self.leader.sendings.get(self.frontier());
+        let first = self.leader.sender.sending(self.frontier());
         let heard = &self.leader.heard_until[..self.acceptors.set.len()];
         self.frontier() < self.leader.sent_until
-            && (first.times != 1 || heard.iter().any(|until| first.sequence + REORDER_THRESHOLD < *until))
+            && (first.times != 1 || heard.iter().any(|until| first.is_overtaken(*until)))
     }
 
     fn has_majority(&self, instance: u64) -> bool {
@@ -78,10 +81,8 @@ impl Proposer {
         let top = self.proposals.window().tally.top(self.proposals.ballot()).min(vote.room.read_until.get());
         if top > self.leader.measured_until {
             self.leader.measured_until = top;
-            let sending = self.leader.sendings.get(top - 1);
-            if sending.times == 1 {
-                self.leader.rto.measured(now.saturating_sub(sending.at));
-                out.publish_path(self.leader.rto.round_trip(), self.leader.path.is_limiting());
+            if self.leader.sender.measure(now, top - 1) {
+                out.publish_path(self.leader.sender.rto.round_trip(), self.leader.sender.path.is_limiting());
             }
         }
     }
@@ -90,20 +91,20 @@ impl Proposer {
     pub(super) fn resend(&mut self, now: Nanos, out: &mut Outbox) {
         let progress = self.fitness.progress;
         let Some(since) = self.leader.waiting_since.map(|since| since.max(progress)) else { return };
-        let due = since + self.leader.rto.timeout();
+        let due = since + self.leader.sender.rto.timeout();
         if now < due {
             self.leader.waiting_since = Some(since);
             out.arm(RETRANSMIT, due);
             return;
         }
         self.leader.waiting_since = None; // set again by the turn
-        self.leader.rto.probes(now, out.sequence());
+        self.leader.sender.rto.probes(now, out.sequence());
         let undecided = self.frontier()..self.leader.sent_until;
         let waiting = undecided.filter(|instance| !self.has_majority(*instance));
-        let probe: heapless::Vec<u64, PROBE_PACKETS> = waiting.take(PROBE_PACKETS).collect();
+        let probe: Probes = waiting.take(PROBE_PACKETS).collect();
         // With many copies, too few proposals are in flight for a later one to reveal the loss.
-        if let Some(first) = probe.first().filter(|_| self.leader.path.has_many_copies()) {
-            self.leader.path.lost(now, self.leader.sendings.get(*first).at);
+        if let Some(first) = probe.first().filter(|_| self.leader.sender.path.has_many_copies()) {
+            self.leader.sender.lost(now, *first);
         }
         let on_link = probe.iter().filter(|_| !out.host().is_loopback);
         let length = on_link.map(|instance| self.packet_length(*instance)).max().unwrap_or(0);
@@ -111,9 +112,9 @@ impl Proposer {
             true => out.host().copies,
             false => self.acceptors.set.len(),
         };
-        for instance in probe.iter().cycle().take(self.leader.path.probes(length)) {
-            self.leader.rto.count_probe(length * copies);
-            self.resend_2a(now, *instance, out);
+        let count = self.leader.sender.path.probes(length);
+        for instance in self.leader.sender.probes(&probe, count, length * copies) {
+            self.resend_2a(now, instance, out);
         }
         if probe.is_empty() {
             self.watermark(To::Group(Role::Acceptor), flags::ASK, out);

@@ -13,12 +13,16 @@
 //! random. A policer has no queue, but drops far more than that. The sender then paces itself by what gets through.
 //! On a fast network none of this acts.
 //!
+//! A receiver that asks for a stream can use the controller too, because a request stands for its answer. It asks
+//! when [`Controller::is_clear`], and passes the bytes that it has asked for to [`Controller::sent`]. It reports
+//! the answers to [`Controller::confirm`] and [`Controller::count_arrivals`].
+//!
 //! Without multicast, each packet of a leader may cross its link in many copies. All bounds then shrink in proportion.
 
 use super::rto::PROBE_PACKETS;
-use super::token_bucket::TokenBucket;
-use super::{Nanos, Outbox};
 use crate::limits::{COPIES_FEW, MS};
+use crate::protocol::token_bucket::TokenBucket;
+use crate::protocol::{Nanos, Outbox};
 use alloc::collections::VecDeque;
 
 const SECOND: Nanos = 1_000 * MS;
@@ -321,6 +325,14 @@ impl Controller {
         // A few copies pass sooner than many, which does not show that the queue has gone.
         let least = if newest.is_light { self.recent.round_trip } else { 0 };
         self.measure(now, newest.at.min(now.saturating_sub(least)), newest.flight, bytes);
+    }
+
+    /// Of some packets that left from `sent_at` on, so many have `arrived`, and so many are `lost`.
+    #[inline]
+    pub fn count_arrivals(&mut self, now: Nanos, sent_at: Nanos, _arrived: u64, lost: u64) {
+        if lost > 0 {
+            self.lost(now, sent_at);
+        }
     }
 
     /// Nothing that was sent matters any more, so no confirmation may ever come.

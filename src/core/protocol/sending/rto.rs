@@ -1,8 +1,8 @@
 //! When to send a packet again. The order of packets tells of a loss (RFC 9002 §6.1.1), and
 //! otherwise a timeout does (RFC 6298 §2, §5).
 
-use super::Nanos;
 use crate::limits::MS;
+use crate::protocol::Nanos;
 
 /// A packet counts as lost once this many later packets have arrived.
 pub const REORDER_THRESHOLD: u64 = 3;
