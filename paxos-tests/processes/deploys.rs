@@ -1,7 +1,7 @@
 //! Deploys whose authors have forgotten a version, or have changed a new field too early (invariant 38).
 
 use crate::cluster::{Cluster, PATIENCE, until};
-use paxos::{Agreement, Config, Context, FailureKind, Node, Rejection, Replica, Service, Typed};
+use paxos::{Agreement, Config, Context, Error, FailureKind, Node, Rejection, Replica, Service, Typed};
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 
@@ -146,6 +146,21 @@ fn a_canary_that_only_adds_a_command_is_compared_despite_hidden_fields() {
     let canary = shop.start::<ResettableTill>(13);
     assert_eq!(canary.wait_failure(PATIENCE).unwrap().kind(), FailureKind::Diverged);
     assert_eq!(first.read(PATIENCE, |till| till.total), Ok(238));
+}
+
+#[test]
+fn a_canary_that_diverges_while_it_is_stopping_does_not_wait_for_its_save() {
+    let (shop, [_first, _second, third]) = Shop::open();
+    drop(third);
+    let canary = shop.start::<Till<21>>(13);
+    canary.wait_ready(PATIENCE).unwrap();
+    canary.execute_async(&Command::Bill(100)).detach();
+    until(|| match canary.read_local(|till| till.total) {
+        Ok(119) => Err("the bill is not applied".to_string()),
+        _ => Ok(()),
+    });
+    assert_ne!(canary.save_early(PATIENCE), Err(Error::TimedOut));
+    assert_eq!(canary.wait_failure(PATIENCE).unwrap().kind(), FailureKind::Diverged);
 }
 
 #[test]

@@ -493,6 +493,9 @@ impl Worker {
     fn quarantine(&mut self, core: &mut Replica, last: Position, differs_after: Position) {
         let failure = Failure::diverged(differs_after, &self.saver.path);
         log::error!(target: "paxos", "replica {} stops answering: {failure}", self.id);
+        for waiter in self.save_waiters.drain(..) {
+            let _ = waiter.send(Err(failure.clone().into_error())); // This state is never saved.
+        }
         self.shared.fail(failure);
         if let Some((head, state)) =
             self.inspect(core, "snapshot", |state| (state.head(last), state.machine().snapshot()))
