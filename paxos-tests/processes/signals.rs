@@ -6,13 +6,14 @@ use crate::nodes::nodes;
 use paxos::{Client, Config, Node, Replica, Snapshot, StateMachine, Value};
 use std::collections::BTreeSet;
 use std::io::{self, Read};
+use std::net::UdpSocket;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::pin::pin;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Wake, Waker};
 use std::time::Duration;
-use std::{env, mem, thread};
+use std::{env, fs, mem, thread};
 
 #[cfg(target_os = "linux")]
 const SECOND: Duration = Duration::from_secs(1);
@@ -148,6 +149,13 @@ fn await_callback(callback: &'static str, thread: &str, mut step: impl FnMut()) 
     });
 }
 
+/// Sends the node a packet that it refuses. Its first messages may all come from the thread that has opened it.
+fn provoke_warning(cluster: &Cluster) {
+    let conf = fs::read_to_string(cluster.conf()).unwrap();
+    let address = conf.lines().find_map(|line| line.strip_prefix("acceptors unicast 1=")).unwrap();
+    UdpSocket::bind("127.0.0.1:0").unwrap().send_to(b"no packet", address).unwrap();
+}
+
 /// Polls a future once, and keeps it for long enough to be woken.
 fn start(future: impl Future) {
     let mut future = pin!(future);
@@ -173,7 +181,7 @@ fn every_callback_has_the_mask_of_the_program_so_its_jobs_can_be_stopped() {
         await_callback("wake", "client", || start(client.decided(client.submit(b"").unwrap())));
         await_callback("look", "replica", || start(replica.read_async(|_| note("look"))));
         await_callback("write", "snapshot", || replica.save(PATIENCE).unwrap());
-        await_callback("log", "node", || ());
+        await_callback("log", "node", || provoke_warning(&cluster));
     }
     // A new replica prefers the state of a peer that has saved.
     let cluster = nodes(1, true, "data none\n");
