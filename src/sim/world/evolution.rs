@@ -46,6 +46,8 @@ pub(crate) struct Evolution {
     pub may_step: bool,
     /// How far all wall clocks are ahead.
     pub clock_error: i64,
+    /// When the clocks have last stepped.
+    pub stepped_at: Option<Nanos>,
     /// How far cluster time may be ahead of the true time after all steps so far.
     lead: Nanos,
 }
@@ -61,6 +63,7 @@ impl Default for Evolution {
             is_typed: false,
             arrival: Arrival::Punctual,
             may_step: false,
+            stepped_at: None,
             clock_error: 0,
             lead: 0,
         }
@@ -99,6 +102,7 @@ impl World {
             Evolve::ClocksStep(error) => {
                 let forward = error - core::mem::replace(&mut evolution.clock_error, error);
                 evolution.lead += forward.max(0) as Nanos + REBASE_ERROR;
+                evolution.stepped_at = Some(self.now);
                 self.count("clocks stepped");
             }
             Evolve::Deploy(version) => {

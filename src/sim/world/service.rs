@@ -291,6 +291,7 @@ impl World {
             return Ok(false);
         }
         if self.service.kind == ServiceKind::Timers {
+            self.await_clock_readings()?;
             // Ticks may be in flight.
             if !self.await_answers(end)? {
                 return Ok(false);
@@ -312,6 +313,18 @@ impl World {
             return Ok(self.are_replicas_at_rest());
         }
         Ok(true)
+    }
+
+    /// A step of the clocks needs one tick. A replica notices it at its first reading, or within a second.
+    fn await_clock_readings(&mut self) -> Result<(), Failure> {
+        let Some(stepped_at) = self.service.evolution.stepped_at else { return Ok(()) };
+        let time = 2_000 * MS;
+        let have_read = |world: &World| {
+            let mut replicas = world.running().filter_map(|(_, process)| process.replica.as_ref());
+            world.now >= stepped_at + time
+                && replicas.all(|replica| replica.calls.cluster_time(&|| 0).is_some())
+        };
+        self.until(self.now + time, have_read).map(drop)
     }
 
     fn are_replicas_at_rest(&self) -> bool {
