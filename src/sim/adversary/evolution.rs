@@ -48,6 +48,8 @@ impl Adversary {
             return;
         }
         self.settle(world);
+        // The storm may have left an upgrade that a replica submits only after it has listened to its peers.
+        self.wait_out(5_000);
         self.say("expect replicas rest within 60s");
         self.say("replicas get 3 calls");
         self.say("expect replicas answer within 60s");
