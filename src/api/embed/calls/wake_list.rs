@@ -33,7 +33,7 @@ impl WakeList {
         self.is_due.store(false, Relaxed);
     }
 
-    /// For a task that has waited for its answer, and now has it. `own` is that task's waker.
+    /// Lets a task that was just woken wake the others. `own` is that task's waker.
     #[inline]
     pub fn help(&self, own: &Waker) {
         if self.is_due.load(Relaxed) {
