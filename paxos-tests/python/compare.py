@@ -2,6 +2,7 @@
 
 Each runs as three processes on loopback, keeps its log in memory, and counts commands of 64 bytes. The leader
 makes the calls. PySyncObj first tries several settings, and then uses its best one for each load.
+Each of our measures makes at least one call, because a busy host can pause a process for the whole time.
 
 scripts/versus.sh runs our nodes with `--serve` and the packages of two commits. So they may use only what
 release 0.6.0 offers.
@@ -40,8 +41,9 @@ SETTINGS = [
 
 def latency(call: Callable[[], object], seconds: float) -> float:
     """The median, in microseconds."""
-    times, end = [], time.perf_counter() + seconds
-    while (start := time.perf_counter()) < end:
+    times: list[float] = []
+    end = time.perf_counter() + seconds
+    while (start := time.perf_counter()) < end or not times:
         call()
         times.append(time.perf_counter() - start)
     return 1e6 * statistics.median(times)
@@ -77,7 +79,7 @@ def start_node(id: int, port: int, directory: str) -> tuple[paxos.Node, paxos.Re
 def window_rate(replica: paxos.Replica[Counter], seconds: float) -> float:
     calls = collections.deque(replica.start_call(COMMAND) for _ in range(WINDOW))
     count, start = 0, time.perf_counter()
-    while (elapsed := time.perf_counter() - start) < seconds:
+    while (elapsed := time.perf_counter() - start) < seconds or not count:
         calls.popleft().result()
         calls.append(replica.start_call(COMMAND))
         count += 1
@@ -88,7 +90,7 @@ def window_rate(replica: paxos.Replica[Counter], seconds: float) -> float:
 def asyncio_rate(replica: paxos.Replica[Counter], seconds: float, timeout: float | None = None) -> float:
     async def task(end: float) -> int:
         done = 0
-        while time.perf_counter() < end:
+        while time.perf_counter() < end or not done:
             await replica.acall(COMMAND, timeout)
             done += 1
         return done
