@@ -13,6 +13,8 @@
 //! - [`restored`]: how long it listens before it serves a restored log.
 //! - [`supersession`]: when it ends because another node has recovered its log.
 //! - [`tenancy`]: what it does while another host may have its seat.
+//!
+//! Five of them impose [`Hold`]s. [`super::safety::rights`] says what those forbid.
 
 mod contacts;
 mod disk_wait;
@@ -37,6 +39,7 @@ use super::safety::identity::IdentityCheck;
 use super::safety::membership::MembershipChange;
 use super::safety::memory::Memory;
 use super::safety::ranges::records;
+use super::safety::rights::{Hold, Holds, Right};
 use super::safety::shared_run::SharedRun;
 use super::safety::store::Store;
 use super::{Nanos, Process, Setup};
@@ -106,8 +109,7 @@ pub struct Acceptor {
     told_lost: bool,
     /// What its disk holds and nobody has read since its start.
     unread: Range,
-    /// Nobody with the acceptor's id has answered in time.
-    settled: bool,
+    holds: Holds,
     /// The proposer to refuse in this turn, and its ballot.
     refusal_due: Option<(SocketAddr, Ballot)>,
     /// The other acceptors should be told of this one's life and promise.
@@ -150,6 +152,8 @@ impl Acceptor {
         let unread = memory.only_on_disk();
         let promise_budget = PromiseBudget::new(memory.segment_len);
         let (restored, starts_outdated) = (RestoreWatch::of(&memory), memory.is_outdated);
+        let mut holds = Holds::of(&[Hold::Settling]);
+        holds.set(Hold::Restored, restored.is_some());
         let state = AcceptorState::new(&setup, memory);
         let identity = IdentityCheck::remembering(&setup, state.promised());
         Acceptor {
@@ -165,7 +169,7 @@ impl Acceptor {
             contacts: Contacts::default(),
             disk: DiskWait::default(),
             catch_up: CatchUpTimer::new(setup.seed),
-            settled: false,
+            holds,
             refusal_due: None,
             announce_due: true,
             asked_how_far: false,
@@ -198,13 +202,13 @@ impl Acceptor {
 
     /// Whether it has started, is in a log, and serves it.
     pub fn serves_log(&self) -> bool {
-        self.settled && self.has_log() && !self.matching.withholds
+        self.holds.allow(Right::ConfirmLog) && self.has_log()
     }
 
     /// Whether it still has the life of an [old copy](Memory::is_outdated). It ends that life before it takes
     /// any request.
     pub fn has_outdated_life(&self) -> bool {
-        self.starts_outdated && !self.settled
+        self.starts_outdated && self.holds.has(Hold::Settling)
     }
 
     /// The memory that it speaks from.
@@ -253,7 +257,7 @@ impl Acceptor {
             kept_from: self.store().kept_from(),
             complete_until: self.complete_until(),
             narrow_until: self.catch_up.narrow_until(),
-            is_confirmed: self.matching.is_confirmed(),
+            is_confirmed: self.is_confirmed(),
         })
     }
 
@@ -425,7 +429,7 @@ impl Process for Acceptor {
         if self.restored.is_some() {
             self.watch_for_live_log(now, from, packet, out);
             let is_challenge = matches!(packet.body, Body::Hello(hello, _) if hello.asked().is_some());
-            if self.is_listening() && !is_challenge {
+            if !self.holds.allow(Right::Answer) && !is_challenge {
                 return;
             }
         }
@@ -434,7 +438,7 @@ impl Process for Acceptor {
             self.watch_for_copies(from, packet, out);
         }
         if !self.identity.admit(now, from, packet, out)
-            || !self.settled
+            || !self.holds.allow(Right::Act)
             || self.is_saturated(packet, out)
             || self.heeds_claims(now, packet, out)
         {
@@ -444,7 +448,7 @@ impl Process for Acceptor {
         if let Body::Members(..) = packet.body {
             return self.hears_members(now, from, packet, out);
         }
-        if self.is_on_probation() {
+        if !self.holds.allow(Right::MeetPeers) {
             return self.hears_on_probation(now, packet);
         } else if self.ignores(packet) {
             return;
@@ -570,8 +574,9 @@ impl Process for Acceptor {
         }
         match timer {
             SLOW_DISK => self.report_slow_disk(now, out),
-            SETTLE if !self.settled && !self.keeps_listening(now, out) => {
-                self.settled = true;
+            SETTLE if self.holds.has(Hold::Settling) && !self.keeps_listening(now, out) => {
+                self.holds.set(Hold::Settling, false);
+                self.holds.set(Hold::Restored, false);
                 self.ask_how_far(out);
                 let change = match self.starts_outdated {
                     true => self.state.start_outdated(now, out),
@@ -621,11 +626,11 @@ impl Process for Acceptor {
             out.stop(Stop::Conflict { instance });
             return;
         }
-        if self.puts_turn_off(now, out) || !self.settled {
+        if self.puts_turn_off(now, out) || !self.holds.allow(Right::Act) {
             return;
         }
         self.poll_members(now, out);
-        if self.is_on_probation() && self.serve_probation(now, out) {
+        if self.holds.has(Hold::Moved) && self.serve_probation(now, out) {
             return;
         }
         if self.matching.is_active() {
@@ -633,7 +638,7 @@ impl Process for Acceptor {
         }
         if !self.has_log() {
             // To ask for help would end the life of the acceptor that has the seat.
-            if self.identity.is_outsider || self.identity.is_contested(now) {
+            if !self.holds.allow(Right::UseSeat) || self.identity.is_contested(now) {
                 return;
             }
             let change = self.state.seek_membership(now, out);
@@ -642,7 +647,7 @@ impl Process for Acceptor {
                 return self.review_members(now, out);
             }
         }
-        if !self.matching.withholds {
+        if self.holds.allow(Right::SendLog) {
             self.vote_if_due(out);
         }
         if let Some((to, refused)) = self.refusal_due.take() {
@@ -651,12 +656,12 @@ impl Process for Acceptor {
         if core::mem::take(&mut self.announce_due) {
             self.state.announce(out);
         }
-        if !self.identity.is_outsider {
+        if self.holds.allow(Right::UseSeat) {
             self.state.tell_pressure(out);
         }
         self.notice_sight(out);
         self.notice_lost(out);
-        if !self.matching.withholds {
+        if self.holds.allow(Right::SendLog) {
             self.ask_for_missing(now, out);
             // The journal reads one range at a time, and a starting peer waits for its digest.
             if !self.matching.is_reading {
@@ -686,7 +691,7 @@ impl Process for Acceptor {
             self.unread.first = old.range().until;
         }
         self.matching.advance(&self.state, old);
-        if !self.matching.withholds {
+        if self.holds.allow(Right::SendLog) {
             self.history.send_old(&self.state, old, out);
         }
     }
@@ -710,7 +715,7 @@ impl Process for Acceptor {
     }
 
     fn is_outsider(&self) -> bool {
-        self.identity.is_outsider
+        self.holds.has(Hold::Outsider)
     }
 
     fn send_details(&self, out: &mut Outbox) {
@@ -742,7 +747,7 @@ impl Hash for Acceptor {
         let Acceptor {
             state,
             vote_timing,
-            settled,
+            holds,
             refusal_due,
             announce_due,
             setup: _,
@@ -771,6 +776,7 @@ impl Hash for Acceptor {
             starts_outdated: _,
             log_level: _,
         } = self;
+        let settled = !holds.has(Hold::Settling);
         (state, vote_timing.due, settled, refusal_due, announce_due, disk.is_running()).hash(hasher);
     }
 }

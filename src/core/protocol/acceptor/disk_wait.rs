@@ -9,6 +9,7 @@
 
 use super::super::notice::Notice;
 use super::super::outbox::{Outbox, To};
+use super::super::safety::rights::Right;
 use super::{Acceptor, BURST, FRAME_ROOM, Nanos, Process, SLOW_DISK};
 use crate::limits::{MS, UNDURABLE, US};
 use wire::{Body, Packet, ProcessStatus, Role, flags, level};
@@ -216,7 +217,7 @@ impl Acceptor {
         out.arm(SLOW_DISK, now + self.setup.suspect / SLOW_SHARE);
         self.identity.hello(0, out);
         let is_voter = self.is_member() && !self.state.membership().is_successor();
-        let speaks = is_voter && !self.identity.is_outsider && !self.is_on_probation();
+        let speaks = is_voter && self.holds.allow(Right::UseSeat);
         // Only a leader tells the level, and without this report none may ever be elected.
         let level = if self.log_level == level::BASE { out.host().level } else { self.log_level };
         if speaks && level >= level::BUSY_DISKS {

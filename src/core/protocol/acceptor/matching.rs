@@ -11,6 +11,7 @@ use super::super::notice::{Notice, Stop};
 use super::super::outbox::{Outbox, To};
 use super::super::safety::acceptor_state::AcceptorState;
 use super::super::safety::matching::{MatchRound, MatchVerdict, Opinion, RangeDigest, Trust};
+use super::super::safety::rights::{Hold, Holds, Right};
 use super::{Acceptor, MATCH, Nanos};
 use crate::journal::OldBatches;
 use crate::limits::{ACCEPTORS_MAX, MS};
@@ -36,7 +37,6 @@ pub(super) struct Matching {
     has_heard_proposer: bool,
     /// A digest is unfinished.
     pub is_reading: bool,
-    pub withholds: bool,
     pub is_disputed: bool,
 }
 
@@ -72,7 +72,6 @@ impl Matching {
             pause: REPEAT.start,
             has_heard_proposer: false,
             is_reading: false,
-            withholds: false,
             is_disputed: false,
         }
     }
@@ -80,11 +79,6 @@ impl Matching {
     #[inline]
     pub fn is_active(&self) -> bool {
         self.round.is_some() || self.is_reading
-    }
-
-    #[inline]
-    pub fn is_confirmed(&self) -> bool {
-        self.trust == Trust::Full && !self.withholds
     }
 
     /// Whether the round will tell which of two batches for this instance the majority holds.
@@ -104,18 +98,27 @@ impl Matching {
         digests.filter_map(|digest| digest.advance(state, old)).min_by_key(|range| range.first)
     }
 
-    fn ask_until(&mut self, deadline: Nanos) {
+    fn ask_until(&mut self, deadline: Nanos, holds: &mut Holds) {
         (self.deadline, self.repeats_at, self.pause) = (deadline, 0, REPEAT.start);
-        self.withholds |= self.trust == Trust::None;
+        if self.trust == Trust::None {
+            holds.set(Hold::Unmatched, true);
+        }
     }
 }
 
 impl Acceptor {
+    /// Whether a majority holds the same log, as far as it has asked.
+    #[inline]
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.matching.trust == Trust::Full && !self.holds.has(Hold::Unmatched)
+    }
+
     /// Begins the first round, before the other roles of its node start.
     pub(super) fn start_matching(&mut self, now: Nanos, out: &Outbox) {
         self.begin_round(now, out);
         if self.matching.round.is_some() {
-            (self.matching.trust, self.matching.withholds) = (Trust::None, true);
+            self.matching.trust = Trust::None;
+            self.holds.set(Hold::Unmatched, true);
         }
     }
 
@@ -126,7 +129,7 @@ impl Acceptor {
             return;
         }
         self.matching.round = Some(MatchRound { until, is_leader_behind: false });
-        self.matching.ask_until(now + self.setup.suspect);
+        self.matching.ask_until(now + self.setup.suspect, &mut self.holds);
         for peer in &mut self.matching.peers {
             peer.answer = None;
             if matches!(peer.opinion, Opinion::Equal { .. } | Opinion::Different { .. }) {
@@ -206,10 +209,11 @@ impl Acceptor {
             request: None,
             answer: None,
         });
-        if self.matching.is_confirmed() {
+        if self.is_confirmed() {
             self.begin_round(now, out);
         } else if is_first_contact {
-            self.matching.ask_until(now + self.setup.suspect); // Its network may have come up only now.
+            // Its network may have come up only now.
+            self.matching.ask_until(now + self.setup.suspect, &mut self.holds);
         }
         Some(self.matching.peers.len() - 1)
     }
@@ -226,7 +230,7 @@ impl Acceptor {
         let matching = &mut self.matching;
         let is_remote = packet.sender.role == Role::Proposer && !out.is_sibling(To::Peer(from));
         if is_remote && !mem::replace(&mut matching.has_heard_proposer, true) {
-            matching.ask_until(now + self.setup.suspect);
+            matching.ask_until(now + self.setup.suspect, &mut self.holds);
         }
         let watermark = match packet.body {
             Body::Phase2a(body, _) => Some(body.decided_until.get()),
@@ -236,7 +240,7 @@ impl Acceptor {
         if let (Some(round), Some(watermark)) = (&mut matching.round, watermark) {
             round.is_leader_behind = watermark < round.until;
         }
-        matching.withholds
+        !self.holds.allow(Right::TakeRequests)
             && !matches!(packet.kind, Kind::Hello | Kind::ExpiredLife | Kind::ClockReading | Kind::Retention)
     }
 
@@ -280,7 +284,7 @@ impl Acceptor {
         let verdict = round.judge(matching.trust, voters.len() / 2 + 1, &opinions);
         match verdict {
             MatchVerdict::Contradicted => {
-                matching.withholds = true;
+                self.holds.set(Hold::Unmatched, true);
                 return out.stop(Stop::Contradicted { until: round.until });
             }
             MatchVerdict::Confirmed => (matching.round, matching.trust) = (None, Trust::Full),
@@ -296,11 +300,12 @@ impl Acceptor {
             });
         }
         let withholds = is_disputed || matching.trust == Trust::None && now < matching.deadline;
-        self.vote_timing.due |= mem::replace(&mut matching.withholds, withholds) && !withholds;
+        self.vote_timing.due |= self.holds.has(Hold::Unmatched) && !withholds;
+        self.holds.set(Hold::Unmatched, withholds);
     }
 
     fn send_digests(&mut self, out: &mut Outbox) {
-        let flags = if self.matching.is_confirmed() { 0 } else { flags::WAITING };
+        let flags = if self.is_confirmed() { 0 } else { flags::WAITING };
         let (top, is_member) = (self.state.top().into(), self.is_member());
         for peer in &mut self.matching.peers {
             let Some((question, digest)) = &peer.request else { continue };

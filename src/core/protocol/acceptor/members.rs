@@ -1,6 +1,7 @@
 //! When an acceptor tells the member list, and how much of the log it holds.
 
 use super::super::outbox::{Outbox, To};
+use super::super::safety::rights::Right;
 use super::{Acceptor, Nanos};
 use core::net::SocketAddr;
 use wire::{Body, Packet, Role, flags};
@@ -32,8 +33,7 @@ impl Acceptor {
     }
 
     fn answer_members(&self, asker: SocketAddr, is_leader: bool, out: &mut Outbox) {
-        let (membership, is_insider) =
-            (self.state.membership(), !self.identity.is_outsider && !self.is_on_probation());
+        let (membership, is_insider) = (self.state.membership(), self.holds.allow(Right::UseSeat));
         // A node can lead although its host drops the acceptors' group, so the leader gets an answer of its own.
         if is_insider && (membership.is_voter() || is_leader) || membership.is_successor() && is_leader {
             self.tell_members(To::Peer(asker), 0, out);

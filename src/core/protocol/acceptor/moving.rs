@@ -11,6 +11,7 @@
 
 use super::super::notice::{Notice, Stop};
 use super::super::outbox::{Outbox, To};
+use super::super::safety::rights::Hold;
 use super::{Acceptor, JOIN, Nanos};
 use crate::limits::{ACCEPTORS_MAX, MS};
 use core::net::{IpAddr, SocketAddr};
@@ -24,7 +25,8 @@ const LACKS_VOTES: u8 = 9;
 
 #[derive(Default)]
 pub(super) struct MoveWatch {
-    probation: Option<Probation>,
+    /// It matters only while [`Hold::Moved`] applies.
+    probation: Probation,
     /// The most that each other voter has announced.
     seats: heapless::Vec<SeatProgress, ACCEPTORS_MAX>,
 }
@@ -61,15 +63,14 @@ impl Progress {
 }
 
 impl Acceptor {
-    #[inline]
-    pub(super) fn is_on_probation(&self) -> bool {
-        self.moves.probation.is_some()
-    }
-
     /// At its start, before any name is resolved.
     pub(super) fn begin_probation(&mut self, out: &Outbox) {
-        self.moves.probation = self.may_have_moved(out).then(Probation::default);
-        self.identity.defends_id = !self.is_on_probation();
+        self.set_probation(self.may_have_moved(out));
+    }
+
+    fn set_probation(&mut self, applies: bool) {
+        self.holds.set(Hold::Moved, applies);
+        (self.moves.probation, self.identity.defends_id) = (Probation::default(), !applies);
     }
 
     fn may_have_moved(&self, out: &Outbox) -> bool {
@@ -85,12 +86,12 @@ impl Acceptor {
         let hears_majority =
             2 * self.contacts.heard_lately(now, &self.setup, voters).count_ones() as usize > voters.len();
         let (may_have_moved, has_moved) = (self.may_have_moved(out), self.new_site(out).is_some());
-        let Some(probation) = &mut self.moves.probation else { return false };
+        let probation = &mut self.moves.probation;
         probation.heard_since = hears_majority.then(|| probation.heard_since.unwrap_or(now));
         // The others ignore it until they have given up on the listed address, which takes longer
         // than `suspect`.
         if !may_have_moved || probation.heard_since.is_some_and(|since| now >= since + 2 * suspect) {
-            (self.moves.probation, self.identity.defends_id) = (None, true);
+            self.set_probation(false);
             self.ask_for_move(now, out);
             return false;
         }
@@ -116,7 +117,7 @@ impl Acceptor {
             Body::JoinAnswer(body, _) if body.joiner.get() == 0 && sender.id == self.setup.me.id => {
                 // A host that had the seat earlier is no twin.
                 let is_twin = Progress::of(body).epoch >= membership.epoch();
-                if is_twin && self.is_on_probation() && self.new_site(out).is_some() {
+                if is_twin && self.holds.has(Hold::Moved) && self.new_site(out).is_some() {
                     out.stop(Stop::Twin { at: from });
                 }
             }

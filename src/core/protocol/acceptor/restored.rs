@@ -8,6 +8,7 @@ use super::super::notice::Stop;
 use super::super::outbox::Outbox;
 use super::super::safety::memory::Memory;
 use super::super::safety::recovery::RESTORED;
+use super::super::safety::rights::Hold;
 use super::{Acceptor, Nanos, SCAN, SETTLE};
 use crate::limits::MS;
 use core::net::SocketAddr;
@@ -41,11 +42,6 @@ impl RestoreWatch {
 }
 
 impl Acceptor {
-    #[inline]
-    pub(super) fn is_listening(&self) -> bool {
-        !self.settled && self.restored.is_some()
-    }
-
     /// Returns whether it must listen for longer before it settles.
     pub(super) fn keeps_listening(&mut self, now: Nanos, out: &mut Outbox) -> bool {
         let Some(watch) = &mut self.restored else { return false };
@@ -73,6 +69,7 @@ impl Acceptor {
         let mut accepted = store.stored(watch.unused_until).filter_map(|instance| store.get(instance));
         if store.held_from() > watch.unused_until || accepted.any(|held| has_values(held.bytes)) {
             self.restored = None;
+            self.holds.set(Hold::Restored, false);
             return;
         }
         watch.unused_until = watch.unused_until.max(self.state.complete_until());

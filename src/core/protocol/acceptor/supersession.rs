@@ -15,6 +15,7 @@
 
 use super::super::notice::Stop;
 use super::super::outbox::{Outbox, To};
+use super::super::safety::rights::{Hold, Right};
 use super::{Acceptor, Nanos};
 use crate::limits::ACCEPTORS_MAX;
 use core::net::SocketAddr;
@@ -162,7 +163,8 @@ impl Acceptor {
                 claim.contradicted = Some(now);
             }
         }
-        self.claims.iter().any(|claim| claim.contradicted.is_none())
+        self.holds.set(Hold::Superseded, self.claims.iter().any(|claim| claim.contradicted.is_none()));
+        !self.holds.allow(Right::TakeLists)
     }
 
     /// With each heartbeat. A former node looks for nobody but the nodes of its own log, and those

@@ -6,6 +6,7 @@
 use super::super::notice::{Notice, Stop};
 use super::super::outbox::{HostFacts, Outbox, To};
 use super::super::safety::epochs::Listing;
+use super::super::safety::rights::{Hold, Right};
 use super::{Acceptor, JOIN, Nanos};
 use crate::limits::MS;
 use crate::members::SeatClaim;
@@ -76,20 +77,19 @@ impl Acceptor {
         Tenancy {
             home_log: log_id.filter(|_| has_list || is_durable).unwrap_or(0),
             listing: (has_list || log_id.is_some()).then(|| membership.listing()),
-            must_wait: self.identity.is_outsider
-                || self.identity.awaits_list
-                || self.is_on_probation()
-                || self.is_listening(),
-            withholds_log: self.matching.withholds,
+            must_wait: !self.holds.allow(Right::RunSiblings),
+            withholds_log: !self.holds.allow(Right::Deliver),
         }
     }
 
-    /// Tells the identity check what the list and the memory say by now.
+    /// Tells the holds and the identity check what the list and the memory say by now.
     pub(super) fn update_identity(&mut self) {
         let membership = self.state.membership();
         self.seat.displacement.take_if(|displacement| displacement.listing != membership.listing());
         self.identity.is_outsider = membership.is_successor() || self.seat.displacement.is_some();
         self.identity.awaits_list = membership.awaits_list();
+        self.holds.set(Hold::Outsider, self.identity.is_outsider);
+        self.holds.set(Hold::Unlisted, self.identity.awaits_list);
         self.identity.tenure = membership.bound_log().map(|_| self.node().map_or(0, ListedNode::tenure));
     }
 
@@ -117,7 +117,7 @@ impl Acceptor {
     /// Whether it must not act on this packet. A replaced voter still serves its last epoch.
     #[inline]
     pub(super) fn ignores(&self, packet: &Packet<'_>) -> bool {
-        self.identity.is_outsider
+        self.holds.has(Hold::Outsider)
             && !self.is_member()
             && !matches!(packet.body, Body::Repair(..) | Body::Checkpoint(_) | Body::Retention(_))
     }
@@ -125,7 +125,7 @@ impl Acceptor {
     /// Nobody sends an outsider anything unasked. The answers also tell a successor how far the log has come.
     #[inline]
     pub(super) fn poll_members(&mut self, now: Nanos, out: &mut Outbox) {
-        if !self.identity.is_outsider && !self.identity.awaits_list {
+        if !self.holds.has(Hold::Outsider) && !self.holds.has(Hold::Unlisted) {
             return;
         }
         if now >= self.seat.polls_at {
@@ -135,21 +135,22 @@ impl Acceptor {
                 if !core::mem::replace(&mut self.seat.has_introduced, true) {
                     out.notice(Notice::Succeeds);
                 }
-            } else if self.identity.is_outsider {
+            } else if self.holds.has(Hold::Outsider) {
                 out.send_flagged(To::Group(Role::Acceptor), flags::ASK, &Members::new_zeroed(), &[]);
             } else {
                 self.ask_how_far(out); // the log may be of a level without lists
             }
         }
-        if self.identity.is_outsider {
+        if self.holds.has(Hold::Outsider) {
             out.arm(JOIN, self.seat.polls_at);
         }
     }
 
     /// With each heartbeat, and when its probation ends.
     pub(super) fn ask_for_move(&mut self, now: Nanos, out: &mut Outbox) {
-        let is_alone = self.is_member() && !self.identity.is_outsider && !self.identity.is_contested(now);
-        self.seat.asks_for_move = is_alone && !self.is_on_probation() && self.new_site(out).is_some();
+        let is_alone =
+            self.is_member() && self.holds.allow(Right::UseSeat) && !self.identity.is_contested(now);
+        self.seat.asks_for_move = is_alone && self.new_site(out).is_some();
         if self.seat.asks_for_move {
             self.report_seat(out);
         }

@@ -34,6 +34,7 @@
 //! | [`ranges`] | sets of instances |
 //! | [`read_quorum`] | how far a replica must apply the log before it answers a read |
 //! | [`recovery`] | what `paxos recover` and `paxos restore` write |
+//! | [`rights`] | what an acceptor may do while something holds it back |
 //! | [`saved`] | how far the states of replicas are durable |
 //! | [`sessions`] | each client's entries exactly once, in their order |
 //! | [`shared_run`] | batches that lie once in a node, for all its roles |
@@ -53,6 +54,8 @@
 //! - A [node](crate::node) reports a write to [`persist`] only when its job has run, and gives a busy role
 //!   no packet and no turn. An acceptor ends no turn with [`acceptor_state::AcceptorState::write_progress`]
 //!   while a write runs.
+//! - An acceptor imposes each hold of [`rights`] for as long as its reason lasts, and does only what
+//!   that table allows.
 //! - A node connects a proposer only with a learner of the same log, and shares a run only with the roles
 //!   that are getting its packets.
 //! - Roles hand in only packets that [`identity`] and [`log_follower`] have admitted, each with its
@@ -89,6 +92,7 @@ pub mod quorum;
 pub mod ranges;
 pub mod read_quorum;
 pub mod recovery;
+pub mod rights;
 pub mod saved;
 pub mod sessions;
 pub mod shared_run;
