@@ -5,8 +5,8 @@
 //! 1. applies the delivered values to its [`Service`] if [`Replica::takes_values`], ends the batch, and
 //!    tells [`Replica::applied`], [`Replica::set_needs`] and then [`Replica::observe`];
 //! 2. performs each [`Action`] that [`Replica::poll`] returns;
-//! 3. passes [`Replica::brief`] to [`calls::Calls`], calls [`Replica::advance`], and hands out the answers
-//!    while [`Replica::may_answer`].
+//! 3. passes [`Replica::brief`] to [`Replica::begin_turn`], calls [`Replica::end_turn`], and hands out the
+//!    answers while [`Replica::may_answer`].
 //!
 //! The library and the simulator are such hosts. `docs/internals/replica.md` has the whole picture.
 
@@ -36,6 +36,7 @@ mod status;
 pub mod store;
 mod timeline;
 mod timers;
+mod turn;
 
 pub use applied_ids::{REMEMBERED, WINDOW};
 pub use comparison::StateDigests;
@@ -47,6 +48,7 @@ pub use search::SILENCE_MAX;
 pub use service::Service;
 pub use status::{Briefing, Status};
 pub use timers::Timers;
+pub use turn::CallTurn;
 
 use crate::limits::MS;
 use crate::protocol::learner::Learner;

@@ -16,6 +16,7 @@ use crate::service::typed::Decoders;
 use crate::stream::Shape;
 use core::net::SocketAddr;
 use paxos_core::limits::{MS, US};
+use paxos_core::protocol::client::Client;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Stop};
 use paxos_core::replica::calls::{CallId, Calls, Command, ReplyBatch};
@@ -464,21 +465,18 @@ impl World {
         let (local, learner) = (process.clock.local(self.now), learner_of(&mut process.node));
         let briefing = replica.core.brief(local, learner);
         self.watch_deploy(replica, briefing.status);
-        let (session, is_current) = (*learner.session(replica.id), replica.core.is_current(learner));
-        let tick = replica.calls.brief(local, briefing, &session).map(|due| process.clock.world(due));
-        if is_current {
-            replica.calls.complete_reads(local, learner);
-        }
-        if replica.calls.request_reads(learner) {
+        let session = *learner.session(replica.id);
+        let turn = replica.core.begin_turn(local, briefing, &mut replica.calls, learner);
+        let tick = turn.tick.map(|due| process.clock.world(due));
+        if turn.wakes_learner {
             process.node.request_turn(Role::Learner);
         }
-        let needs_client = replica.calls.needs_client(&session) || replica.calls.held_until().is_some();
-        if needs_client && is_current {
-            let client = process.node.client().expect("a replica has a client");
-            replica.core.advance(&mut replica.calls, &session, client);
-        }
-        // A group commit must also see the commands in flight, to measure how long their decision takes.
-        if needs_client || !replica.calls.is_idle() {
+        if replica.calls.needs_client(&session) || replica.calls.held_until().is_some() {
+            self.submit_with(process, |client, now| {
+                replica.core.end_turn(turn, &mut replica.calls, &session, client, now)
+            });
+        } else if !replica.calls.is_idle() {
+            // A group commit must also see the commands in flight, to measure how long their decision takes.
             self.submit_calls(process, replica);
         }
         if replica.is_protected
@@ -509,9 +507,17 @@ impl World {
     }
 
     fn submit_calls(&mut self, process: &mut Process, replica: &mut ReplicaHost) {
+        self.submit_with(process, |client, now| replica.calls.submit(client, now));
+    }
+
+    fn submit_with(
+        &mut self,
+        process: &mut Process,
+        submit: impl FnOnce(&mut Client, &dyn Fn() -> Nanos) -> bool,
+    ) {
         let (local, client) = (process.clock.local(self.now), process.node.client_mut());
         let client = client.expect("a replica has a client");
-        if replica.calls.submit(client, &|| local) {
+        if submit(client, &|| local) {
             process.node.request_turn(Role::Client);
         }
         self.note_submissions(process);

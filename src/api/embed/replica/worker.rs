@@ -17,12 +17,11 @@ use crate::embed::machine::callback;
 use crate::embed::sync::mpsc::{Receiver, Sender};
 use crate::embed::sync::{Instant, Mutex, lock, thread};
 use crate::embed::{Client, Config, Error, Failure, FailureKind, Hosted, Position};
-use paxos_core::protocol::Nanos;
 use paxos_core::protocol::learner::Learner;
 use paxos_core::replica::service::Unsupported;
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::store::Displaced;
-use paxos_core::replica::{Action, Capture, NoSave, Replica, Service};
+use paxos_core::replica::{Action, CallTurn, Capture, NoSave, Replica, Service};
 use paxos_engine::clock::{self, Clock};
 use paxos_engine::logging as log;
 use paxos_engine::signals::{self, ProgramCode};
@@ -273,13 +272,12 @@ impl Worker {
 
     /// Submits queued calls, and completes reads and saves. Returns how long the thread may sleep.
     fn serve_callers(&mut self, applier: &mut Applier, learner: &mut Subscription) -> Duration {
-        let is_current = applier.core.is_current(learner.role());
-        let tick = self.publish(applier, learner.role());
-        let served = self.advance_calls(&mut applier.core, learner.role());
+        let turn = self.publish(applier, learner.role());
+        let served = self.advance_calls(&mut applier.core, turn, learner.role());
         if applier.core.may_answer() && self.shared.callers.lock().has_answers() {
             self.answer_with_looks(applier);
         }
-        if is_current && !applier.core.is_saving() {
+        if turn.is_current && !applier.core.is_saving() {
             for waiter in self.save_waiters.drain(..) {
                 let volatile = self.is_volatile.then(|| Error::NotSaved(VOLATILE.into()));
                 let error = volatile.or_else(|| lock(&self.shared.save_error).clone());
@@ -289,24 +287,22 @@ impl Worker {
         if let Err(failure) = served {
             self.fail(&mut applier.core, failure);
         }
-        tick.map_or(TICK, |due| Duration::from_nanos(due.saturating_sub(self.shared.clock.now())))
+        if turn.wakes_learner {
+            return Duration::ZERO;
+        }
+        turn.tick.map_or(TICK, |due| Duration::from_nanos(due.saturating_sub(self.shared.clock.now())))
     }
 
-    /// Publishes the status, and what callers need to submit. Advances the reads. Returns when the
-    /// next turn is due for a timer or a read.
-    fn publish(&self, applier: &mut Applier, learner: &mut Learner) -> Option<Nanos> {
+    /// Publishes the status, and what callers need to submit. Advances the reads.
+    fn publish(&self, applier: &mut Applier, learner: &mut Learner) -> CallTurn {
         let now = self.shared.clock.now();
         let briefing = applier.brief(now, learner);
         let (status, mut callers) = (briefing.status, self.shared.callers.lock());
-        let tick = callers.calls.brief(now, briefing, learner.session(self.id));
-        if applier.core.is_current(learner) {
-            callers.calls.complete_reads(now, learner);
-        }
-        let due = callers.calls.request_reads(learner).then_some(now).or(tick);
+        let turn = applier.core.begin_turn(now, briefing, &mut callers.calls, learner);
         drop(callers);
         self.shared.signals.published(&status, &mut applier.wakers);
         applier.wake();
-        due
+        turn
     }
 
     /// Gives callers all that is ready, and runs the closures of reads.
@@ -320,7 +316,12 @@ impl Worker {
     }
 
     /// Fails if the client has ended.
-    fn advance_calls(&mut self, core: &mut Replica, learner: &Learner) -> Result<(), Failure> {
+    fn advance_calls(
+        &mut self,
+        core: &mut Replica,
+        turn: CallTurn,
+        learner: &Learner,
+    ) -> Result<(), Failure> {
         let session = learner.session(self.id);
         // A caller holds the client's lock while it sends, so this thread avoids it between ticks.
         if self.client_checked.elapsed() < TICK && !self.shared.callers.lock().calls.needs_client(session) {
@@ -329,10 +330,7 @@ impl Worker {
         self.client_checked = Instant::now();
         self.client.with_role(|client| {
             let calls = &mut self.shared.callers.lock().calls;
-            if core.is_current(learner) {
-                core.advance(calls, session, client);
-            }
-            calls.submit(client, &|| self.shared.clock.now())
+            core.end_turn(turn, calls, session, client, &|| self.shared.clock.now())
         })
     }
 

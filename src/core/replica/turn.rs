@@ -1,0 +1,60 @@
+//! The part of a host's turn that serves the calls.
+//!
+//! It has two halves, because the library holds other locks for the learner than for the client. The
+//! replica's thread and the simulator take both. A turn of the library's hub takes only the single
+//! steps that a plain call or read needs, and leaves all else to that thread.
+
+use super::calls::Calls;
+use super::{Briefing, Replica};
+use crate::protocol::Nanos;
+use crate::protocol::client::Client;
+use crate::protocol::learner::Learner;
+use crate::protocol::safety::sessions::Session;
+
+/// What the first half of a turn leaves for the host, and for the second half.
+#[derive(Clone, Copy, Debug)]
+pub struct CallTurn {
+    /// When the host should come back for a tick.
+    pub tick: Option<Nanos>,
+    /// The learner should take a turn, to ask for new reads.
+    pub wakes_learner: bool,
+    /// See [`Replica::is_current`].
+    pub is_current: bool,
+}
+
+impl Replica {
+    /// Passes the result of [`Replica::brief`] to the calls, completes the confirmed reads, and requests the
+    /// others. The host must have applied all delivered values.
+    #[inline]
+    pub fn begin_turn(
+        &self,
+        now: Nanos,
+        briefing: Briefing,
+        calls: &mut Calls,
+        learner: &mut Learner,
+    ) -> CallTurn {
+        let tick = calls.brief(now, briefing, learner.session(learner.id()));
+        let is_current = self.is_current(learner);
+        if is_current {
+            calls.complete_reads(now, learner);
+        }
+        CallTurn { tick, wakes_learner: calls.request_reads(learner), is_current }
+    }
+
+    /// Lets the calls advance, and submits the queued ones. Returns whether the client should take a turn.
+    /// `latest` is as for [`Replica::advance`]. A host may skip this unless [`Calls::needs_client`].
+    #[inline]
+    pub fn end_turn(
+        &mut self,
+        turn: CallTurn,
+        calls: &mut Calls,
+        latest: &Session,
+        client: &mut Client,
+        now: &dyn Fn() -> Nanos,
+    ) -> bool {
+        if turn.is_current {
+            self.advance(calls, latest, client);
+        }
+        calls.submit(client, now)
+    }
+}
