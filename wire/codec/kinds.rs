@@ -48,7 +48,7 @@ pub use fragment::{
 };
 pub use health::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 pub use heartbeat::Heartbeat;
-pub use hello::{Hello, traits};
+pub use hello::{Hello, HelloMeaning, traits};
 pub use invite::Invite;
 pub use log_digest::LogDigest;
 pub(crate) use members::LIST_ENTRY;

@@ -26,7 +26,7 @@ use introductions::Introductions;
 use listing::GroupList;
 use replacements::Replacements;
 use silence::{Probes, Trickle};
-use wire::{Body, Header, Hello, Kind, Packet, ProcessId, Role, flags, level, traits};
+use wire::{Body, Header, Hello, HelloMeaning, Kind, Packet, ProcessId, Role, flags, level, traits};
 use zerocopy::FromBytes;
 
 /// How long a guest has to show that it still runs, when another start of its id appears.
@@ -410,14 +410,15 @@ impl Roster {
         let known = &mut self.heard[self.last];
         (known.at, known.rivalled) = (now, None);
         let Some(hello) = hello.filter(|_| sender.role.is_guest()) else { return true };
-        known.level = hello.level().unwrap_or(known.level);
-        let traits =
-            hello.level().map(|_| if out.host().level >= level::MEMBERS { hello.traits() } else { 0 });
-        if traits.is_some() && core::mem::replace(&mut known.traits, traits) != traits {
-            if self.me.role == Role::Proposer && !known.is(traits::PLAIN) {
-                self.next = Some(now); // it wants to know at once who else is there
+        if let HelloMeaning::Greeting { level, traits } = hello.meaning() {
+            known.level = level;
+            let traits = Some(if out.host().level >= level::MEMBERS { traits } else { 0 });
+            if core::mem::replace(&mut known.traits, traits) != traits {
+                if self.me.role == Role::Proposer && !known.is(traits::PLAIN) {
+                    self.next = Some(now); // it wants to know at once who else is there
+                }
+                self.list();
             }
-            self.list();
         }
         if let Some(later) =
             self.heard.get(self.last + 1).filter(|next| name(next) == (sender.role, sender.id))

@@ -38,6 +38,31 @@ body! {
     }
 }
 
+/// What the number in a [`Hello`] says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HelloMeaning {
+    /// The sender says that it is there.
+    Greeting {
+        /// The highest protocol level that it supports.
+        level: u8,
+        /// Its [`traits`].
+        traits: u8,
+    },
+    /// With the flag ASK it asks a process whether it runs now. Without the flag it is the answer.
+    Question {
+        /// The role of the process that is asked.
+        role: Role,
+        /// The id of that process.
+        id: u16,
+    },
+    /// It answers a later start of the sender's id. If it names the sender's own start, the sender
+    /// [ends](Hello::ends).
+    Start {
+        /// The start that it names.
+        incarnation: u64,
+    },
+}
+
 /// A greeting can name the protocol levels below this one.
 const LEVELS: u8 = 16;
 
@@ -74,15 +99,30 @@ impl Hello {
         }
     }
 
+    /// Decodes the number.
+    #[inline]
+    pub fn meaning(&self) -> HelloMeaning {
+        let number = self.answered.get();
+        if let Ok([traits, level]) = u16::try_from(number).map(u16::to_be_bytes)
+            && level < LEVELS
+            && (traits == 0 || level >= level::MEMBERS)
+        {
+            return HelloMeaning::Greeting { level: level.max(level::BASE), traits };
+        }
+        match Role::from_wire((number >> 56) as u8) {
+            Some(role) => HelloMeaning::Question { role, id: (number >> 40) as u16 },
+            None => HelloMeaning::Start { incarnation: number },
+        }
+    }
+
     /// The highest protocol level of the sender, if this is a [greeting](Hello::greeting).
     pub fn level(&self) -> Option<u8> {
-        let [traits, level] = u16::try_from(self.answered.get()).ok()?.to_be_bytes();
-        (level < LEVELS && (traits == 0 || level >= level::MEMBERS)).then_some(level.max(level::BASE))
+        if let HelloMeaning::Greeting { level, .. } = self.meaning() { Some(level) } else { None }
     }
 
     /// The [`traits`] in a greeting.
     pub fn traits(&self) -> u8 {
-        self.level().map_or(0, |_| (self.answered.get() >> 8) as u8)
+        if let HelloMeaning::Greeting { traits, .. } = self.meaning() { traits } else { 0 }
     }
 
     /// The last packet of a process, so that nobody waits for it any more.
@@ -105,8 +145,7 @@ impl Hello {
     /// Which process a question asks, and its answer speaks of. None: this is neither, but names a
     /// start.
     pub fn asked(&self) -> Option<(Role, u16)> {
-        let number = self.answered.get();
-        Role::from_wire((number >> 56) as u8).map(|role| (role, (number >> 40) as u16))
+        if let HelloMeaning::Question { role, id } = self.meaning() { Some((role, id)) } else { None }
     }
 
     /// Whether the answer to this question goes to the group of whoever asks.
@@ -121,14 +160,18 @@ impl Hello {
         padding: &[u8],
     ) -> fmt::Result {
         let sender = packet.sender;
-        match (self.answered.get(), self.asked()) {
-            (0, _) => {}
+        match self.meaning() {
+            _ if self.answered == 0 => {}
             _ if self.ends(sender) => f.write_str(" for the last time")?,
-            (both, _) if self.traits() != 0 => write!(f, " level {} traits {:b}", both as u8, self.traits())?,
-            (level, _) if self.level().is_some() => write!(f, " level {level}")?,
-            (_, Some(asked)) if asked == (sender.role, sender.id) => f.write_str(", which runs now")?,
-            (_, Some((role, id))) => write!(f, " to {role} {id}: does it run now?")?,
-            (answered, None) => write!(f, " to the start {answered:016x} of the same id")?,
+            HelloMeaning::Greeting { level, traits: 0 } => write!(f, " level {level}")?,
+            HelloMeaning::Greeting { level, traits } => write!(f, " level {level} traits {traits:b}")?,
+            HelloMeaning::Question { role, id } if (role, id) == (sender.role, sender.id) => {
+                f.write_str(", which runs now")?
+            }
+            HelloMeaning::Question { role, id } => write!(f, " to {role} {id}: does it run now?")?,
+            HelloMeaning::Start { incarnation } => {
+                write!(f, " to the start {incarnation:016x} of the same id")?
+            }
         }
         if !padding.is_empty() {
             write!(f, " ({} B of padding)", padding.len())?;
@@ -141,6 +184,18 @@ impl Hello {
 mod tests {
     use super::*;
     use zerocopy::IntoBytes;
+
+    #[test]
+    fn each_hello_means_what_it_was_made_for() {
+        let greeting = |level, traits| HelloMeaning::Greeting { level, traits };
+        assert_eq!(Hello::greeting(level::BASE).meaning(), greeting(level::BASE, 0));
+        assert_eq!(Hello::with_traits(2, traits::QUIET).meaning(), greeting(2, 0));
+        assert_eq!(Hello::with_traits(3, traits::QUIET).meaning(), greeting(3, traits::QUIET));
+        let (role, id, incarnation) = (Role::Client, 7, 1_780_000_000_000 << 22);
+        assert_eq!(Hello::question(role, id, 5, true).meaning(), HelloMeaning::Question { role, id });
+        let farewell = Hello::farewell(ProcessId { role, id, incarnation });
+        assert_eq!(farewell.meaning(), HelloMeaning::Start { incarnation });
+    }
 
     #[test]
     fn only_a_question_is_padded() {

@@ -14,7 +14,9 @@ use super::Proposer;
 use crate::limits::{ACCEPTORS_MAX, CROWD, GUEST_LEASE, MS, PATIENCE};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
-use wire::{Admission, Body, Hello, IdVerdict, MIGRATION, Packet, ProcessId, Role, flags, level, traits};
+use wire::{
+    Admission, Body, Hello, HelloMeaning, IdVerdict, MIGRATION, Packet, ProcessId, Role, flags, level, traits,
+};
 
 /// How often a holder is asked at least before it counts as dead, even if this process has paused.
 const QUESTIONS_MIN: u32 = 4;
@@ -248,8 +250,8 @@ impl Proposer {
             if let Some(at) = self.guests.place_of_start(start) {
                 self.guests.holders.remove(at);
             }
-        } else if let Some(level) = hello.level() {
-            let traits = (level >= level::MEMBERS).then_some(hello.traits());
+        } else if let HelloMeaning::Greeting { level, traits } = hello.meaning() {
+            let traits = (level >= level::MEMBERS).then_some(traits);
             let guest = Greeter { start, address: from, traits };
             let verdict = self.claim_id(now, guest, out);
             self.tell_verdict(now, guest, verdict, out);
