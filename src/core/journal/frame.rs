@@ -171,10 +171,9 @@ impl Frame {
 
     pub fn standing(&mut self, standing: &LogMembership) {
         self.summary.take(&LogRecord::Membership(standing.clone()));
-        self.features.level_3 |= standing.members.is_some();
-        self.features.level_4 |=
-            standing.members.as_ref().is_some_and(|list| list.level() >= wire::level::SEATS);
-        self.features.level_5 |= standing.members.as_ref().is_some_and(|list| list.recovery.is_some());
+        if let Some(list) = &standing.members {
+            self.features.level = self.features.level.max(list.level());
+        }
         self.push(RecordKind::Membership, 0, 0, Ballot::ZERO, &standing.body());
     }
 

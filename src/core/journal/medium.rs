@@ -6,19 +6,17 @@ use super::{FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVE
 use crate::pure_std::io;
 use wire::Batch;
 
+/// The protocol levels that have a format of their own.
+const LEVEL_FORMATS: [(u8, u32); 4] =
+    [(3, FORMAT_LEVEL_3), (4, FORMAT_LEVEL_4), (5, FORMAT_LEVEL_5), (6, FORMAT_LEVEL_6)];
+
 /// Kinds of batches that an older release would take for damage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Features {
-    /// Batches of protocol level 2.
+    /// Batches of protocol level 2. Segments store this as a flag, and a member list alone does not set it.
     pub level_2: bool,
-    /// Batches of protocol level 3, which release 0.3.0 does not know either.
-    pub level_3: bool,
-    /// Batches of protocol level 4, which release 0.4.0 does not know.
-    pub level_4: bool,
-    /// Batches of protocol level 5, which release 0.5.0 does not know.
-    pub level_5: bool,
-    /// Batches of protocol level 6, which release 0.6.0 does not know.
-    pub level_6: bool,
+    /// The highest protocol level from 3 on, or 0. Each of those levels has a format of its own.
+    pub level: u8,
     /// Batches that release 0.1.0 decided: see [`wire::converted`].
     pub converted: bool,
 }
@@ -29,10 +27,7 @@ impl Features {
         let has_digests = || batch.entries().any(|entry| entry.input_digest().is_some());
         Features {
             level_2: batch.level() > wire::level::BASE || has_digests(),
-            level_3: batch.level() >= wire::level::MEMBERS,
-            level_4: batch.level() >= wire::level::SHAPES,
-            level_5: batch.level() >= wire::level::RECOVERIES,
-            level_6: batch.level() >= wire::level::RULES,
+            level: if batch.level() >= wire::level::MEMBERS { batch.level() } else { 0 },
             converted: wire::converted::is_converted(batch.as_bytes()),
         }
     }
@@ -40,24 +35,23 @@ impl Features {
     pub(super) fn with(self, other: Features) -> Features {
         Features {
             level_2: self.level_2 || other.level_2,
-            level_3: self.level_3 || other.level_3,
-            level_4: self.level_4 || other.level_4,
-            level_5: self.level_5 || other.level_5,
-            level_6: self.level_6 || other.level_6,
+            level: self.level.max(other.level),
             converted: self.converted || other.converted,
         }
     }
 
     /// The format of a log that has these features.
     pub fn format(self) -> u32 {
-        match self {
-            Features { level_6: true, .. } => FORMAT_LEVEL_6,
-            Features { level_5: true, .. } => FORMAT_LEVEL_5,
-            Features { level_4: true, .. } => FORMAT_LEVEL_4,
-            Features { level_3: true, .. } => FORMAT_LEVEL_3,
-            Features { level_2: true, .. } | Features { converted: true, .. } => FORMAT_EXTENDED,
-            _ => FORMAT,
+        match LEVEL_FORMATS.iter().rfind(|(level, _)| *level <= self.level) {
+            Some((_, format)) => *format,
+            None if self.level_2 || self.converted => FORMAT_EXTENDED,
+            None => FORMAT,
         }
+    }
+
+    /// The [`Features::level`] that a segment of this format shows.
+    pub(super) fn level_of(format: u32) -> u8 {
+        LEVEL_FORMATS.iter().rfind(|(_, first)| *first <= format).map_or(0, |(level, _)| *level)
     }
 }
 

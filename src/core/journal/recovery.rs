@@ -57,14 +57,7 @@ impl<M: Medium> Journal<M> {
             return Err(OpenError::Version { found: report.format }); // it must be converted first
         }
         journal.format = report.format.max(FORMAT);
-        journal.require(Features {
-            level_2: report.level_2,
-            level_3: report.level_3,
-            level_4: report.level_4,
-            level_5: report.level_5,
-            level_6: report.level_6,
-            converted: false,
-        })?;
+        journal.require(Features { level_2: report.level_2, level: report.level, converted: false })?;
         match end {
             Some(end) if !report.lost() => {
                 let unfinished = end.unfinished;

@@ -24,14 +24,8 @@ pub struct ScanReport {
     pub format: u32,
     /// Whether the log has ever stored a batch of protocol level 2.
     pub level_2: bool,
-    /// Whether the log has ever stored a batch of protocol level 3.
-    pub level_3: bool,
-    /// Whether the log has ever stored a batch of protocol level 4.
-    pub level_4: bool,
-    /// Whether the log has ever stored a batch of protocol level 5.
-    pub level_5: bool,
-    /// Whether the log has ever stored a batch of protocol level 6.
-    pub level_6: bool,
+    /// The highest protocol level from 3 on that the log has ever stored, or 0.
+    pub level: u8,
     /// The number that seeds the checks, drawn anew for each use of the directory. 0: none yet.
     pub epoch: u64,
     /// Segments that belong to the log. A segment that was made and not used yet does not count.

@@ -328,10 +328,7 @@ impl<S: SegmentSource> Scan<'_, S> {
         self.report.segments += 1;
         self.report.level_2 |= segment.header.is_some_and(|header| header.flags.get() & LEVEL_2 != 0);
         self.report.format = segment.header.map_or(self.report.format, |header| header.version.get());
-        self.report.level_3 |= self.report.format >= super::FORMAT_LEVEL_3;
-        self.report.level_4 |= self.report.format >= super::FORMAT_LEVEL_4;
-        self.report.level_5 |= self.report.format >= super::FORMAT_LEVEL_5;
-        self.report.level_6 |= self.report.format >= super::FORMAT_LEVEL_6;
+        self.report.level = self.report.level.max(Features::level_of(self.report.format));
         let Some(header) = &segment.header else { return Ok(Closing::Unsupported) };
         let end = LogPosition { segment: segment.number, offset: segment.length as u64 };
         if header.length.get() > end.offset {
@@ -369,10 +366,7 @@ impl<S: SegmentSource> Scan<'_, S> {
             if let LogRecord::Accepted { batch, .. } = record {
                 let features = Features::of(batch);
                 self.report.level_2 |= features.level_2;
-                self.report.level_3 |= features.level_3;
-                self.report.level_4 |= features.level_4;
-                self.report.level_5 |= features.level_5;
-                self.report.level_6 |= features.level_6;
+                self.report.level = self.report.level.max(features.level);
             }
             contents.note(&record);
             taken = (self.each)(place, record);

@@ -757,8 +757,8 @@ mod tests {
         drop(journal);
         assert_eq!(Segments::of(directory.path()).segments().unwrap()[0], 3);
         assert_eq!(marker(), Some(9));
-        for level_3 in [true, false] {
-            markers::require(directory.path(), Features { level_2: true, level_3, ..Features::default() })
+        for level in [3, 0] {
+            markers::require(directory.path(), Features { level_2: true, level, ..Features::default() })
                 .unwrap();
             assert_eq!(marker(), Some(10), "the format never falls");
         }

@@ -195,6 +195,6 @@ fn a_log_keeps_the_format_of_its_level_after_the_raise_is_trimmed() {
         trim.trimmed(1000);
         journal.commit(&mut trim).unwrap();
         let (_, report, _) = open(&mut disk, 0);
-        assert_eq!((report.segments, report.format, report.level_3), (1, format, true));
+        assert_eq!((report.segments, report.format, report.level), (1, format, level));
     }
 }
