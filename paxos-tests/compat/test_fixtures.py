@@ -313,7 +313,7 @@ class Nodes(unittest.TestCase):
     def test_a_volume_marker_admits_only_its_directory_and_the_successor(self, cluster):
         [marker] = cluster.path.glob("paxos-founded/*.volume")
         recorded = marker.read_bytes()
-        point, _, _, generation = recorded.splitlines()
+        point, _, _, generation = recorded.splitlines()[:4]
         identity, number = generation.split()
         self.assertEqual(point, b"/mnt")
         outdated, current, successor = (

@@ -82,5 +82,48 @@ rm -r volume/1
 "$paxos" -q restore volume/1 moved.backup --key paxos.key >/dev/null
 boot
 serves a moved restored
+
+# format TIME: mounts a new file system at `disk`. All of them have one id, as XFS has on one device.
+format() {
+    truncate -s 1G "$RESULTS/disk.img"
+    E2FSPROGS_FAKE_TIME=$1 mkfs.ext4 -q -F -U 6f1c2f0e-3a57-4c1b-9d42-0b8e5a7c9d13 "$RESULTS/disk.img" &&
+        mount -o loop "$RESULTS/disk.img" disk
+}
+mkdir disk
+if format 1700000000; then
+    # A bind mount whose source was made anew is still the same volume.
+    for value in bound rebound; do
+        mkdir disk/source
+        mount --bind disk/source volume
+        boot
+        serves $value
+        umount volume
+        rm -r disk/source
+    done
+
+    rm -r paxos-founded
+    mount --bind disk volume
+    boot
+    serves whole
+    rm -r volume/1
+    boot
+    serves emptied
+    sed -i '5,$d' paxos-founded/*.volume # as release 0.7.0 writes it
+    rm -r volume/1
+    boot
+    serves upgraded
+
+    umount volume disk
+    rm "$RESULTS/disk.img"
+    format 1700000001
+    mount --bind disk volume
+    boot
+    waits 'on another volume'
+    stop node
+    umount volume disk
+else
+    say "a newly formatted volume was not tried, because there are no loop mounts here"
+fi
+rm "$RESULTS/disk.img"
 say "the node served only from the directory of its last start, or one that the operator chose"
 finish

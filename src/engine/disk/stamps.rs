@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! DIR/stamp                     IDENTITY NUMBER, and a line for the predecessor
-//! paxos-founded/node-….volume   mount point, mounted directory, file system's id, IDENTITY NUMBER
+//! paxos-founded/node-….volume   mount point, mounted directory, file system's id, IDENTITY NUMBER,
+//!                               and the file system's birth time if it has one; 0.7.0 ignores that line
 //! paxos-founded/node-….mount    the first two of those lines, as release 0.6.0 writes them
 //! ```
 //!
@@ -15,6 +16,7 @@ use crate::conf::rewrite::replace_file;
 use crate::system::disk::{file_system_id, mounts_of};
 use paxos_core::procedures::start::{DirectoryStamp, Generation, Predecessor, VolumeState};
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 use std::{fs, io};
 
 const STAMP: &str = "stamp";
@@ -55,6 +57,7 @@ pub(crate) struct VolumeMarker {
     pub point: PathBuf,
     root: PathBuf,
     file_system: Option<u64>,
+    birth: Option<u128>,
     pub generation: Option<Generation>,
 }
 
@@ -82,12 +85,11 @@ impl VolumeMarker {
         let path = stem.with_extension(MARKER_EXTENSION);
         match mounts_above(data).last().filter(|_| VolumeMarker::is_useful(stem, data)) {
             Some((point, root)) => {
+                let birth = birth_of(point, root).map(|nanos| format!("{nanos}\n")).unwrap_or_default();
                 let (point, root, id) = (point.display(), root.display(), file_system_id(data));
+                let generation = format_generation(generation);
                 make_folder(&path)?;
-                replace_file(
-                    &path,
-                    &format!("{point}\n{root}\n{id:016x}\n{}\n", format_generation(generation)),
-                )?;
+                replace_file(&path, &format!("{point}\n{root}\n{id:016x}\n{generation}\n{birth}"))?;
             }
             None => _ = fs::remove_file(&path), // The data may have had a volume of its own before.
         }
@@ -99,7 +101,10 @@ impl VolumeMarker {
     pub fn compare(&self, data: &Path) -> VolumeState {
         let mounts = mounts_above(data);
         let is_same = mounts.iter().any(|(point, root)| (point, root) == (&self.point, &self.root))
-            && self.file_system.is_none_or(|id| id == file_system_id(nearest(data)));
+            && self.file_system.is_none_or(|id| id == file_system_id(nearest(data)))
+            && self
+                .birth
+                .is_none_or(|birth| birth_of(&self.point, &self.root).is_none_or(|now| now == birth));
         // Without a mount table nothing shows a change.
         if is_same || mounts.is_empty() {
             VolumeState::Same
@@ -115,14 +120,23 @@ impl VolumeMarker {
         let mut lines = text.lines();
         let (point, root) = (lines.next()?.into(), lines.next()?.into());
         let file_system = lines.next().and_then(|id| u64::from_str_radix(id, 16).ok());
-        Some(VolumeMarker {
-            path,
-            point,
-            root,
-            file_system,
-            generation: lines.next().and_then(parse_generation),
-        })
+        let generation = lines.next().and_then(parse_generation);
+        let birth = lines.next().and_then(|nanos| nanos.parse().ok());
+        Some(VolumeMarker { path, point, root, file_system, birth, generation })
     }
+}
+
+/// When the file system at this mount point was made, in nanoseconds since 1970. Its id does not always tell,
+/// because that of XFS is only the number of the device. The id still counts, because images may share a birth time.
+///
+/// A bind mount or a subvolume shows only its own birth, and operators make those anew to start over. A
+/// file system without an id is new at each start, or may invent its times.
+fn birth_of(point: &Path, root: &Path) -> Option<u128> {
+    if root != Path::new("/") || file_system_id(point) == 0 {
+        return None;
+    }
+    let birth = point.metadata().ok()?.created().ok()?;
+    Some(birth.duration_since(UNIX_EPOCH).ok()?.as_nanos()).filter(|nanos| *nanos > 0)
 }
 
 /// [`mounts_of`] for a path that need not exist.
