@@ -34,8 +34,9 @@ use stopped::StoppedAcceptor;
 use wire::syntax::shell::quoted;
 use wire::{ListedNode, MemberList};
 
-const NEXT: &str = "Nothing was changed. Run this for every node that still has its data, and choose the one \
-     that has\nkept the most instances. Among equals, take the highest ballot, and then the most doubtful ones.\n\
+const NEXT: &str = "Nothing was changed. If a majority of the nodes can return with its data, start those \
+     instead,\nwhich loses nothing. Otherwise run this for every node that still has its data, and choose the one that \
+     has\nkept the most instances. Among equals, take the highest ballot, and then the most doubtful ones.\n\
      Stop all processes of the cluster. Then run the same command with --yes.\n";
 
 /// A long `status` period must not hold up a recovery.

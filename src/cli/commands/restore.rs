@@ -133,6 +133,13 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
             conf.path.display()
         );
     }
+    if former_ids.len().max(conf.acceptor_ids.len()) > 1 {
+        text += &format!(
+            "\nIf the other nodes still have the log, they hold values that the backup lacks. To lose none, move\n\
+             {} aside, and start this node with an empty directory, so that it rejoins. Otherwise go on below.\n",
+            data.display()
+        );
+    }
     print(format!("{text}\nDone. {}", next_steps(&target.acceptor, founding.log_id)).as_bytes())?;
     if let Some(warning) = warning {
         complain(&warning);
@@ -201,8 +208,8 @@ impl Target<'_> {
             RestoreError::State(index, error) => file_error(&self.states[index])(error),
             RestoreError::Misfit(misfit) => CommandError::configuration(format!("{}: {misfit}", backup.display())),
             RestoreError::NotEmpty => format!(
-                "{}: this directory is not empty. If it was restored already, start its acceptor. Otherwise move it \
-                 aside and keep it: it may hold values that the backup lacks",
+                "{}: this directory is not empty. If it holds a log or was restored already, start its acceptor. To \
+                 restore anyway, move it aside and keep it: it may hold values that the backup lacks",
                 directory.display()
             )
             .into(),

@@ -331,8 +331,9 @@ impl fmt::Display for Stop {
             Stop::OtherLog { own: 0, new } => write!(
                 f,
                 "this acceptor was recovered or restored, but a majority of the acceptors runs log \
-                 {new:08x}. To replace that log, stop them, move their data directories aside, and start \
-                 all acceptors again. To keep it, move this acceptor's directory aside instead"
+                 {new:08x}. To keep that log, move this acceptor's directory aside, and start it with an \
+                 empty directory. To give that log up instead, stop its acceptors, move their data \
+                 directories aside, and start all acceptors again"
             ),
             Stop::OtherLog { own, new } => write!(
                 f,
@@ -352,15 +353,17 @@ impl fmt::Display for Stop {
                 f,
                 "a majority of the acceptors holds another order below instance {until}, because disks went \
                  back to snapshots or copies. Start this process again: it then sets its log and its \
-                 replica's snapshots aside, and rejoins. If its replica has a database of its own, empty \
-                 that first"
+                 replica's snapshots aside, and rejoins. If its replica has a database of its own, move \
+                 that aside first"
             ),
             Stop::LiveLog { log, leader } => write!(
                 f,
                 "this acceptor was restored, but the cluster still runs log {log:08x}, with its leader at \
-                 {leader}. To rehearse a restore, use groups or addresses that the cluster does not use. To \
-                 replace that log, stop all its processes, move their data directories aside, and start \
-                 this acceptor again"
+                 {leader}. If this node has only lost its disk, move its data directory aside, and start it \
+                 with an empty directory: it then rejoins, and nothing is lost. To rehearse a restore, use \
+                 groups or addresses that the cluster does not use. To give up that log and all values since \
+                 the backup, stop all its processes, move their data directories aside, and start this \
+                 acceptor again"
             ),
             Stop::Conflict { instance } => write!(
                 f,
@@ -514,7 +517,8 @@ impl fmt::Display for Notice {
                 )?;
                 if blank + needed > others && helpers > 0 {
                     f.write_str(
-                        ". If a majority has lost its disks, only `paxos recover` helps; see `paxos status`",
+                        ". Mount the disks that are missing, and restart their nodes. If a majority has lost its \
+                         disks, only `paxos recover` helps; see `paxos status`",
                     )?;
                 } else if let Some(id) = with_past.filter(|_| blank == others) {
                     write!(

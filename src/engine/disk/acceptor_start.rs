@@ -116,7 +116,8 @@ impl AcceptorStart {
             log::warn!(
                 target: "paxos",
                 "node {id} has no log, and waits for the other nodes, because {} shows that its cluster has grown. \
-                 If no node has its data, restore a backup, or delete that file to begin an empty log",
+                 Start the nodes that have their data. If none has, restore a backup, or delete that file to begin an \
+                 empty log",
                 witness.display()
             );
         }

@@ -13,8 +13,9 @@ pub const SUPERSEDED: &str = "\nWarning: a recovery on another node has supersed
 pub const MOVED: &str = "\nThe order has moved from this log to another cluster. This log holds only the values before the move,\n\
     and sends clients on. To recover the order itself, use the configuration file of that cluster.\n";
 
-pub const DAMAGED: &str = "nothing was changed, because the log is damaged. Prefer another node or a backup if it has \
-    more. Otherwise choose:\n\
+pub const DAMAGED: &str = "nothing was changed, because the log is damaged. If a majority still has the log, start \
+    this node, which then rejoins and loses nothing. If not, prefer another node or a backup that has more. \
+    Otherwise choose:\n\
     --from log    keeps the intact beginning of the log.\n\
     --from state  keeps the newest intact snapshot of a replica, and drops the log";
 

@@ -22,7 +22,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use wire::syntax::shell::quoted;
 
-const WITHOUT_LOG: &str = "Use the directory of another acceptor, or restore a backup. With an intact snapshot, \
+const WITHOUT_LOG: &str = "If a majority still has the log, start this node, which then rejoins and loses \
+     nothing. Otherwise use the directory of another acceptor, or restore a backup. With an intact snapshot, \
      `paxos recover --from state` needs no log";
 
 pub struct StoppedAcceptor<'a> {
@@ -112,8 +113,8 @@ impl<'a> StoppedAcceptor<'a> {
     /// Why `--from state` fails with states that belong to another log than this one.
     pub fn refuse_states(&self, log: u32) -> CommandError {
         CommandError::configuration(format!(
-            "{}: nothing was recovered, because no intact snapshot belongs to log {log:08x}. To give up that log \
-             and continue from a snapshot, move the files *.log out of this directory, and run the command again",
+            "{}: nothing was recovered, because no intact snapshot belongs to log {log:08x}. To keep that log, use \
+             --from log. To give it up and continue from a snapshot, move the files *.log out of this directory, and run the command again",
             self.directory.display()
         ))
     }
