@@ -1,5 +1,6 @@
 """Single faults of names, neighbours, paths and switches."""
 
+import json
 import os
 import signal
 import subprocess
@@ -184,6 +185,25 @@ def tunnel(lab: Lab) -> None:
     hosts[2].submit(conf, values("long", 100, 3000))
 
 
+def shaper(lab: Lab) -> None:
+    """The leader counts what the queue of its own interface drops, and a dead peer adds nothing to that."""
+    *hosts, outside = [lab.host().plug() for _ in range(4)]
+    conf = lab.conf([host.v4 for host in hosts])
+    members = start_cluster(hosts, conf)
+    await_members(members)
+    members[2].stop()
+
+    def unsent() -> int:
+        status = outside.start("status", conf, "--json")
+        status.child.wait(TIMEOUT)
+        return sum(process["packets_unsent"] for process in json.loads(status.out.read_text())["processes"])
+
+    outside.submit(conf, values("wide", 500, 1000))
+    assert unsent() == 0
+    hosts[0].sh("tc qdisc add dev eth0 root tbf rate 4mbit burst 8k limit 12k")
+    wait_for("the drops are counted", lambda: outside.submit(conf, values("narrow", 200, 1000)) and unsent() > 0)
+
+
 class SharedHosts:
     """Three hosts, each with a node and a learner in the same groups. The last also has a client."""
 
@@ -272,7 +292,7 @@ def querier(lab: Lab) -> None:
 
 
 CASES = [neighbour, old_neighbour, named, spelling, upgrade, silent_resolver, link_local, power_off]
-CASES += [tunnel, replugged, one_address, stopped_member, querier]
+CASES += [tunnel, shaper, replugged, one_address, stopped_member, querier]
 BY_NAME = {case.__name__: case for case in CASES}
 for name in sys.argv[1:] or BY_NAME:
     with Lab() as lab:

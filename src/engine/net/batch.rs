@@ -10,6 +10,7 @@
 //! is lost and counted, and the log mentions it at most once a second. The protocol sends it again.
 //! Nothing allocates after `new`.
 
+mod queue_watch;
 mod receive;
 mod send;
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Reading many datagrams with one system call.
 
+use super::queue_watch::forget_errors;
 use super::{DATAGRAM_MAX, SEGMENTS_MAX};
 use crate::system::datagrams::Reader;
 use paxos_core::node::Datagram;
@@ -111,7 +112,11 @@ impl BatchReceiver {
                     | libc::EMSGSIZE
                     | libc::EPROTO
                     | libc::ENOPROTOOPT,
-                ) if stale_errors_left > 0 => stale_errors_left -= 1,
+                ) if stale_errors_left > 0 => {
+                    stale_errors_left -= 1;
+                    // One that came just as a watch ended would keep the socket readable.
+                    forget_errors(socket, socket.local_addr()?.is_ipv6());
+                }
                 _ => return Err(error),
             }
         }

@@ -1,5 +1,6 @@
 //! Sending many packets with one system call.
 
+use super::queue_watch::QueueWatch;
 use super::{MESSAGES, RUN_BYTES_MAX, SEGMENTS_MAX};
 use crate::logging as log;
 use crate::system::datagrams::{Writer, check_segmentation};
@@ -61,6 +62,7 @@ pub struct BatchSender {
     /// Hosts whose path has refused a run, and when.
     narrow: Vec<(IpAddr, Instant)>,
     writer: Writer,
+    queue_watch: QueueWatch,
     /// False for the rest of a `send` in which waiting for room in the send buffer did not help.
     patient: bool,
     complaint: Option<Instant>,
@@ -83,6 +85,7 @@ impl BatchSender {
             mode,
             narrow: Vec::with_capacity(NARROW_MAX),
             writer: Writer::new(),
+            queue_watch: QueueWatch::default(),
             patient: true,
             complaint: None,
             unmentioned: 0,
@@ -97,7 +100,7 @@ impl BatchSender {
     /// Sends all runs in order, with as few system calls as the mode allows. A call takes 64 runs,
     /// each of 64 packets or 65,507 bytes; or 64 packets. When the send buffer is full,
     /// this waits up to 30 ms, and again as long as that helps. So a slow link slows the process
-    /// down and loses nothing.
+    /// down, unless the interface's queue is shorter than the buffer and drops packets first.
     ///
     /// Never fails, see [`SendCounts::refused`].
     ///
@@ -118,6 +121,10 @@ impl BatchSender {
         self.narrow.retain(|(_, since)| since.elapsed() < NARROW_TIME);
         let mut sent = SendCounts::default();
         let mut messages: heapless::Vec<PacketRun, MESSAGES> = heapless::Vec::new();
+        let mut runs = runs.peekable();
+        if let Some(run) = runs.peek().filter(|run| !run.to.ip().is_loopback()) {
+            self.queue_watch.begin(socket, run.to.is_ipv6());
+        }
         for run in runs {
             assert!(run.segment > 0 || run.bytes.is_empty(), "packets of no length");
             let mut rest = run.bytes;
@@ -132,6 +139,7 @@ impl BatchSender {
             }
         }
         self.flush(socket, &messages, &mut sent, observe);
+        self.queue_watch.end(socket, sent.bytes);
         sent
     }
 
@@ -174,6 +182,16 @@ impl BatchSender {
                 Some(libc::EAGAIN) if waited != next && self.wait_for_room(socket, sent) => {
                     waited = next;
                     continue;
+                }
+                Some(libc::ENOBUFS) => {
+                    // The congestion controller finds a shaper's rate this way, so it deserves no warning.
+                    self.queue_watch.note_drop();
+                    sent.refused += message.packet_count();
+                    observe(message, Some(&error));
+                    next += 1;
+                }
+                Some(code)
+                    if code != libc::EAGAIN && self.queue_watch.takes_blame(socket, message.to.is_ipv6()) => {
                 }
                 Some(code) if message.packet_count() > 1 && may_mean_no_segmentation(code) => {
                     // EINVAL has many causes. If single packets pass, the kernel refused the run.

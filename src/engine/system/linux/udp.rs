@@ -45,6 +45,13 @@ pub fn count_drops(socket: &Socket) -> io::Result<()> {
     set_option::<c_int>(socket, libc::SOL_SOCKET, libc::SO_RXQ_OVFL, &1)
 }
 
+/// Makes sends fail if the interface's queue drops the packet, or if an ICMP error has come (IP_RECVERR).
+pub fn report_errors(socket: &UdpSocket, is_v6: bool, is_on: bool) -> io::Result<()> {
+    let (level, name) =
+        if is_v6 { (libc::IPPROTO_IPV6, libc::IPV6_RECVERR) } else { (libc::IPPROTO_IP, libc::IP_RECVERR) };
+    set_option::<c_int>(&socket2::SockRef::from(socket), level, name, &is_on.into())
+}
+
 /// Makes the socket read a run of packets as one datagram (UDP_GRO).
 pub fn coalesce(socket: &Socket) -> io::Result<()> {
     set_option::<c_int>(socket, libc::SOL_UDP, libc::UDP_GRO, &1)

@@ -38,6 +38,10 @@ pub fn count_drops(_socket: &Socket) -> io::Result<()> {
     Ok(())
 }
 
+pub fn report_errors(_: &UdpSocket, _: bool, _: bool) -> io::Result<()> {
+    super::needs_linux()
+}
+
 pub fn coalesce(_socket: &Socket) -> io::Result<()> {
     needs_linux()
 }
